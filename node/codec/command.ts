@@ -4,7 +4,6 @@ import type {
   Compare,
   CompareResult,
   DeleteOperation,
-  FoundCommand,
   Member,
   Operation,
   PutOperation,
@@ -14,8 +13,11 @@ import type {
   TxnOperation,
 } from "../machine/commands.ts";
 import { PLAIN_LENGTH_BYTES } from "../machine/compressed-value.ts";
+import { readNames, writeNames } from "../machine/access/object-fields.ts";
+import { readChange, readObjects, writeChange, writeObjects } from "./access.ts";
 import { ByteReader, ByteWriter, CodecError } from "./bytes.ts";
 import { readCode, readFlags, readInteger, readList, TXN_DEPTH_MAX, writeInteger } from "./command-fields.ts";
+import { readFound, readMember, readStrings, writeFound, writeMember, writeStrings } from "./member-fields.ts";
 
 export { decodeOutcome, encodeOutcome, readOutcome, writeOutcome } from "./outcome.ts";
 
@@ -40,6 +42,11 @@ const LEASE_TIME_TO_LIVE = 14;
 const ADVANCE_TIME = 15;
 const TOUCH = 16;
 const EXPIRE_ROWS = 17;
+// From machine version 2 on.
+const FOUND_WITH_VERSION = 18;
+const ACCESS = 19;
+const LOGIN_KEY = 20;
+const TOKENS_USED = 21;
 
 const SORT_TARGETS: readonly SortTarget[] = ["key", "version", "create", "mod", "value"];
 const SORT_ORDERS: readonly SortOrder[] = ["none", "ascend", "descend"];
@@ -47,9 +54,6 @@ const COMPARE_RESULTS: readonly CompareResult[] = ["equal", "greater", "less", "
 const COMPARE_TARGETS = ["version", "create", "mod", "lease", "value"] as const;
 const ALARM_ACTIONS = ["set", "clear"] as const;
 const ALARMS = ["noSpace"] as const;
-
-/** Members of a founding list, and URLs of a member. */
-export const LIST_LENGTH_MAX = 1000;
 
 export function encodeCommand(command: Command): Uint8Array {
   const writer = new ByteWriter(128);
@@ -77,21 +81,28 @@ export function writeCommand(writer: ByteWriter, command: Command): void {
     }
     case "compact":
       writer.u8(COMPACT);
-      {
-        writeInteger(writer, command.revision);
-        return;
-      }
+      writeInteger(writer, command.revision);
+      return;
     case "found": {
-      writeFound(writer, command);
+      const { initial } = command;
+      writeFound(writer.u8(initial === undefined ? FOUND : FOUND_WITH_VERSION), command);
+      if (initial !== undefined) writeObjects(writer.u32(initial.version), initial.access);
       return;
     }
+    case "access":
+      writeChange(writer.u8(ACCESS).u53(command.epoch), command);
+      return;
+    case "loginKey":
+      writer.u8(LOGIN_KEY).id(command.member).string(command.publicKey);
+      return;
+    case "tokensUsed":
+      writeNames(writer.u8(TOKENS_USED), command.ids);
+      return;
     case "publish":
       writer.u8(PUBLISH).id(command.member).string(command.name);
       writeStrings(writer, command.peerUrls);
-      {
-        writeStrings(writer, command.clientUrls);
-        return;
-      }
+      writeStrings(writer, command.clientUrls);
+      return;
     case "alarm":
       writer.u8(ALARM).u8(ALARM_ACTIONS.indexOf(command.action)).u8(ALARMS.indexOf(command.alarm)).id(command.member);
       return;
@@ -100,10 +111,8 @@ export function writeCommand(writer: ByteWriter, command: Command): void {
       return;
     case "leaseGrant":
       writer.u8(LEASE_GRANT).i64(command.id);
-      {
-        writeInteger(writer, command.ttlSeconds);
-        return;
-      }
+      writeInteger(writer, command.ttlSeconds);
+      return;
     case "leaseRevoke":
       writer.u8(LEASE_REVOKE).i64(command.id);
       return;
@@ -142,6 +151,14 @@ export function readCommand(reader: ByteReader): Command {
       return { type: "compact", revision: readInteger(reader) };
     case FOUND:
       return readFound(reader);
+    case FOUND_WITH_VERSION:
+      return { ...readFound(reader), initial: { version: reader.u32(), access: readObjects(reader) } };
+    case ACCESS:
+      return { type: "access", epoch: reader.u53(), ...readChange(reader) };
+    case LOGIN_KEY:
+      return { type: "loginKey", member: reader.id(), publicKey: reader.string() };
+    case TOKENS_USED:
+      return { type: "tokensUsed", ids: readNames(reader) };
     case PUBLISH:
       return {
         type: "publish",
@@ -174,7 +191,7 @@ export function readCommand(reader: ByteReader): Command {
     case EXPIRE_ROWS:
       return { type: "expireRows", rows: readList(reader, (from) => ({ key: from.bytes(), endMs: from.u53() })) };
     default:
-      throw new CodecError(`Command has type ${type}, this member knows 1 to ${EXPIRE_ROWS}`);
+      throw new CodecError(`Command has type ${type}, this member knows 1 to ${TOKENS_USED}`);
   }
 }
 
@@ -373,57 +390,4 @@ function readCompare(reader: ByteReader): Compare {
   if (target === "value") return { key, rangeEnd, result, target, operand: reader.bytes() };
   if (target === "lease") return { key, rangeEnd, result, target, operand: reader.i64() };
   return { key, rangeEnd, result, target, operand: readInteger(reader) };
-}
-
-function writeFound(writer: ByteWriter, command: FoundCommand): void {
-  writer.u8(FOUND).id(command.clusterId).string(command.clusterUid).u32(command.size);
-  writeMember(writer, command.founder);
-  writer.u32(command.awaited.length);
-  for (const { name, peerUrls } of command.awaited) {
-    writer.string(name);
-    writeStrings(writer, peerUrls);
-  }
-}
-
-function readFound(reader: ByteReader): FoundCommand {
-  return {
-    type: "found",
-    clusterId: reader.id(),
-    clusterUid: reader.string(),
-    size: reader.u32(),
-    founder: readMember(reader),
-    awaited: readList(reader, (from) => ({ name: from.string(), peerUrls: readStrings(from) }), LIST_LENGTH_MAX),
-  };
-}
-
-const MEMBER_LEARNER = 1;
-const MEMBER_JOINED = 2;
-
-function writeMember(writer: ByteWriter, member: Member): void {
-  const flags = (member.learner ? MEMBER_LEARNER : 0) | (member.joined ? MEMBER_JOINED : 0);
-  writer.id(member.id).u8(flags).string(member.name);
-  writeStrings(writer, member.peerUrls);
-  writeStrings(writer, member.clientUrls);
-}
-
-function readMember(reader: ByteReader): Member {
-  const id = reader.id();
-  const flags = readFlags(reader, MEMBER_LEARNER | MEMBER_JOINED);
-  return {
-    id,
-    name: reader.string(),
-    peerUrls: readStrings(reader),
-    clientUrls: readStrings(reader),
-    learner: (flags & MEMBER_LEARNER) !== 0,
-    joined: (flags & MEMBER_JOINED) !== 0,
-  };
-}
-
-function writeStrings(writer: ByteWriter, values: readonly string[]): void {
-  writer.u32(values.length);
-  for (const value of values) writer.string(value);
-}
-
-function readStrings(reader: ByteReader): string[] {
-  return readList(reader, (from) => from.string(), LIST_LENGTH_MAX);
 }

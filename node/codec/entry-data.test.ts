@@ -16,8 +16,12 @@ const header: fc.Arbitrary<EntryHeader> = fc.record(
     machineVersion: fc.nat(),
     clusterTimeMs: fc.maxSafeNat(),
     wallTimeMs: fc.maxSafeNat(),
-    actor: fc.string(),
-    authRevision: fc.maxSafeNat(),
+    actor: fc.oneof(
+      fc.constant({ kind: "member" as const }),
+      fc.string().map((user) => ({ kind: "certificate" as const, user })),
+      fc.string().map((user) => ({ kind: "login" as const, user, loginId: "id" })),
+      fc.string().map((id) => ({ kind: "token" as const, id })),
+    ),
     idempotency: fc.record(
       {
         key: fc.uint8Array({ minLength: 16, maxLength: 16 }),

@@ -1,6 +1,8 @@
+import type { Actor } from "../machine/access/objects.ts";
 import type { Command } from "../machine/commands.ts";
 import { ByteArena } from "../machine/tables/byte-arena.ts";
 import type { Idempotency } from "../machine/machine-types.ts";
+import { readActor, writeActor } from "./access.ts";
 import { ByteReader, ByteWriter, CodecError, NewerFormatError } from "./bytes.ts";
 import { readCommand, writeCommand } from "./command.ts";
 import { readIdempotency, writeIdempotency } from "./idempotency.ts";
@@ -10,16 +12,13 @@ import { TRACE_BYTES } from "./trace.ts";
  * The data of a normal log entry: a header, then one command.
  *
  *     u8 format version │ u32 group │ u32 machine version │ u53 cluster time │ u53 wall time │ u16 presence bits
- *     then, each only when its bit is set: actor │ auth revision │ idempotency │ trace
+ *     then, each only when its bit is set: actor │ idempotency │ trace
  *     then the command
  *
  * An older member must never apply half of what an entry says. So a format version or a presence bit that it does not
  * know makes it refuse the entry, rather than skip a field.
  */
 export const ENTRY_FORMAT_VERSION = 1;
-
-/** Longest actor id, in bytes of UTF-8. */
-export const ACTOR_BYTES_MAX = 1024;
 
 export interface EntryHeader {
   readonly groupId: number;
@@ -28,9 +27,8 @@ export interface EntryHeader {
   /** The leader's two stamps (milliseconds). */
   readonly clusterTimeMs: number;
   readonly wallTimeMs: number;
-  readonly actor?: string | undefined;
-  /** Revision of the auth state that allowed the command. */
-  readonly authRevision?: number | undefined;
+  /** From machine version 2 on. */
+  readonly actor?: Actor | undefined;
   readonly idempotency?: Idempotency | undefined;
   /** Trace id and span id, `TRACE_BYTES` long. */
   readonly trace?: Uint8Array | undefined;
@@ -39,10 +37,9 @@ export interface EntryHeader {
 /** Behind format version, group, machine version and cluster time. */
 const WALL_TIME_AT = 1 + 4 + 4 + 8;
 const ACTOR = 1;
-const AUTH_REVISION = 2;
 const IDEMPOTENCY = 4;
 const TRACE = 8;
-const KNOWN = ACTOR | AUTH_REVISION | IDEMPOTENCY | TRACE;
+const KNOWN = ACTOR | IDEMPOTENCY | TRACE;
 
 /**
  * Where entries are written. Those of a log live long and are many: with a buffer for each, the garbage collector and the
@@ -121,15 +118,13 @@ export function wallTimeOf(bytes: Uint8Array): number {
 function presenceOf(header: EntryHeader): number {
   return (
     (header.actor === undefined ? 0 : ACTOR) |
-    (header.authRevision === undefined ? 0 : AUTH_REVISION) |
     (header.idempotency === undefined ? 0 : IDEMPOTENCY) |
     (header.trace === undefined ? 0 : TRACE)
   );
 }
 
 function writeOptional(writer: ByteWriter, header: EntryHeader): void {
-  if (header.actor !== undefined) writer.string(header.actor);
-  if (header.authRevision !== undefined) writer.u53(header.authRevision);
+  if (header.actor !== undefined) writeActor(writer, header.actor);
   if (header.idempotency !== undefined) writeIdempotency(writer, header.idempotency);
   if (header.trace !== undefined) {
     if (header.trace.length !== TRACE_BYTES)
@@ -139,13 +134,11 @@ function writeOptional(writer: ByteWriter, header: EntryHeader): void {
 }
 
 function readOptional(reader: ByteReader, presence: number): Partial<EntryHeader> {
-  const actor = presence & ACTOR ? reader.string(ACTOR_BYTES_MAX) : undefined;
-  const authRevision = presence & AUTH_REVISION ? reader.u53() : undefined;
+  const actor = presence & ACTOR ? readActor(reader) : undefined;
   const idempotency = presence & IDEMPOTENCY ? readIdempotency(reader) : undefined;
   const trace = presence & TRACE ? reader.raw(TRACE_BYTES) : undefined;
   return {
     ...(actor === undefined ? {} : { actor }),
-    ...(authRevision === undefined ? {} : { authRevision }),
     ...(idempotency === undefined ? {} : { idempotency }),
     ...(trace === undefined ? {} : { trace }),
   };

@@ -53,6 +53,17 @@ const REASONS: readonly RefusedReason[] = [
   "contentTypeInvalid",
   "numberInvalid",
   "writeAcknowledged",
+  "unauthenticated",
+  "permissionDenied",
+  "beyondOwnRights",
+  "accessChanged",
+  "accessMalformed",
+  "accessFull",
+  "userNotFound",
+  "roleNotFound",
+  "rootUserMissing",
+  "rootRoleMissing",
+  "rootRequired",
 ];
 
 export function encodeOutcome(outcome: Outcome): Uint8Array {

@@ -1,5 +1,7 @@
+import type { Actor } from "../machine/access/objects.ts";
 import type { Command } from "../machine/commands.ts";
 import type { Idempotency } from "../machine/machine-types.ts";
+import { readActor, writeActor } from "./access.ts";
 import { ByteReader, ByteWriter } from "./bytes.ts";
 import { readCommand, writeCommand } from "./command.ts";
 import { readFlags } from "./command-fields.ts";
@@ -8,20 +10,28 @@ import { decodeTrace, encodeTrace, TRACE_BYTES } from "./trace.ts";
 
 const IDEMPOTENCY = 1;
 const TRACE = 2;
+/** From machine version 2 on: older members drop a message with it. */
+const ACTOR = 4;
 
 interface Proposed {
   readonly command: Command;
   readonly idempotency?: Idempotency | undefined;
+  readonly actor?: Actor | undefined;
   /** Where it belongs in a trace, in hex digits. */
   readonly trace?: { readonly traceId: string; readonly spanId: string } | undefined;
 }
 
-/** What a member forwards: u8 flags │ idempotency, if flagged │ trace context, if flagged │ command */
-export function encodeProposal({ command, idempotency, trace }: Proposed): Uint8Array {
+/** What a member forwards: u8 flags │ idempotency, if flagged │ trace context, if flagged │ actor, if flagged │ command */
+export function encodeProposal({ command, idempotency, trace, actor }: Proposed): Uint8Array {
   const writer = new ByteWriter(128);
-  writer.u8((idempotency === undefined ? 0 : IDEMPOTENCY) | (trace === undefined ? 0 : TRACE));
+  writer.u8(
+    (idempotency === undefined ? 0 : IDEMPOTENCY) |
+      (trace === undefined ? 0 : TRACE) |
+      (actor === undefined ? 0 : ACTOR),
+  );
   if (idempotency !== undefined) writeIdempotency(writer, idempotency);
   if (trace !== undefined) writer.raw(encodeTrace(trace));
+  if (actor !== undefined) writeActor(writer, actor);
   writeCommand(writer, command);
   return writer.finish();
 }
@@ -29,10 +39,11 @@ export function encodeProposal({ command, idempotency, trace }: Proposed): Uint8
 /** Byte fields are views into `bytes`. @throws CodecError */
 export function decodeProposal(bytes: Uint8Array): Proposed {
   const reader = new ByteReader(bytes);
-  const flags = readFlags(reader, IDEMPOTENCY | TRACE);
+  const flags = readFlags(reader, IDEMPOTENCY | TRACE | ACTOR);
   const idempotency = flags & IDEMPOTENCY ? readIdempotency(reader) : undefined;
   const trace = flags & TRACE ? decodeTrace(reader.raw(TRACE_BYTES)) : undefined;
+  const actor = flags & ACTOR ? readActor(reader) : undefined;
   const command = readCommand(reader);
   reader.end();
-  return { command, idempotency, ...(trace === undefined ? {} : { trace }) };
+  return { command, idempotency, ...(trace === undefined ? {} : { trace }), ...(actor === undefined ? {} : { actor }) };
 }

@@ -103,6 +103,28 @@ export const ERROR_TABLE = {
   CONCORD_AUTH_NOT_ENABLED: failed("authentication is not enabled", 409, 9),
   CONCORD_UNAUTHENTICATED: failed("a client certificate is required", 401, 16),
   CONCORD_PERMISSION_DENIED: failed("permission denied", 403, 7),
+  /** Auth is on, and the request has neither a token nor a certificate. */
+  CONCORD_CREDENTIALS_MISSING: failed("user name is empty", 401, 3),
+  /** Unknown, expired or revoked, or its user is disabled. */
+  CONCORD_TOKEN_INVALID: failed("invalid auth token", 401, 16),
+  CONCORD_LOGIN_FAILED: failed("authentication failed, invalid user ID or password", 401, 3),
+  CONCORD_TOO_MANY_LOGINS: failed("too many logins", 429, 14, true),
+  CONCORD_USER_NOT_FOUND: failed("user name not found", 404, 9),
+  CONCORD_USER_EXISTS: failed("user name already exists", 409, 9),
+  CONCORD_ROLE_NOT_FOUND: failed("role name not found", 404, 9),
+  CONCORD_ROLE_EXISTS: failed("role name already exists", 409, 9),
+  CONCORD_ROLE_NAME_EMPTY: failed("role name is empty", 400, 3),
+  CONCORD_ROLE_NOT_GRANTED: failed("role is not granted to the user", 409, 9),
+  CONCORD_PERMISSION_NOT_GIVEN: failed("permission not given", 400, 3),
+  CONCORD_PERMISSION_NOT_GRANTED: failed("permission is not granted to the role", 409, 9),
+  CONCORD_TOKEN_NOT_FOUND: failed("token not found", 404, 5),
+  CONCORD_ROOT_USER_MISSING: failed("root user does not exist", 409, 9),
+  CONCORD_ROOT_ROLE_MISSING: failed("root user does not have root role", 409, 9),
+  /** While auth is on, the user root cannot be deleted or disabled, nor lose the role root. */
+  CONCORD_ROOT_REQUIRED: failed("invalid auth management", 409, 3),
+  CONCORD_ACCESS_CHANGED: failed("another change of users, roles or tokens came first", 409, 9, true),
+  CONCORD_ACCESS_FULL: failed("no room for another user, role or token", 507, 8),
+  CONCORD_MEMBERS_TOO_OLD: failed("not every member is known to run the newer machine version", 409, 9),
   CONCORD_UNIMPLEMENTED: failed("not implemented", 501, 12),
   CONCORD_DATA_DIR_LOCKED: failed("the data directory is used by another process", 500, 9),
   CONCORD_MEMBER_REMOVED: failed("the member has been removed from the cluster", 410, 9),
@@ -139,6 +161,8 @@ const EXIT_BY_GRPC: Readonly<Record<number, number>> = {
 const EXIT_BY_CODE: Readonly<Partial<Record<ErrorCode, number>>> = {
   CONCORD_OUTCOME_UNKNOWN: 76,
   CONCORD_KEY_NOT_FOUND: 1,
+  CONCORD_CREDENTIALS_MISSING: 77,
+  CONCORD_LOGIN_FAILED: 77,
   /** Another member answers it. */
   CONCORD_LEARNER_UNSUPPORTED: 69,
   CONCORD_CONFIGURATION_INVALID: 78,

@@ -1,12 +1,13 @@
-import { isClientWrite, mayPut } from "./command-kind.ts";
+import { isClientWrite, mayPut, versionOf } from "./command-kind.ts";
 import type { Command, RefusedReason } from "./commands.ts";
 import { checkCommand, LIMIT_CEILINGS } from "./limits.ts";
 import type { Members } from "./tables/members.ts";
 
 /** What stands against a command before its operations are looked at, or undefined. */
-export function admission(members: Members, command: Command): RefusedReason | undefined {
+export function admission(members: Members, version: number, command: Command): RefusedReason | undefined {
   if (command.type === "found") return members.isFounded ? "alreadyFounded" : undefined;
   if (!members.isFounded) return "notFounded";
+  if (versionOf(command) > version) return "unknownVersion";
   const reason = checkCommand(command, LIMIT_CEILINGS);
   if (reason !== undefined) return reason;
   const { foundingComplete, alarms } = members.state;

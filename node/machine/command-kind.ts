@@ -1,3 +1,4 @@
+import { ACCESS_VERSION } from "./access/objects.ts";
 import type { Command, Operation } from "./commands.ts";
 
 /** Whether a command only reads. A txn only reads when no branch of it, nested ones included, puts, deletes or touches. */
@@ -12,7 +13,7 @@ export function mayPut(command: Command): boolean {
   );
 }
 
-/** Commands that wait for the founding: what changes keys or their history. */
+/** Commands that wait for the founding: what changes keys, their history or who may use them. */
 export function isClientWrite(command: Command): boolean {
   switch (command.type) {
     case "put":
@@ -22,12 +23,18 @@ export function isClientWrite(command: Command): boolean {
     case "leaseGrant":
     case "leaseRevoke":
     case "leaseKeepAlive":
+    case "access":
       return true;
     case "txn":
       return !isReadOnly(command);
     default:
       return false;
   }
+}
+
+/** The first machine version that knows a command. A member of an older release would stop at its entry. */
+export function versionOf({ type }: Command): number {
+  return type === "access" || type === "loginKey" || type === "tokensUsed" ? ACCESS_VERSION : 1;
 }
 
 function isWrite(operation: Operation): boolean {

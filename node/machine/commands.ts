@@ -2,6 +2,7 @@
  * What the log carries, after decoding: one command an entry, and the reply that applying it gives. The operations are
  * etcd's; `codec/command.ts` turns them to bytes and back.
  */
+import type { AccessCommand, AccessObject } from "./access/objects.ts";
 
 /** Raw bytes, compared as raw bytes. */
 export type Bytes = Uint8Array;
@@ -133,12 +134,15 @@ export interface FoundCommand {
   readonly founder: Member;
   /** The other members of the founding list, still to be added. */
   readonly awaited: readonly { readonly name: string; readonly peerUrls: readonly string[] }[];
+  /** The machine version and the first users: a cluster that is founded with auth never exists without it. @default version 1 */
+  readonly initial?: { readonly version: number; readonly access: readonly AccessObject[] };
 }
 
 export type Command =
   | Operation
   | { readonly type: "compact"; readonly revision: number }
   | FoundCommand
+  | AccessCommand
   /** A member tells its name and URLs (at its start, and when they change). */
   | {
       readonly type: "publish";
@@ -245,7 +249,23 @@ export type RefusedReason =
   /** No room for another idempotency key or write session. */
   | "tooManyRecords"
   /** The client said before that it needs no answer to this write any more. */
-  | "writeAcknowledged";
+  | "writeAcknowledged"
+  /** Auth is on, and the entry has no actor, or one whose credential is no longer valid. */
+  | "unauthenticated"
+  | "permissionDenied"
+  /** The change concerns rights that its actor does not have. */
+  | "beyondOwnRights"
+  /** Another change of users, roles or tokens came first. */
+  | "accessChanged"
+  | "accessMalformed"
+  | "accessFull"
+  | "userNotFound"
+  | "roleNotFound"
+  /** Auth cannot be enabled without them. */
+  | "rootUserMissing"
+  | "rootRoleMissing"
+  /** Neither can be removed while auth is on. */
+  | "rootRequired";
 
 export type Outcome =
   | {

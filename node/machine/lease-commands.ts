@@ -89,7 +89,7 @@ function* timeToLive(
 }
 
 function* sortedKeys({ leases, keys }: Store, id: bigint, budget: Budget): Sliced<number[]> {
-  const slots = leases.keysOf(id);
+  const slots = [...leases.keysOf(id)];
   yield* sortSlots(slots, (left, right) => keys.compareSlots(left, right), budget);
   return slots;
 }

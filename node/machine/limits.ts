@@ -1,3 +1,4 @@
+import { ACCESS_LIMITS, flawOf } from "./access/shape.ts";
 import { InvariantError, unreachable } from "./assert.ts";
 import type { Bytes, Command, Compare, Operation, RangeOperation, ReadOperation, RefusedReason } from "./commands.ts";
 import { plainLength } from "./compressed-value.ts";
@@ -63,6 +64,11 @@ export function checkCommand(command: Command, limits: MachineLimits): RefusedRe
       return command.ids.length > LEASE_RENEWALS_MAX ? "tooManyOperations" : undefined;
     case "expireRows":
       return command.rows.length > ROW_EXPIRIES_MAX ? "tooManyOperations" : undefined;
+    case "access":
+      return flawOf(command) === undefined ? undefined : "accessMalformed";
+    case "tokensUsed":
+      return command.ids.length > ACCESS_LIMITS.objectsOfChange ? "tooManyOperations" : undefined;
+    case "loginKey":
     case "found":
     case "publish":
     case "alarm":

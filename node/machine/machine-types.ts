@@ -1,3 +1,4 @@
+import type { Actor } from "./access/objects.ts";
 import type { Bytes, ReadReply } from "./commands.ts";
 import type { Decompress } from "./compressed-value.ts";
 import type { MachineLimits } from "./limits.ts";
@@ -8,6 +9,8 @@ export interface EntryContext {
   readonly clusterTimeMs: number;
   readonly wallTimeMs: number;
   readonly idempotency?: Idempotency | undefined;
+  /** Needed while auth is on. */
+  readonly actor?: Actor | undefined;
 }
 
 /**

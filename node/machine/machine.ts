@@ -1,11 +1,15 @@
+import type { Access } from "./access/accesses.ts";
+import { denial, permits } from "./access/permits.ts";
+import type { Rights } from "./access/rights.ts";
+import type { AccessView } from "./access/table.ts";
 import { admission } from "./admission.ts";
 import { InvariantError, invariant, unreachable } from "./assert.ts";
 import { Budget, type Sliced } from "./budget.ts";
 import { ChangeHistory } from "./changes.ts";
-import { isReadOnly } from "./command-kind.ts";
+import { isReadOnly, versionOf } from "./command-kind.ts";
 import type { Command, Member, Operation, Outcome, RefusedReason, Reply, ReadOperation } from "./commands.ts";
 import { type EndedRow, endedRows, expireRows } from "./expire-rows.ts";
-import { type Epochs, FrozenStore, NOTHING_CLEAN } from "./pages/frozen.ts";
+import { ALL_CLEAN, FrozenStore, laterEpochs, NOTHING_CLEAN } from "./pages/frozen.ts";
 import { hashTask } from "./hash.ts";
 import { isKeyed, once } from "./idempotent.ts";
 import { checkStore } from "./invariants.ts";
@@ -23,7 +27,7 @@ import type {
   ReadResult,
   ReadTask,
 } from "./machine-types.ts";
-import { applyMember } from "./member-commands.ts";
+import { administer } from "./admin-commands.ts";
 import { type Alarm, type AwaitedMember, Members } from "./tables/members.ts";
 import { readSingle, singleKeyRange } from "./range.ts";
 import { readReason, readTask } from "./read-task.ts";
@@ -43,7 +47,7 @@ export { CorruptPageError, NewerStateError } from "./pages/page-bytes.ts";
  */
 export class Machine {
   /** Highest version of the state machine that this code can run. */
-  static readonly versionMax: number = 1;
+  static readonly versionMax: number = 2;
 
   readonly #options: MachineOptions;
   #store: Store;
@@ -56,7 +60,7 @@ export class Machine {
     { readonly context: EntryContext; readonly command: Command; work: Sliced<Outcome> | undefined } | undefined;
   readonly #budget = new Budget();
   /** What changed up to these epochs is in the checkpoint. */
-  #checkpointed: Epochs = { tree: 0, leases: 0, records: 0, sessions: 0 };
+  #checkpointed = ALL_CLEAN;
   /** A command threw. The state before it is in force, and nothing more is applied. */
   #broken = false;
 
@@ -147,6 +151,7 @@ export class Machine {
   ): void {
     this.#skipTo(index);
     this.#members.change(change.type, change.member, added);
+    if (change.type === "remove") this.#store.access.delete("loginKeys", change.member);
   }
 
   /** Members in the order of their ids. */
@@ -180,6 +185,14 @@ export class Machine {
 
   get leases(): LeaseView {
     return this.#store.leases;
+  }
+
+  get access(): AccessView {
+    return this.#store.access;
+  }
+
+  permits(rights: Rights, access: Access): boolean {
+    return permits(this.#store, rights, access);
   }
 
   /** Rows that have an end. */
@@ -233,6 +246,7 @@ export class Machine {
    */
   check(command: Command): Outcome | undefined {
     if (command.type === "raiseVersion" && command.version > Machine.versionMax) return this.#refusal("unknownVersion");
+    if (versionOf(command) > this.#version) return this.#refusal("unknownVersion");
     const reason = checkCommand(command, this.#options.limits);
     return reason === undefined ? undefined : this.#refusal(reason);
   }
@@ -273,24 +287,14 @@ export class Machine {
   /** The state as of the last finished command, to be paged out while further commands are applied. */
   freeze(options: { readonly onlyDirty: boolean }): FrozenState {
     invariant(!this.#broken, "Machine has met a bug and is halted");
-    const store = this.#store;
     const meta = {
-      revision: store.revision,
-      compactRevision: store.compactRevision,
       appliedIndex: this.#appliedIndex,
       clusterTimeMs: this.#clusterTimeMs,
       wallTimeMs: this.#wallTimeMs,
       machineVersion: this.#version,
-      pages: store.committedPages,
-      liveKeys: store.committed.root.live,
-      leases: store.leases.count,
-      records: store.records.count,
-      nextRecordSegment: store.records.nextSegment,
-      sessions: store.sessions.count,
-      nextPage: store.tree.nextPage,
       cluster: this.#members.state,
     };
-    return new FrozenStore(store, meta, options.onlyDirty ? this.#checkpointed : NOTHING_CLEAN);
+    return new FrozenStore(this.#store, meta, options.onlyDirty ? this.#checkpointed : NOTHING_CLEAN);
   }
 
   /** The pages of this frozen state are durable now, all of them: what it held is no longer dirty. */
@@ -298,12 +302,7 @@ export class Machine {
     if (!(frozen instanceof FrozenStore && frozen.isOf(this.#store)))
       throw new InvariantError("Frozen state is not of this machine");
     invariant(frozen.isDrained, "Frozen state has pages that were not taken");
-    this.#checkpointed = {
-      tree: Math.max(this.#checkpointed.tree, frozen.epochs.tree),
-      leases: Math.max(this.#checkpointed.leases, frozen.epochs.leases),
-      records: Math.max(this.#checkpointed.records, frozen.epochs.records),
-      sessions: Math.max(this.#checkpointed.sessions, frozen.epochs.sessions),
-    };
+    this.#checkpointed = laterEpochs(this.#checkpointed, frozen.epochs);
     this.#store.records.forgetRemoved(frozen.epochs.records);
     this.#store.tree.forgetRemovedPages(frozen.epochs.tree);
   }
@@ -359,14 +358,16 @@ export class Machine {
 
   #begin(command: Command, context: EntryContext): Sliced<Outcome> {
     this.#store.nowMs = this.#timeOf(context);
-    const work = this.#execute(command, context);
+    // Before idempotency: a replayed outcome contains rows too.
+    const denied = denial(this.#store, command, context);
+    const work = this.#execute(command, context, denied);
     const { idempotency } = context;
-    if (idempotency === undefined || !isKeyed(command)) return work;
+    if (denied !== undefined || idempotency === undefined || !isKeyed(command)) return work;
     return once(this.#store, command, idempotency, this.#timeOf(context), this.#budget, work);
   }
 
-  *#execute(command: Command, context: EntryContext): Sliced<Outcome> {
-    const refused = admission(this.#members, command);
+  *#execute(command: Command, context: EntryContext, denied: RefusedReason | undefined): Sliced<Outcome> {
+    const refused = denied ?? admission(this.#members, this.#version, command);
     if (refused !== undefined) return this.#refusal(refused);
     switch (command.type) {
       case "put":
@@ -379,8 +380,12 @@ export class Machine {
         return this.#compact(command.revision);
       case "found":
       case "publish":
-      case "alarm": {
-        const refusedFor = applyMember(this.#members, command);
+      case "alarm":
+      case "access":
+      case "loginKey":
+      case "tokensUsed": {
+        if (command.type === "found") this.#raiseVersion(command.initial?.version ?? 1);
+        const refusedFor = administer(this.#members, this.#store.access, command, context.wallTimeMs);
         return refusedFor === undefined ? this.#ok({ type: "ok" }) : this.#refusal(refusedFor);
       }
       case "leaseGrant":

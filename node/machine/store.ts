@@ -1,3 +1,4 @@
+import { AccessTable } from "./access/table.ts";
 import { InvariantError, invariant } from "./assert.ts";
 import type { Bytes, KeyValue } from "./commands.ts";
 import { ByteArena } from "./tables/byte-arena.ts";
@@ -39,7 +40,6 @@ const VERSION_OVERHEAD_BYTES = 64;
 const KEY_OVERHEAD_BYTES = 32;
 const LEASE_BYTES = 200;
 const ROW_END_BYTES = 32;
-
 /** Bytes of a version and of a key in a page, besides their content. */
 export const PAGE_VERSION_BYTES = 33;
 export const PAGE_KEY_BYTES = 8;
@@ -57,6 +57,7 @@ export class Store {
   readonly ends = new RowEnds();
   readonly records = new WriteRecords();
   readonly sessions = new WriteSessions();
+  readonly access = new AccessTable();
   readonly changes: ChangeLog;
   readonly tree: Tree;
   readonly pins = new Pins();

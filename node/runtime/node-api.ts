@@ -2,8 +2,9 @@
  * What the services (and through them every door) see of a running member. `ConcordNode` implements it; nothing above the
  * runtime reaches further down.
  */
+import type { Actor } from "../machine/access/objects.ts";
 import type { Command, Member, Outcome, ChangeEvent, KeyRange, ReadOperation } from "../machine/commands.ts";
-import type { Idempotency, Lease, ReadResult } from "../machine/machine.ts";
+import type { Idempotency, Lease, Machine, ReadResult } from "../machine/machine.ts";
 import type { NodeHandle } from "../observability/events.ts";
 import type { NodeActivity } from "./replica/activity.ts";
 
@@ -15,6 +16,8 @@ export interface RequestOptions {
 }
 
 export interface ProposeOptions extends RequestOptions {
+  /** While auth is on, a command without one is refused. */
+  readonly actor?: Actor | undefined;
   /** Recognises a retry of the command, no matter which member proposed it first. */
   readonly idempotency?: Idempotency | undefined;
   /** Whether its values are to be compressed. @default by their length, as the member is configured */
@@ -149,6 +152,9 @@ export type NodeHeader = Pick<
   "clusterId" | "clusterUid" | "memberId" | "leaderId" | "role" | "term" | "revision"
 >;
 
+/** Who may do what, as far as this member has applied the log. */
+export type AccessState = Pick<Machine, "access" | "permits" | "version">;
+
 /** All methods reject with ConcordError only. Values are plain here, whatever their form in the store. */
 export interface NodeApi {
   /** Whose events those of this node are. */
@@ -158,6 +164,14 @@ export interface NodeApi {
   header(): NodeHeader;
   /** What this member has done since it started. */
   activity(): NodeActivity;
+  /** Undefined while this member belongs to no cluster. A snapshot replaces it, so it is not to be kept. */
+  accessState(): AccessState | undefined;
+  /**
+   * Raises the machine version to the newest that this member runs; resolves with it once it is applied here.
+   *
+   * @throws ConcordError `CONCORD_MEMBERS_TOO_OLD`
+   */
+  raiseVersion(options?: RequestOptions): Promise<number>;
   /** Proposes here or forwards to the leader once. Resolves with the machine's outcome, refusals included. */
   propose(command: Command, options?: ProposeOptions): Promise<Outcome>;
   /** Grants a lease; `id` 0 has one chosen. */

@@ -1,7 +1,8 @@
 import { ConcordError } from "../contract/errors.ts";
 import type { Command, Member as MemberRow, Outcome, RangeOperation, TxnOperation } from "../machine/commands.ts";
 import { isClientWrite } from "../machine/command-kind.ts";
-import type { Lease, ReadResult } from "../machine/machine.ts";
+import { MEMBER } from "../machine/access/objects.ts";
+import { type Lease, Machine, type ReadResult } from "../machine/machine.ts";
 import { currentRequest } from "../observability/channels.ts";
 import type { NodeHandle } from "../observability/events.ts";
 import { activityOf, type NodeActivity } from "./replica/activity.ts";
@@ -13,6 +14,7 @@ import type { Member } from "./member/member.ts";
 import { infoOf, roleOf } from "./node-info.ts";
 import type { MembershipAnswer } from "./replica/membership-requests.ts";
 import type {
+  AccessState,
   NodeApi,
   NodeHeader,
   NodeInfo,
@@ -73,6 +75,16 @@ export class ConcordNode implements NodeApi {
     const { leader: leaderId, term } = core;
     const { clusterUid, revision } = machine;
     return { clusterId, clusterUid, memberId, leaderId, role: roleOf(replica, memberId), term, revision };
+  }
+
+  accessState(): AccessState | undefined {
+    return this.#member.replica?.machine;
+  }
+
+  async raiseVersion(options: RequestOptions = {}): Promise<number> {
+    await this.propose({ type: "raiseVersion", version: Machine.versionMax }, { ...options, actor: MEMBER });
+    await this.barrier(options);
+    return this.#replica().machine.version;
   }
 
   async propose(command: Command, options: ProposeOptions = {}): Promise<Outcome> {
@@ -374,9 +386,9 @@ export class ConcordNode implements NodeApi {
 }
 
 /** Captured in the request's async context, because the loop runs outside it. */
-function originOf({ idempotency }: ProposeOptions): Parameters<Replica["propose"]>[3] {
+function originOf({ idempotency, actor }: ProposeOptions): Parameters<Replica["propose"]>[3] {
   const request = currentRequest.getStore();
-  return request === undefined ? { idempotency } : { idempotency, request, trace: request.trace };
+  return request === undefined ? { idempotency, actor } : { idempotency, actor, request, trace: request.trace };
 }
 
 function founded(found: (done: (error: Error | undefined) => void) => void): Promise<void> {

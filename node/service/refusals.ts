@@ -32,6 +32,17 @@ const CODE_OF_REASON: Readonly<Record<RefusedReason, ErrorCode>> = {
   idempotencyConflict: "CONCORD_IDEMPOTENCY_CONFLICT",
   tooManyRecords: "CONCORD_IDEMPOTENCY_FULL",
   writeAcknowledged: "CONCORD_WRITE_ACKNOWLEDGED",
+  unauthenticated: "CONCORD_TOKEN_INVALID",
+  permissionDenied: "CONCORD_PERMISSION_DENIED",
+  beyondOwnRights: "CONCORD_PERMISSION_DENIED",
+  accessChanged: "CONCORD_ACCESS_CHANGED",
+  accessMalformed: "CONCORD_INVALID_ARGUMENT",
+  accessFull: "CONCORD_ACCESS_FULL",
+  userNotFound: "CONCORD_USER_NOT_FOUND",
+  roleNotFound: "CONCORD_ROLE_NOT_FOUND",
+  rootUserMissing: "CONCORD_ROOT_USER_MISSING",
+  rootRoleMissing: "CONCORD_ROOT_ROLE_MISSING",
+  rootRequired: "CONCORD_ROOT_REQUIRED",
 };
 
 export interface Answer<T extends ReadReply["type"]> {

@@ -2,7 +2,8 @@ import { ConcordError } from "../../node/contract/errors.ts";
 import { decodeCommand, encodeCommand } from "../../node/codec/command.ts";
 import { decompressValue } from "../../node/codec/value.ts";
 import type { Command, Member, Outcome, RangeOperation, TxnOperation } from "../../node/machine/commands.ts";
-import { type Idempotency, type Lease, Machine, type ReadResult } from "../../node/machine/machine.ts";
+import { MEMBER } from "../../node/machine/access/objects.ts";
+import { type Lease, Machine, type ReadResult } from "../../node/machine/machine.ts";
 import { ROW_EXPIRIES_MAX } from "../../node/machine/limits.ts";
 import { activityOf, type NodeActivity } from "../../node/runtime/replica/activity.ts";
 import type {
@@ -92,6 +93,15 @@ export class LocalNode implements NodeApi {
     });
   }
 
+  accessState(): Machine {
+    return this.machine;
+  }
+
+  raiseVersion(): Promise<number> {
+    this.#apply({ type: "raiseVersion", version: Machine.versionMax });
+    return Promise.resolve(this.machine.version);
+  }
+
   info(): NodeInfo {
     const stats = this.machine.stats();
     return {
@@ -145,7 +155,7 @@ export class LocalNode implements NodeApi {
     this.situation.nextWriteFails = undefined;
     if (failure !== undefined) throw failure;
     // By way of its bytes, as through a log.
-    return this.machine.check(command) ?? this.#apply(decodeCommand(encodeCommand(command)), options.idempotency);
+    return this.machine.check(command) ?? this.#apply(decodeCommand(encodeCommand(command)), options);
   }
 
   grantLease(id: bigint, ttlSeconds: number, options?: ProposeOptions): Promise<Outcome> {
@@ -276,11 +286,11 @@ export class LocalNode implements NodeApi {
     if (rows.length > 0) this.#apply({ type: "expireRows", rows });
   }
 
-  #apply(command: Command, idempotency?: Idempotency): Outcome {
+  #apply(command: Command, { idempotency, actor }: ProposeOptions = { actor: MEMBER }): Outcome {
     this.#index += 1;
     const clusterTimeMs = this.#index + this.#passedMs;
     const outcome = this.machine.apply(
-      { index: this.#index, clusterTimeMs, wallTimeMs: this.#index, idempotency },
+      { index: this.#index, clusterTimeMs, wallTimeMs: this.#index, idempotency, actor },
       command,
     );
     this.#hub.advanced();

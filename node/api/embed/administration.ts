@@ -1,3 +1,4 @@
+import { MEMBER } from "../../machine/access/objects.ts";
 import { checkedOptions, objectOf, textOf, unexpected, wholeNumber } from "../../client/store/checks.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
 import { answerOf } from "../../service/refusals.ts";
@@ -31,7 +32,7 @@ export function administration(node: NodeApi): Administration {
         alarm: "noSpace",
         member: textOf("memberId", memberId),
       } as const;
-      answerOf(await node.propose(command), "ok");
+      answerOf(await node.propose(command, { actor: MEMBER }), "ok");
     },
     grant: async (request) => {
       const { clusterId, clusterUid, size } = objectOf("The grant", request);

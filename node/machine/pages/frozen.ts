@@ -1,3 +1,4 @@
+import { AccessPages } from "./access-pages.ts";
 import { invariant } from "../assert.ts";
 import { LeasePages } from "./lease-pages.ts";
 import type { FrozenLeases } from "../tables/leases.ts";
@@ -12,15 +13,48 @@ import { LeafCursor } from "../tables/tree-node.ts";
 import { RecordPages, recordPage } from "./write-record-pages.ts";
 import { SessionPages } from "./write-session-pages.ts";
 
-/** How far something has come: of the tree, the leases, the write records and the write sessions. */
+/** How far something has come: of the tree, the leases, the write records, the write sessions and the users. */
 export interface Epochs {
   readonly tree: number;
   readonly leases: number;
   readonly records: number;
   readonly sessions: number;
+  readonly access: number;
 }
 
-export const NOTHING_CLEAN: Epochs = { tree: -1, leases: -1, records: -1, sessions: -1 };
+export const NOTHING_CLEAN: Epochs = { tree: -1, leases: -1, records: -1, sessions: -1, access: -1 };
+/** Of a store that is new, or was just loaded. */
+export const ALL_CLEAN: Epochs = { tree: 0, leases: 0, records: 0, sessions: 0, access: 0 };
+
+/** The later of each. */
+export function laterEpochs(a: Epochs, b: Epochs): Epochs {
+  return {
+    tree: Math.max(a.tree, b.tree),
+    leases: Math.max(a.leases, b.leases),
+    records: Math.max(a.records, b.records),
+    sessions: Math.max(a.sessions, b.sessions),
+    access: Math.max(a.access, b.access),
+  };
+}
+
+/** The part of the meta that a store does not know. */
+type MachineMeta = Pick<Meta, "appliedIndex" | "clusterTimeMs" | "wallTimeMs" | "machineVersion" | "cluster">;
+
+function metaOf(store: Store, machine: MachineMeta): Meta {
+  return {
+    ...machine,
+    revision: store.revision,
+    compactRevision: store.compactRevision,
+    pages: store.committedPages,
+    liveKeys: store.committed.root.live,
+    leases: store.leases.count,
+    records: store.records.count,
+    nextRecordSegment: store.records.nextSegment,
+    sessions: store.sessions.count,
+    nextPage: store.tree.nextPage,
+    access: store.access.meta,
+  };
+}
 
 /**
  * The committed state of one moment, paged out while the store keeps changing. A page is dirty when its leaf was
@@ -45,10 +79,12 @@ export class FrozenStore implements FrozenState {
   readonly #leases: LeasePages;
   readonly #records: RecordPages;
   readonly #sessions: SessionPages;
+  readonly #access: AccessPages;
   #closed = false;
 
   /** `clean`: epochs of the last committed checkpoint, to page out what changed since; `NOTHING_CLEAN` for everything. */
-  constructor(store: Store, meta: Meta, clean: Epochs) {
+  constructor(store: Store, machine: MachineMeta, clean: Epochs) {
+    const meta = metaOf(store, machine);
     this.#store = store;
     this.#bounds = meta;
     this.revision = meta.revision;
@@ -64,11 +100,13 @@ export class FrozenStore implements FrozenState {
     this.#records = new RecordPages(records, clean.records, this.#writer);
     const sessions = store.sessions.freeze();
     this.#sessions = new SessionPages(sessions, clean.sessions, this.#writer);
+    this.#access = new AccessPages(store.access.freeze(), clean.access, this.#writer);
     this.epochs = {
       tree: this.#pin.epoch,
       leases: leases.epoch,
       records: records.epoch,
       sessions: sessions.epoch,
+      access: store.access.writes,
     };
     const removed = store.tree.removedPages.filter(({ epoch }) => epoch <= this.epochs.tree);
     this.removedPages = [...removed.map(({ page }) => page), ...records.removed.map(recordPage)];
@@ -76,8 +114,8 @@ export class FrozenStore implements FrozenState {
 
   /** Whether all pages were taken. */
   get isDrained(): boolean {
-    const { leaf } = this.#cursor;
-    return leaf === undefined && this.#leases.isDrained && this.#records.isDrained && this.#sessions.isDrained;
+    const tables = [this.#leases, this.#records, this.#sessions, this.#access];
+    return this.#cursor.leaf === undefined && tables.every(({ isDrained }) => isDrained);
   }
 
   isOf(store: Store): boolean {
@@ -97,7 +135,7 @@ export class FrozenStore implements FrozenState {
       this.#cursor.advance();
     }
     while (taken < bytes) {
-      const page = this.#leases.next() ?? this.#records.next() ?? this.#sessions.next();
+      const page = this.#leases.next() ?? this.#records.next() ?? this.#sessions.next() ?? this.#access.next();
       if (page === undefined) break;
       pages.push(page);
       taken += page.bytes.length;

@@ -142,19 +142,10 @@ export class ImportedStore {
     // What changed at the base itself is not known, so nobody may watch from there.
     if (store.revision > this.#base && store.compactRevision <= this.#base) store.compact(this.#base + 1);
     const meta = {
-      revision: store.revision,
-      compactRevision: store.compactRevision,
       appliedIndex: 1,
       clusterTimeMs: 0,
       wallTimeMs,
       machineVersion: MACHINE_VERSION,
-      pages: store.committedPages,
-      liveKeys: store.committed.root.live,
-      leases: store.leases.count,
-      records: 0,
-      nextRecordSegment: 0,
-      sessions: 0,
-      nextPage: store.tree.nextPage,
       cluster: { ...new Members().state, clusterId },
     };
     return new FrozenStore(store, meta, NOTHING_CLEAN);

@@ -1,3 +1,4 @@
+import { finishAccess, isAccessPage, loadAccessPage } from "./access-pages.ts";
 import type { Bytes } from "../commands.ts";
 import { decodeMeta, type Meta } from "./meta.ts";
 import { isLeasePage, loadLeasePage } from "./lease-pages.ts";
@@ -46,6 +47,7 @@ export class StoreLoader {
     if (isLeasePage(number)) loadLeasePage(this.#store.leases, number, bytes);
     else if (isRecordPage(number)) this.#segments.push(decodeRecordPage(number, bytes));
     else if (isSessionPage(number)) loadSessionPage(this.#store.sessions, number, bytes);
+    else if (isAccessPage(number)) loadAccessPage(this.#store.access, number, bytes);
     else this.#pages.push({ number, slots: decodePage(this.#store, number, bytes, this.#revisionBump) });
   }
 
@@ -68,6 +70,7 @@ export class StoreLoader {
       throw new CorruptPageError(`Meta tells of ${meta.leases} leases, ${store.leases.count} are there`);
     loadRecords(store.records, this.#segments, meta);
     finishSessions(store.sessions, meta);
+    finishAccess(store.access, meta);
     if (liveKeys !== meta.liveKeys)
       throw new CorruptPageError(`Meta tells of ${meta.liveKeys} live keys, ${liveKeys} are there`);
     const [empty, leaves] = partition(all);

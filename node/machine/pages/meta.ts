@@ -1,3 +1,5 @@
+import { ACCESS_VERSION } from "../access/objects.ts";
+import { type AccessMeta, NO_ACCESS } from "../access/table.ts";
 import type { Bytes, Member } from "../commands.ts";
 import type { ClusterState } from "../tables/members.ts";
 import { NewerStateError, PageReader, PageWriter } from "./page-bytes.ts";
@@ -22,6 +24,8 @@ export interface Meta {
   /** Every page number below it may be taken. */
   readonly nextPage: number;
   readonly cluster: ClusterState;
+  /** Stored from machine version 2 on. */
+  readonly access: AccessMeta;
 }
 
 /**
@@ -53,6 +57,8 @@ export function encodeMeta(meta: Meta): Uint8Array {
   writer.u53(meta.sessions);
   writer.u53(meta.nextPage);
   writeCluster(writer, meta.cluster);
+  if (meta.machineVersion >= ACCESS_VERSION)
+    writer.u53(meta.access.epoch).u53(meta.access.authRevision).u53(meta.access.objects);
   return writer.take();
 }
 
@@ -82,6 +88,10 @@ export function decodeMeta(bytes: Bytes, machineVersionMax: number): Meta {
     sessions: reader.u53(),
     nextPage: reader.u53(),
     cluster: readCluster(reader, format),
+    access:
+      machineVersion >= ACCESS_VERSION
+        ? { epoch: reader.u53(), authRevision: reader.u53(), objects: reader.u53() }
+        : NO_ACCESS,
   };
   reader.end();
   if (meta.revision < 1 || meta.compactRevision > meta.revision)

@@ -1,3 +1,4 @@
+import { FIRST_ACCESS_PAGE } from "./access-pages.ts";
 import type { Bytes } from "../commands.ts";
 import { EMPTY } from "../key-range.ts";
 import type { PageBytes } from "../machine-types.ts";
@@ -24,7 +25,7 @@ const SESSION_PAGE_FORMAT_VERSION = 1;
 const FIRST_PAGE = 2 ** 42;
 
 export function isSessionPage(number: number): boolean {
-  return number >= FIRST_PAGE;
+  return number >= FIRST_PAGE && number < FIRST_ACCESS_PAGE;
 }
 
 /** Pages of frozen sessions, one after the other. A page that became empty is there too, to take the place of the old one. */

@@ -1,4 +1,5 @@
 import { InvariantError, invariant } from "../assert.ts";
+import type { KeyRange } from "../commands.ts";
 import { DeadlineQueue } from "./deadline-queue.ts";
 
 /** A lease as it is granted or renewed; a renewal makes another one. */
@@ -39,6 +40,15 @@ export interface FrozenLeases {
   readonly buckets: readonly LeaseBucket[];
 }
 
+/** All keys of a lease lie in `ranges`, except perhaps those that were attached since. */
+export interface LeaseBounds {
+  readonly ranges: readonly KeyRange[];
+  readonly attachedSince: Set<number>;
+}
+
+/** Fewer keys are looked at faster than their bounds are kept. */
+const BOUNDED_KEYS_MIN = 4;
+
 /** What readers see of the leases. */
 export type LeaseView = Pick<Leases, "count" | "get" | "list" | "due">;
 
@@ -53,6 +63,8 @@ export class Leases {
   }));
   /** Slots of the live keys of a lease, the writer's included. A lease without keys has no entry. */
   readonly #keys = new Map<bigint, Set<number>>();
+  /** Not stored: they only save time. */
+  readonly #bounds = new Map<bigint, LeaseBounds>();
   readonly #deadlines = new DeadlineQueue<bigint>();
   #epoch = 1;
   #count = 0;
@@ -108,17 +120,35 @@ export class Leases {
     let slots = this.#keys.get(id);
     if (slots === undefined) this.#keys.set(id, (slots = new Set()));
     slots.add(keySlot);
+    this.#bounds.get(id)?.attachedSince.add(keySlot);
   }
 
   detach(id: bigint, keySlot: number): void {
     const slots = this.#keys.get(id);
     if (slots?.delete(keySlot) !== true) throw new InvariantError("A key leaves a lease that it does not hang on");
-    if (slots.size === 0) this.#keys.delete(id);
+    this.#bounds.get(id)?.attachedSince.delete(keySlot);
+    if (slots.size > 0) return;
+    this.#keys.delete(id);
+    this.#bounds.delete(id);
+  }
+
+  boundsOf(id: bigint): LeaseBounds | undefined {
+    return this.#bounds.get(id);
+  }
+
+  /** @param ranges - contain every key that is attached now */
+  bound(id: bigint, ranges: readonly KeyRange[]): void {
+    if (this.keyCount(id) >= BOUNDED_KEYS_MIN) this.#bounds.set(id, { ranges, attachedSince: new Set() });
+  }
+
+  /** Ids of the leases that have keys. */
+  withKeys(): bigint[] {
+    return [...this.#keys.keys()];
   }
 
   /** Slots of the keys that hang on it, in no particular order. */
-  keysOf(id: bigint): number[] {
-    return [...(this.#keys.get(id) ?? [])];
+  keysOf(id: bigint): Iterable<number> {
+    return this.#keys.get(id) ?? [];
   }
 
   keyCount(id: bigint): number {

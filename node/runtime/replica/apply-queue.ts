@@ -103,6 +103,7 @@ export class ApplyQueue {
           clusterTimeMs: header.clusterTimeMs,
           wallTimeMs: header.wallTimeMs,
           idempotency: header.idempotency,
+          actor: header.actor,
         },
         command,
       );

@@ -1,3 +1,4 @@
+import type { Actor } from "../../machine/access/objects.ts";
 import type { ConcordError } from "../../contract/errors.ts";
 import { encodeEntry, type EntryHeader, type EntryMemory } from "../../codec/entry-data.ts";
 import { encodeTrace } from "../../codec/trace.ts";
@@ -14,6 +15,7 @@ export interface Proposal {
   readonly command: Command;
   /** So that a retry of it is recognised. */
   readonly idempotency?: Idempotency | undefined;
+  readonly actor?: Actor | undefined;
   /** Monotonic ms. */
   readonly deadline: number;
   readonly done: Done<Outcome>;
@@ -27,13 +29,14 @@ export interface Proposal {
 
 /** The log entry of a write. */
 export function dataOf(
-  { command, idempotency, trace }: Proposal,
+  { command, idempotency, trace, actor }: Proposal,
   header: EntryHeader,
   memory: EntryMemory,
 ): Uint8Array {
-  if (idempotency === undefined && trace === undefined) return encodeEntry(header, command, memory);
+  if (idempotency === undefined && trace === undefined && actor === undefined)
+    return encodeEntry(header, command, memory);
   const traceBytes = trace === undefined ? undefined : encodeTrace(trace);
-  return encodeEntry({ ...header, idempotency, trace: traceBytes }, command, memory);
+  return encodeEntry({ ...header, actor, idempotency, trace: traceBytes }, command, memory);
 }
 
 interface InLog {

@@ -1,6 +1,7 @@
 import { CodecError } from "../../codec/bytes.ts";
 import { EntryMemory } from "../../codec/entry-data.ts";
 import { decodeMessage, encodeMessage, type PeerMessage } from "../../codec/message.ts";
+import { ACCESS_VERSION, MEMBER } from "../../machine/access/objects.ts";
 import type { Command, Member, Outcome } from "../../machine/commands.ts";
 import type { Machine } from "../../machine/machine.ts";
 import type { RaftCore } from "../../raft/core.ts";
@@ -182,14 +183,15 @@ export class Replica {
     return () => this.#advanceListeners.delete(listener);
   }
 
-  /** A write. The outcome comes when it is applied here (or at the leader). */
+  /** A write. The outcome comes when it is applied here (or at the leader). Without an origin it is this member's own. */
   propose(
     command: Command,
     timeoutMs: number,
     done: Done<Outcome>,
-    origin: Pick<Proposal, "idempotency" | "request" | "trace"> = {},
+    origin: Pick<Proposal, "idempotency" | "request" | "trace" | "actor"> = { actor: MEMBER },
   ): void {
-    this.submit({ command, ...origin, deadline: this.environment.now() + timeoutMs, done, forwarded: false });
+    const actor = this.#machine.version >= ACCESS_VERSION ? origin.actor : undefined;
+    this.submit({ command, ...origin, actor, deadline: this.environment.now() + timeoutMs, done, forwarded: false });
   }
 
   submit(submitted: Proposal): void {

@@ -1,0 +1,68 @@
+import { KINDS, readObject, writeObject } from "../machine/access/object-fields.ts";
+import { type AccessChange, type AccessObject, type Actor, MEMBER } from "../machine/access/objects.ts";
+import { type ByteReader, type ByteWriter, CodecError } from "./bytes.ts";
+import { readCode, readList } from "./command-fields.ts";
+
+/** Longest actor, in bytes of UTF-8. */
+const ACTOR_BYTES_MAX = 1024;
+
+export function writeChange(writer: ByteWriter, { puts, deletes }: AccessChange): void {
+  writeObjects(writer, puts);
+  writer.u32(deletes.length);
+  for (const { kind, name } of deletes) writer.u8(KINDS.indexOf(kind)).string(name);
+}
+
+export function readChange(reader: ByteReader): AccessChange {
+  const puts = readObjects(reader);
+  const deletes = readList(reader, () => {
+    const kind = readCode(reader, KINDS);
+    return kind === "loginKeys" ? reader.fail("a change deletes login keys") : { kind, name: reader.string() };
+  });
+  return { puts, deletes };
+}
+
+export function writeObjects(writer: ByteWriter, objects: readonly AccessObject[]): void {
+  writer.u32(objects.length);
+  for (const object of objects) writeObject(writer, object);
+}
+
+export function readObjects(reader: ByteReader): AccessObject[] {
+  return readList(reader, () => {
+    const object = readObject(reader);
+    return object.kind === "loginKeys" ? reader.fail("a change puts login keys") : object;
+  });
+}
+
+/** An actor is one text: its kind, a colon, and the rest. A login id contains no colon; a user's name may. */
+export function writeActor(writer: ByteWriter, actor: Actor): void {
+  writer.string(`${actor.kind}:${restOf(actor)}`);
+}
+
+function restOf(actor: Actor): string {
+  switch (actor.kind) {
+    case "member":
+      return "";
+    case "certificate":
+      return actor.user;
+    case "login":
+      return `${actor.loginId}:${actor.user}`;
+    case "token":
+      return actor.id;
+  }
+}
+
+export function readActor(reader: ByteReader): Actor {
+  const [kind, rest] = split(reader.string(ACTOR_BYTES_MAX));
+  if (kind === "member" && rest === "") return MEMBER;
+  if (kind === "certificate") return { kind, user: rest };
+  if (kind === "token") return { kind, id: rest };
+  if (kind !== "login") throw new CodecError("Actor is of an unknown kind");
+  const [loginId, user] = split(rest);
+  return { kind, user, loginId };
+}
+
+function split(text: string): readonly [string, string] {
+  const at = text.indexOf(":");
+  if (at < 0) throw new CodecError("Actor is incomplete");
+  return [text.slice(0, at), text.slice(at + 1)];
+}

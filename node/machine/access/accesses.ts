@@ -1,0 +1,94 @@
+import { unreachable } from "../assert.ts";
+import type { Command, HistoryOperation, KeyRange, Operation } from "../commands.ts";
+import { EMPTY } from "../key-range.ts";
+import type { Capability, Verb } from "./objects.ts";
+
+/** One thing a request touches. A request is allowed when all of its accesses are. */
+export type Access =
+  | { readonly type: Verb; readonly range: KeyRange }
+  /** A lease, without a look at its keys. Every user may. */
+  | { readonly type: "lease" }
+  /** The keys that are attached to a lease, or to any lease. */
+  | { readonly type: "leaseKeys"; readonly verb: Verb; readonly id: bigint | "all" }
+  /** Members and the state of the node, without keys or values. Every user may. */
+  | { readonly type: "status" }
+  | { readonly type: Capability }
+  /** What no capability allows. */
+  | { readonly type: "root" };
+
+/** Everything that a command touches, in both branches of a txn. */
+export function accessesOf(command: Command | HistoryOperation): readonly Access[] {
+  switch (command.type) {
+    case "put":
+    case "range":
+    case "delete":
+    case "touch":
+    case "txn":
+      return collect(command, []);
+    case "history":
+      return [{ type: "read", range: { key: command.key, rangeEnd: EMPTY } }];
+    case "compact":
+      return [{ type: "compact" }];
+    case "leaseGrant":
+      return [{ type: "lease" }];
+    case "leaseRevoke":
+      return [owning(command.id)];
+    case "leaseKeepAlive":
+      return command.ids.map(owning);
+    case "leaseTimeToLive":
+      return [command.keys ? { type: "leaseKeys", verb: "read", id: command.id } : { type: "lease" }];
+    case "publish":
+    case "alarm":
+    case "raiseVersion":
+      return [{ type: "operate" }];
+    case "access":
+      // What more it needs depends on the objects that it replaces: see `mayChange`.
+      return [{ type: "status" }];
+    case "found":
+    case "leaseExpire":
+    case "expireRows":
+    case "advanceTime":
+    case "loginKey":
+    case "tokensUsed":
+      return [{ type: "root" }];
+    default:
+      return unreachable(command);
+  }
+}
+
+/** A lease belongs to those who may delete all of its keys. */
+function owning(id: bigint): Access {
+  return { type: "leaseKeys", verb: "delete", id };
+}
+
+/** Returning or keeping the old row is a read. A lease or a time to live removes the row later, so it is a delete. */
+function collect(operation: Operation, into: Access[]): Access[] {
+  switch (operation.type) {
+    case "range":
+      into.push({ type: "read", range: operation });
+      return into;
+    case "put": {
+      const range = { key: operation.key, rangeEnd: EMPTY };
+      into.push({ type: "write", range });
+      if (operation.previous || operation.ignoreValue) into.push({ type: "read", range });
+      if (operation.lease !== 0n || operation.ttlMs !== undefined) into.push({ type: "delete", range });
+      if (operation.lease !== 0n) into.push(owning(operation.lease));
+      return into;
+    }
+    case "delete":
+      into.push({ type: "delete", range: operation });
+      if (operation.previous) into.push({ type: "read", range: operation });
+      return into;
+    case "touch": {
+      const range = { key: operation.key, rangeEnd: EMPTY };
+      into.push({ type: "write", range });
+      if (operation.ttlMs !== 0) into.push({ type: "delete", range });
+      return into;
+    }
+    case "txn":
+      for (const compare of operation.compares) into.push({ type: "read", range: compare });
+      for (const each of operation.success) collect(each, into);
+      for (const each of operation.failure) collect(each, into);
+      return into;
+  }
+}

@@ -1,0 +1,120 @@
+import type { RefusedReason } from "../commands.ts";
+import type { Members } from "../tables/members.ts";
+import { sizeOf } from "./object-fields.ts";
+import { type AccessChange, type AccessCommand, type AccessObject, AUTH_SETTING, ROOT } from "./objects.ts";
+import { ACCESS_LIMITS } from "./shape.ts";
+import type { AccessTable } from "./table.ts";
+
+const DAY_MS = 86_400_000;
+/** Logins survive one restart of the member that signed them. */
+const LOGIN_KEYS_KEPT = 2;
+
+/** The start of the day in UTC, unix ms. */
+export function dayOf(timeMs: number): number {
+  return timeMs - (timeMs % DAY_MS);
+}
+
+/** Applies a command that its actor may give. @returns why it was refused, or undefined. */
+export function applyAccess(
+  table: AccessTable,
+  members: Members,
+  command: AccessCommand,
+  wallTimeMs: number,
+): RefusedReason | undefined {
+  switch (command.type) {
+    case "access":
+      return command.epoch === table.epoch ? applyChange(table, command) : "accessChanged";
+    case "loginKey": {
+      const { member: name, publicKey } = command;
+      if (!members.has(name)) return "unknownMember";
+      const keys = [...new Set([publicKey, ...(table.get("loginKeys", name)?.keys ?? [])])].slice(0, LOGIN_KEYS_KEPT);
+      table.put({ kind: "loginKeys", name, keys, epoch: table.epoch });
+      return undefined;
+    }
+    case "tokensUsed":
+      for (const token of command.ids.map((id) => table.get("token", id)))
+        if (token !== undefined) table.put({ ...token, lastUsedMs: Math.max(token.lastUsedMs, dayOf(wallTimeMs)) });
+      return undefined;
+  }
+}
+
+/** Applies all of a change, or nothing. @returns why it was refused, or undefined. */
+export function applyChange(table: AccessTable, change: AccessChange): RefusedReason | undefined {
+  const after = stateAfter(table, change);
+  const refused = missingReference(change, after) ?? lockout(table, change, after) ?? excess(table, change);
+  if (refused !== undefined) return refused;
+  table.epoch += 1;
+  if (!onlyEnables(change)) table.authRevision += 1;
+  for (const object of change.puts) table.put({ ...object, epoch: table.epoch });
+  for (const { kind, name } of change.deletes) {
+    table.delete(kind, name);
+    if (kind === "user") for (const token of table.tokensOf(name)) table.delete("token", token.name);
+    if (kind === "role") takeFromUsers(table, name);
+  }
+  return undefined;
+}
+
+type Lookup = <K extends AccessObject["kind"]>(
+  kind: K,
+  name: string,
+) => Extract<AccessObject, { readonly kind: K }> | undefined;
+
+function stateAfter(table: AccessTable, { puts, deletes }: AccessChange): Lookup {
+  const changed = new Map<string, AccessObject | undefined>();
+  for (const object of puts) changed.set(`${object.kind} ${object.name}`, object);
+  for (const { kind, name } of deletes) changed.set(`${kind} ${name}`, undefined);
+  const lookup = (kind: AccessObject["kind"], name: string): AccessObject | undefined =>
+    changed.has(`${kind} ${name}`) ? changed.get(`${kind} ${name}`) : table.get(kind, name);
+  return lookup as Lookup;
+}
+
+function missingReference({ puts }: AccessChange, after: Lookup): RefusedReason | undefined {
+  for (const object of puts) {
+    if (object.kind === "token" && after("user", object.user) === undefined) return "userNotFound";
+    if (object.kind === "user" && object.roles.some((role) => role !== ROOT && after("role", role) === undefined))
+      return "roleNotFound";
+  }
+  return undefined;
+}
+
+/** While auth is on there is a user root with the role root, as in etcd. */
+function lockout(table: AccessTable, { deletes }: AccessChange, after: Lookup): RefusedReason | undefined {
+  if (after("setting", AUTH_SETTING)?.value !== "on") return undefined;
+  const root = after("user", ROOT);
+  const keepsRole = !deletes.some(({ kind, name }) => kind === "role" && name === ROOT);
+  if (root?.disabled === false && root.roles.includes(ROOT) && keepsRole) return undefined;
+  if (table.mode === "on") return "rootRequired";
+  return root === undefined || root.disabled ? "rootUserMissing" : "rootRoleMissing";
+}
+
+/** Only growth is refused, so that rights can always be taken away. */
+function excess(table: AccessTable, { puts, deletes }: AccessChange): RefusedReason | undefined {
+  const gone = [...puts, ...deletes].flatMap(({ kind, name }) => table.get(kind, name) ?? []);
+  const exceeds = (now: number, max: number, weigh: (object: AccessObject) => number): boolean => {
+    const sum = (objects: readonly AccessObject[]): number => objects.reduce((total, each) => total + weigh(each), 0);
+    const growth = sum(puts) - sum(gone);
+    return growth > 0 && now + growth > max;
+  };
+  const kinds = [...new Set(puts.map(({ kind }) => kind))];
+  const owners = [...new Set(puts.flatMap((object) => (object.kind === "token" ? object.user : [])))];
+  const { bytes, objects, tokensOfUser } = ACCESS_LIMITS;
+  const isFull =
+    exceeds(table.bytes, bytes, sizeOf) ||
+    kinds.some((kind) => exceeds(table.count(kind), objects[kind], (each) => Number(each.kind === kind))) ||
+    owners.some((user) =>
+      exceeds(table.tokensOf(user).length, tokensOfUser, (each) => Number(each.kind === "token" && each.user === user)),
+    );
+  return isFull ? "accessFull" : undefined;
+}
+
+function onlyEnables({ puts, deletes }: AccessChange): boolean {
+  const enables = (object: AccessObject): boolean =>
+    object.kind === "setting" && object.name === AUTH_SETTING && object.value !== "off";
+  return deletes.length === 0 && puts.every(enables);
+}
+
+function takeFromUsers(table: AccessTable, role: string): void {
+  for (const user of table.all("user"))
+    if (user.roles.includes(role))
+      table.put({ ...user, roles: user.roles.filter((name) => name !== role), epoch: table.epoch });
+}

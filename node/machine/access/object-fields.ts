@@ -1,0 +1,119 @@
+/** Users, roles and tokens as bytes. Log entries and pages use the same layout: u8 kind │ name │ the fields of the kind. */
+import { type FieldReader, FieldWriter } from "../fields.ts";
+import { type AccessObject, CAPABILITIES, type Kind, type LoginKeys, type Token, VERBS } from "./objects.ts";
+
+/** The place in this list is stored: append only. */
+export const KINDS: readonly Kind[] = ["role", "user", "token", "setting", "loginKeys"];
+
+export function writeObject(writer: FieldWriter, object: AccessObject | LoginKeys): void {
+  writer.u8(KINDS.indexOf(object.kind)).string(object.name);
+  switch (object.kind) {
+    case "role":
+      writer.u32(bitsOf(object.capabilities, CAPABILITIES)).u32(object.permissions.length);
+      for (const { verbs, key, rangeEnd } of object.permissions)
+        writer.u32(bitsOf(verbs, VERBS)).bytes(key).bytes(rangeEnd);
+      return;
+    case "user":
+      writeNames(writer, object.roles);
+      writer.string(object.passwordHash).string(object.loginId);
+      writer.u8(Number(object.disabled)).u32(object.requestsPerSecond);
+      return;
+    case "token":
+      writer.string(object.user).u8(Number(object.roles !== undefined));
+      if (object.roles !== undefined) writeNames(writer, object.roles);
+      writer.string(object.hash).string(object.description).u8(Number(object.initial));
+      writer.u53(object.createdMs).u53(object.expiresMs).u53(object.lastUsedMs);
+      return;
+    case "setting":
+      writer.string(object.value);
+      return;
+    case "loginKeys":
+      writeNames(writer, object.keys);
+      return;
+  }
+}
+
+/** Keys are copied, because the object outlives the bytes that it is read from. */
+export function readObject(reader: FieldReader): AccessObject | LoginKeys {
+  const kind = KINDS[reader.u8()] ?? reader.fail("has an object of an unknown kind");
+  const name = reader.string();
+  switch (kind) {
+    case "role": {
+      const capabilities = readBits(reader, CAPABILITIES);
+      const permissions = readMany(reader, () => ({
+        verbs: readBits(reader, VERBS),
+        key: new Uint8Array(reader.bytes()),
+        rangeEnd: new Uint8Array(reader.bytes()),
+      }));
+      return { kind, name, capabilities, permissions };
+    }
+    case "user":
+      return {
+        kind,
+        name,
+        roles: readNames(reader),
+        passwordHash: reader.string(),
+        loginId: reader.string(),
+        disabled: readBoolean(reader),
+        requestsPerSecond: reader.u32(),
+      };
+    case "token":
+      return readToken(reader, name);
+    case "setting":
+      return { kind, name, value: reader.string() };
+    case "loginKeys":
+      return { kind, name, keys: readNames(reader) };
+  }
+}
+
+function readToken(reader: FieldReader, name: string): Token {
+  return {
+    kind: "token",
+    name,
+    user: reader.string(),
+    roles: readBoolean(reader) ? readNames(reader) : undefined,
+    hash: reader.string(),
+    description: reader.string(),
+    initial: readBoolean(reader),
+    createdMs: reader.u53(),
+    expiresMs: reader.u53(),
+    lastUsedMs: reader.u53(),
+  };
+}
+
+export function writeNames(writer: FieldWriter, names: readonly string[]): void {
+  writer.u32(names.length);
+  for (const name of names) writer.string(name);
+}
+
+export function readNames(reader: FieldReader): string[] {
+  return readMany(reader, () => reader.string());
+}
+
+function readMany<T>(reader: FieldReader, readOne: () => T): T[] {
+  const count = reader.u32();
+  if (count > reader.remaining) reader.fail(`list of ${count} is longer than what is left`);
+  return Array.from({ length: count }, readOne);
+}
+
+function readBoolean(reader: FieldReader): boolean {
+  const value = reader.u8();
+  return value > 1 ? reader.fail(`has ${value} in place of 0 or 1`) : value === 1;
+}
+
+function bitsOf<T>(chosen: readonly T[], all: readonly T[]): number {
+  return all.reduce((bits, each, place) => (chosen.includes(each) ? bits | (1 << place) : bits), 0);
+}
+
+function readBits<T>(reader: FieldReader, all: readonly T[]): T[] {
+  const bits = reader.u32();
+  if (bits >>> all.length !== 0) reader.fail(`has the unknown rights ${bits}`);
+  return all.filter((_, place) => (bits & (1 << place)) !== 0);
+}
+
+/** The bytes that an object takes in a page. */
+export function sizeOf(object: AccessObject | LoginKeys): number {
+  const writer = new FieldWriter(256);
+  writeObject(writer, object);
+  return writer.length;
+}

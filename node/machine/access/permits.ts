@@ -1,0 +1,58 @@
+import type { Command, KeyRange, RefusedReason } from "../commands.ts";
+import { rangeContains } from "../key-range.ts";
+import type { EntryContext } from "../machine-types.ts";
+import type { Store } from "../store.ts";
+import { type Access, accessesOf } from "./accesses.ts";
+import { mayChange } from "./delegation.ts";
+import type { Verb } from "./objects.ts";
+import { ALL_KEYS, type Rights } from "./rights.ts";
+
+/** The one function that decides what a user may do. Doors ask it to refuse early, and `apply` asks it again. */
+export function permits(store: Store, rights: Rights, access: Access): boolean {
+  switch (access.type) {
+    case "read":
+    case "write":
+    case "delete":
+      return rights.covers(access.type, access.range);
+    case "leaseKeys": {
+      if (rights.covers(access.verb, ALL_KEYS)) return true;
+      const ids = access.id === "all" ? store.leases.withKeys() : [access.id];
+      return ids.every((id) => coversLease(store, rights, access.verb, id));
+    }
+    case "lease":
+    case "status":
+      return true;
+    case "root":
+      return rights.isRoot;
+    default:
+      return rights.has(access.type);
+  }
+}
+
+/** Why the actor of an entry may not do what it says. An entry without one is refused, so a forgotten check fails closed. */
+export function denial(store: Store, command: Command, { actor, wallTimeMs }: EntryContext): RefusedReason | undefined {
+  if (store.access.mode !== "on") return undefined;
+  const rights = actor === undefined ? undefined : store.access.rightsOf(actor, wallTimeMs);
+  if (actor === undefined || rights === undefined) return "unauthenticated";
+  if (!accessesOf(command).every((access) => permits(store, rights, access))) return "permissionDenied";
+  if (command.type !== "access" || command.epoch !== store.access.epoch) return undefined;
+  return mayChange(store.access, actor, rights, command) ? undefined : "beyondOwnRights";
+}
+
+/**
+ * Looking at all keys for each one that is attached would take quadratic time. So a lease remembers ranges in which its
+ * keys lie. That is a fact about the keys and not about anybody's rights: a member that has forgotten it decides the same.
+ */
+function coversLease({ leases, keys }: Store, rights: Rights, verb: Verb, id: bigint): boolean {
+  const bounds = leases.boundsOf(id);
+  const helps = bounds?.ranges.every((range) => rights.covers(verb, range)) === true;
+  const ranges: KeyRange[] = helps ? [...bounds.ranges] : [];
+  for (const slot of helps ? bounds.attachedSince : leases.keysOf(id)) {
+    const key = keys.read(slot);
+    const allowed = rights.rangeAround(verb, key);
+    if (allowed === undefined) return false;
+    if (!ranges.includes(allowed) && !ranges.some((range) => rangeContains(range, key))) ranges.push(allowed);
+  }
+  leases.bound(id, ranges);
+  return true;
+}

@@ -1,0 +1,110 @@
+import type { Bytes, KeyRange } from "../commands.ts";
+import { compareBytes, isOpenEnd, isSingleKey } from "../key-range.ts";
+import { CAPABILITIES, type Capability, type Role, ROOT, type Verb, VERBS } from "./objects.ts";
+
+/** Keys are never empty, so this is the first one. */
+const FIRST_KEY = Uint8Array.of(0);
+export const ALL_KEYS: KeyRange = { key: FIRST_KEY, rangeEnd: Uint8Array.of(0) };
+
+/** A role, prepared for lookups: the ranges of each verb are sorted, have an end, and neither overlap nor touch. */
+export interface RoleRights extends Readonly<Record<Verb, readonly KeyRange[]>> {
+  readonly name: string;
+  readonly capabilities: readonly Capability[];
+}
+
+export const ROOT_RIGHTS: RoleRights = {
+  name: ROOT,
+  capabilities: CAPABILITIES,
+  read: [ALL_KEYS],
+  write: [ALL_KEYS],
+  delete: [ALL_KEYS],
+};
+
+export function rightsOfRole({ name, permissions, capabilities }: Role): RoleRights {
+  if (name === ROOT) return ROOT_RIGHTS;
+  const of = (verb: Verb): KeyRange[] => merged(permissions.filter(({ verbs }) => verbs.includes(verb)));
+  return { name, capabilities, read: of("read"), write: of("write"), delete: of("delete") };
+}
+
+/** What some roles allow together. */
+export class Rights {
+  readonly roles: readonly RoleRights[];
+
+  constructor(roles: readonly RoleRights[]) {
+    this.roles = roles;
+  }
+
+  get isRoot(): boolean {
+    return this.roles.includes(ROOT_RIGHTS);
+  }
+
+  has(capability: Capability): boolean {
+    return this.roles.some(({ capabilities }) => capabilities.includes(capability));
+  }
+
+  /** Whether the verb is allowed on every key that the range could hold. Adjacent ranges add up, also across roles. */
+  covers(verb: Verb, range: KeyRange): boolean {
+    let from = range.key.length === 0 ? FIRST_KEY : range.key;
+    for (;;) {
+      const allowed = this.rangeAround(verb, from);
+      if (allowed === undefined) return false;
+      if (isSingleKey(range) || !endsBefore(allowed, range)) return true;
+      from = allowed.rangeEnd;
+    }
+  }
+
+  /** A range in which the verb is allowed and the key lies. */
+  rangeAround(verb: Verb, key: Bytes): KeyRange | undefined {
+    for (const role of this.roles) {
+      const found = around(role[verb], key);
+      if (found !== undefined) return found;
+    }
+    return undefined;
+  }
+
+  /** Whether the role would add nothing to these rights. */
+  includes(role: RoleRights): boolean {
+    if (this.isRoot) return true;
+    return (
+      role !== ROOT_RIGHTS &&
+      role.capabilities.every((capability) => this.has(capability)) &&
+      VERBS.every((verb) => role[verb].every((range) => this.covers(verb, range)))
+    );
+  }
+}
+
+function around(ranges: readonly KeyRange[], key: Bytes): KeyRange | undefined {
+  let low = 0;
+  let high = ranges.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const range = ranges[middle] as KeyRange;
+    if (compareBytes(key, range.key) < 0) high = middle;
+    else if (isOpenEnd(range.rangeEnd) || compareBytes(key, range.rangeEnd) < 0) return range;
+    else low = middle + 1;
+  }
+  return undefined;
+}
+
+function merged(ranges: readonly KeyRange[]): KeyRange[] {
+  const result: KeyRange[] = [];
+  for (const range of ranges.map(withEnd).sort((a, b) => compareBytes(a.key, b.key))) {
+    const last = result.at(-1);
+    const isApart = last === undefined || (!isOpenEnd(last.rangeEnd) && compareBytes(last.rangeEnd, range.key) < 0);
+    if (isApart) result.push(range);
+    else if (endsBefore(last, range)) result[result.length - 1] = { key: last.key, rangeEnd: range.rangeEnd };
+  }
+  return result;
+}
+
+/** The key that follows a key is that key with a zero byte. */
+function withEnd({ key, rangeEnd }: KeyRange): KeyRange {
+  if (rangeEnd.length > 0) return { key, rangeEnd };
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return { key, rangeEnd: next };
+}
+
+function endsBefore({ rangeEnd: a }: KeyRange, { rangeEnd: b }: KeyRange): boolean {
+  return !isOpenEnd(a) && (isOpenEnd(b) || compareBytes(a, b) < 0);
+}

@@ -1,0 +1,102 @@
+/** What users, roles and tokens may look like. `apply` checks it too, so the limits change with the machine version only. */
+import { compareBytes, isOpenEnd, isSingleKey } from "../key-range.ts";
+import { sizeOf } from "./object-fields.ts";
+import { type AccessChange, type AccessObject, AUTH_MODES, AUTH_SETTING, type Permission } from "./objects.ts";
+
+export const ACCESS_LIMITS = {
+  objects: { user: 100_000, role: 10_000, token: 100_000, setting: 1_000 },
+  permissionsOfRole: 1_000,
+  rolesOfUser: 1_000,
+  /** So that one user cannot use up the tokens of all. */
+  tokensOfUser: 100,
+  requestsPerSecond: 1_000_000_000,
+  /** Characters of a name or a description. */
+  textLength: 256,
+  settingLength: 16_384,
+  objectsOfChange: 1_000,
+  bytesOfChange: 1024 * 1024,
+  bytes: 48 * 1024 * 1024,
+} as const;
+
+const LOGIN_ID = /^[\w-]{1,32}$/;
+/** Terminals act on control characters. Half surrogates and a byte order mark do not survive being written and read. */
+const NOT_PLAIN = /[\p{Cc}\p{Cs}\uFEFF]/u;
+
+/** Says in a sentence what is wrong with a change, whatever the state; undefined if nothing is. */
+export function flawOf({ puts, deletes }: AccessChange): string | undefined {
+  const all = [...puts, ...deletes];
+  if (new Set(all.map(({ kind, name }) => `${kind} ${name}`)).size < all.length) return "An object is changed twice";
+  return (
+    tooMany("objects in one change", all.length, ACCESS_LIMITS.objectsOfChange) ??
+    firstOf(all, ({ name }) => flawOfName(name)) ??
+    firstOf(puts, flawOfObject) ??
+    tooMany(
+      "bytes in one change",
+      puts.reduce((sum, object) => sum + sizeOf(object), 0),
+      ACCESS_LIMITS.bytesOfChange,
+    )
+  );
+}
+
+function flawOfObject(object: AccessObject): string | undefined {
+  switch (object.kind) {
+    case "role":
+      return (
+        tooMany("permissions in a role", object.permissions.length, ACCESS_LIMITS.permissionsOfRole) ??
+        firstOf(object.permissions, flawOfPermission)
+      );
+    case "user":
+      if (!LOGIN_ID.test(object.loginId)) return "The login id is malformed";
+      if (!isNatural(object.requestsPerSecond)) return "The requests per second are no whole number";
+      return (
+        tooMany("requests per second", object.requestsPerSecond, ACCESS_LIMITS.requestsPerSecond) ??
+        flawOfRoles(object.roles) ??
+        flawOfText("hash", object.passwordHash)
+      );
+    case "token":
+      if (![object.createdMs, object.expiresMs, object.lastUsedMs].every(isNatural)) return "A time is out of range";
+      return (
+        flawOfName(object.user) ??
+        flawOfRoles(object.roles ?? []) ??
+        flawOfText("hash", object.hash) ??
+        flawOfText("description", object.description)
+      );
+    case "setting":
+      if (object.name === AUTH_SETTING && !AUTH_MODES.some((mode) => mode === object.value))
+        return `Auth is one of ${AUTH_MODES.join(", ")}`;
+      return flawOfText("setting", object.value, ACCESS_LIMITS.settingLength);
+  }
+}
+
+export function flawOfPermission(permission: Permission): string | undefined {
+  const { verbs, key, rangeEnd } = permission;
+  if (verbs.length === 0) return "A permission has no verb";
+  if (key.length === 0) return "A permission has no key";
+  const hasKeys = isSingleKey(permission) || isOpenEnd(rangeEnd) || compareBytes(key, rangeEnd) < 0;
+  return hasKeys ? undefined : "The range of a permission ends before it begins";
+}
+
+function flawOfRoles(roles: readonly string[]): string | undefined {
+  return tooMany("roles", roles.length, ACCESS_LIMITS.rolesOfUser) ?? firstOf(roles, flawOfName);
+}
+
+function flawOfName(name: string): string | undefined {
+  return name === "" ? "A name is empty" : flawOfText("name", name);
+}
+
+function flawOfText(what: string, text: string, lengthMax: number = ACCESS_LIMITS.textLength): string | undefined {
+  const flaw = tooMany(`characters in a ${what}`, text.length, lengthMax);
+  return flaw ?? (NOT_PLAIN.test(text) ? `A ${what} contains a control character or a byte order mark` : undefined);
+}
+
+function tooMany(what: string, count: number, max: number): string | undefined {
+  return count > max ? `There are ${count} ${what}, at most ${max} are allowed` : undefined;
+}
+
+function isNatural(number: number): boolean {
+  return Number.isSafeInteger(number) && number >= 0;
+}
+
+function firstOf<T>(all: readonly T[], flawOfOne: (one: T) => string | undefined): string | undefined {
+  return all.map(flawOfOne).find((flaw) => flaw !== undefined);
+}

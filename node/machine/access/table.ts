@@ -1,0 +1,191 @@
+import { sizeOf } from "./object-fields.ts";
+import {
+  type Actor,
+  AUTH_MODES,
+  AUTH_SETTING,
+  type AuthMode,
+  type Kind,
+  ROOT,
+  type Stored,
+  type StoredOf,
+} from "./objects.ts";
+import { Rights, rightsOfRole, type RoleRights, ROOT_RIGHTS } from "./rights.ts";
+
+/** Objects in the same bucket share a page of the checkpoint. */
+export const ACCESS_BUCKETS = 1024;
+
+export interface AccessBucket {
+  /** `AccessTable.writes` after its last change; 0 if it is as it was loaded. */
+  readonly stamp: number;
+  readonly objects: readonly Stored[];
+}
+
+/** What the meta of a state says about its table. */
+export interface AccessMeta {
+  readonly epoch: number;
+  readonly authRevision: number;
+  readonly objects: number;
+}
+
+export const NO_ACCESS: AccessMeta = { epoch: 0, authRevision: 1, objects: 0 };
+
+/** What readers see of the table. */
+export type AccessView = Readonly<
+  Pick<
+    AccessTable,
+    "mode" | "epoch" | "authRevision" | "writes" | "get" | "all" | "count" | "tokensOf" | "userOf" | "rightsOf"
+  >
+>;
+
+const ALL_RIGHTS = new Rights([ROOT_RIGHTS]);
+
+/** Users, roles, tokens and settings. It remembers no decision: rights are looked up for every request. */
+export class AccessTable {
+  /** Counts the `access` commands that were applied. */
+  epoch = NO_ACCESS.epoch;
+  /** The same as etcd counts: from 1, and without enabling auth. */
+  authRevision = NO_ACCESS.authRevision;
+  readonly #objects: Readonly<Record<Kind, Map<string, Stored>>> = {
+    role: new Map(),
+    user: new Map(),
+    token: new Map(),
+    setting: new Map(),
+    loginKeys: new Map(),
+  };
+  /** A change replaces its bucket, so a copy of this map is a frozen state. */
+  readonly #buckets = new Map<number, AccessBucket>();
+  readonly #roleRights = new Map<string, RoleRights>();
+  readonly #tokens = new Map<string, readonly StoredOf<"token">[]>();
+  #mode: AuthMode = "off";
+  #writes = 0;
+  #bytes = 0;
+
+  get mode(): AuthMode {
+    return this.#mode;
+  }
+
+  /** Grows with every change of this table. It is not replicated: a table that was loaded starts at 0. */
+  get writes(): number {
+    return this.#writes;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get meta(): AccessMeta {
+    const objects = Object.values(this.#objects).reduce((sum, { size }) => sum + size, 0);
+    return { epoch: this.epoch, authRevision: this.authRevision, objects };
+  }
+
+  get<K extends Kind>(kind: K, name: string): StoredOf<K> | undefined {
+    return this.#objects[kind].get(name) as StoredOf<K> | undefined;
+  }
+
+  /** In no particular order. */
+  all<K extends Kind>(kind: K): StoredOf<K>[] {
+    return [...this.#objects[kind].values()] as StoredOf<K>[];
+  }
+
+  count(kind: Kind): number {
+    return this.#objects[kind].size;
+  }
+
+  /** In no particular order. */
+  tokensOf(user: string): readonly StoredOf<"token">[] {
+    return this.#tokens.get(user) ?? [];
+  }
+
+  /** Undefined if the user or its credential is gone, disabled, or expired by `nowMs` (unix). */
+  userOf(actor: Actor, nowMs: number): StoredOf<"user"> | undefined {
+    if (actor.kind === "member") return undefined;
+    const name = actor.kind === "token" ? this.#ownerOf(actor.id, nowMs) : actor.user;
+    const user = name === undefined ? undefined : this.get("user", name);
+    if (user === undefined || user.disabled) return undefined;
+    return actor.kind === "login" && actor.loginId !== user.loginId ? undefined : user;
+  }
+
+  /** Undefined if the actor proves nobody. */
+  rightsOf(actor: Actor, nowMs: number): Rights | undefined {
+    if (actor.kind === "member") return ALL_RIGHTS;
+    const user = this.userOf(actor, nowMs);
+    if (user === undefined) return undefined;
+    const only = actor.kind === "token" ? this.get("token", actor.id)?.roles : undefined;
+    return this.rightsOfRoles(only === undefined ? user.roles : only.filter((role) => user.roles.includes(role)));
+  }
+
+  rightsOfRoles(names: readonly string[]): Rights {
+    const roles: RoleRights[] = [];
+    for (const name of names) {
+      if (name === ROOT) return ALL_RIGHTS;
+      const role = this.#roleRights.get(name);
+      if (role !== undefined) roles.push(role);
+    }
+    return new Rights(roles);
+  }
+
+  put(object: Stored): void {
+    this.delete(object.kind, object.name);
+    this.#index(object);
+    this.#rewrite(object.name, (objects) => [...objects, object]);
+  }
+
+  delete(kind: Kind, name: string): void {
+    const known = this.get(kind, name);
+    if (known === undefined) return;
+    this.#unindex(known);
+    this.#rewrite(name, (objects) => objects.filter((object) => object !== known));
+  }
+
+  freeze(): ReadonlyMap<number, AccessBucket> {
+    return new Map(this.#buckets);
+  }
+
+  /** Takes a bucket of a checkpoint. */
+  load(bucket: number, objects: readonly Stored[]): void {
+    this.#buckets.set(bucket, { stamp: 0, objects });
+    for (const object of objects) this.#index(object);
+  }
+
+  #ownerOf(id: string, nowMs: number): string | undefined {
+    const token = this.get("token", id);
+    return token === undefined || isExpired(token, nowMs) ? undefined : token.user;
+  }
+
+  #rewrite(name: string, change: (objects: readonly Stored[]) => Stored[]): void {
+    const bucket = accessBucketOf(name);
+    this.#writes += 1;
+    this.#buckets.set(bucket, { stamp: this.#writes, objects: change(this.#buckets.get(bucket)?.objects ?? []) });
+  }
+
+  #index(object: Stored): void {
+    this.#objects[object.kind].set(object.name, object);
+    this.#bytes += sizeOf(object);
+    if (object.kind === "role") this.#roleRights.set(object.name, rightsOfRole(object));
+    if (object.kind === "token") this.#tokens.set(object.user, [...this.tokensOf(object.user), object]);
+    if (object.kind === "setting" && object.name === AUTH_SETTING)
+      this.#mode = AUTH_MODES.find((mode) => mode === object.value) ?? "on";
+  }
+
+  #unindex(object: Stored): void {
+    this.#objects[object.kind].delete(object.name);
+    this.#bytes -= sizeOf(object);
+    if (object.kind === "role") this.#roleRights.delete(object.name);
+    if (object.kind === "setting" && object.name === AUTH_SETTING) this.#mode = "off";
+    if (object.kind !== "token") return;
+    const others = this.tokensOf(object.user).filter((token) => token !== object);
+    if (others.length > 0) this.#tokens.set(object.user, others);
+    else this.#tokens.delete(object.user);
+  }
+}
+
+export function isExpired({ expiresMs }: { readonly expiresMs: number }, nowMs: number): boolean {
+  return expiresMs !== 0 && expiresMs <= nowMs;
+}
+
+/** FNV-1a over the UTF-16 units of the name. */
+export function accessBucketOf(name: string): number {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < name.length; at += 1) hash = Math.imul(hash ^ name.charCodeAt(at), 0x01000193);
+  return ((hash ^ (hash >>> 16)) >>> 0) % ACCESS_BUCKETS;
+}

@@ -1,0 +1,42 @@
+import { applyAccess, applyChange } from "./access/apply.ts";
+import { ACCESS_VERSION, type AccessCommand } from "./access/objects.ts";
+import { flawOf } from "./access/shape.ts";
+import type { AccessTable } from "./access/table.ts";
+import { invariant } from "./assert.ts";
+import type { Command, FoundCommand, RefusedReason } from "./commands.ts";
+import type { Members } from "./tables/members.ts";
+
+type AdminCommand = AccessCommand | Extract<Command, { readonly type: "found" | "publish" | "alarm" }>;
+
+/** Applies a command about the members, or about who may do what. @returns why it was refused, or undefined. */
+export function administer(
+  members: Members,
+  access: AccessTable,
+  command: AdminCommand,
+  wallTimeMs: number,
+): RefusedReason | undefined {
+  switch (command.type) {
+    case "found":
+      members.found(command);
+      addFirstUsers(access, command);
+      return undefined;
+    case "publish": {
+      const { member: id, name, peerUrls, clientUrls } = command;
+      return members.publish({ id, name, peerUrls, clientUrls }) ? undefined : "unknownMember";
+    }
+    case "alarm":
+      if (command.action === "clear") members.clearAlarm(command.member);
+      else if (!members.has(command.member)) return "unknownMember";
+      else members.setAlarm({ member: command.member, alarm: command.alarm });
+      return undefined;
+    default:
+      return applyAccess(access, members, command, wallTimeMs);
+  }
+}
+
+function addFirstUsers(access: AccessTable, { initial }: FoundCommand): void {
+  if (initial === undefined || initial.access.length === 0) return;
+  const change = { puts: initial.access, deletes: [] };
+  const refused = flawOf(change) ?? applyChange(access, change);
+  invariant(refused === undefined && initial.version >= ACCESS_VERSION, "The first users of a cluster are refused");
+}

@@ -1,0 +1,83 @@
+import { readObject, writeObject } from "../access/object-fields.ts";
+import type { Stored } from "../access/objects.ts";
+import { flawOf } from "../access/shape.ts";
+import { ACCESS_BUCKETS, type AccessBucket, accessBucketOf, type AccessTable } from "../access/table.ts";
+import type { Bytes } from "../commands.ts";
+import type { PageBytes } from "../machine-types.ts";
+import type { Meta } from "./meta.ts";
+import { CorruptPageError, PageReader, type PageWriter } from "./page-bytes.ts";
+
+/**
+ * A page of users, roles and tokens, numbered far above those of write sessions: one for each bucket.
+ *
+ *     u8 format version │ u32 objects
+ *     an object: u53 epoch │ its fields (access/object-fields.ts)
+ */
+const ACCESS_PAGE_FORMAT_VERSION = 1;
+export const FIRST_ACCESS_PAGE = 2 ** 43;
+
+export function isAccessPage(number: number): boolean {
+  return number >= FIRST_ACCESS_PAGE && number < FIRST_ACCESS_PAGE + ACCESS_BUCKETS;
+}
+
+/** Pages of a frozen table, one after the other. A bucket that became empty has a page too, to replace the old one. */
+export class AccessPages {
+  readonly #left: (readonly [number, AccessBucket])[];
+  readonly #writer: PageWriter;
+
+  /** `cleanStamp`: changes up to it are in the checkpoint already; −1 for a checkpoint that begins with nothing. */
+  constructor(buckets: ReadonlyMap<number, AccessBucket>, cleanStamp: number, writer: PageWriter) {
+    this.#left = [...buckets]
+      .filter(([, { stamp, objects }]) => (cleanStamp < 0 ? objects.length > 0 : stamp > cleanStamp))
+      .sort(([a], [b]) => b - a);
+    this.#writer = writer;
+  }
+
+  get isDrained(): boolean {
+    return this.#left.length === 0;
+  }
+
+  /** Undefined at the end. */
+  next(): PageBytes | undefined {
+    const next = this.#left.pop();
+    if (next === undefined) return undefined;
+    const [bucket, { objects }] = next;
+    const writer = this.#writer.u8(ACCESS_PAGE_FORMAT_VERSION).u32(objects.length);
+    // Sorted, so that the same state has the same bytes at every member.
+    for (const object of objects.toSorted((a, b) => (idOf(a) < idOf(b) ? -1 : 1)))
+      writeObject(writer.u53(object.epoch), object);
+    return { number: FIRST_ACCESS_PAGE + bucket, bytes: writer.take() };
+  }
+}
+
+/** @throws CorruptPageError */
+export function loadAccessPage(table: AccessTable, number: number, bytes: Bytes): void {
+  const reader = new PageReader(bytes, `Page ${number}`);
+  reader.version(ACCESS_PAGE_FORMAT_VERSION);
+  const bucket = number - FIRST_ACCESS_PAGE;
+  const objects = reader.list(() => ({ epoch: reader.u53(), ...readObject(reader) }));
+  reader.end();
+  for (const object of objects) {
+    if (accessBucketOf(object.name) !== bucket) reader.fail(`has a ${object.kind} of another page`);
+    const flaw = object.kind === "loginKeys" ? undefined : flawOf({ puts: [object], deletes: [] });
+    if (flaw !== undefined) reader.fail(`has a malformed ${object.kind}: ${flaw}`);
+  }
+  if (new Set(objects.map(idOf)).size !== objects.length) reader.fail("has an object twice");
+  table.load(bucket, objects);
+}
+
+/** @throws CorruptPageError when a page is missing: it might be the one that says that auth is on. */
+export function finishAccess(table: AccessTable, { access, cluster }: Meta): void {
+  const { objects } = table.meta;
+  if (objects !== access.objects)
+    throw new CorruptPageError(`Meta tells of ${access.objects} users, roles and tokens, ${objects} are there`);
+  table.epoch = access.epoch;
+  table.authRevision = access.authRevision;
+  // A restored cluster has other members, and accepts no login that those of the backup signed.
+  for (const { name } of table.all("loginKeys"))
+    if (!cluster.members.some(({ id }) => id === name)) table.delete("loginKeys", name);
+}
+
+function idOf({ kind, name }: Stored): string {
+  return `${kind} ${name}`;
+}
