@@ -1,4 +1,5 @@
 import type { ConcordError } from "../../contract/errors.ts";
+import type { AccessObject } from "../../machine/access/objects.ts";
 import type { MachineOptions } from "../../machine/machine.ts";
 import type { NodeHandle } from "../../observability/events.ts";
 import type { CoreOptions } from "../../raft/config.ts";
@@ -43,6 +44,8 @@ export interface MemberOptions {
   readonly initialCluster: readonly FoundingPeer[];
   /** `new`: the first of the list founds the cluster. `existing`: wait to be added. */
   readonly initialClusterState: "new" | "existing";
+  /** The users, roles and settings that a cluster begins with. Called only by the member that founds it, and may throw. */
+  readonly firstUsers?: () => readonly AccessObject[];
   readonly machine: MachineOptions;
   readonly autoCompaction: AutoCompactionPolicy;
   readonly core: Partial<Pick<CoreOptions, "electionTimeoutTicks" | "heartbeatTicks" | "appendBytesMax">>;

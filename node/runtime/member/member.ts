@@ -143,9 +143,10 @@ export class Member {
    */
   found(command: Omit<FoundCommand, "type" | "founder">, done: (error: Error | undefined) => void): void {
     const machine = new Machine(this.#options.machine);
+    const initial = { version: Machine.versionMax, access: this.#options.firstUsers?.() ?? [] };
     machine.apply(
       { index: FOUNDING_INDEX, clusterTimeMs: 0, wallTimeMs: Math.floor(this.#options.environment.wallTime()) },
-      { type: "found", founder: this.founder, ...command },
+      { type: "found", founder: this.founder, initial, ...command },
     );
     this.foundWith(machine, done);
   }
