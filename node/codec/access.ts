@@ -3,9 +3,6 @@ import { type AccessChange, type AccessObject, type Actor, MEMBER } from "../mac
 import { type ByteReader, type ByteWriter, CodecError } from "./bytes.ts";
 import { readCode, readList } from "./command-fields.ts";
 
-/** Longest actor, in bytes of UTF-8. */
-const ACTOR_BYTES_MAX = 1024;
-
 export function writeChange(writer: ByteWriter, { puts, deletes }: AccessChange): void {
   writeObjects(writer, puts);
   writer.u32(deletes.length);
@@ -52,7 +49,8 @@ function restOf(actor: Actor): string {
 }
 
 export function readActor(reader: ByteReader): Actor {
-  const [kind, rest] = split(reader.string(ACTOR_BYTES_MAX));
+  // Of any length, as the name in a certificate is: an entry that can be written but not read would stop every member.
+  const [kind, rest] = split(reader.string(reader.remaining));
   if (kind === "member" && rest === "") return MEMBER;
   if (kind === "certificate") return { kind, user: rest };
   if (kind === "token") return { kind, id: rest };

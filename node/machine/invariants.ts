@@ -72,7 +72,7 @@ function checkLeases({ keys, versions, leases }: Store, leaves: readonly Leaf[])
       const head = keys.head(slot);
       if (versions.isTombstone(head) || versions.lease(head) === 0n) continue;
       attached += 1;
-      invariant(leases.keysOf(versions.lease(head)).includes(slot), "A key does not hang on its lease");
+      invariant(leases.keysOf(versions.lease(head)).has(slot), "A key does not hang on its lease");
     }
   invariant(leases.attachments === attached, "A lease has keys that do not hang on it");
   for (const { id } of leases.list()) invariant(leases.get(id)?.id === id, "A lease is in the wrong bucket");

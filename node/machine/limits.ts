@@ -65,6 +65,7 @@ export function checkCommand(command: Command, limits: MachineLimits): RefusedRe
     case "expireRows":
       return command.rows.length > ROW_EXPIRIES_MAX ? "tooManyOperations" : undefined;
     case "access":
+      if (!areWhole(command.epoch) || command.epoch < 0) return "numberInvalid";
       return flawOf(command) === undefined ? undefined : "accessMalformed";
     case "tokensUsed":
       return command.ids.length > ACCESS_LIMITS.objectsOfChange ? "tooManyOperations" : undefined;

@@ -49,8 +49,8 @@ export function applyChange(table: AccessTable, change: AccessChange): RefusedRe
   for (const { kind, name } of change.deletes) {
     table.delete(kind, name);
     if (kind === "user") for (const token of table.tokensOf(name)) table.delete("token", token.name);
-    if (kind === "role") takeFromUsers(table, name);
   }
+  takeFromUsers(table, new Set(change.deletes.filter(({ kind }) => kind === "role").map(({ name }) => name)));
   return undefined;
 }
 
@@ -113,8 +113,9 @@ function onlyEnables({ puts, deletes }: AccessChange): boolean {
   return deletes.length === 0 && puts.every(enables);
 }
 
-function takeFromUsers(table: AccessTable, role: string): void {
+function takeFromUsers(table: AccessTable, roles: ReadonlySet<string>): void {
+  if (roles.size === 0) return;
   for (const user of table.all("user"))
-    if (user.roles.includes(role))
-      table.put({ ...user, roles: user.roles.filter((name) => name !== role), epoch: table.epoch });
+    if (user.roles.some((name) => roles.has(name)))
+      table.put({ ...user, roles: user.roles.filter((name) => !roles.has(name)), epoch: table.epoch });
 }

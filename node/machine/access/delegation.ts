@@ -8,8 +8,15 @@ import type { AccessTable } from "./table.ts";
  * as good as being root. So the actor's rights must include those of every object, before and after the change.
  */
 export function mayChange(table: AccessTable, actor: Actor, rights: Rights, { puts, deletes }: AccessChange): boolean {
+  if (rights.isRoot) return true;
+  // Each role is compared once, however many of the users have it.
+  const included = new Set<RoleRights>();
+  const isIncluded = (role: RoleRights): boolean => {
+    if (!included.has(role) && rights.includes(role)) included.add(role);
+    return included.has(role);
+  };
   const isWithin = (object: AccessObject | undefined): boolean =>
-    object === undefined || rolesBehind(table, object).every((role) => rights.includes(role));
+    object === undefined || rolesBehind(table, object).every(isIncluded);
   const mayReplace = (old: AccessObject | undefined, next: AccessObject | undefined): boolean =>
     isSelfService(actor, old, next) || (rights.has("access") && isWithin(old) && isWithin(next));
   return (

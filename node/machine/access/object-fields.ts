@@ -111,9 +111,21 @@ function readBits<T>(reader: FieldReader, all: readonly T[]): T[] {
   return all.filter((_, place) => (bits & (1 << place)) !== 0);
 }
 
+const PRINTABLE_ASCII = /^[ -~]*$/;
+
+/** Only its length means something. It skips the encoding of texts, which is most of the time that writing takes. */
+class Measure extends FieldWriter {
+  override string(value: string): this {
+    if (!PRINTABLE_ASCII.test(value)) return super.string(value);
+    this.u32(value.length).reserve(value.length);
+    return this;
+  }
+}
+
+const measure = new Measure(256);
+
 /** The bytes that an object takes in a page. */
 export function sizeOf(object: AccessObject | LoginKeys): number {
-  const writer = new FieldWriter(256);
-  writeObject(writer, object);
-  return writer.length;
+  writeObject(measure.reset(), object);
+  return measure.length;
 }

@@ -1,11 +1,11 @@
 import type { Command, KeyRange, RefusedReason } from "../commands.ts";
-import { rangeContains } from "../key-range.ts";
+import { EMPTY } from "../key-range.ts";
 import type { EntryContext } from "../machine-types.ts";
 import type { Store } from "../store.ts";
 import { type Access, accessesOf } from "./accesses.ts";
 import { mayChange } from "./delegation.ts";
 import type { Verb } from "./objects.ts";
-import { ALL_KEYS, type Rights } from "./rights.ts";
+import { ALL_KEYS, hullOf, type Rights } from "./rights.ts";
 
 /** The one function that decides what a user may do. Doors ask it to refuse early, and `apply` asks it again. */
 export function permits(store: Store, rights: Rights, access: Access): boolean {
@@ -42,17 +42,21 @@ export function denial(store: Store, command: Command, { actor, wallTimeMs }: En
 /**
  * Looking at all keys for each one that is attached would take quadratic time. So a lease remembers ranges in which its
  * keys lie. That is a fact about the keys and not about anybody's rights: a member that has forgotten it decides the same.
+ * The ranges are no wider than the keys need, so that they also serve other users who share the lease.
  */
 function coversLease({ leases, keys }: Store, rights: Rights, verb: Verb, id: bigint): boolean {
   const bounds = leases.boundsOf(id);
   const helps = bounds?.ranges.every((range) => rights.covers(verb, range)) === true;
-  const ranges: KeyRange[] = helps ? [...bounds.ranges] : [];
-  for (const slot of helps ? bounds.attachedSince : leases.keysOf(id)) {
-    const key = keys.read(slot);
-    const allowed = rights.rangeAround(verb, key);
-    if (allowed === undefined) return false;
-    if (!ranges.includes(allowed) && !ranges.some((range) => rangeContains(range, key))) ranges.push(allowed);
-  }
-  leases.bound(id, ranges);
+  if (helps && bounds.attachedSince.size === 0) return true;
+  const hulls = new Map<KeyRange, KeyRange>();
+  const include = (range: KeyRange): boolean => {
+    const allowed = rights.rangeAround(verb, range.key);
+    if (allowed !== undefined) hulls.set(allowed, hullOf(hulls.get(allowed) ?? range, range));
+    return allowed !== undefined;
+  };
+  if (helps) bounds.ranges.forEach(include);
+  for (const slot of helps ? bounds.attachedSince : leases.keysOf(id))
+    if (!include({ key: keys.read(slot), rangeEnd: EMPTY })) return false;
+  leases.bound(id, [...hulls.values()]);
   return true;
 }

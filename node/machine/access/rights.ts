@@ -6,8 +6,11 @@ import { CAPABILITIES, type Capability, type Role, ROOT, type Verb, VERBS } from
 const FIRST_KEY = Uint8Array.of(0);
 export const ALL_KEYS: KeyRange = { key: FIRST_KEY, rangeEnd: Uint8Array.of(0) };
 
-/** A role, prepared for lookups: the ranges of each verb are sorted, have an end, and neither overlap nor touch. */
-export interface RoleRights extends Readonly<Record<Verb, readonly KeyRange[]>> {
+/** The ranges of each verb are sorted, have an end, and neither overlap nor touch. */
+type Ranges = Readonly<Record<Verb, readonly KeyRange[]>>;
+
+/** A role, prepared for lookups. */
+export interface RoleRights extends Ranges {
   readonly name: string;
   readonly capabilities: readonly Capability[];
 }
@@ -29,9 +32,20 @@ export function rightsOfRole({ name, permissions, capabilities }: Role): RoleRig
 /** What some roles allow together. */
 export class Rights {
   readonly roles: readonly RoleRights[];
+  /**
+   * The roles, or their union. Most requests are decided by a few lookups, long before a union would be built. One that
+   * spans many ranges of many roles would take quadratic time without it, so it is built when it has paid for itself.
+   */
+  #searched: readonly Ranges[];
+  #missesUntilUnion: number;
 
   constructor(roles: readonly RoleRights[]) {
     this.roles = roles;
+    this.#searched = roles;
+    this.#missesUntilUnion = roles.reduce(
+      (sum, role) => sum + role.read.length + role.write.length + role.delete.length,
+      0,
+    );
   }
 
   get isRoot(): boolean {
@@ -55,9 +69,11 @@ export class Rights {
 
   /** A range in which the verb is allowed and the key lies. */
   rangeAround(verb: Verb, key: Bytes): KeyRange | undefined {
-    for (const role of this.roles) {
-      const found = around(role[verb], key);
+    if (this.#missesUntilUnion < 0 && this.#searched.length > 1) this.#searched = [unionOf(this.roles)];
+    for (const ranges of this.#searched) {
+      const found = around(ranges[verb], key);
       if (found !== undefined) return found;
+      this.#missesUntilUnion -= 1;
     }
     return undefined;
   }
@@ -71,6 +87,17 @@ export class Rights {
       VERBS.every((verb) => role[verb].every((range) => this.covers(verb, range)))
     );
   }
+}
+
+/** The smallest range that contains both. */
+export function hullOf(first: KeyRange, second: KeyRange): KeyRange {
+  const [a, b] = [withEnd(first), withEnd(second)];
+  return { key: compareBytes(a.key, b.key) < 0 ? a.key : b.key, rangeEnd: endsBefore(a, b) ? b.rangeEnd : a.rangeEnd };
+}
+
+function unionOf(roles: readonly Ranges[]): Ranges {
+  const of = (verb: Verb): KeyRange[] => merged([...new Set(roles)].flatMap((role) => role[verb]));
+  return { read: of("read"), write: of("write"), delete: of("delete") };
 }
 
 function around(ranges: readonly KeyRange[], key: Bytes): KeyRange | undefined {

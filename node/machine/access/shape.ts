@@ -7,8 +7,9 @@ export const ACCESS_LIMITS = {
   objects: { user: 100_000, role: 10_000, token: 100_000, setting: 1_000 },
   permissionsOfRole: 1_000,
   rolesOfUser: 1_000,
-  /** So that one user cannot use up the tokens of all. */
+  /** Users create their own tokens. These two keep one of them from using up the room of all. */
   tokensOfUser: 100,
+  bytesOfToken: 8 * 1024,
   requestsPerSecond: 1_000_000_000,
   /** Characters of a name or a description. */
   textLength: 256,
@@ -59,7 +60,8 @@ function flawOfObject(object: AccessObject): string | undefined {
         flawOfName(object.user) ??
         flawOfRoles(object.roles ?? []) ??
         flawOfText("hash", object.hash) ??
-        flawOfText("description", object.description)
+        flawOfText("description", object.description) ??
+        tooMany("bytes in a token", sizeOf(object), ACCESS_LIMITS.bytesOfToken)
       );
     case "setting":
       if (object.name === AUTH_SETTING && !AUTH_MODES.some((mode) => mode === object.value))

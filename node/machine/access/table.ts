@@ -52,8 +52,7 @@ export class AccessTable {
     setting: new Map(),
     loginKeys: new Map(),
   };
-  /** A change replaces its bucket, so a copy of this map is a frozen state. */
-  readonly #buckets = new Map<number, AccessBucket>();
+  readonly #buckets = new Map<number, { readonly stamp: number; readonly objects: Set<Stored> }>();
   readonly #roleRights = new Map<string, RoleRights>();
   readonly #tokens = new Map<string, readonly StoredOf<"token">[]>();
   #mode: AuthMode = "off";
@@ -111,7 +110,9 @@ export class AccessTable {
     const user = this.userOf(actor, nowMs);
     if (user === undefined) return undefined;
     const only = actor.kind === "token" ? this.get("token", actor.id)?.roles : undefined;
-    return this.rightsOfRoles(only === undefined ? user.roles : only.filter((role) => user.roles.includes(role)));
+    if (only === undefined) return this.rightsOfRoles(user.roles);
+    const granted = new Set(user.roles);
+    return this.rightsOfRoles(only.filter((role) => granted.has(role)));
   }
 
   rightsOfRoles(names: readonly string[]): Rights {
@@ -127,23 +128,25 @@ export class AccessTable {
   put(object: Stored): void {
     this.delete(object.kind, object.name);
     this.#index(object);
-    this.#rewrite(object.name, (objects) => [...objects, object]);
+    this.#bucketToChange(object.name).add(object);
   }
 
   delete(kind: Kind, name: string): void {
     const known = this.get(kind, name);
     if (known === undefined) return;
     this.#unindex(known);
-    this.#rewrite(name, (objects) => objects.filter((object) => object !== known));
+    this.#bucketToChange(name).delete(known);
   }
 
   freeze(): ReadonlyMap<number, AccessBucket> {
-    return new Map(this.#buckets);
+    return new Map(
+      [...this.#buckets].map(([number, { stamp, objects }]) => [number, { stamp, objects: [...objects] }]),
+    );
   }
 
   /** Takes a bucket of a checkpoint. */
   load(bucket: number, objects: readonly Stored[]): void {
-    this.#buckets.set(bucket, { stamp: 0, objects });
+    this.#buckets.set(bucket, { stamp: 0, objects: new Set(objects) });
     for (const object of objects) this.#index(object);
   }
 
@@ -152,10 +155,12 @@ export class AccessTable {
     return token === undefined || isExpired(token, nowMs) ? undefined : token.user;
   }
 
-  #rewrite(name: string, change: (objects: readonly Stored[]) => Stored[]): void {
+  #bucketToChange(name: string): Set<Stored> {
     const bucket = accessBucketOf(name);
+    const objects = this.#buckets.get(bucket)?.objects ?? new Set();
     this.#writes += 1;
-    this.#buckets.set(bucket, { stamp: this.#writes, objects: change(this.#buckets.get(bucket)?.objects ?? []) });
+    this.#buckets.set(bucket, { stamp: this.#writes, objects });
+    return objects;
   }
 
   #index(object: Stored): void {

@@ -5,7 +5,7 @@ import { ACCESS_BUCKETS, type AccessBucket, accessBucketOf, type AccessTable } f
 import type { Bytes } from "../commands.ts";
 import type { PageBytes } from "../machine-types.ts";
 import type { Meta } from "./meta.ts";
-import { CorruptPageError, PageReader, type PageWriter } from "./page-bytes.ts";
+import { CorruptPageError, PageReader, PageWriter } from "./page-bytes.ts";
 
 /**
  * A page of users, roles and tokens, numbered far above those of write sessions: one for each bucket.
@@ -42,16 +42,32 @@ export class AccessPages {
     const next = this.#left.pop();
     if (next === undefined) return undefined;
     const [bucket, { objects }] = next;
-    const writer = this.#writer.u8(ACCESS_PAGE_FORMAT_VERSION).u32(objects.length);
-    // Sorted, so that the same state has the same bytes at every member.
-    for (const object of objects.toSorted((a, b) => (idOf(a) < idOf(b) ? -1 : 1)))
-      writeObject(writer.u53(object.epoch), object);
-    return { number: FIRST_ACCESS_PAGE + bucket, bytes: writer.take() };
+    return { number: FIRST_ACCESS_PAGE + bucket, bytes: encodePage(this.#writer, objects) };
   }
 }
 
 /** @throws CorruptPageError */
 export function loadAccessPage(table: AccessTable, number: number, bytes: Bytes): void {
+  table.load(number - FIRST_ACCESS_PAGE, decodePage(number, bytes));
+}
+
+/** @throws CorruptPageError */
+export function withoutLoginKeys(number: number, bytes: Bytes): { readonly bytes: Bytes; readonly dropped: number } {
+  const objects = decodePage(number, bytes);
+  const kept = objects.filter(({ kind }) => kind !== "loginKeys");
+  const dropped = objects.length - kept.length;
+  return { bytes: dropped === 0 ? bytes : encodePage(new PageWriter(), kept), dropped };
+}
+
+function encodePage(writer: PageWriter, objects: readonly Stored[]): Uint8Array {
+  writer.u8(ACCESS_PAGE_FORMAT_VERSION).u32(objects.length);
+  // Sorted, so that the same state has the same bytes at every member.
+  for (const object of objects.toSorted((a, b) => (idOf(a) < idOf(b) ? -1 : 1)))
+    writeObject(writer.u53(object.epoch), object);
+  return writer.take();
+}
+
+function decodePage(number: number, bytes: Bytes): Stored[] {
   const reader = new PageReader(bytes, `Page ${number}`);
   reader.version(ACCESS_PAGE_FORMAT_VERSION);
   const bucket = number - FIRST_ACCESS_PAGE;
@@ -63,19 +79,16 @@ export function loadAccessPage(table: AccessTable, number: number, bytes: Bytes)
     if (flaw !== undefined) reader.fail(`has a malformed ${object.kind}: ${flaw}`);
   }
   if (new Set(objects.map(idOf)).size !== objects.length) reader.fail("has an object twice");
-  table.load(bucket, objects);
+  return objects;
 }
 
 /** @throws CorruptPageError when a page is missing: it might be the one that says that auth is on. */
-export function finishAccess(table: AccessTable, { access, cluster }: Meta): void {
+export function finishAccess(table: AccessTable, { access }: Meta): void {
   const { objects } = table.meta;
   if (objects !== access.objects)
     throw new CorruptPageError(`Meta tells of ${access.objects} users, roles and tokens, ${objects} are there`);
   table.epoch = access.epoch;
   table.authRevision = access.authRevision;
-  // A restored cluster has other members, and accepts no login that those of the backup signed.
-  for (const { name } of table.all("loginKeys"))
-    if (!cluster.members.some(({ id }) => id === name)) table.delete("loginKeys", name);
 }
 
 function idOf({ kind, name }: Stored): string {

@@ -226,7 +226,7 @@ describe("a load refuses", () => {
       "has format version 9",
     ],
     ["another format of meta", () => pages, Uint8Array.of(9), "Meta: has format version 9"],
-    ["a newer machine version", () => pages, meta.with(1, 9), "Meta: is of machine version 9, this member runs 1 to 1"],
+    ["a newer machine version", () => pages, meta.with(1, 9), "Meta: is of machine version 9, this member runs 1 to 2"],
   ])("%s", (_name, given, givenMeta, message) => {
     const loading = (): unknown => load(given(), givenMeta);
     expect(loading).toThrow(CorruptPageError);

@@ -1,5 +1,6 @@
 import type { Member } from "../commands.ts";
 import { Machine, type MachineOptions, type MachineRestorer } from "../machine.ts";
+import { isAccessPage, withoutLoginKeys } from "./access-pages.ts";
 import { decodeMeta, encodeMeta, type Meta } from "./meta.ts";
 import { CorruptPageError } from "./page-bytes.ts";
 import { isRecordPage } from "./write-record-pages.ts";
@@ -32,7 +33,7 @@ const FRESH_REVISION = 1;
 /**
  * Builds the machine of a new cluster from the state of another one. Leases and rows keep the time they have left: the
  * cluster's time resumes where it stopped. Idempotency keys and write sessions are dropped: their responses refer to
- * revisions of the old cluster.
+ * revisions of the old cluster. Users, roles and API tokens stay. Logins end, even where a member gets its old id again.
  *
  * @param metaBytes - of that state: its pages are read by what it says
  * @throws CorruptPageError
@@ -47,11 +48,17 @@ export function machineRestorer(
   if (!Number.isSafeInteger(meta.revision + bump))
     throw new CorruptPageError(`Meta has revision ${meta.revision}, to which ${bump} cannot be added`);
   const loader = Machine.loader(options, bump);
+  let { objects } = meta.access;
   return {
     page: (number, bytes) => {
-      if (!isRecordPage(number) && !isSessionPage(number)) loader.page(number, bytes);
+      if (isAccessPage(number)) {
+        const page = withoutLoginKeys(number, bytes);
+        objects -= page.dropped;
+        loader.page(number, page.bytes);
+      } else if (!isRecordPage(number) && !isSessionPage(number)) loader.page(number, bytes);
     },
-    finish: () => loader.finish(encodeMeta(restoredMeta(meta, bump, restoration))),
+    finish: () =>
+      loader.finish(encodeMeta({ ...restoredMeta(meta, bump, restoration), access: { ...meta.access, objects } })),
   };
 }
 

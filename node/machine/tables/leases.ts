@@ -48,6 +48,7 @@ export interface LeaseBounds {
 
 /** Fewer keys are looked at faster than their bounds are kept. */
 const BOUNDED_KEYS_MIN = 4;
+const NO_KEYS: ReadonlySet<number> = new Set();
 
 /** What readers see of the leases. */
 export type LeaseView = Pick<Leases, "count" | "get" | "list" | "due">;
@@ -147,8 +148,8 @@ export class Leases {
   }
 
   /** Slots of the keys that hang on it, in no particular order. */
-  keysOf(id: bigint): Iterable<number> {
-    return this.#keys.get(id) ?? [];
+  keysOf(id: bigint): ReadonlySet<number> {
+    return this.#keys.get(id) ?? NO_KEYS;
   }
 
   keyCount(id: bigint): number {
