@@ -81,7 +81,7 @@ export async function carryOut(request: SessionRequest, settings: CallSettings, 
       return { revision: services.header().revision, reply: { type: "writeRevision", writtenAt } };
     }
     case "status":
-      return { revision: services.header().revision, reply: { type: "status", status: storeStatus(context) } };
+      return { revision: services.header().revision, reply: { type: "status", status: await storeStatus(context) } };
     default:
       if (isContestRequest(request)) return contestCall(request, settings, context);
       return leaseCall(request, settings, context);
@@ -194,12 +194,12 @@ function tokenOf({ fencingToken }: { readonly fencingToken: number }): number {
 }
 
 /** State of this member, for clients. */
-export function storeStatus({
+export async function storeStatus({
   services,
   principal,
   version,
-}: Pick<CallContext, "services" | "principal" | "version">): SessionStatus {
-  const info = services.cluster.info(principal);
+}: Pick<CallContext, "services" | "principal" | "version">): Promise<SessionStatus> {
+  const info = await services.cluster.info(principal);
   return {
     ...info,
     version,

@@ -69,6 +69,7 @@ export function cameThroughFile(socket: Socket): void {
 export function connectionFacts(socket: Socket): ConnectionFacts {
   const secure = socket instanceof TLSSocket;
   return {
+    address: socket.remoteAddress,
     local: !secure && (throughFile.has(socket) || isLoopback(socket.remoteAddress)),
     secure,
     certificate: secure && socket.authorized ? rememberedCertificate(socket.getPeerCertificate()) : undefined,

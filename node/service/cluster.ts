@@ -1,8 +1,9 @@
 import type { AddLearnerRequest, GrantRequest, RestoreRequest } from "../contract/admin.ts";
 import { ConcordError } from "../contract/errors.ts";
+import type { Access } from "../machine/access/accesses.ts";
 import { isUnclaimed, type Member } from "../machine/commands.ts";
 import type { NodeApi, NodeInfo, RequestOptions } from "../runtime/node-api.ts";
-import { authorize, type Access } from "./authorize.ts";
+import type { Authority } from "./access/authority.ts";
 import type { Principal } from "./principal.ts";
 import { answerOf } from "./refusals.ts";
 
@@ -13,35 +14,38 @@ const OPERATE: readonly Access[] = [{ type: "operate" }];
 /** Members, founding and leadership. */
 export class ClusterService {
   readonly #node: NodeApi;
+  readonly #authority: Authority;
   readonly #ownName: string;
 
-  constructor(node: NodeApi, ownName: string) {
+  constructor(node: NodeApi, authority: Authority, ownName: string) {
     this.#node = node;
+    this.#authority = authority;
     this.#ownName = ownName;
   }
 
-  /** What this member knows by itself; never waits. */
-  info(principal: Principal): NodeInfo {
-    authorize(principal, [{ type: "status" }]);
+  /** What this member knows by itself; it needs no leader. */
+  async info(principal: Principal): Promise<NodeInfo> {
+    await this.#authority.authorize(principal, [{ type: "status" }]);
     return this.#node.info();
   }
 
   /** The same for the admin API, whose answer says more than clients need. */
-  details(principal: Principal): NodeInfo {
-    authorize(principal, [{ type: "monitor" }]);
+  async details(principal: Principal): Promise<NodeInfo> {
+    await this.#authority.authorize(principal, [{ type: "monitor" }]);
     return this.#node.info();
   }
 
   /** @param linearizable - as the quorum sees them, instead of as this member does. */
   async members(principal: Principal, linearizable: boolean, options?: RequestOptions): Promise<readonly Member[]> {
-    authorize(principal, [{ type: "status" }]);
-    if (linearizable) await this.#node.barrier(options);
+    await this.#authority.reading(principal, [{ type: "status" }], async () => {
+      if (linearizable) await this.#node.barrier(options);
+    });
     return this.#node.info().members;
   }
 
   /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` when the grant is meant for another member than this one. */
   async grant(principal: Principal, request: GrantRequest): Promise<void> {
-    authorize(principal, OPERATE);
+    await this.#authority.authorize(principal, OPERATE);
     if (request.memberName !== this.#ownName) {
       throw new ConcordError(
         "CONCORD_INVALID_ARGUMENT",
@@ -57,7 +61,7 @@ export class ClusterService {
    * @throws ConcordError `CONCORD_ALREADY_FOUNDED`, `CONCORD_INVALID_ARGUMENT`
    */
   async restore(principal: Principal, request: RestoreRequest, snapshot: AsyncIterable<Uint8Array>): Promise<void> {
-    authorize(principal, OPERATE);
+    await this.#authority.authorize(principal, OPERATE);
     const { memberId } = this.#node.info();
     if (request.memberName !== this.#ownName || request.memberId !== memberId) {
       throw new ConcordError(
@@ -74,7 +78,7 @@ export class ClusterService {
     request: AddLearnerRequest,
     options?: RequestOptions,
   ): Promise<readonly Member[]> {
-    authorize(principal, OPERATE);
+    await this.#authority.authorizeNow(principal, OPERATE, options);
     requirePeerUrls(request.peerUrls);
     return this.#node.addLearner(request, options);
   }
@@ -89,7 +93,7 @@ export class ClusterService {
     request: { readonly learner: boolean; readonly peerUrls: readonly string[] },
     options?: RequestOptions,
   ): Promise<readonly Member[]> {
-    authorize(principal, OPERATE);
+    await this.#authority.authorizeNow(principal, OPERATE, options);
     requirePeerUrls(request.peerUrls);
     return this.#node.addMember(request, options);
   }
@@ -107,9 +111,8 @@ export class ClusterService {
     peerUrls: readonly string[],
     options?: RequestOptions,
   ): Promise<readonly Member[]> {
-    authorize(principal, OPERATE);
+    await this.#authority.reading(principal, OPERATE, () => this.#node.barrier(options));
     requirePeerUrls(peerUrls);
-    await this.#node.barrier(options);
     const { members } = this.#node.info();
     const known = members.find((member) => member.id === id);
     if (known === undefined) throw new ConcordError("CONCORD_MEMBER_NOT_FOUND");
@@ -120,23 +123,33 @@ export class ClusterService {
     if (isUnclaimed(known)) return this.#node.expectAt(id, peerUrls, options);
     if (!known.joined) throw new ConcordError("CONCORD_CHANGE_IN_PROGRESS", "the member is only just joining");
     const { name, clientUrls } = known;
-    answerOf(await this.#node.propose({ type: "publish", member: id, name, peerUrls, clientUrls }, options), "ok");
+    const command = { type: "publish", member: id, name, peerUrls, clientUrls } as const;
+    const outcome = await this.#authority.writing(principal, command, ({ actor }) =>
+      this.#node.propose(command, { ...options, actor }),
+    );
+    answerOf(outcome, "ok");
     return members.map((member) => (member.id === id ? { ...member, peerUrls } : member));
   }
 
-  promote(principal: Principal, id: string, options?: RequestOptions): Promise<readonly Member[]> {
-    authorize(principal, OPERATE);
+  async promote(principal: Principal, id: string, options?: RequestOptions): Promise<readonly Member[]> {
+    await this.#authority.authorizeNow(principal, OPERATE, options);
     return this.#node.promote(id, options);
   }
 
-  remove(principal: Principal, id: string, options?: RequestOptions): Promise<readonly Member[]> {
-    authorize(principal, OPERATE);
+  async remove(principal: Principal, id: string, options?: RequestOptions): Promise<readonly Member[]> {
+    await this.#authority.authorizeNow(principal, OPERATE, options);
     return this.#node.remove(id, options);
   }
 
-  transfer(principal: Principal, to: string, options?: RequestOptions): Promise<string> {
-    authorize(principal, OPERATE);
+  async transfer(principal: Principal, to: string, options?: RequestOptions): Promise<string> {
+    await this.#authority.authorizeNow(principal, OPERATE, options);
     return this.#node.transfer(to, options);
+  }
+
+  /** Ends the way back to older releases. @returns the machine version. @throws ConcordError `CONCORD_MEMBERS_TOO_OLD` */
+  async raiseVersion(principal: Principal, options?: RequestOptions): Promise<number> {
+    await this.#authority.authorizeNow(principal, OPERATE, options);
+    return this.#node.raiseVersion(options);
   }
 }
 

@@ -8,6 +8,7 @@ import type { Idempotency } from "../machine/machine-types.ts";
 import { KEY_DIGEST_BYTES, REQUEST_DIGEST_BYTES } from "../machine/tables/write-records.ts";
 import { SESSION_WINDOW } from "../machine/tables/write-sessions.ts";
 import type { ProposeOptions, RequestOptions } from "../runtime/node-api.ts";
+import type { Identity } from "./access/authority.ts";
 import type { Principal } from "./principal.ts";
 
 /** Longest idempotency key, bytes. */
@@ -35,7 +36,7 @@ export interface IdempotencyLimits {
   readonly budgetBytes: number;
 }
 
-/** Gives writes their idempotency. */
+/** Gives writes their actor and their idempotency. */
 export class IdempotencyKeys {
   readonly #options: { readonly idempotency: IdempotencyLimits };
 
@@ -47,12 +48,17 @@ export class IdempotencyKeys {
    * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a key or a place in a session that cannot be, or a command with an
    *   invalid number.
    */
-  options(principal: Principal, command: Command, options: WriteOptions = {}): ProposeOptions {
+  options(
+    principal: Principal,
+    { actor, user }: Identity,
+    command: Command,
+    options: WriteOptions = {},
+  ): ProposeOptions {
     const { idempotencyKey, sessionWrite, ...rest } = options;
     const name = nameOf(idempotencyKey, sessionWrite);
-    if (name === undefined) return rest;
-    const request = digest(REQUEST_DIGEST_BYTES, actorOf(principal), encoded(command));
-    return { ...rest, idempotency: { ...name, request, ...this.#options.idempotency } };
+    if (name === undefined) return actor === undefined ? rest : { ...rest, actor };
+    const request = digest(REQUEST_DIGEST_BYTES, writerOf(principal, user?.name), encoded(command));
+    return { ...rest, actor, idempotency: { ...name, request, ...this.#options.idempotency } };
   }
 }
 
@@ -95,7 +101,9 @@ function encoded(command: Command): Uint8Array {
   }
 }
 
-function actorOf(principal: Principal): Uint8Array {
+/** Without a token it is what older releases compute, so that their members recognise a retry during an upgrade. */
+function writerOf(principal: Principal, user: string | undefined): Uint8Array {
+  if (principal.token !== undefined && user !== undefined) return Buffer.from(`user\0${user}`);
   return Buffer.from(principal.kind === "anonymous" ? principal.kind : `${principal.kind}\0${principal.name}`);
 }
 

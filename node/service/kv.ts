@@ -1,16 +1,19 @@
 import { requestTooLarge } from "../contract/rest-limits.ts";
+import { accessesOf } from "../machine/access/accesses.ts";
 import type {
+  Command,
   DeleteOperation,
   HistoryOperation,
   Outcome,
   PutOperation,
   RangeOperation,
+  ReadOperation,
   TouchOperation,
   TxnOperation,
 } from "../machine/commands.ts";
-import type { NodeApi, ReadLevel, ReadOptions, RequestOptions } from "../runtime/node-api.ts";
+import type { NodeApi, ReadAnswer, ReadLevel, ReadOptions, RequestOptions } from "../runtime/node-api.ts";
 import { isReadOnly } from "../machine/command-kind.ts";
-import { accessesOf, authorize } from "./authorize.ts";
+import type { Authority } from "./access/authority.ts";
 import { type IdempotencyKeys, keyDigest, type WriteOptions } from "./idempotency.ts";
 import type { Principal } from "./principal.ts";
 import { answerOf, type Answer } from "./refusals.ts";
@@ -21,11 +24,18 @@ import { answerOf, type Answer } from "./refusals.ts";
  */
 export class KvService {
   readonly #node: NodeApi;
+  readonly #authority: Authority;
   readonly #keys: IdempotencyKeys;
   readonly #limits: { readonly maxRequestBytes: number };
 
-  constructor(node: NodeApi, keys: IdempotencyKeys, limits: { readonly maxRequestBytes: number }) {
+  constructor(
+    node: NodeApi,
+    authority: Authority,
+    keys: IdempotencyKeys,
+    limits: { readonly maxRequestBytes: number },
+  ) {
     this.#node = node;
+    this.#authority = authority;
     this.#keys = keys;
     this.#limits = limits;
   }
@@ -36,8 +46,7 @@ export class KvService {
     level: ReadLevel,
     options?: ReadOptions,
   ): Promise<Answer<"range">> {
-    authorize(principal, accessesOf(operation));
-    return answerOf(await this.#node.read(operation, level, options), "range");
+    return answerOf(await this.#read(principal, operation, level, options), "range");
   }
 
   /** What became of one key since the last compaction, newest first. */
@@ -47,24 +56,20 @@ export class KvService {
     level: ReadLevel,
     options?: ReadOptions,
   ): Promise<Answer<"history">> {
-    authorize(principal, accessesOf(operation));
-    return answerOf(await this.#node.read(operation, level, options), "history");
+    return answerOf(await this.#read(principal, operation, level, options), "history");
   }
 
   async put(principal: Principal, operation: PutOperation, options?: WriteOptions): Promise<Answer<"put">> {
-    authorize(principal, accessesOf(operation));
-    return this.#written(await this.#node.propose(operation, this.#keys.options(principal, operation, options)), "put");
+    return this.#written(await this.#write(principal, operation, options), "put");
   }
 
   async delete(principal: Principal, operation: DeleteOperation, options?: WriteOptions): Promise<Answer<"delete">> {
-    authorize(principal, accessesOf(operation));
-    return answerOf(await this.#node.propose(operation, this.#keys.options(principal, operation, options)), "delete");
+    return answerOf(await this.#write(principal, operation, options), "delete");
   }
 
   /** Sets how long a row lives from now on. Its revision stays, and no watch hears of it. */
   async touch(principal: Principal, operation: TouchOperation, options?: WriteOptions): Promise<Answer<"touch">> {
-    authorize(principal, accessesOf(operation));
-    return answerOf(await this.#node.propose(operation, this.#keys.options(principal, operation, options)), "touch");
+    return answerOf(await this.#write(principal, operation, options), "touch");
   }
 
   /** A txn that cannot write is a read at `level` and leaves no trace in the log. */
@@ -74,17 +79,15 @@ export class KvService {
     level: ReadLevel,
     options?: WriteOptions & ReadOptions,
   ): Promise<Answer<"txn">> {
-    authorize(principal, accessesOf(operation));
+    if (!isReadOnly(operation)) return this.#written(await this.#write(principal, operation, options), "txn");
     // A key that no write could have is refused here too: whether a txn can write is not the client's concern.
-    const writing = this.#keys.options(principal, operation, options);
-    if (isReadOnly(operation)) return answerOf(await this.#node.read(operation, level, options), "txn");
-    return this.#written(await this.#node.propose(operation, writing), "txn");
+    this.#keys.options(principal, { actor: undefined, user: undefined }, operation, options);
+    return answerOf(await this.#read(principal, operation, level, options), "txn");
   }
 
   async compact(principal: Principal, revision: number, options?: WriteOptions): Promise<Answer<"compact">> {
-    authorize(principal, [{ type: "compact" }]);
     const command = { type: "compact", revision } as const;
-    return answerOf(await this.#node.propose(command, this.#keys.options(principal, command, options)), "compact");
+    return answerOf(await this.#write(principal, command, options), "compact");
   }
 
   /**
@@ -92,10 +95,19 @@ export class KvService {
    * was applied, or it is forgotten. Linearizable.
    */
   async writeRevision(principal: Principal, key: Uint8Array, options?: RequestOptions): Promise<number | undefined> {
-    authorize(principal, [{ type: "status" }]);
     const digest = keyDigest(key);
-    await this.#node.barrier(options);
+    await this.#authority.reading(principal, [{ type: "status" }], () => this.#node.barrier(options));
     return this.#node.writeRevision(digest);
+  }
+
+  #read(principal: Principal, operation: ReadOperation, level: ReadLevel, options?: ReadOptions): Promise<ReadAnswer> {
+    return this.#authority.reading(principal, accessesOf(operation), () => this.#node.read(operation, level, options));
+  }
+
+  #write(principal: Principal, command: Command, options?: WriteOptions): Promise<Outcome> {
+    return this.#authority.writing(principal, command, (identity) =>
+      this.#node.propose(command, this.#keys.options(principal, identity, command, options)),
+    );
   }
 
   /** A refusal that the client can do something about says what. */

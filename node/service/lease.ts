@@ -1,19 +1,18 @@
 import type { NodeApi, RequestOptions } from "../runtime/node-api.ts";
-import { authorize } from "./authorize.ts";
+import type { Authority } from "./access/authority.ts";
 import type { IdempotencyKeys, WriteOptions } from "./idempotency.ts";
 import type { Principal } from "./principal.ts";
 import { answerOf, type Answer } from "./refusals.ts";
 
-/**
- * Leases. As in etcd, any client that may connect may grant and renew them; their effect on keys is authorized when a
- * key is attached.
- */
+/** Leases. Every user may grant one. Once it has keys, it belongs to those who may delete them all. */
 export class LeaseService {
   readonly #node: NodeApi;
+  readonly #authority: Authority;
   readonly #keys: IdempotencyKeys;
 
-  constructor(node: NodeApi, keys: IdempotencyKeys) {
+  constructor(node: NodeApi, authority: Authority, keys: IdempotencyKeys) {
     this.#node = node;
+    this.#authority = authority;
     this.#keys = keys;
   }
 
@@ -24,23 +23,29 @@ export class LeaseService {
     ttlSeconds: number,
     options?: WriteOptions,
   ): Promise<Answer<"leaseGrant">> {
-    authorize(principal, [{ type: "lease" }]);
     // As it was asked for: an id that is chosen here is another one at the next attempt.
-    const asked = this.#keys.options(principal, { type: "leaseGrant", id, ttlSeconds }, options);
-    return answerOf(await this.#node.grantLease(id, ttlSeconds, asked), "leaseGrant");
+    const asked = { type: "leaseGrant", id, ttlSeconds } as const;
+    const outcome = await this.#authority.writing(principal, asked, (identity) =>
+      this.#node.grantLease(id, ttlSeconds, this.#keys.options(principal, identity, asked, options)),
+    );
+    return answerOf(outcome, "leaseGrant");
   }
 
   /** Takes its keys away too. */
   async revoke(principal: Principal, id: bigint, options?: WriteOptions): Promise<Answer<"leaseRevoke">> {
-    authorize(principal, [{ type: "lease" }]);
     const command = { type: "leaseRevoke", id } as const;
-    return answerOf(await this.#node.propose(command, this.#keys.options(principal, command, options)), "leaseRevoke");
+    const outcome = await this.#authority.writing(principal, command, (identity) =>
+      this.#node.propose(command, this.#keys.options(principal, identity, command, options)),
+    );
+    return answerOf(outcome, "leaseRevoke");
   }
 
   /** A lease that is not there has the time to live 0. */
   async renew(principal: Principal, id: bigint, options?: RequestOptions): Promise<Answer<"leaseKeepAlive">> {
-    authorize(principal, [{ type: "lease" }]);
-    return answerOf(await this.#node.renewLease(id, options), "leaseKeepAlive");
+    // Renewals of many users share an entry, so `apply` cannot check them again.
+    const command = { type: "leaseKeepAlive", ids: [id] } as const;
+    const outcome = await this.#authority.writing(principal, command, () => this.#node.renewLease(id, options));
+    return answerOf(outcome, "leaseKeepAlive");
   }
 
   /** A lease that is not there has the time to live −1. */
@@ -50,13 +55,16 @@ export class LeaseService {
     keys: boolean,
     options?: RequestOptions,
   ): Promise<Answer<"leaseTimeToLive">> {
-    authorize(principal, [{ type: "lease" }]);
-    return answerOf(await this.#node.propose({ type: "leaseTimeToLive", id, keys }, options), "leaseTimeToLive");
+    const command = { type: "leaseTimeToLive", id, keys } as const;
+    const outcome = await this.#authority.writing(principal, command, ({ actor }) =>
+      this.#node.propose(command, { ...options, actor }),
+    );
+    return answerOf(outcome, "leaseTimeToLive");
   }
 
   async list(principal: Principal, options?: RequestOptions): Promise<readonly bigint[]> {
-    authorize(principal, [{ type: "lease" }]);
-    await this.#node.barrier(options);
+    const accesses = [{ type: "leaseKeys", verb: "read", id: "all" }] as const;
+    await this.#authority.reading(principal, accesses, () => this.#node.barrier(options));
     return this.#node.leases().map(({ id }) => id);
   }
 }

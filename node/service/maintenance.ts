@@ -1,18 +1,23 @@
+import type { Access } from "../machine/access/accesses.ts";
 import type { NodeApi, NodeInfo, RequestOptions } from "../runtime/node-api.ts";
-import { authorize } from "./authorize.ts";
+import type { Authority } from "./access/authority.ts";
 import type { Principal } from "./principal.ts";
 import { answerOf, type Answer } from "./refusals.ts";
+
+const BACKUP: readonly Access[] = [{ type: "backup" }];
 
 /** State checks, alarms and snapshots. */
 export class MaintenanceService {
   readonly #node: NodeApi;
+  readonly #authority: Authority;
 
-  constructor(node: NodeApi) {
+  constructor(node: NodeApi, authority: Authority) {
     this.#node = node;
+    this.#authority = authority;
   }
 
-  alarms(principal: Principal): NodeInfo["alarms"] {
-    authorize(principal, [{ type: "status" }]);
+  async alarms(principal: Principal): Promise<NodeInfo["alarms"]> {
+    await this.#authority.authorize(principal, [{ type: "status" }]);
     return this.#node.info().alarms;
   }
 
@@ -23,25 +28,39 @@ export class MaintenanceService {
     member: string,
     options?: RequestOptions,
   ): Promise<Answer<"ok">> {
-    authorize(principal, [{ type: "operate" }]);
-    return answerOf(await this.#node.propose({ type: "alarm", action, alarm: "noSpace", member }, options), "ok");
+    const command = { type: "alarm", action, alarm: "noSpace", member } as const;
+    const outcome = await this.#authority.writing(principal, command, ({ actor }) =>
+      this.#node.propose(command, { ...options, actor }),
+    );
+    return answerOf(outcome, "ok");
   }
 
   /** @param revision - 0 = the newest that this member has. */
   hash(principal: Principal, revision: number, options?: Parameters<NodeApi["hash"]>[1]): ReturnType<NodeApi["hash"]> {
-    authorize(principal, [{ type: "monitor" }]);
-    return this.#node.hash(revision, options);
+    return this.#authority.reading(principal, [{ type: "monitor" }], () => this.#node.hash(revision, options));
+  }
+
+  /** Space is in memory and is reused automatically. This succeeds as a no-op, so that scripts keep working. */
+  async defragment(principal: Principal): Promise<void> {
+    await this.#authority.authorize(principal, [{ type: "compact" }]);
   }
 
   /** All keys and values. */
   snapshot(principal: Principal): AsyncIterable<Uint8Array> {
-    authorize(principal, [{ type: "backup" }]);
-    return this.#node.snapshot();
+    return this.#backup(principal, () => this.#node.snapshot());
   }
 
   /** Everything that is written. @param after - the first entry is the one behind it */
   log(principal: Principal, after: number, options: { readonly uncommitted: boolean }): AsyncIterable<Uint8Array> {
-    authorize(principal, [{ type: "backup" }]);
-    return this.#node.log(after, options);
+    return this.#backup(principal, () => this.#node.log(after, options));
+  }
+
+  /** A refusal comes in place of the first piece, or of the first one after the right was revoked. */
+  async *#backup(principal: Principal, open: () => AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+    await this.#authority.authorize(principal, BACKUP);
+    for await (const piece of open()) {
+      this.#authority.recheck(principal, BACKUP);
+      yield piece;
+    }
   }
 }

@@ -1,7 +1,18 @@
 import type { CertificateIdentity } from "../security/identity.ts";
 
-/** Who asks, as the connection proved it. `clusterUid`: of the cluster that was asked, or empty. */
-export type Principal =
+/** Who asks. What that is worth changes with the users of the cluster, so `Authority` works it out each time. */
+export type Principal = Connected & Presented & { readonly address?: string | undefined };
+
+/** What a request brings besides its connection. */
+export interface Presented {
+  /** Not verified yet. */
+  readonly token?: string | undefined;
+  /** When the request or the session began, unix ms: a login has to be valid only then. @default now */
+  readonly sinceMs?: number | undefined;
+}
+
+/** As the connection proved it. `clusterUid`: of the cluster that was asked, or empty. */
+type Connected =
   /** A client certificate with the URI SAN `concord://<cluster-uid>/role/admin` of this cluster. */
   | { readonly kind: "admin"; readonly name: string }
   /** Any other certificate of the client CA; one with the role of backups or of monitoring is among them. */
@@ -16,6 +27,8 @@ export type Principal =
 
 /** What a door knows of a connection. */
 export interface ConnectionFacts {
+  /** Of the other end; a socket in the file system has none. */
+  readonly address?: string | undefined;
   /** It comes from this machine, without TLS. */
   readonly local: boolean;
   /** It came through TLS, and so by the rules of that listener. */
@@ -34,10 +47,16 @@ export interface CertificateFacts {
  * @param clusterUid - of the cluster this member belongs to or waits for. A certificate of another cluster's admin is a
  * client here, even when both clusters share a CA.
  */
-export function principalOf({ certificate, local, secure }: ConnectionFacts, clusterUid: string): Principal {
-  if (certificate === undefined) return { kind: "anonymous", local, secure, clusterUid };
+export function principalOf(
+  { certificate, local, secure, address }: ConnectionFacts,
+  clusterUid: string,
+  { token, sinceMs = token === undefined ? undefined : Date.now() }: Presented = {},
+): Principal {
+  if (certificate === undefined) return { kind: "anonymous", local, secure, clusterUid, address, token, sinceMs };
   const { identity, subject: name } = certificate;
   const isAdmin =
     identity?.type === "role" && identity.role === "admin" && clusterUid !== "" && identity.clusterUid === clusterUid;
-  return isAdmin ? { kind: "admin", name } : { kind: "client", name, identity, clusterUid };
+  return isAdmin
+    ? { kind: "admin", name, address, token, sinceMs }
+    : { kind: "client", name, identity, clusterUid, address, token, sinceMs };
 }

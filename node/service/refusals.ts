@@ -45,6 +45,10 @@ const CODE_OF_REASON: Readonly<Record<RefusedReason, ErrorCode>> = {
   rootRequired: "CONCORD_ROOT_REQUIRED",
 };
 
+export function refusalOf(reason: RefusedReason, details: Record<string, unknown> = {}): ConcordError {
+  return new ConcordError(CODE_OF_REASON[reason], undefined, { details });
+}
+
 export interface Answer<T extends ReadReply["type"]> {
   /** Revision of the store after the operation, or that a read was made at. */
   readonly revision: number;
@@ -63,7 +67,7 @@ export interface Answer<T extends ReadReply["type"]> {
 export function answerOf<T extends ReadReply["type"]>(result: Outcome | ReadResult | ReadAnswer, type: T): Answer<T> {
   if (!result.ok) {
     const { revision, compactRevision } = result;
-    throw new ConcordError(CODE_OF_REASON[result.reason], undefined, { details: { revision, compactRevision } });
+    throw refusalOf(result.reason, { revision, compactRevision });
   }
   if (!isReply(result.reply, type)) {
     throw new ConcordError("CONCORD_INTERNAL", `The reply to a ${type} is a ${result.reply.type}`);

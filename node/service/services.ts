@@ -1,4 +1,9 @@
 import type { NodeApi } from "../runtime/node-api.ts";
+import { Authority } from "./access/authority.ts";
+import { Guards } from "./access/guards.ts";
+import { LoginService } from "./access/login.ts";
+import { PasswordChecks } from "./access/password-checks.ts";
+import { AccessService } from "./access/service.ts";
 import { ClusterService } from "./cluster.ts";
 import { ElectionService } from "./election.ts";
 import { KvService } from "./kv.ts";
@@ -6,7 +11,7 @@ import { IdempotencyKeys, type IdempotencyLimits } from "./idempotency.ts";
 import { LeaseService } from "./lease.ts";
 import { LockService } from "./lock.ts";
 import { MaintenanceService } from "./maintenance.ts";
-import { principalOf, type ConnectionFacts, type Principal } from "./principal.ts";
+import { principalOf, type ConnectionFacts, type Presented, type Principal } from "./principal.ts";
 import { WatchService } from "./watch.ts";
 
 export interface ServiceOptions {
@@ -28,26 +33,36 @@ export class Services {
   readonly election: ElectionService;
   readonly cluster: ClusterService;
   readonly maintenance: MaintenanceService;
+  readonly access: AccessService;
+  readonly logins: LoginService;
+  readonly authority: Authority;
+  readonly guards: Guards;
   readonly #node: NodeApi;
   readonly #clusterUid: string;
   #leaving = false;
 
   constructor(node: NodeApi, options: ServiceOptions) {
     const keys = new IdempotencyKeys(options);
-    this.kv = new KvService(node, keys, options);
-    this.watch = new WatchService(node);
-    this.lease = new LeaseService(node, keys);
+    const authority = new Authority(node);
+    const passwords = new PasswordChecks();
+    this.authority = authority;
+    this.guards = new Guards(authority);
+    this.access = new AccessService(node, authority, passwords);
+    this.logins = new LoginService(node, authority, passwords);
+    this.kv = new KvService(node, authority, keys, options);
+    this.watch = new WatchService(node, authority, this.guards);
+    this.lease = new LeaseService(node, authority, keys);
     this.lock = new LockService(this);
     this.election = new ElectionService(this);
-    this.cluster = new ClusterService(node, options.name);
-    this.maintenance = new MaintenanceService(node);
+    this.cluster = new ClusterService(node, authority, options.name);
+    this.maintenance = new MaintenanceService(node, authority);
     this.#node = node;
     this.#clusterUid = options.clusterUid;
   }
 
-  principalOf(facts: ConnectionFacts): Principal {
+  principalOf(facts: ConnectionFacts, presented?: Presented): Principal {
     const known = this.#node.header().clusterUid;
-    return principalOf(facts, known === "" ? this.#clusterUid : known);
+    return principalOf(facts, known === "" ? this.#clusterUid : known, presented);
   }
 
   /** This member was told to stop. It still does all that it did, and says that it will not for long. */

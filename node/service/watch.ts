@@ -1,17 +1,99 @@
-import type { NodeApi, Watch, WatchRequest } from "../runtime/node-api.ts";
-import { authorize } from "./authorize.ts";
+import type { NodeApi, Watch, WatchBatch, WatchRequest } from "../runtime/node-api.ts";
+import type { Authority } from "./access/authority.ts";
+import type { Guard, Guards } from "./access/guards.ts";
 import type { Principal } from "./principal.ts";
 
 export class WatchService {
   readonly #node: NodeApi;
+  readonly #authority: Authority;
+  readonly #guards: Guards;
 
-  constructor(node: NodeApi) {
+  constructor(node: NodeApi, authority: Authority, guards: Guards) {
     this.#node = node;
+    this.#authority = authority;
+    this.#guards = guards;
   }
 
-  /** @throws ConcordError when the principal may not read the whole range, or this member holds no state. */
+  /**
+   * For doors, before `open`, which cannot wait and so might refuse by outdated rights.
+   *
+   * @returns a promise only if this member has to catch up first. @throws ConcordError as `Authority.authorize`
+   */
+  admit(principal: Principal, request: WatchRequest): Promise<unknown> | undefined {
+    const admitted = this.#authority.authorize(principal, [{ type: "read", range: request }]);
+    return admitted instanceof Promise ? admitted : undefined;
+  }
+
+  /**
+   * Once the principal has lost its right, the watch is woken, and `take` and `next` throw the refusal.
+   *
+   * @throws ConcordError when the principal may not read the whole range, or this member holds no state.
+   */
   open(principal: Principal, request: WatchRequest, onWake?: () => void): Watch {
-    authorize(principal, [{ type: "read", range: request }]);
-    return this.#node.watch(request, onWake);
+    return new GuardedWatch(
+      (wake) => this.#guards.add(principal, [{ type: "read", range: request }], wake),
+      (wake) => this.#node.watch(request, wake),
+      onWake,
+    );
+  }
+}
+
+/** Hands out no change that was applied after the revocation of its right. */
+class GuardedWatch implements Watch {
+  readonly #guard: Guard;
+  readonly #watch: Watch;
+  /** For `next`. */
+  #wake: (() => void) | undefined;
+
+  constructor(guard: (wake: () => void) => Guard, open: (wake: () => void) => Watch, onWake?: () => void) {
+    const wake = (): void => {
+      this.#wake?.();
+      onWake?.();
+    };
+    this.#guard = guard(wake);
+    try {
+      this.#watch = open(wake);
+    } catch (error) {
+      this.#guard.release();
+      throw error;
+    }
+  }
+
+  get startedAt(): number {
+    return this.#watch.startedAt;
+  }
+
+  get deliveredRevision(): number {
+    return this.#watch.deliveredRevision;
+  }
+
+  /** Nobody cancels a watch that has ended by itself. */
+  get end(): Watch["end"] {
+    const { end } = this.#watch;
+    if (end !== undefined) this.#guard.release();
+    return end;
+  }
+
+  take(): WatchBatch | undefined {
+    this.#guard.check();
+    return this.#watch.take();
+  }
+
+  async next(): Promise<WatchBatch | undefined> {
+    for (;;) {
+      const batch = this.take();
+      if (batch !== undefined || this.end !== undefined) return batch;
+      await new Promise<void>((resolve) => (this.#wake = resolve));
+    }
+  }
+
+  callWhenSeen(): void {
+    this.#watch.callWhenSeen();
+  }
+
+  cancel(): void {
+    this.#guard.release();
+    this.#watch.cancel();
+    this.#wake?.();
   }
 }

@@ -23,20 +23,20 @@ const CHANGES = [
  * there are any hears so, as of an etcd without them: a client that has a password then works without it.
  */
 export function authMethods(calls: EtcdCalls): UnaryHandlers {
-  const nothing = calls.unary((_request, principal) => {
+  const nothing = calls.unary(async (_request, principal) => {
     calls.refuseLearner();
-    calls.services.cluster.info(principal);
-    return Promise.resolve({ header: calls.header() });
+    await calls.services.cluster.info(principal);
+    return { header: calls.header() };
   });
   const refused = calls.unary(() => {
     const message = "There are no users and roles: clients have certificates instead (--client-cert-auth)";
     return Promise.reject(new ConcordError("CONCORD_UNIMPLEMENTED", message));
   });
   return {
-    AuthStatus: calls.unary((_request, principal) => {
+    AuthStatus: calls.unary(async (_request, principal) => {
       calls.refuseLearner();
-      calls.services.cluster.info(principal);
-      return Promise.resolve({ header: calls.header(), enabled: false, authRevision: FIRST_REVISION });
+      await calls.services.cluster.info(principal);
+      return { header: calls.header(), enabled: false, authRevision: FIRST_REVISION };
     }),
     AuthDisable: nothing,
     UserList: nothing,

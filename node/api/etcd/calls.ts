@@ -4,6 +4,7 @@ import type { WriteOptions } from "../../service/idempotency.ts";
 import type { Principal } from "../../service/principal.ts";
 import type { Services } from "../../service/services.ts";
 import type { CallFacts } from "../grpc/method.ts";
+import { presentedToken } from "../presented-token.ts";
 import { responseHeader } from "./responses.ts";
 import type { ResponseHeader } from "./messages.ts";
 
@@ -49,7 +50,7 @@ export class EtcdCalls {
   }
 
   principal(call: CallFacts): Principal {
-    return this.services.principalOf(call.connection);
+    return this.services.principalOf(call.connection, { token: presentedToken(call.headers) });
   }
 
   header(revision?: number): ResponseHeader {

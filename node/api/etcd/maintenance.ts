@@ -20,9 +20,9 @@ export function maintenanceMethods(
 ): UnaryHandlers {
   return {
     // Answered from here alone, whatever state the cluster is in: it is how one finds out.
-    Status: calls.unary((_request, principal) => {
-      const info = calls.services.cluster.info(principal);
-      return Promise.resolve({
+    Status: calls.unary(async (_request, principal) => {
+      const info = await calls.services.cluster.info(principal);
+      return {
         header: calls.header(),
         version: ETCD_API_VERSION,
         // Never 0, as it never is at etcd: its clients divide by it.
@@ -37,13 +37,16 @@ export function maintenanceMethods(
         storageVersion: ETCD_STORAGE_VERSION,
         dbSizeQuota: configuration.quotaBackendBytes,
         downgradeInfo: { enabled: false },
-      });
+      };
     }),
 
     Alarm: calls.unary<AlarmRequest>(async (request, principal, requestOptions) => {
       const { maintenance } = calls.services;
       if (request.action === "GET")
-        return { header: calls.header(), alarms: alarmMessages(calls.info(), request.alarm) };
+        return {
+          header: calls.header(),
+          alarms: alarmMessages(await calls.services.cluster.info(principal), request.alarm),
+        };
       calls.refuseLearner();
       const action = ALARM_ACTIONS[request.action];
       if (action === undefined || (request.alarm !== "NOSPACE" && !(action === "clear" && request.alarm === "NONE"))) {
@@ -51,7 +54,7 @@ export function maintenanceMethods(
       }
       const member = hexId(request.memberID);
       // Deactivating for member 0 means every member, which is what `etcdctl alarm disarm` sends.
-      const members = member !== "" ? [member] : maintenance.alarms(principal).map((each) => each.member);
+      const members = member !== "" ? [member] : (await maintenance.alarms(principal)).map((each) => each.member);
       let revision: number | undefined;
       for (const each of members) {
         revision = (await maintenance.setAlarm(principal, action, each, requestOptions)).revision;
@@ -62,10 +65,9 @@ export function maintenanceMethods(
       };
     }),
 
-    // Space is in memory and is reused automatically. This succeeds as a no-op, so that scripts keep working.
-    Defragment: calls.unary((_request, principal) => {
-      calls.services.cluster.info(principal);
-      return Promise.resolve({ header: calls.header() });
+    Defragment: calls.unary(async (_request, principal) => {
+      await calls.services.maintenance.defragment(principal);
+      return { header: calls.header() };
     }),
 
     Hash: calls.unary(async (_request, principal, requestOptions) => {
@@ -90,14 +92,14 @@ export function maintenanceMethods(
     }),
 
     // No data here is of a version of etcd's, so there is none to go back to. Cancelling finds nothing to cancel.
-    Downgrade: calls.unary<DowngradeRequest>((request, principal) => {
+    Downgrade: calls.unary<DowngradeRequest>(async (request, principal) => {
       calls.refuseLearner();
-      calls.services.cluster.details(principal);
+      await calls.services.cluster.details(principal);
       if (request.action !== "CANCEL") {
         const known = VERSION.test(request.version);
         throw new ConcordError(known ? "CONCORD_DOWNGRADE_TARGET_INVALID" : "CONCORD_DOWNGRADE_VERSION_FORMAT");
       }
-      return Promise.resolve({ header: calls.header(), version: CLUSTER_VERSION });
+      return { header: calls.header(), version: CLUSTER_VERSION };
     }),
 
     // As at etcd only the leader is asked. Any member could hand the request on, but a client that asks another one has

@@ -17,7 +17,6 @@ const FILE_BYTES_MIN = 8192;
 export class SnapshotStream extends ServerStream<object, SnapshotResponse> {
   readonly #pieces: AsyncIterable<Uint8Array>;
 
-  /** @throws ConcordError `CONCORD_PERMISSION_DENIED`. */
   constructor(call: MessageStream<SnapshotResponse>, calls: EtcdCalls, onClosed: () => void) {
     super(call, calls, onClosed);
     this.#pieces = calls.services.maintenance.snapshot(calls.principal(call));

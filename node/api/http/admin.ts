@@ -13,6 +13,7 @@ import {
   type MemberInfo,
 } from "../../contract/admin.ts";
 import type { Member } from "../../machine/commands.ts";
+import type { NodeInfo } from "../../runtime/node-api.ts";
 import { REVISION_BUMP_MAX } from "../../machine/pages/restoration.ts";
 import { badRequest, type Exchange } from "./exchange.ts";
 import {
@@ -48,7 +49,8 @@ const status = endpoint({
   summary: "Returns this member's local status",
   answers: [json("The status", MemberStatus)],
   problems: ["CONCORD_PERMISSION_DENIED"],
-  handle: (exchange, _input, context) => exchange.send(memberStatus(exchange, context)),
+  handle: async (exchange, _input, context) =>
+    exchange.send(memberStatus(await exchange.services.cluster.details(exchange.principal()), context)),
 });
 
 const grant = endpoint({
@@ -61,7 +63,7 @@ const grant = endpoint({
   problems: ["CONCORD_PERMISSION_DENIED", "CONCORD_ALREADY_FOUNDED", "CONCORD_STOPPED"],
   async handle(exchange, { body }, context) {
     await exchange.services.cluster.grant(exchange.principal(), await body());
-    exchange.send(memberStatus(exchange, context));
+    exchange.send(memberStatus(exchange.services.info(), context));
   },
 });
 
@@ -104,7 +106,7 @@ const restore = endpoint({
     const { memberId = "", memberName = "", clusterId = "", clusterUid = "", size = 1, revisionBump = 0 } = query;
     const request = { memberId, memberName, clusterId, clusterUid, size, revisionBump };
     await exchange.services.cluster.restore(exchange.principal(), request, await body());
-    exchange.send(memberStatus(exchange, context));
+    exchange.send(memberStatus(exchange.services.info(), context));
   },
 });
 
@@ -182,7 +184,7 @@ const alarms = endpoint({
   summary: "Lists the active alarms; writes are rejected while any is active",
   answers: [json("The alarms", AlarmsAnswer)],
   problems: ["CONCORD_PERMISSION_DENIED"],
-  handle: (exchange) => sendAlarms(exchange),
+  handle: async (exchange) => sendAlarms(exchange, await exchange.services.cluster.details(exchange.principal())),
 });
 
 const disarm = endpoint({
@@ -196,7 +198,7 @@ const disarm = endpoint({
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_OUTCOME_UNKNOWN"],
   async handle(exchange, { query: { memberId: member = "" } }) {
     await exchange.services.maintenance.setAlarm(exchange.principal(), "clear", member, TIMEOUT);
-    sendAlarms(exchange);
+    sendAlarms(exchange, exchange.services.info());
   },
 });
 
@@ -263,8 +265,7 @@ function memberId(segment: Buffer): string {
   throw badRequest("The member id must be 16 hex digits");
 }
 
-function sendAlarms(exchange: Exchange): void {
-  const { members, alarms: set } = exchange.services.cluster.details(exchange.principal());
+function sendAlarms(exchange: Exchange, { members, alarms: set }: NodeInfo): void {
   const nameOf = (id: string): string => members.find((member) => member.id === id)?.name ?? "";
   const answer = set
     .map(({ member, alarm }) => ({ memberId: member, memberName: nameOf(member), alarm }))
@@ -276,8 +277,7 @@ function sendMembers(exchange: Exchange, members: readonly Member[]): void {
   exchange.send({ members: members.map(memberInfo) } satisfies MembersAnswer);
 }
 
-function memberStatus(exchange: Exchange, options: DoorContext): MemberStatus {
-  const info = exchange.services.cluster.details(exchange.principal());
+function memberStatus(info: NodeInfo, options: DoorContext): MemberStatus {
   return {
     state: info.state,
     id: info.memberId,

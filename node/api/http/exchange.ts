@@ -8,6 +8,7 @@ import type { Principal } from "../../service/principal.ts";
 import type { Services } from "../../service/services.ts";
 import type { Reply } from "../../machine/commands.ts";
 import { checkSize } from "../calls.ts";
+import { presentedToken } from "../presented-token.ts";
 import { readJson } from "./json-body.ts";
 import { requestFacts } from "./own-page.ts";
 
@@ -59,7 +60,7 @@ export class Exchange {
   }
 
   principal(): Principal {
-    return this.services.principalOf(requestFacts(this.request));
+    return this.services.principalOf(requestFacts(this.request), { token: presentedToken(this.request.headers) });
   }
 
   /**

@@ -9,9 +9,9 @@ const status = endpoint({
   summary: "Returns this member's local status, for clients",
   answers: [json("The status", StoreStatus)],
   problems: ["CONCORD_PERMISSION_DENIED"],
-  handle(exchange, _input, { version, configuration, health }) {
+  async handle(exchange, _input, { version, configuration, health }) {
     const { services } = exchange;
-    const { alarms, ...rest } = storeStatus({ services, principal: exchange.principal(), version });
+    const { alarms, ...rest } = await storeStatus({ services, principal: exchange.principal(), version });
     const { revision } = services.header();
     const { maxRequestBytes: valueBytesMax } = configuration;
     const known = health(services.info());

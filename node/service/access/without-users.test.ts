@@ -1,10 +1,16 @@
 import { describe, expect, test } from "vitest";
-import { ConcordError } from "../contract/errors.ts";
-import type { Operation, PutOperation } from "../machine/commands.ts";
-import { isReadOnly } from "../machine/command-kind.ts";
-import { rangeOf } from "../machine/operations.ts";
-import { accessesOf, authorize, type Access } from "./authorize.ts";
-import { principalOf, type Principal } from "./principal.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import type { Operation, PutOperation } from "../../machine/commands.ts";
+import { isReadOnly } from "../../machine/command-kind.ts";
+import { rangeOf } from "../../machine/operations.ts";
+import { type Access, accessesOf } from "../../machine/access/accesses.ts";
+import { refusalWithoutUsers } from "./without-users.ts";
+import { principalOf, type Principal } from "../principal.ts";
+
+function authorize(principal: Principal, accesses: readonly Access[]): void {
+  const refusal = refusalWithoutUsers(principal, accesses);
+  if (refusal !== undefined) throw refusal;
+}
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const put = (key: string, flags: Partial<PutOperation> = {}): PutOperation => ({

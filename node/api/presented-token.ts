@@ -1,0 +1,21 @@
+import { ConcordError } from "../contract/errors.ts";
+
+type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;
+
+const TOKEN_LENGTH_MAX = 16 * 1024;
+/** etcd's JSON gateway takes a token without the scheme too. Other schemes, such as Basic, are for a proxy in front. */
+const BEARER = /^(?:bearer +)?(\S+)$/i;
+
+/**
+ * The token among the headers of a request or the metadata of a call. A URL never counts: it ends up in logs.
+ *
+ * @throws ConcordError `CONCORD_HEADERS_TOO_LARGE`
+ */
+export function presentedToken(headers: Headers): string | undefined {
+  const { token, authorization, "x-api-key": apiKey } = headers;
+  const found = token ?? (authorization === undefined ? apiKey : (BEARER.exec(String(authorization))?.[1] ?? apiKey));
+  if (found === undefined || found === "") return undefined;
+  if (found.length > TOKEN_LENGTH_MAX)
+    throw new ConcordError("CONCORD_HEADERS_TOO_LARGE", `The token is longer than ${TOKEN_LENGTH_MAX} bytes`);
+  return String(found);
+}

@@ -1,0 +1,14 @@
+/** A map that forgets the entry that was set longest ago, so that strangers cannot make it grow. */
+export class BoundedMap<K, V> extends Map<K, V> {
+  readonly #sizeMax: number;
+
+  constructor(sizeMax: number) {
+    super();
+    this.#sizeMax = sizeMax;
+  }
+
+  override set(key: K, value: V): this {
+    if (!this.delete(key) && this.size >= this.#sizeMax) this.delete(this.keys().next().value as K);
+    return super.set(key, value);
+  }
+}

@@ -1,0 +1,85 @@
+/** The parts from which doors and commands put changes of users, roles and tokens together. */
+import { randomBytes } from "node:crypto";
+import { ConcordError } from "../../contract/errors.ts";
+import {
+  type AccessChange,
+  type AccessObject,
+  AUTH_SETTING,
+  type AuthMode,
+  ROOT,
+  type Setting,
+  type StoredOf,
+  type Token,
+  type User,
+} from "../../machine/access/objects.ts";
+import { type AccessView, isExpired } from "../../machine/access/table.ts";
+import { createApiToken } from "../../security/api-token.ts";
+
+const LOGIN_ID_BYTES = 9;
+const NOT_FOUND = {
+  user: "CONCORD_USER_NOT_FOUND",
+  role: "CONCORD_ROLE_NOT_FOUND",
+  token: "CONCORD_TOKEN_NOT_FOUND",
+} as const;
+
+export function putting(...puts: readonly AccessObject[]): AccessChange {
+  return { puts, deletes: [] };
+}
+
+export function deleting({ kind, name }: Pick<AccessObject, "kind" | "name">): AccessChange {
+  return { puts: [], deletes: [{ kind, name }] };
+}
+
+/** @throws ConcordError when there is none. The message does not repeat the name: it may be a token, given for its id. */
+export function existing<K extends keyof typeof NOT_FOUND>(access: AccessView, kind: K, name: string): StoredOf<K> {
+  const found = access.get(kind, name);
+  if (found === undefined) throw new ConcordError(NOT_FOUND[kind]);
+  return found;
+}
+
+export function authSetting(mode: AuthMode): Setting {
+  return { kind: "setting", name: AUTH_SETTING, value: mode };
+}
+
+/** Without a password. */
+export function newUser(name: string, roles: readonly string[] = []): User {
+  return loggedOut({ kind: "user", name, roles, passwordHash: "", loginId: "", disabled: false, requestsPerSecond: 0 });
+}
+
+/** The same user, without the logins that it has now. */
+export function loggedOut(user: User): User {
+  return { ...user, loginId: randomBytes(LOGIN_ID_BYTES).toString("base64url") };
+}
+
+/** `text` is for its owner, once; `token` is what the cluster stores. */
+export function newToken(
+  user: string,
+  { roles, description = "", initial = false, expiresMs = 0 }: Partial<Token> = {},
+): { readonly text: string; readonly token: Token } {
+  const { id, hash, text } = createApiToken();
+  const times = { createdMs: Date.now(), expiresMs, lastUsedMs: 0 };
+  return { text, token: { kind: "token", name: id, user, roles, hash, description, initial, ...times } };
+}
+
+/**
+ * Adds what follows from a change, whichever door it came through. A new password, and disabling a user, end its logins.
+ * A new token clears away the expired ones of its user. Root's first token goes once root has another way in.
+ */
+export function withConsequences(access: AccessView, change: AccessChange): AccessChange {
+  const obsolete = new Set<string>();
+  const drop = (user: string, isObsolete: (token: Token) => boolean): void => {
+    for (const token of access.tokensOf(user)) if (isObsolete(token)) obsolete.add(token.name);
+  };
+  const puts = change.puts.map((object) => {
+    if (object.kind === "token" && access.get("token", object.name) === undefined) {
+      const replaces = object.roles?.includes(ROOT) ?? true;
+      drop(object.user, (token) => isExpired(token, object.createdMs) || (token.initial && replaces));
+    }
+    if (object.kind !== "user") return object;
+    const hasNewPassword = object.passwordHash !== access.get("user", object.name)?.passwordHash;
+    if (hasNewPassword && object.passwordHash !== "") drop(object.name, ({ initial }) => initial);
+    return hasNewPassword || object.disabled ? loggedOut(object) : object;
+  });
+  for (const { kind, name } of [...puts, ...change.deletes]) if (kind === "token") obsolete.delete(name);
+  return { puts, deletes: [...change.deletes, ...[...obsolete].map((name) => ({ kind: "token", name }) as const)] };
+}

@@ -1,0 +1,43 @@
+/** What a refusal says while auth is on. It names only what the client has sent, never what is stored. */
+import { ConcordError } from "../../contract/errors.ts";
+import type { Access } from "../../machine/access/accesses.ts";
+import { isSingleKey } from "../../machine/key-range.ts";
+import type { Principal } from "../principal.ts";
+
+const KEY_BYTES_SHOWN = 64;
+
+/** The principal proves no user. */
+export function unproven(principal: Principal): ConcordError {
+  if (principal.token !== undefined)
+    return new ConcordError("CONCORD_TOKEN_INVALID", "The token is unknown, expired or revoked");
+  if (principal.kind === "anonymous")
+    return new ConcordError("CONCORD_CREDENTIALS_MISSING", "Auth is on, and the request has no token or certificate");
+  return denied(principal.name, "is the name in the client certificate, but no user that is enabled");
+}
+
+export function lacking(user: string, access: Access): ConcordError {
+  switch (access.type) {
+    case "read":
+    case "write":
+    case "delete": {
+      const key = JSON.stringify(Buffer.from(access.range.key.subarray(0, KEY_BYTES_SHOWN)).toString());
+      return denied(user, `may not ${access.type} ${isSingleKey(access.range) ? key : `all of the range from ${key}`}`);
+    }
+    case "leaseKeys":
+      return denied(user, `may not ${access.verb} all keys of ${access.id === "all" ? "all leases" : "the lease"}`);
+    default:
+      return denied(user, `lacks the ${access.type === "root" ? "role" : "capability"} ${access.type}`);
+  }
+}
+
+/** `details.user` tells the etcd door to send etcd's bare text, by which its clients recognise the error. */
+export function denied(user: string, why: string): ConcordError {
+  return new ConcordError("CONCORD_PERMISSION_DENIED", `permission denied: "${user}" ${why}`, { details: { user } });
+}
+
+export function isAuthRefusal(error: unknown): error is ConcordError {
+  const code = ConcordError.is(error) ? error.code : undefined;
+  return (
+    code === "CONCORD_PERMISSION_DENIED" || code === "CONCORD_TOKEN_INVALID" || code === "CONCORD_CREDENTIALS_MISSING"
+  );
+}

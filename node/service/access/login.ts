@@ -1,0 +1,81 @@
+import { ConcordError } from "../../contract/errors.ts";
+import { ACCESS_LIMITS } from "../../machine/access/shape.ts";
+import type { NodeApi, RequestOptions } from "../../runtime/node-api.ts";
+import type { Principal } from "../principal.ts";
+import type { Authority } from "./authority.ts";
+import type { PasswordChecks } from "./password-checks.ts";
+
+export interface Login {
+  readonly token: string;
+  /** Unix ms; 0 = never. */
+  readonly expiresMs: number;
+}
+
+/** Exchanges a name and a password for a token. */
+export class LoginService {
+  readonly #node: NodeApi;
+  readonly #authority: Authority;
+  readonly #passwords: PasswordChecks;
+
+  constructor(node: NodeApi, authority: Authority, passwords: PasswordChecks) {
+    this.#node = node;
+    this.#authority = authority;
+    this.#passwords = passwords;
+  }
+
+  /**
+   * An API token is accepted as the password of its user, and comes back as it is, so its roles and expiry still apply.
+   *
+   * @throws ConcordError `CONCORD_LOGIN_FAILED`, the same for a wrong name and a wrong password; `CONCORD_TOO_MANY_LOGINS`;
+   *   `CONCORD_AUTH_NOT_ENABLED` while auth is off, and in place of both while it is observed: clients then go on without a token.
+   */
+  async login({ address = "" }: Principal, name: string, password: string, options?: RequestOptions): Promise<Login> {
+    const authority = this.#authority;
+    const isCurrent = await this.#catchUp();
+    const { mode, observations } = authority;
+    if (mode === "off") throw new ConcordError("CONCORD_AUTH_NOT_ENABLED");
+    try {
+      const login = this.#byToken(name, password) ?? (await this.#byPassword(name, password, address, options));
+      if (login !== undefined) return login;
+    } catch (error) {
+      if (mode === "on" || !ConcordError.is(error)) throw error;
+    }
+    // A name that is no user's may be a password that was typed into the wrong field.
+    const user = authority.access.get("user", name);
+    if (mode === "observe") {
+      observations.wouldDeny(user?.name ?? "", address, "login");
+      throw new ConcordError("CONCORD_AUTH_NOT_ENABLED");
+    }
+    if (!isCurrent) throw new ConcordError("CONCORD_NO_LEADER");
+    observations.counts.denied += 1;
+    throw new ConcordError("CONCORD_LOGIN_FAILED");
+  }
+
+  /** Without a majority, a password that this member knows is still accepted. */
+  async #catchUp(): Promise<boolean> {
+    if (this.#node.header().leaderId === "") return false;
+    const [{ status }] = await Promise.allSettled([this.#authority.confirmations.confirm()]);
+    return status === "fulfilled";
+  }
+
+  #byToken(name: string, token: string): Login | undefined {
+    const { access, credentials } = this.#authority;
+    const actor = credentials.actorOfToken(token, access, Date.now());
+    if (actor?.kind !== "token" || access.userOf(actor, Date.now())?.name !== name) return undefined;
+    return { token, expiresMs: access.get("token", actor.id)?.expiresMs ?? 0 };
+  }
+
+  async #byPassword(
+    name: string,
+    password: string,
+    address: string,
+    options?: RequestOptions,
+  ): Promise<Login | undefined> {
+    if (name.length > ACCESS_LIMITS.textLength) return undefined;
+    const user = this.#authority.access.get("user", name);
+    const hash = user === undefined || user.disabled ? "" : user.passwordHash;
+    const isRight = await this.#passwords.verify({ name, password, hash, address });
+    // The user as it was before the check: if its password has changed since, the token is void from the start.
+    return isRight && user !== undefined ? this.#authority.credentials.issue(user, options) : undefined;
+  }
+}

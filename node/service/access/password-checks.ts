@@ -1,0 +1,131 @@
+import { createHmac, randomBytes } from "node:crypto";
+import { ConcordError } from "../../contract/errors.ts";
+import { hashPassword, verifyPassword } from "../../security/password.ts";
+import { BoundedMap } from "./bounded-map.ts";
+
+export const LOGIN_LIMITS = {
+  /** Half of Node's thread pool: the log needs the rest. */
+  running: 2,
+  waiting: 1_000,
+  /** Wrong passwords for one user from one address before the pauses begin. */
+  freeGuesses: 5,
+  firstPauseMs: 1_000,
+  longestPauseMs: 60_000,
+  forgottenAfterMs: 15 * 60_000,
+  passwordLength: 1_024,
+} as const;
+const REMEMBERED_MAX = 50_000;
+
+export interface Attempt {
+  readonly name: string;
+  readonly password: string;
+  /** Empty if there is no such user, or it has no password. */
+  readonly hash: string;
+  readonly address: string;
+}
+
+interface Guesses {
+  readonly count: number;
+  readonly lastAt: number;
+}
+
+/** Checks passwords at a pace that neither stalls the member nor lets anybody guess them. */
+export class PasswordChecks {
+  readonly #now: () => number;
+  readonly #key = randomBytes(32);
+  /** HMACs of passwords that were right: clientv3 logs in again for every stream that it opens. */
+  readonly #right = new BoundedMap<string, true>(REMEMBERED_MAX);
+  readonly #underWay = new Map<string, Promise<boolean>>();
+  /** By origin, which is a user and an address. */
+  readonly #guesses = new BoundedMap<string, Guesses>(REMEMBERED_MAX);
+  readonly #provenOrigins = new BoundedMap<string, true>(REMEMBERED_MAX);
+  readonly #waiting: (() => void)[] = [];
+  #running = 0;
+
+  /** @param now - monotonic ms */
+  constructor(now = (): number => performance.now()) {
+    this.#now = now;
+  }
+
+  /** @throws ConcordError `CONCORD_TOO_MANY_LOGINS`, `CONCORD_INVALID_ARGUMENT` */
+  async hash(password: string): Promise<string> {
+    if (password.length > LOGIN_LIMITS.passwordLength)
+      throw new ConcordError(
+        "CONCORD_INVALID_ARGUMENT",
+        `The password is longer than ${LOGIN_LIMITS.passwordLength} characters`,
+      );
+    return this.#inTurn(async () => hashPassword(password));
+  }
+
+  /**
+   * During a pause, only an origin that has signed in before is heard: behind an Ingress, strangers share its address and
+   * must not lock it out. It gets the slow check then. The remembered password would let them guess at full speed.
+   *
+   * @throws ConcordError `CONCORD_TOO_MANY_LOGINS`
+   */
+  async verify(attempt: Attempt): Promise<boolean> {
+    const { name, password, hash, address } = attempt;
+    if (password.length > LOGIN_LIMITS.passwordLength) return false;
+    const origin = this.#digest(name, address);
+    const secret = this.#digest(name, hash, password);
+    const pauseMs = this.#pauseOf(origin);
+    if (pauseMs > 0 && !this.#provenOrigins.has(origin)) throw paused(pauseMs);
+    const isRight = (pauseMs === 0 && this.#right.has(secret)) || (await this.#check(origin, secret, attempt));
+    if (!isRight && pauseMs > 0) throw paused(this.#pauseOf(origin));
+    if (isRight) this.#provenOrigins.set(origin, true);
+    return isRight;
+  }
+
+  /** A guess counts as wrong until it is known to be right, or a thousand could be sent at once. Equal ones count once. */
+  async #check(origin: string, secret: string, { password, hash }: Attempt): Promise<boolean> {
+    const known = this.#underWay.get(secret);
+    if (known !== undefined) return known;
+    const before = this.#guessesOf(origin);
+    const counted = { count: before.count + 1, lastAt: this.#now() };
+    this.#guesses.set(origin, counted);
+    const check = this.#inTurn(async () => verifyPassword(password, hash));
+    this.#underWay.set(secret, check);
+    if (!(await check.finally(() => this.#underWay.delete(secret)))) return false;
+    this.#right.set(secret, true);
+    if (this.#guesses.get(origin) === counted) this.#guesses.set(origin, before);
+    return true;
+  }
+
+  #guessesOf(origin: string): Guesses {
+    const known = this.#guesses.get(origin);
+    const isRecent = known !== undefined && this.#now() - known.lastAt < LOGIN_LIMITS.forgottenAfterMs;
+    return isRecent ? known : { count: 0, lastAt: 0 };
+  }
+
+  /** What is left of it. */
+  #pauseOf(origin: string): number {
+    const { freeGuesses, firstPauseMs, longestPauseMs } = LOGIN_LIMITS;
+    const { count, lastAt } = this.#guessesOf(origin);
+    if (count < freeGuesses) return 0;
+    return Math.max(0, lastAt + Math.min(longestPauseMs, firstPauseMs * 2 ** (count - freeGuesses)) - this.#now());
+  }
+
+  async #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#waiting.length >= LOGIN_LIMITS.waiting)
+      throw new ConcordError("CONCORD_TOO_MANY_LOGINS", "Too many passwords are waiting to be checked");
+    if (this.#running < LOGIN_LIMITS.running) this.#running += 1;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    try {
+      return await work();
+    } finally {
+      const next = this.#waiting.shift();
+      if (next === undefined) this.#running -= 1;
+      else next();
+    }
+  }
+
+  #digest(...parts: readonly string[]): string {
+    return createHmac("sha256", this.#key).update(JSON.stringify(parts)).digest("base64");
+  }
+}
+
+function paused(pauseMs: number): ConcordError {
+  const retryAfterSeconds = Math.max(1, Math.ceil(pauseMs / 1000));
+  const message = `Too many wrong passwords; try again in ${retryAfterSeconds} s`;
+  return new ConcordError("CONCORD_TOO_MANY_LOGINS", message, { details: { retryAfterSeconds } });
+}

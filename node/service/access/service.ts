@@ -1,0 +1,156 @@
+import { ConcordError } from "../../contract/errors.ts";
+import type { Access } from "../../machine/access/accesses.ts";
+import { applyChange } from "../../machine/access/apply.ts";
+import { ACCESS_VERSION, type AccessChange, type StoredOf } from "../../machine/access/objects.ts";
+import type { Rights } from "../../machine/access/rights.ts";
+import { flawOf } from "../../machine/access/shape.ts";
+import { AccessTable, type AccessView } from "../../machine/access/table.ts";
+import type { NodeApi, RequestOptions } from "../../runtime/node-api.ts";
+import type { Principal } from "../principal.ts";
+import { refusalOf } from "../refusals.ts";
+import type { Authority, Identity } from "./authority.ts";
+import { putting, withConsequences } from "./changes.ts";
+import { denied } from "./denials.ts";
+import type { Observation } from "./observations.ts";
+import type { PasswordChecks } from "./password-checks.ts";
+
+const MANAGE: readonly Access[] = [{ type: "access" }];
+const ANY_USER: readonly Access[] = [{ type: "status" }];
+const TIMEOUT_MS = 5_000;
+
+/** Computes a change from the current state, and again if another one came first. Undefined: nothing is to be changed. */
+export type Plan = (access: AccessView, self: StoredOf<"user"> | undefined) => AccessChange | undefined;
+
+export interface AccessOptions extends RequestOptions {
+  /**
+   * Whether the request concerns only the caller, and so needs no capability `access`. Changes are checked again in
+   * `apply`, so for them it counts only while auth is on.
+   */
+  readonly isOwn?: (self: StoredOf<"user"> | undefined, access: AccessView) => boolean;
+}
+
+/** Users, roles, tokens, and whether auth is on. */
+export class AccessService {
+  readonly #node: NodeApi;
+  readonly #authority: Authority;
+  readonly #passwords: PasswordChecks;
+  /** Of changes that are proposed together all but one would be refused, so this member makes one at a time. */
+  #previous: Promise<unknown> = Promise.resolve();
+
+  constructor(node: NodeApi, authority: Authority, passwords: PasswordChecks) {
+    this.#node = node;
+    this.#authority = authority;
+    this.#passwords = passwords;
+  }
+
+  /** Needs no credentials: a client asks it to learn whether it needs any. */
+  async status(): Promise<Pick<AccessView, "mode" | "authRevision">> {
+    if (this.#node.header().leaderId !== "") await this.#authority.confirmations.confirm();
+    const { mode, authRevision } = this.#authority.access;
+    return { mode, authRevision };
+  }
+
+  /** Whom the principal proves, and the rights that this gives while auth is on. */
+  async self(principal: Principal): Promise<Identity & { readonly rights: Rights | undefined }> {
+    const { actor, user } = await this.#authority.authorize(principal, ANY_USER);
+    return { actor, user, rights: actor && this.#authority.access.rightsOf(actor, Date.now()) };
+  }
+
+  /** A linearizable read. The state contains hashes, which `look` must not pass on. */
+  async read<T>(
+    principal: Principal,
+    look: (access: AccessView, self: StoredOf<"user"> | undefined) => T,
+    { isOwn, ...options }: AccessOptions = {},
+  ): Promise<T> {
+    await this.#authority.authorize(principal, isOwn === undefined ? MANAGE : ANY_USER);
+    await this.#node.barrier(options);
+    return look(this.#authority.access, this.#identify(principal, isOwn).user);
+  }
+
+  /**
+   * The first change raises the machine version. A change that was made is in force at this member when this resolves.
+   *
+   * @throws ConcordError what `plan` throws, what `apply` refuses, `CONCORD_MEMBERS_TOO_OLD`
+   */
+  async change(principal: Principal, plan: Plan, options: AccessOptions = {}): Promise<void> {
+    const deadline = performance.now() + (options.timeoutMs ?? TIMEOUT_MS);
+    await this.#authority.authorize(principal, options.isOwn === undefined ? MANAGE : ANY_USER);
+    const changed = this.#previous.then(async () => {
+      while (performance.now() < deadline) {
+        const timeoutMs = Math.max(1, Math.ceil(deadline - performance.now()));
+        if (await this.#attempt(principal, plan, { ...options, timeoutMs })) return;
+      }
+      throw new ConcordError("CONCORD_ACCESS_CHANGED");
+    });
+    this.#previous = Promise.allSettled([changed]);
+    await changed;
+  }
+
+  /** For a user that a change will put. Passwords are hashed before they are proposed, so the log never has one. */
+  async hashPassword(principal: Principal, password: string): Promise<string> {
+    await this.#authority.authorize(principal, MANAGE);
+    return this.#passwords.hash(password);
+  }
+
+  /** The current password is asked for, so that a stolen login cannot take the user over. */
+  async changeOwnPassword(
+    principal: Principal,
+    current: string,
+    next: string,
+    options?: RequestOptions,
+  ): Promise<void> {
+    const { user } = await this.#authority.authorize(principal, ANY_USER);
+    const { name = "", passwordHash: hash = "" } = user ?? {};
+    if (!(await this.#passwords.verify({ name, password: current, hash, address: principal.address ?? "" })))
+      throw new ConcordError("CONCORD_LOGIN_FAILED");
+    const passwordHash = await this.#passwords.hash(next);
+    const plan: Plan = (_access, self) => {
+      if (self?.passwordHash !== hash) throw new ConcordError("CONCORD_LOGIN_FAILED");
+      return putting({ ...self, passwordHash });
+    };
+    await this.change(principal, plan, { ...options, isOwn: () => true });
+  }
+
+  /** What this member would have refused while auth was observed. */
+  async observations(principal: Principal): Promise<readonly Observation[]> {
+    await this.#authority.authorize(principal, MANAGE);
+    return this.#authority.observations.list();
+  }
+
+  #identify(principal: Principal, isOwn: AccessOptions["isOwn"]): Identity {
+    const authority = this.#authority;
+    if (isOwn === undefined) return authority.recheck(principal, MANAGE);
+    const identity = authority.recheck(principal, ANY_USER);
+    return isOwn(identity.user, authority.access) ? identity : authority.recheck(principal, MANAGE);
+  }
+
+  /** @returns false if the state has moved on, and the change has to be planned again. */
+  async #attempt(principal: Principal, plan: Plan, { isOwn, ...options }: AccessOptions): Promise<boolean> {
+    await this.#node.barrier(options);
+    const { access } = this.#authority;
+    const { actor, user } = this.#identify(principal, access.mode === "on" ? isOwn : undefined);
+    const planned = plan(access, user);
+    if (planned === undefined) return true;
+    const command = { type: "access", epoch: access.epoch, ...withConsequences(access, planned) } as const;
+    const flaw = flawOf(command);
+    if (flaw !== undefined) throw new ConcordError("CONCORD_INVALID_ARGUMENT", flaw);
+    if ((this.#node.accessState()?.version ?? 0) < ACCESS_VERSION) {
+      // Raising the version cannot be undone, so a change that would be refused must not do it.
+      const reason = applyChange(new AccessTable(), command);
+      if (reason !== undefined) throw refusalOf(reason);
+      await this.#node.raiseVersion(options);
+    }
+    const outcome = await this.#node.propose(command, { ...options, actor });
+    const reason = outcome.ok ? undefined : outcome.reason;
+    if (reason === "accessChanged" || reason === "unauthenticated") return false;
+    if (reason === "beyondOwnRights") throw denied(user?.name ?? "", BEYOND_OWN_RIGHTS);
+    if (reason !== undefined) throw refusalOf(reason);
+    // The change is made, whether or not this member hears of it in time.
+    await Promise.allSettled([this.#node.barrier(options)]);
+    return true;
+  }
+}
+
+const BEYOND_OWN_RIGHTS =
+  "may not make this change. It needs the capability access and every right that the change concerns, " +
+  "or, for its own password and tokens, a login with its password";

@@ -1,0 +1,80 @@
+/** The rights that need no stored user: everybody's while auth is not on, and always those of the three role certificates. */
+import { ConcordError } from "../../contract/errors.ts";
+import type { Access } from "../../machine/access/accesses.ts";
+import { roleUri, identityUri } from "../../security/identity.ts";
+import type { Principal } from "../principal.ts";
+
+/** Undefined if all accesses are allowed; else the error says what is missing. */
+export function refusalWithoutUsers(principal: Principal, accesses: readonly Access[]): ConcordError | undefined {
+  const missing = accesses.find((access) => !allows(principal, access));
+  if (missing === undefined) return undefined;
+  return new ConcordError("CONCORD_PERMISSION_DENIED", `permission denied: ${whatIsMissing(principal, missing)}`);
+}
+
+function allows(principal: Principal, { type }: Access): boolean {
+  const role = limitedRoleOf(principal);
+  switch (type) {
+    case "read":
+    case "write":
+    case "delete":
+    case "lease":
+    case "leaseKeys":
+    case "compact":
+      return role === undefined;
+    case "status":
+      return true;
+    case "monitor":
+    case "backup":
+    case "operate":
+    case "access":
+    case "audit":
+    case "root":
+      return role === undefined ? mayAdminister(principal) : isOfCluster(principal) && ROLES[role].includes(type);
+  }
+}
+
+/** What certificates are for that are not for keys. */
+const ROLES: Readonly<Record<"backup" | "monitor", readonly Access["type"][]>> = {
+  backup: ["backup", "monitor"],
+  monitor: ["monitor"],
+};
+
+/** The one that may do least comes first. */
+const LIMITED = ["monitor", "backup"] as const;
+
+/** The role of a certificate for backups or monitoring, whose owner may do nothing else, in other clusters neither. */
+export function limitedRoleOf(principal: Principal): keyof typeof ROLES | undefined {
+  const identity = principal.kind === "client" ? principal.identity : undefined;
+  return identity?.type === "role" && identity.role !== "admin" ? identity.role : undefined;
+}
+
+/** A cluster without a uid cannot tell its own certificates from those of another one. */
+export const isOfCluster = (principal: Principal): boolean =>
+  principal.kind === "client" &&
+  (principal.clusterUid === "" || principal.identity?.clusterUid === principal.clusterUid);
+
+/**
+ * A cluster with a uid, as the operator gives one, has administrators' certificates. Any other is administered as etcd
+ * without auth is: by everybody whom a listener with TLS lets in.
+ */
+function mayAdminister(principal: Principal): boolean {
+  if (principal.kind === "admin") return true;
+  const isSecure = principal.kind === "client" || principal.secure;
+  return (principal.kind === "anonymous" && principal.local) || (isSecure && principal.clusterUid === "");
+}
+
+function whatIsMissing(principal: Principal, { type }: Access): string {
+  if (principal.kind === "admin") return "not even an administrator may do this";
+  const { clusterUid } = principal;
+  const role = limitedRoleOf(principal);
+  if (role !== undefined && principal.kind === "client" && isOfCluster(principal))
+    return `the certificate of "${principal.name}" is for ${role === "backup" ? "backups" : "monitoring"} only`;
+  if (clusterUid === "")
+    return "without TLS this is allowed from the member's own machine alone, else connect by https";
+  const [least, ...others] = [...LIMITED.filter((each) => ROLES[each].includes(type)), "admin" as const];
+  const orElse = others.length === 0 ? "" : ` (or the role ${others.join(" or ")})`;
+  const wanted = `this needs a client certificate with the URI "${roleUri(clusterUid, least)}"${orElse}`;
+  if (principal.kind === "anonymous") return `${wanted}, and none was presented`;
+  const uri = principal.identity === undefined ? "no such URI" : `"${identityUri(principal.identity)}"`;
+  return `${wanted}, and that of "${principal.name}" has ${uri}`;
+}
