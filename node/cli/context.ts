@@ -19,6 +19,8 @@ export interface CommandIo {
   progress(text: string): void;
   /** Everything on standard input. Rejects with `CONCORD_USAGE` when that is more than a command takes. */
   readStdin(): Promise<Uint8Array>;
+  /** Standard input, if a person types there. */
+  terminal?(): NodeJS.ReadableStream | undefined;
   /** Aborted when somebody asks this process to end; asking for it takes the signals over from Node.js. */
   interrupted(): AbortSignal;
 }

@@ -183,6 +183,7 @@ export function processIo(env: CommandIo["env"]): CommandIo {
       }
       return Buffer.concat(chunks, length);
     },
+    terminal: () => (process.stdin.isTTY ? process.stdin : undefined),
     interrupted() {
       const controller = new AbortController();
       for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => controller.abort(name));
