@@ -67,7 +67,7 @@ export async function restoreMember(options: RestoreOptions): Promise<Restored> 
     const checkpoint = await writeCheckpoint(directory.path, machine);
     const identity = { groupId: GROUP_ID, clusterId: machine.clusterId, memberId, memberName: name };
     const hardState = { term: FIRST_TERM, vote: NONE, commit: RESTORED_INDEX };
-    await writeLog(join(directory.path, "log"), identity, { hardState, checkpoint, resetLog: true });
+    await writeLog(join(directory.path, "log"), identity, machine.version, { hardState, checkpoint, resetLog: true });
     directory.finish();
   } finally {
     directory.close();
@@ -147,9 +147,10 @@ async function writeCheckpoint(dataDir: string, machine: Machine): Promise<NonNu
   return { meta, directory: CHECKPOINT };
 }
 
-async function writeLog(directory: string, identity: LogIdentity, group: LogGroup): Promise<void> {
+async function writeLog(directory: string, identity: LogIdentity, format: number, group: LogGroup): Promise<void> {
   const log = createLog(new NodeDisk(), directory, identity, { groupId: GROUP_ID });
   try {
+    log.raiseFormat(format);
     await settled((done) => log.append(group, done));
   } finally {
     await settled((done) => log.close(done));

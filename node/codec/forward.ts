@@ -25,6 +25,8 @@ export type AdminRequest =
   | { readonly type: "expectAt"; readonly id: MemberId; readonly peerUrls: readonly string[] }
   | { readonly type: "promote"; readonly id: MemberId }
   | { readonly type: "remove"; readonly id: MemberId }
+  /** Of the machine. Since protocol 3. */
+  | { readonly type: "raiseVersion"; readonly version: number }
   /** Empty `to`: the voter that is furthest. */
   | { readonly type: "transfer"; readonly to: MemberId };
 
@@ -87,6 +89,7 @@ const ADMIN_TAGS: Tags<AdminRequest["type"]> = {
   transfer: 4,
   addVoter: 5,
   expectAt: 6,
+  raiseVersion: 7,
 };
 const RESULT_TAGS: Tags<ForwardResult["type"]> = { outcome: 1, refused: 2, unknown: 3 };
 const REFUSAL_TAGS: Tags<Refusal> = {
@@ -198,6 +201,9 @@ function writeAdminRequest(writer: ByteWriter, request: AdminRequest): void {
     case "remove":
       writer.id(request.id);
       return;
+    case "raiseVersion":
+      writer.u32(request.version);
+      return;
     case "transfer":
       writer.id(request.to);
       return;
@@ -216,6 +222,8 @@ function readAdminRequest(reader: ByteReader): AdminRequest {
     case "promote":
     case "remove":
       return { type, id: readId(reader) };
+    case "raiseVersion":
+      return { type, version: reader.u32() };
     case "transfer":
       return { type, to: reader.id() };
   }

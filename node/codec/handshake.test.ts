@@ -63,8 +63,8 @@ describe("hello", () => {
   });
 
   it.each([
-    [{ protocolVersion: 9, minimumVersion: 3 }, "Peer speaks protocol versions 3 to 9, wanted 1 to 2"],
-    [{ protocolVersion: 0, minimumVersion: 0 }, "Peer speaks protocol versions 0 to 0, wanted 1 to 2"],
+    [{ protocolVersion: 9, minimumVersion: 4 }, "Peer speaks protocol versions 4 to 9, wanted 1 to 3"],
+    [{ protocolVersion: 0, minimumVersion: 0 }, "Peer speaks protocol versions 0 to 0, wanted 1 to 3"],
     [{ from: { id: "", name: "m1" } }, "Hello names no sender"],
     [{ from: { id: "0000000000000001", name: "x".repeat(257) } }, "Field of 257 bytes, at most 256 are allowed"],
     [{ tokenHash: new Uint8Array(65) }, "Field of 65 bytes, at most 64 are allowed"],
@@ -73,7 +73,7 @@ describe("hello", () => {
   });
 
   it("of a newer sender that still speaks our version is read", () => {
-    expect(decodeHello(encodeHello({ ...HELLO, protocolVersion: 3 })).protocolVersion).toBe(3);
+    expect(decodeHello(encodeHello({ ...HELLO, protocolVersion: 9 })).protocolVersion).toBe(9);
   });
 });
 
@@ -86,8 +86,8 @@ describe("answer", () => {
   });
 
   it("with a version that was not offered is refused", () => {
-    const bytes = encodeHelloAnswer({ ...ANSWERS[0]!, protocolVersion: 3 } as HelloAnswer);
-    expect(() => decodeHelloAnswer(bytes)).toThrow("Peer chose protocol version 3, which was not offered");
+    const bytes = encodeHelloAnswer({ ...ANSWERS[0]!, protocolVersion: 9 } as HelloAnswer);
+    expect(() => decodeHelloAnswer(bytes)).toThrow("Peer chose protocol version 9, which was not offered");
   });
 
   it("of an unknown type is refused", () => {

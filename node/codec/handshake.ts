@@ -8,11 +8,24 @@ import { ByteReader, ByteWriter, CodecError } from "./bytes.ts";
  */
 
 /** The newest version of the peer protocol this program speaks. */
-export const PROTOCOL_VERSION = 2;
+export const PROTOCOL_VERSION = 3;
 /** The oldest version of the peer protocol this program still speaks. */
 export const PROTOCOL_VERSION_MIN = 1;
 /** The first whose waiting members take an id that the cluster gave out before they ran. */
 export const GIVEN_ID_VERSION = 2;
+
+/** The first version of the peer protocol whose speakers all run this machine version. Protocols 1 and 2 both mean machine 1. */
+export function protocolOf(machineVersion: number): number {
+  return machineVersion === 1 ? PROTOCOL_VERSION_MIN : machineVersion + 1;
+}
+
+/** Every release refuses a hello of an unknown version with these words, so they are part of the protocol. */
+const VERSION_REFUSAL = "Peer speaks protocol versions";
+
+/** Whether a peer refused a hello because it speaks none of its versions. */
+export function isVersionRefusal(reason: string): boolean {
+  return reason.startsWith(VERSION_REFUSAL);
+}
 
 /** Hellos and answers are bounded far below frames: nobody is authenticated yet. */
 export const HANDSHAKE_BYTES_MAX = 65_536;
@@ -99,7 +112,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
   const minimumVersion = reader.u16();
   if (minimumVersion > PROTOCOL_VERSION || protocolVersion < PROTOCOL_VERSION_MIN || protocolVersion < minimumVersion)
     throw new CodecError(
-      `Peer speaks protocol versions ${minimumVersion} to ${protocolVersion}, wanted ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}`,
+      `${VERSION_REFUSAL} ${minimumVersion} to ${protocolVersion}, wanted ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}`,
     );
   const hello = {
     protocolVersion,

@@ -1,7 +1,6 @@
 import { ConcordError } from "../contract/errors.ts";
 import type { Command, Member as MemberRow, Outcome, RangeOperation, TxnOperation } from "../machine/commands.ts";
 import { isClientWrite } from "../machine/command-kind.ts";
-import { MEMBER } from "../machine/access/objects.ts";
 import { type Lease, Machine, type ReadResult } from "../machine/machine.ts";
 import { currentRequest } from "../observability/channels.ts";
 import type { NodeHandle } from "../observability/events.ts";
@@ -82,8 +81,10 @@ export class ConcordNode implements NodeApi {
   }
 
   async raiseVersion(options: RequestOptions = {}): Promise<number> {
-    await this.propose({ type: "raiseVersion", version: Machine.versionMax }, { ...options, actor: MEMBER });
-    await this.barrier(options);
+    if (this.#replica().machine.version < Machine.versionMax) {
+      await this.#membership({ type: "raiseVersion", version: Machine.versionMax }, options);
+      await this.barrier(options);
+    }
     return this.#replica().machine.version;
   }
 

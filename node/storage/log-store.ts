@@ -80,6 +80,13 @@ export interface LogStore {
    * takes nothing more, the node ends. A group that would leave a gap is a bug of the caller and throws InvariantError.
    */
   append(group: LogGroup, done: (error: Error | undefined) => void): void;
+  /**
+   * Makes releases that do not know `format` refuse this log, for good. Format n may hold a state of machine version n. It is
+   * durable before any group that is appended later, and needs no room. A failure is reported by the next `append`.
+   */
+  raiseFormat(format: number): void;
+  /** The format that is durable. A new log has format 1. */
+  readonly format: number;
   /** Entries up to `index` are in a checkpoint that was read back: their segments may be recycled. */
   release(index: Index): void;
   /**

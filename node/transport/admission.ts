@@ -19,13 +19,13 @@ const ANYBODY: MemberName = { id: "", name: "" };
 
 /** The hello of a session with a peer. */
 export function sessionHello(identity: TransportIdentity, { id, name, drawnId }: Omit<Peer, "urls">): Hello {
-  const greeting = hello(identity, "session", { id: drawnId ?? id, name });
-  return drawnId === undefined ? greeting : { ...greeting, minimumVersion: GIVEN_ID_VERSION, givenId: id };
+  if (drawnId === undefined) return hello(identity, "session", { id, name }, PROTOCOL_VERSION_MIN);
+  return { ...hello(identity, "session", { id: drawnId, name }, GIVEN_ID_VERSION), givenId: id };
 }
 
 /** The hello of a probe. */
 export function probeHello(identity: TransportIdentity, minimumVersion = PROTOCOL_VERSION_MIN): Hello {
-  return { ...hello(identity, "probe", ANYBODY), minimumVersion };
+  return hello(identity, "probe", ANYBODY, minimumVersion);
 }
 
 /** @throws InvariantError when `next` is of another member than the one that runs. */
@@ -53,6 +53,7 @@ export function answerHello(
   if (reason !== undefined) return { type: "refused", reason };
   if (identity.clusterId !== "" && handler.isRemoved(asked.from.id))
     return { type: "removed", clusterId: identity.clusterId, member: asked.from.id };
+  if (isTooOld(identity, asked)) return { type: "refused", reason: tooOld(asked.from.name) };
   const adopted = identity.clusterId === "";
   const memberId = asked.givenId === "" ? identity.memberId : asked.givenId;
   if (adopted && !handler.onAdopt(asked.clusterId, asked.from, memberId))
@@ -91,7 +92,8 @@ export function judgeAnswer(
         return refused(nameMismatch(answer.member.name, peer.name));
       if (certificateName !== undefined && certificateName !== answer.member.name)
         return refused(certificateMismatch(certificateName, answer.member.name));
-      return { type: "accepted" };
+      // The version may have risen while the hello was on its way.
+      return isTooOld(identity, answer) ? refused(tooOld(answer.member.name)) : { type: "accepted" };
     case "removed":
       // An answer about another cluster or another member says nothing about this one.
       return answer.clusterId === identity.clusterId && answer.member === identity.memberId
@@ -150,6 +152,7 @@ function replyToProbe(
  */
 function refuseProbe(identity: TransportIdentity, asked: Hello): string | undefined {
   if (!hasToken(identity, asked)) return TOKEN_MISMATCH;
+  if (isTooOld(identity, asked)) return tooOld(asked.from.name);
   const list = foundingListHash(identity);
   const founded = identity.clusterId !== "" || asked.clusterId !== "";
   if (founded || list.length === 0 || asked.foundingListHash.length === 0) return undefined;
@@ -162,18 +165,23 @@ function hasToken(identity: TransportIdentity, asked: Hello): boolean {
   return joins || sameHash(asked.tokenHash, hash(identity.token));
 }
 
+function isTooOld(identity: TransportIdentity, peer: Pick<Hello, "protocolVersion">): boolean {
+  return peer.protocolVersion < (identity.minimumVersion ?? PROTOCOL_VERSION_MIN);
+}
+
 const TOKEN_MISMATCH = "cluster token mismatch";
 
+const tooOld = (name: string) => `member "${name}" runs a release that is too old for this cluster: upgrade it`;
 const clusterMismatch = (peer: string, own: string) => `cluster ID mismatch: peer has ${peer}, this member ${own}`;
 const idMismatch = (found: string, wanted: string) => `member ID mismatch: found ${found}, wanted ${wanted}`;
 const nameMismatch = (found: string, wanted: string) => `member name mismatch: found "${found}", wanted "${wanted}"`;
 const certificateMismatch = (certificate: string, handshake: string) =>
   `certificate mismatch: the certificate is of member "${certificate}", the handshake of "${handshake}"`;
 
-function hello(identity: TransportIdentity, kind: Hello["kind"], to: MemberName): Hello {
+function hello(identity: TransportIdentity, kind: Hello["kind"], to: MemberName, minimumVersion: number): Hello {
   return {
     protocolVersion: PROTOCOL_VERSION,
-    minimumVersion: PROTOCOL_VERSION_MIN,
+    minimumVersion: Math.max(minimumVersion, identity.minimumVersion ?? PROTOCOL_VERSION_MIN),
     groupId: identity.groupId,
     clusterId: identity.clusterId,
     from: { id: identity.memberId, name: identity.memberName },

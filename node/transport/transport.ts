@@ -24,6 +24,8 @@ export interface TransportIdentity {
   readonly initialCluster: string;
   /** It founds nothing, and waits for the cluster that knows its address: tokens are not compared. */
   readonly joins?: boolean;
+  /** Of the peer protocol: who does not speak it cannot run the machine version of this cluster. @default the oldest one */
+  readonly minimumVersion?: number;
 }
 
 /** Answer of a probe: who is there. */
@@ -65,7 +67,7 @@ export interface TransportHandler {
 /** Moves frames between members. Never blocks, never throws, may lose, never reorders within one connection. */
 export interface Transport {
   start(handler: TransportHandler, done: (error: Error | undefined) => void): void;
-  /** The identity may be completed once: from waiting to member, with the id that it has there. */
+  /** The identity may be completed once: from waiting to member, with the id that it has there. `minimumVersion` may rise. */
   setIdentity(identity: TransportIdentity): void;
   setPeers(peers: readonly Peer[]): void;
   /** False: dropped. The chunks are one frame. */
@@ -75,7 +77,7 @@ export interface Transport {
   /**
    * Asks who listens at `urls`, outside any cluster. Errors (nobody there, time-out) come as `error`.
    *
-   * @param minimumVersion - of the peer protocol; who does not speak it refuses. @default the oldest one
+   * @param minimumVersion - of the peer protocol; who does not speak it refuses. Never less than that of the identity.
    */
   probe(
     urls: readonly string[],

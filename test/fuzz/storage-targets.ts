@@ -31,7 +31,7 @@ const RECORDS: readonly LogRecord[] = [
 
 function segment(): Uint8Array {
   const bytes = new Uint8Array(GROUPS_OFFSET + 4 * SECTOR_BYTES);
-  bytes.set(encodeSegmentHeader({ generation: GENERATION, bytes: bytes.length, identity: IDENTITY }));
+  bytes.set(encodeSegmentHeader({ format: 1, generation: GENERATION, bytes: bytes.length, identity: IDENTITY }));
   const encoder = new GroupEncoder();
   let offset = GROUPS_OFFSET;
   let previousCrc = 0;

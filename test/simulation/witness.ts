@@ -54,6 +54,10 @@ export function witnessed(
       });
       if (group.entries !== undefined && group.entries.length > 0) appended(group.entries);
     },
+    raiseFormat: (format) => store.raiseFormat(format),
+    get format() {
+      return store.format;
+    },
     release: (index) => store.release(index),
     get full() {
       return store.full;

@@ -1,8 +1,12 @@
+import { isVersionRefusal, protocolOf } from "../../codec/handshake.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import { ACCESS_VERSION } from "../../machine/access/objects.ts";
+import { Machine } from "../../machine/machine.ts";
 import { NONE } from "../../raft/types.ts";
 import type { ProbeAnswer } from "../../transport/transport.ts";
 import { FoundingReport } from "./founding-report.ts";
 import type { Member } from "./member.ts";
+import type { FoundingPeer } from "./member-options.ts";
 import type { Replica } from "../replica/replica.ts";
 
 /** Between two looks at the others. */
@@ -24,6 +28,8 @@ const JOINING_MS = 5_000;
 export class FoundingWait {
   readonly #member: Member;
   readonly #answers = new Map<string, ProbeAnswer>();
+  /** The machine version at which each of the others answered. */
+  readonly #versions = new Map<string, number>();
   readonly #report: FoundingReport;
   #cancel: () => void = () => undefined;
   /** When its name was first seen with another id. */
@@ -47,7 +53,6 @@ export class FoundingWait {
 
   #round(): void {
     const { environment, initialCluster, initialClusterState, name } = this.#member.options;
-    const { transport } = this.#member;
     if (this.#stopped) return;
     const others = initialCluster.filter((peer) => peer.name !== name);
     if (initialCluster.length === 0) return;
@@ -67,13 +72,26 @@ export class FoundingWait {
     };
     if (others.length === 0) next();
     for (const peer of others) {
-      transport.probe(peer.peerUrls, (_error, answer) => {
-        if (this.#stopped) return;
+      this.#probe(peer, founds ? Machine.versionMax : 1, (answer) => {
         if (answer === undefined) this.#answers.delete(peer.name);
         else this.#look(peer.name, answer);
         next();
       });
     }
+  }
+
+  /** Asks at `version` of the machine, and then at older ones: a cluster begins with the newest that all members run. */
+  #probe(peer: FoundingPeer, version: number, done: (answer: ProbeAnswer | undefined) => void): void {
+    const { transport, options } = this.#member;
+    const versionMin = options.firstUsers === undefined ? 1 : ACCESS_VERSION;
+    const answered = (_error: Error | undefined, answer: ProbeAnswer | undefined): void => {
+      if (this.#stopped) return;
+      this.#versions.set(peer.name, version);
+      if (answer === undefined || version === 1 || !isVersionRefusal(answer.reason)) done(answer);
+      else if (version > versionMin) this.#probe(peer, version - 1, done);
+      else done({ ...answer, reason: "it runs a release without users: upgrade it, or begin without authentication" });
+    };
+    transport.probe(peer.peerUrls, answered, protocolOf(version));
   }
 
   /** Its log was damaged: the cluster knows it under the id it gave up, and adds it under the new one. */
@@ -121,6 +139,7 @@ export class FoundingWait {
       {
         clusterId: environment.randomId(),
         clusterUid,
+        version: Math.min(Machine.versionMax, ...this.#versions.values()),
         size: initialCluster.length,
         awaited: initialCluster.filter((peer) => peer.name !== name),
       },

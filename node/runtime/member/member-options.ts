@@ -44,7 +44,10 @@ export interface MemberOptions {
   readonly initialCluster: readonly FoundingPeer[];
   /** `new`: the first of the list founds the cluster. `existing`: wait to be added. */
   readonly initialClusterState: "new" | "existing";
-  /** The users, roles and settings that a cluster begins with. Called only by the member that founds it, and may throw. */
+  /**
+   * The users, roles and settings that a cluster begins with. Called only by the member that founds it, and may throw. With
+   * it, a founding waits until no member of the list runs a release without users.
+   */
   readonly firstUsers?: () => readonly AccessObject[];
   readonly machine: MachineOptions;
   readonly autoCompaction: AutoCompactionPolicy;

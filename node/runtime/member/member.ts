@@ -1,5 +1,6 @@
+import { protocolOf } from "../../codec/handshake.ts";
 import { ConcordError } from "../../contract/errors.ts";
-import type { FoundCommand, Member as MemberRow } from "../../machine/commands.ts";
+import type { Member as MemberRow } from "../../machine/commands.ts";
 import { Machine } from "../../machine/machine.ts";
 import type { NodeHandle } from "../../observability/events.ts";
 import { CORE_DEFAULTS, type CoreOptions } from "../../raft/config.ts";
@@ -12,6 +13,7 @@ import { AutoCompaction } from "./auto-compaction.ts";
 import { type CheckpointSlot, CheckpointSlots } from "../replica/checkpoint-slots.ts";
 import { writeWholeCheckpoint } from "../replica/checkpoint-writing.ts";
 import { membersConfiguration } from "../replica/members-configuration.ts";
+import { firstMachine, FOUNDING_INDEX, type NewCluster } from "./first-machine.ts";
 import { FoundingDriver, FoundingWait } from "./founding.ts";
 import { foundingList, type MemberOptions } from "./member-options.ts";
 import { Publisher } from "./publisher.ts";
@@ -21,9 +23,6 @@ import { isAlone, type RecoveredState, recoverState, RESTORE_ADVICE } from "./re
 import { Rejoin, Repair } from "./repair.ts";
 import { GROUP_ID } from "../constants.ts";
 import { Replica } from "../replica/replica.ts";
-
-/** A cluster begins with this entry in its checkpoint, whatever is in its state. */
-const FOUNDING_INDEX = 1;
 
 type WholeLog = Extract<OpenedLog, { readonly type: "opened" }>;
 
@@ -141,13 +140,16 @@ export class Member {
    * Founds the cluster with this member as its only voter. Refused when this member belongs to one already: founding is
    * done once.
    */
-  found(command: Omit<FoundCommand, "type" | "founder">, done: (error: Error | undefined) => void): void {
-    const machine = new Machine(this.#options.machine);
-    const initial = { version: Machine.versionMax, access: this.#options.firstUsers?.() ?? [] };
-    machine.apply(
-      { index: FOUNDING_INDEX, clusterTimeMs: 0, wallTimeMs: Math.floor(this.#options.environment.wallTime()) },
-      { type: "found", founder: this.founder, initial, ...command },
-    );
+  found(cluster: NewCluster, done: (error: Error | undefined) => void): void {
+    let machine: Machine;
+    try {
+      // First, because making the first users may write their credentials.
+      if (this.cannotFound !== undefined) throw this.cannotFound;
+      machine = firstMachine(this.#options, this.founder, cluster);
+    } catch (error) {
+      done(error as Error);
+      return;
+    }
     this.foundWith(machine, done);
   }
 
@@ -232,6 +234,7 @@ export class Member {
     const log = this.#requireLog();
     const identity = { ...this.#identity, clusterId };
     const hardState = { term: snapshot.term, vote: this.memberId, commit: snapshot.index };
+    log.raiseFormat(machine.version);
     log.append(
       { identity, hardState, checkpoint: { meta: snapshot, directory: slot.directory }, resetLog: true },
       (error) => {
@@ -360,6 +363,7 @@ export class Member {
       }),
       onFatal: (error) => this.#fail(error),
       onRemoved: () => this.#removed(),
+      onVersionRaised: () => transport.setIdentity(this.#transportIdentity()),
       logEntriesKept: this.#options.logEntriesKept,
       ...this.#options.replica,
     });
@@ -412,7 +416,8 @@ export class Member {
     const { token, initialCluster, initialClusterState } = this.#options;
     const formerId = this.clusterId === "" ? this.#options.formerId.read() : NONE;
     const joins = initialClusterState === "existing" || initialCluster.length === 0;
-    return { ...this.#identity, formerId, token, initialCluster: foundingList(initialCluster), joins };
+    const minimumVersion = protocolOf(this.#replica?.machine.version ?? 1);
+    return { ...this.#identity, formerId, token, initialCluster: foundingList(initialCluster), joins, minimumVersion };
   }
 
   #requireLog(): LogStore {

@@ -1,3 +1,4 @@
+import { isVersionRefusal } from "../../codec/handshake.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Member } from "../../machine/commands.ts";
 import type { ProbeAnswer } from "../../transport/transport.ts";
@@ -49,6 +50,11 @@ function refuseProbed(
     return new ConcordError(
       "CONCORD_PEER_UNREACHABLE",
       `Nobody answers at ${urls.join(", ")}: ${error?.message ?? ""}`,
+    );
+  if (isVersionRefusal(answer.reason))
+    return new ConcordError(
+      "CONCORD_MEMBERS_TOO_OLD",
+      `The member at ${urls.join(", ")} runs a release that is too old for this cluster: upgrade it, then add it`,
     );
   if (answer.state !== "empty")
     return new ConcordError(

@@ -92,10 +92,12 @@ export class Checkpointer {
 
   maybeStart(): void {
     if (this.#running || this.#stopped || !this.#replica.betweenEntries) return;
-    const { options, environment } = this.#replica;
+    const { options, environment, machine } = this.#replica;
+    // Release 0.1.0 deletes a checkpoint that it cannot read, so the log must stop it first.
+    if (this.#log.format < machine.version) return;
     const due =
       this.#damaged ||
-      (this.#log.full && this.#replica.machine.appliedIndex > this.#index) ||
+      (this.#log.full && machine.appliedIndex > this.#index) ||
       this.#bytes >= this.#logBytes ||
       this.#entries >= (options.checkpointEntries ?? LOG_ENTRIES) ||
       (this.#bytes >= QUIET_LOG_BYTES && environment.now() - this.#loggedAt >= QUIET_MS);

@@ -68,8 +68,9 @@ const REFUSALS: Readonly<Record<Refusal, ErrorCode>> = {
 const ASK_THE_NEXT: ReadonlySet<string> = new Set(["CONCORD_NOT_LEADER", "CONCORD_LEADER_CHANGED", "CONCORD_STOPPED"]);
 
 /**
- * Changes of the membership and transfers of leadership: made by the leader, asked for at any member. A request outlives its
- * leader: no id is used twice, so a change can be asked of the next one without harm, and what is done already is found so.
+ * Changes of the membership and of the machine version, and transfers of leadership: made by the leader, asked for at any
+ * member. A request outlives its leader: no id is used twice, so a change can be asked of the next one without harm, and what
+ * is done already is found so.
  */
 export class MembershipRequests {
   readonly #replica: Replica;
@@ -192,6 +193,13 @@ export class MembershipRequests {
       request.done(failed("CONCORD_NOT_LEADER"));
     } else if (leader === NONE || leader === replica.memberId) {
       this.#wait(request, "CONCORD_NO_LEADER");
+    } else if (request.request.type === "raiseVersion") {
+      // An older leader would drop the request without an answer.
+      const leaders = replica.machine.members().filter(({ id }) => id === leader);
+      replica.version.require(request.request.version, leaders, request.deadline, (checked) => {
+        if (checked.ok) this.#forward(leader, request);
+        else request.done(request.again ? failed("CONCORD_OUTCOME_UNKNOWN") : checked);
+      });
     } else {
       this.#forward(leader, request);
     }
@@ -244,17 +252,39 @@ export class MembershipRequests {
         if (asked.id === this.#replica.memberId && this.#canHandOver()) this.#handOver(request);
         else this.#remove(request);
         return;
+      case "raiseVersion":
+        this.#raiseVersion(request, asked.version);
+        return;
       case "transfer":
         this.#transfer(request, asked.to);
         return;
     }
   }
 
+  #raiseVersion(request: Request, wanted: number): void {
+    const { machine, version, status } = this.#replica;
+    if (machine.version >= wanted) request.done(succeeded(this.#answer()));
+    else if (!machine.founding.complete) this.#wait(request, "CONCORD_FOUNDING");
+    else if (version.rising || status.configurationPending) this.#wait(request, "CONCORD_CHANGE_IN_PROGRESS");
+    else
+      version.propose(wanted, request.deadline, (proposed) => {
+        if (!proposed.ok) request.done(proposed);
+        else this.#wait({ ...request, again: request.again || proposed.value }, "CONCORD_CHANGE_IN_PROGRESS");
+      });
+  }
+
   #add(request: Request, name: string, peerUrls: readonly string[], role: Pick<Member, "promoteWhenReady">): void {
     if (this.#isTaken(request, name, peerUrls)) return;
+    const probedAt = this.#replica.machine.version;
     findNewcomer(this.#replica, name, peerUrls, (found) => {
       if (!found.ok) {
         request.done(found);
+        return;
+      }
+      const { inOffice, machine, version } = this.#replica;
+      // The newcomer was not asked for the version that it may have to run now.
+      if (!inOffice || version.rising || machine.version !== probedAt) {
+        this.#wait(request, "CONCORD_CHANGE_IN_PROGRESS");
         return;
       }
       const { id } = found.value;

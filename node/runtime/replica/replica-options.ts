@@ -25,6 +25,8 @@ export interface ReplicaOptions {
   readonly onFatal: (error: Error) => void;
   /** The member was removed from its cluster. */
   readonly onRemoved: () => void;
+  /** The machine has a version that older releases do not run: since the start, an entry or a snapshot. */
+  readonly onVersionRaised: () => void;
   /** Told of every entry right after it was applied; for tests and metrics. */
   readonly onApplied?: (entry: Entry, machine: Machine) => void;
   /** Entries kept behind a checkpoint, so that a follower that lags needs no snapshot; 16 MiB of them at most. */

@@ -18,6 +18,7 @@ import { LeaseRenewals } from "./lease-renewals.ts";
 import { LeaderSearch } from "./leader-search.ts";
 import { Leadership } from "./leadership.ts";
 import { LogHolds } from "./log-holds.ts";
+import { MachineVersion } from "./machine-version.ts";
 import { MembershipRequests } from "./membership-requests.ts";
 import { PersistQueue } from "./persist-queue.ts";
 import { dataOf, type Proposal, Proposals } from "./proposals.ts";
@@ -57,6 +58,7 @@ export class Replica {
   readonly logHolds: LogHolds;
   readonly checkpointer: Checkpointer;
   readonly events: ReplicaEvents;
+  readonly version = new MachineVersion(this);
   readonly #options: ReplicaOptions;
   readonly #core: RaftCore;
   readonly #forwarding: Forwarding;
@@ -164,6 +166,7 @@ export class Replica {
   /** @param recovered - entries that the log holds behind the checkpoint already */
   start(recovered: readonly Entry[]): void {
     this.checkpointer.logged(recovered);
+    this.version.enforce();
     this.#setPeers();
     this.#scheduleTick();
     const { voters } = this.#core.status().configuration;
@@ -258,6 +261,7 @@ export class Replica {
   replaceMachine(machine: Machine): void {
     const old = this.#machine;
     this.#machine = machine;
+    this.version.enforce();
     this.#applyQueue.skipTo(machine.appliedIndex);
     this.proposals.skippedTo(machine.appliedIndex);
     this.reads.applied(machine.appliedIndex);
@@ -306,6 +310,7 @@ export class Replica {
     this.#propose();
     for (let taken = 0; taken < READIES_PER_TURN && this.#core.hasReady(); taken += 1) this.#handle(this.#core.ready());
     const more = this.#applyQueue.run(APPLY_UNITS);
+    this.version.enforce();
     if (this.#applyQueue.inEntry) this.events.applying();
     if (this.#machine.appliedIndex > this.#core.applied) {
       this.#core.step({ type: "applied", index: this.#machine.appliedIndex });

@@ -139,6 +139,7 @@ export class SnapshotReceiver {
     this.#switching = true;
     // The core keeps what lies behind the snapshot only when the log holds the snapshot's own entry; so does the log.
     const resetLog = core.termAt(meta.index) !== meta.term;
+    this.#log.raiseFormat(machine.version);
     this.#log.append({ checkpoint: { meta, directory: receiving.slot.directory }, resetLog }, (error) => {
       this.#switching = false;
       if (error !== undefined) {

@@ -16,6 +16,7 @@ export class MemoryLogStore implements LogStore {
   #waiting: Done[] = [];
   #closing = false;
   #groups = 0;
+  #format = 1;
 
   /** @param defer runs an action after the present call has returned. A simulator injects its own. @default setImmediate */
   constructor(identity: LogIdentity, defer: (action: () => void) => void = setImmediate) {
@@ -29,6 +30,14 @@ export class MemoryLogStore implements LogStore {
     this.#state.apply(group);
     this.#groups += 1;
     this.#complete(done);
+  }
+
+  raiseFormat(format: number): void {
+    this.#format = Math.max(this.#format, format);
+  }
+
+  get format(): number {
+    return this.#format;
   }
 
   release(index: Index): void {

@@ -5,7 +5,7 @@ import type { LogIdentity } from "../log-store.ts";
 /**
  * The bytes of a log segment.
  *
- *     0      header: one sector, written and synced before the file gets its name
+ *     0      header: one sector, written and synced before the file gets its name; again when the format is raised
  *     512    watermark: one sector, rewritten now and then (see `encodeWatermark`)
  *     4096   groups, each beginning on a sector boundary
  *     …      zeros, written and synced before the first group
@@ -17,7 +17,12 @@ import type { LogIdentity } from "../log-store.ts";
 export const SECTOR_BYTES = 512;
 /** Groups begin behind this, so that writing them never touches the page of the header. */
 export const GROUPS_OFFSET = 4096;
-/** Of segments, groups and records alike: who changes one of them raises it, so that an older program finds out before it reads further. */
+/**
+ * The newest format of segments. Every release reads it before anything else, and stops at one that it does not know. Formats 1
+ * and 2 have the same bytes: 2 says that the entries and the checkpoint may be of machine version 2.
+ */
+export const SEGMENT_FORMAT_MAX = 2;
+/** Of groups, records and watermarks. Who changes one of them needs a new format of segments too. */
 export const FORMAT_VERSION = 1;
 /** Of a member's name, in UTF-8. */
 export const MEMBER_NAME_BYTES_MAX = 255;
@@ -31,6 +36,7 @@ const CIPHER_NONE = 0;
 const KEY_ID_BYTES = 16;
 
 export interface SegmentHeader {
+  readonly format: number;
   /** Counts up over the life of a log: no two uses of a file have the same. */
   readonly generation: number;
   /** Size of the file. */
@@ -78,10 +84,10 @@ export function readIdentity(reader: ByteReader): LogIdentity {
   };
 }
 
-/** The header sector. Room for a cipher and a key id is there; version 1 knows only plain text. */
+/** The header sector. Room for a cipher and a key id is there; so far there is only plain text. */
 export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   const writer = new ByteWriter(SECTOR_BYTES);
-  writer.u32(SEGMENT_MAGIC).u8(FORMAT_VERSION).u8(CIPHER_NONE).u16(0).raw(new Uint8Array(KEY_ID_BYTES));
+  writer.u32(SEGMENT_MAGIC).u8(header.format).u8(CIPHER_NONE).u16(0).raw(new Uint8Array(KEY_ID_BYTES));
   writer.u53(header.generation).u53(header.bytes);
   writeIdentity(writer, header.identity);
   return closeSector(writer);
@@ -97,14 +103,14 @@ export function decodeSegmentHeader(bytes: Uint8Array, name: string): SegmentHea
   const reader = new ByteReader(sector);
   if (reader.u32() !== SEGMENT_MAGIC) return "Segment does not begin with the mark of a log segment";
   if (!hasChecksum(sector)) return "Checksum of the segment header is wrong";
-  const version = reader.u8();
+  const format = reader.u8();
   const cipher = reader.u8();
-  if (version !== FORMAT_VERSION || cipher !== CIPHER_NONE)
+  if (format < 1 || format > SEGMENT_FORMAT_MAX || cipher !== CIPHER_NONE)
     throw new NewerFormatError(
-      `has format version ${version} and cipher ${cipher}, this member reads version ${FORMAT_VERSION} without a cipher`,
+      `has format version ${format} and cipher ${cipher}, this member reads versions 1 to ${SEGMENT_FORMAT_MAX} without a cipher`,
     );
   reader.raw(2 + KEY_ID_BYTES);
-  const header = { generation: reader.u53(), bytes: reader.u53(), identity: readIdentity(reader) };
+  const header = { format, generation: reader.u53(), bytes: reader.u53(), identity: readIdentity(reader) };
   if (header.generation !== segmentGeneration(name))
     return `Segment states generation ${header.generation}, its name is "${name}"`;
   if (header.bytes !== bytes.length) return `Segment has ${bytes.length} bytes, its header states ${header.bytes}`;

@@ -23,7 +23,7 @@ export function createLog(disk: Disk, directory: string, identity: LogIdentity, 
   return guarded("create", directory, () => {
     disk.makeDirectory(directory);
     removePreparing(disk, directory);
-    const begin = { previous: { generation: 0, offset: 0 }, crc: 0, generation: 1 };
+    const begin = { previous: { generation: 0, offset: 0 }, crc: 0, generation: 1, format: 1 };
     const store = beginLog(disk, directory, settings, new LogState(identity), { ...begin, records: [], older: [] });
     store.start();
     return store;
@@ -59,6 +59,7 @@ interface Beginning {
   /** Checksum of the group it follows. */
   readonly crc: number;
   readonly generation: number;
+  readonly format: number;
   /** Written with the start, in one group. */
   readonly records: readonly LogRecord[];
   readonly older: readonly LiveSegment[];
@@ -72,7 +73,7 @@ function beginLog(
   state: LogState,
   beginning: Beginning,
 ): WriteAheadLog {
-  const { previous, generation, records } = beginning;
+  const { previous, generation, format, records } = beginning;
   const encoder = new GroupEncoder();
   const all: LogRecord[] = [{ type: "start", previous, facts: factsOf(state) }, ...records];
   for (const record of records) followRecord(state, record);
@@ -81,6 +82,7 @@ function beginLog(
   const needed = GROUPS_OFFSET + group.bytes.length + SECTOR_BYTES;
   const bytes = Math.max(settings.firstSegmentBytes, roundToSector(needed));
   const active = createSegment(disk, directory, settings, {
+    format,
     generation,
     bytes,
     identity: state.identity,
@@ -100,7 +102,7 @@ function continueLog(disk: Disk, directory: string, settings: WalSettings, found
   const { moved, cutCrc } = found.tail;
   const generation = found.generationMax + 1;
   const { state, ...beginning } = beginAnew(settings, found.log) ?? goOn(found);
-  const store = beginLog(disk, directory, settings, state, { ...beginning, generation });
+  const store = beginLog(disk, directory, settings, state, { ...beginning, generation, format: found.format });
   try {
     markContinued(disk, `${directory}/${moved.name}`, settings.groupId, { ...moved, crc: cutCrc, next: generation });
   } catch (error) {
@@ -114,7 +116,7 @@ function continueLog(disk: Disk, directory: string, settings: WalSettings, found
   return store;
 }
 
-type Continuation = Omit<Beginning, "generation"> & { readonly state: LogState };
+type Continuation = Omit<Beginning, "generation" | "format"> & { readonly state: LogState };
 
 function goOn({ tail, live }: RecoveredFiles): Continuation {
   const { facts, cut, cutCrc, records, moved } = tail;

@@ -39,6 +39,8 @@ export interface RecoveredFiles {
   /** Segments that the log does not need: prepared and never used, or given up by an earlier opening. */
   readonly unused: readonly string[];
   readonly generationMax: number;
+  /** Of the last segment, which has the newest. */
+  readonly format: number;
 }
 
 export type RecoverResult =
@@ -258,6 +260,7 @@ function replayChain(reader: SegmentReader, chain: Chain): RecoveredFiles {
     },
     unused: [...reader.names.values()].filter((name) => !used.has(name)),
     generationMax: reader.generations[0] ?? 0,
+    format: tail.header?.format ?? 1,
   };
 }
 

@@ -12,7 +12,7 @@ const IDENTITY = { groupId: 0, clusterId: "", memberId: "00000000000000a1", memb
 /** A segment of a start and two groups of three sectors each, without a watermark. */
 function segment(): { bytes: Uint8Array; offsets: number[] } {
   const bytes = new Uint8Array(SEGMENT_BYTES);
-  bytes.set(encodeSegmentHeader({ generation: GENERATION, bytes: SEGMENT_BYTES, identity: IDENTITY }));
+  bytes.set(encodeSegmentHeader({ format: 1, generation: GENERATION, bytes: SEGMENT_BYTES, identity: IDENTITY }));
   const facts = {
     identity: IDENTITY,
     hardState: { term: 1, vote: "", commit: 0 },

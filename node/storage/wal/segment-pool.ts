@@ -1,17 +1,15 @@
 import { invariant } from "../../raft/assert.ts";
 import type { Disk, DiskFile } from "../disk.ts";
-import type { LogIdentity } from "../log-store.ts";
-import { encodeSegmentHeader, GROUPS_OFFSET, roundToSector, segmentName } from "./format.ts";
+import { encodeSegmentHeader, GROUPS_OFFSET, roundToSector, type SegmentHeader, segmentName } from "./format.ts";
 import type { WalSettings } from "./options.ts";
 
 /** A segment that is ready to take its first group: zero-filled, with its header, under its final name, all durable. */
-export interface PreparedSegment {
+export interface PreparedSegment extends SegmentHeader {
   readonly name: string;
-  readonly generation: number;
-  readonly bytes: number;
   readonly file: DiskFile;
 }
 
+type Label = Pick<SegmentHeader, "identity" | "format">;
 type Taken = (error: Error | undefined, segment: PreparedSegment | undefined) => void;
 type Done = (error: Error | undefined) => void;
 type Job = (done: Done) => void;
@@ -30,7 +28,7 @@ export class SegmentPool {
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #settings: WalSettings;
-  readonly #identity: () => LogIdentity;
+  readonly #label: () => Label;
   #generation: number;
   #nextBytes: number;
   /** Of the segment that is being waited for. */
@@ -45,14 +43,14 @@ export class SegmentPool {
   #closed: (() => void) | undefined;
 
   /**
-   * @param identity returns the identity of the log; called again for each segment
+   * @param label returns the identity and the format of the log; called again for each segment
    * @param generation the highest one in use
    */
-  constructor(disk: Disk, directory: string, settings: WalSettings, identity: () => LogIdentity, generation: number) {
+  constructor(disk: Disk, directory: string, settings: WalSettings, label: () => Label, generation: number) {
     this.#disk = disk;
     this.#directory = directory;
     this.#settings = settings;
-    this.#identity = identity;
+    this.#label = label;
     this.#generation = generation;
     this.#nextBytes = Math.min(2 * settings.firstSegmentBytes, settings.segmentBytes);
   }
@@ -206,18 +204,18 @@ export class SegmentPool {
     }
     const generation = this.#generation + 1;
     const zeros = new Uint8Array(Math.min(this.#settings.zeroSliceBytes, bytes));
-    const finish = (error: Error | undefined): void => {
-      if (error !== undefined) this.#giveUp(file, preparing, error, done);
-      else this.#name(file, preparing, { generation, bytes }, done);
-    };
+    const giveUp = (error: Error): void => this.#giveUp(file, preparing, error, done);
     const next = (position: number): void => {
       if (position >= bytes) {
-        const header = encodeSegmentHeader({ generation, bytes, identity: this.#identity() });
-        file.writeAndSync([header], 0, finish);
+        const header = { generation, bytes, ...this.#label() };
+        file.writeAndSync([encodeSegmentHeader(header)], 0, (error) => {
+          if (error !== undefined) giveUp(error);
+          else this.#name(file, preparing, header, done);
+        });
         return;
       }
       file.writeAndSync([zeros.subarray(0, bytes - position)], position, (error) => {
-        if (error !== undefined || this.#closed !== undefined) finish(error ?? new Error("Log is closed"));
+        if (error !== undefined || this.#closed !== undefined) giveUp(error ?? new Error("Log is closed"));
         else next(position + zeros.length);
       });
     };
@@ -225,7 +223,7 @@ export class SegmentPool {
     next(0);
   }
 
-  #name(file: DiskFile, preparing: string, made: { generation: number; bytes: number }, done: Done): void {
+  #name(file: DiskFile, preparing: string, made: SegmentHeader, done: Done): void {
     const name = segmentName(made.generation);
     this.#disk.renameAndSync(preparing, `${this.#directory}/${name}`, (error) => {
       // The name may have become durable all the same, so the generation is used up.
@@ -253,28 +251,23 @@ export function createSegment(
   disk: Disk,
   directory: string,
   settings: WalSettings,
-  made: {
-    readonly generation: number;
-    readonly bytes: number;
-    readonly identity: LogIdentity;
-    readonly group: Uint8Array;
-  },
+  { group, ...header }: SegmentHeader & { readonly group: Uint8Array },
 ): PreparedSegment {
   const preparing = `${directory}/${PREPARING_NAME}`;
-  const { generation, bytes, identity } = made;
+  const { generation, bytes } = header;
   const name = segmentName(generation);
   const file = disk.open(preparing);
   try {
     const zeros = new Uint8Array(Math.min(settings.zeroSliceBytes, bytes));
     for (let position = 0; position < bytes; position += zeros.length)
       file.writeSync(zeros.subarray(0, bytes - position), position);
-    file.writeSync(encodeSegmentHeader({ generation, bytes, identity }), 0);
-    file.writeSync(made.group, GROUPS_OFFSET);
+    file.writeSync(encodeSegmentHeader(header), 0);
+    file.writeSync(group, GROUPS_OFFSET);
     file.syncSync();
     disk.renameDurably(preparing, `${directory}/${name}`);
   } catch (error) {
     file.close();
     throw error;
   }
-  return { name, generation, bytes, file };
+  return { ...header, name, file };
 }

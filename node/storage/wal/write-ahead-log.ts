@@ -5,7 +5,14 @@ import type { Entry, Index } from "../../raft/types.ts";
 import type { Disk } from "../disk.ts";
 import type { LogState } from "../log-state.ts";
 import type { LogGroup, LogIdentity, LogStats, LogStore } from "../log-store.ts";
-import { encodeWatermark, GROUPS_OFFSET, MEMBER_NAME_BYTES_MAX, SECTOR_BYTES } from "./format.ts";
+import {
+  encodeSegmentHeader,
+  encodeWatermark,
+  GROUPS_OFFSET,
+  MEMBER_NAME_BYTES_MAX,
+  SECTOR_BYTES,
+  SEGMENT_FORMAT_MAX,
+} from "./format.ts";
 import { encodeStartedSeal, groupBytesMax, type GroupEncoder, type GroupType, recordsBytesMax } from "./group.ts";
 import type { WalSettings } from "./options.ts";
 import { factsOf, followRecord, type LogRecord, type Position } from "./record.ts";
@@ -31,6 +38,10 @@ export class WriteAheadLog implements LogStore {
   /** Oldest first; the last one is `#active`. */
   readonly #live: LiveSegment[];
   #active: PreparedSegment;
+  /** Of the last segment with a durable group: the one that decides when the log is opened. */
+  #format: number;
+  /** No group is written into a segment of an older format than this. */
+  #formatWanted: number;
   /** Where the next group goes. */
   #offset: number;
   /** Checksum of the last group. */
@@ -72,13 +83,16 @@ export class WriteAheadLog implements LogStore {
     this.#directory = directory;
     this.#encoder = begun.encoder;
     this.#active = begun.active;
+    this.#format = begun.active.format;
+    this.#formatWanted = begun.active.format;
     this.#offset = begun.offset;
     this.#crc = begun.crc;
     this.#live = begun.live;
     this.#written = begun.state;
     this.#accepted = begun.state.copy();
     this.#durableCheckpoint = begun.state.checkpoint.meta.index;
-    this.#pool = new SegmentPool(disk, directory, settings, () => this.#written.identity, begun.active.generation);
+    const label = () => ({ identity: this.#written.identity, format: this.format });
+    this.#pool = new SegmentPool(disk, directory, settings, label, begun.active.generation);
   }
 
   /** Begins to prepare the next segment. */
@@ -103,6 +117,17 @@ export class WriteAheadLog implements LogStore {
     this.#accepted.apply(group);
     this.#queue.push(...units);
     this.#flush();
+  }
+
+  raiseFormat(format: number): void {
+    invariant(!this.#closed && this.#closing === undefined, "Log is open");
+    invariant(format <= SEGMENT_FORMAT_MAX, "A log has a format that this program reads");
+    this.#formatWanted = Math.max(this.#formatWanted, format);
+    this.#flush();
+  }
+
+  get format(): number {
+    return this.#format;
   }
 
   release(index: Index): void {
@@ -161,7 +186,16 @@ export class WriteAheadLog implements LogStore {
 
   /** Writes the next group when no write is under way: the one place where a write begins. */
   #flush(): void {
-    if (this.#busy || this.#failure !== undefined || this.#waits()) return;
+    if (this.#busy || this.#failure !== undefined) return;
+    if (this.format < this.#formatWanted) {
+      this.#busy = true;
+      this.#reformat(this.#active, (error, segment) => {
+        this.#active = segment;
+        this.#completed(error, []);
+      });
+      return;
+    }
+    if (this.#waits()) return;
     const first = this.#queue[0];
     if (first === undefined) return;
     this.#busy = true;
@@ -174,6 +208,19 @@ export class WriteAheadLog implements LogStore {
     }
     const { records, dones } = this.#nextUnits(first.bytes);
     this.#writeGroup("data", records, (error) => this.#completed(error, dones));
+  }
+
+  /** Writes the header again, in place: a sector is written whole or not at all, and a new segment would need time and room. */
+  #reformat(segment: PreparedSegment, done: (error: Error | undefined, segment: PreparedSegment) => void): void {
+    if (segment.format === this.#formatWanted) {
+      done(undefined, segment);
+      return;
+    }
+    const raised = { ...segment, format: this.#formatWanted };
+    segment.file.writeAndSync([encodeSegmentHeader(raised)], 0, (error) => {
+      if (error === undefined) this.#reformat(raised, done);
+      else done(error, segment);
+    });
   }
 
   /** What comes next has no room. A checkpoint makes some, so it goes first; it stands for nothing that waits in front of it. */
@@ -221,13 +268,20 @@ export class WriteAheadLog implements LogStore {
     const { generation, name } = this.#active;
     const end = { generation, offset: this.#offset, crc: this.#crc };
     const seal: LogRecord = { type: "seal", next: next.generation, started: false };
+    const fail = (error: Error): void => {
+      next.file.close();
+      this.#fail(error);
+    };
     this.#writeGroup("seal", [seal], (error) => {
       if (error !== undefined) {
-        next.file.close();
-        this.#fail(error);
+        fail(error);
         return;
       }
-      this.#beginSegment(next, end, name);
+      // It may have been prepared before the format was raised.
+      this.#reformat(next, (failure, segment) => {
+        if (failure !== undefined) fail(failure);
+        else this.#beginSegment(segment, end, name);
+      });
     });
   }
 
@@ -309,6 +363,7 @@ export class WriteAheadLog implements LogStore {
     }
     this.#busy = false;
     this.#begun = true;
+    this.#format = this.#active.format;
     // The disk gets its next group first; what the completions append joins the one after it.
     this.#flush();
     for (const done of dones) done(undefined);

@@ -1,0 +1,25 @@
+import type { FoundCommand, Member } from "../../machine/commands.ts";
+import { Machine } from "../../machine/machine.ts";
+import type { MemberOptions } from "./member-options.ts";
+
+/** A cluster begins with this entry in its checkpoint, whatever is in its state. */
+export const FOUNDING_INDEX = 1;
+
+export interface NewCluster extends Omit<FoundCommand, "type" | "founder" | "initial"> {
+  /** Of the machine. @default the newest */
+  readonly version?: number;
+}
+
+/** The state that a new cluster begins with. */
+export function firstMachine(
+  options: MemberOptions,
+  founder: Member,
+  { version = Machine.versionMax, ...cluster }: NewCluster,
+): Machine {
+  const machine = new Machine(options.machine);
+  machine.apply(
+    { index: FOUNDING_INDEX, clusterTimeMs: 0, wallTimeMs: Math.floor(options.environment.wallTime()) },
+    { type: "found", founder, ...cluster, initial: { version, access: options.firstUsers?.() ?? [] } },
+  );
+  return machine;
+}

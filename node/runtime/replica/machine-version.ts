@@ -1,0 +1,109 @@
+import { isVersionRefusal, protocolOf } from "../../codec/handshake.ts";
+import { isUnclaimed, type Member } from "../../machine/commands.ts";
+import type { Term } from "../../raft/types.ts";
+import type { ProbeAnswer } from "../../transport/transport.ts";
+import { type Done, failed, succeeded } from "../settled.ts";
+import type { Replica } from "./replica.ts";
+
+/**
+ * Raises the machine version when all members run the new one, and keeps older releases away from then on.
+ *
+ * A member that goes back to an older release just after it was asked stops at the entry that raises the version, with its
+ * data whole. It continues when it is upgraded again.
+ */
+export class MachineVersion {
+  readonly #replica: Replica;
+  #enforced = 1;
+  #proposed: { readonly term: Term; readonly version: number } | undefined;
+
+  constructor(replica: Replica) {
+    this.#replica = replica;
+  }
+
+  /** This leader has proposed a version and not applied it yet. The next leader knows its fate before it takes office. */
+  get rising(): boolean {
+    const { core, machine } = this.#replica;
+    return this.#proposed?.term === core.term && this.#proposed.version > machine.version;
+  }
+
+  /** Makes the log and the handshakes refuse releases that cannot run the machine. */
+  enforce(): void {
+    const { machine, options, stopped } = this.#replica;
+    if (stopped || machine.version <= this.#enforced) return;
+    this.#enforced = machine.version;
+    options.log.raiseFormat(machine.version);
+    options.onVersionRaised();
+  }
+
+  /**
+   * At the leader: proposes `version` if all members run it.
+   *
+   * @param done - with whether it was proposed. False: another change came between, and all must be asked again.
+   */
+  propose(version: number, deadline: number, done: Done<boolean>): void {
+    const replica = this.#replica;
+    const members = replica.machine.members();
+    this.require(version, members, deadline, (checked) => {
+      const { inOffice, machine, status } = replica;
+      if (!checked.ok) {
+        done(checked);
+        return;
+      }
+      if (!inOffice || this.rising || status.configurationPending || machine.members() !== members) {
+        done(succeeded(false));
+        return;
+      }
+      const proposed = { term: status.term, version };
+      this.#proposed = proposed;
+      replica.submit({
+        command: { type: "raiseVersion", version },
+        deadline,
+        // Another leader may have other members, so it is not handed on.
+        forwarded: true,
+        done: (result) => {
+          const isOpen = !result.ok && result.error.outcome === "unknown";
+          if (!isOpen && this.#proposed === proposed) this.#proposed = undefined;
+        },
+      });
+      done(succeeded(true));
+    });
+  }
+
+  /** Asks members whether they run `version`. Fails with `CONCORD_MEMBERS_TOO_OLD` unless each of them says so. */
+  require(version: number, members: readonly Member[], deadline: number, done: Done<undefined>): void {
+    const { environment, transport, memberId } = this.#replica;
+    const others = members.filter(({ id }) => id !== memberId);
+    const asked = others.filter((member) => !isUnclaimed(member));
+    const answers = new Map<Member, ProbeAnswer | undefined>();
+    let open = true;
+    const settle = (): void => {
+      if (!open) return;
+      open = false;
+      cancel();
+      const obstacles = others.flatMap((member) => obstacleOf(member, answers.get(member)) ?? []);
+      const message = `Machine version ${version} needs all members to run a release that has it. ${obstacles.join(". ")}`;
+      if (this.#replica.stopped) done(failed("CONCORD_STOPPED"));
+      else done(obstacles.length === 0 ? succeeded(undefined) : failed("CONCORD_MEMBERS_TOO_OLD", message));
+    };
+    // Half of the time, so that the caller still hears who was silent.
+    const cancel = environment.timer(Math.max(0, deadline - environment.now()) / 2, settle);
+    if (asked.length === 0) settle();
+    for (const member of asked) {
+      const answered = (_error: Error | undefined, answer: ProbeAnswer | undefined): void => {
+        answers.set(member, answer);
+        if (answers.size === asked.length) settle();
+      };
+      transport.probe(member.peerUrls, answered, protocolOf(version));
+    }
+  }
+}
+
+function obstacleOf(member: Member, answer: ProbeAnswer | undefined): string | undefined {
+  const { id, name, drawnId = id } = member;
+  const urls = member.peerUrls.join(", ");
+  if (isUnclaimed(member)) return `Member ${id} was added at ${urls} and has never run: start it, or remove it`;
+  // It has read the probe, even if it refuses it: members that joined later may have another cluster token.
+  if (answer?.memberId === id || answer?.memberId === drawnId) return undefined;
+  if (isVersionRefusal(answer?.reason ?? "")) return `Member "${name}" runs an older release: upgrade it`;
+  return `Member "${name}" does not answer at ${urls}: start it, or remove it`;
+}
