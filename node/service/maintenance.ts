@@ -1,3 +1,4 @@
+import { ConcordError } from "../contract/errors.ts";
 import type { Access } from "../machine/access/accesses.ts";
 import type { NodeApi, NodeInfo, RequestOptions } from "../runtime/node-api.ts";
 import type { Authority } from "./access/authority.ts";
@@ -52,7 +53,13 @@ export class MaintenanceService {
 
   /** Everything that is written. @param after - the first entry is the one behind it */
   log(principal: Principal, after: number, options: { readonly uncommitted: boolean }): AsyncIterable<Uint8Array> {
-    return this.#backup(principal, () => this.#node.log(after, options));
+    return this.#backup(principal, () => {
+      const { leaderId, appliedIndex, commitIndex } = this.#node.info();
+      // The whole log includes entries that are not applied yet, and one of them may have turned auth on.
+      if (options.uncommitted && leaderId === "" && appliedIndex < commitIndex)
+        throw new ConcordError("CONCORD_UNHEALTHY", "This member has not applied its log yet");
+      return this.#node.log(after, options);
+    });
   }
 
   /** A refusal comes in place of the first piece, or of the first one after the right was revoked. */

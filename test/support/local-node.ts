@@ -164,7 +164,7 @@ export class LocalNode implements NodeApi {
   }
 
   renewLease(id: bigint): Promise<Outcome> {
-    return this.propose({ type: "leaseKeepAlive", ids: [id] });
+    return this.propose({ type: "leaseKeepAlive", ids: [id] }, { actor: MEMBER });
   }
 
   writeRevision(key: Uint8Array): number | undefined {

@@ -16,7 +16,9 @@ import type { PasswordChecks } from "./password-checks.ts";
 
 const MANAGE: readonly Access[] = [{ type: "access" }];
 const ANY_USER: readonly Access[] = [{ type: "status" }];
-const TIMEOUT_MS = 5_000;
+const QUEUED_MAX = 1_000;
+/** Each try that fails was overtaken by a change at another member. */
+const TRIES_MAX = 100;
 
 /** Computes a change from the current state, and again if another one came first. Undefined: nothing is to be changed. */
 export type Plan = (access: AccessView, self: StoredOf<"user"> | undefined) => AccessChange | undefined;
@@ -36,6 +38,7 @@ export class AccessService {
   readonly #passwords: PasswordChecks;
   /** Of changes that are proposed together all but one would be refused, so this member makes one at a time. */
   #previous: Promise<unknown> = Promise.resolve();
+  #queued = 0;
 
   constructor(node: NodeApi, authority: Authority, passwords: PasswordChecks) {
     this.#node = node;
@@ -73,16 +76,15 @@ export class AccessService {
    * @throws ConcordError what `plan` throws, what `apply` refuses, `CONCORD_MEMBERS_TOO_OLD`
    */
   async change(principal: Principal, plan: Plan, options: AccessOptions = {}): Promise<void> {
-    const deadline = performance.now() + (options.timeoutMs ?? TIMEOUT_MS);
     await this.#authority.authorize(principal, options.isOwn === undefined ? MANAGE : ANY_USER);
-    const changed = this.#previous.then(async () => {
-      while (performance.now() < deadline) {
-        const timeoutMs = Math.max(1, Math.ceil(deadline - performance.now()));
-        if (await this.#attempt(principal, plan, { ...options, timeoutMs })) return;
-      }
+    if (this.#queued >= QUEUED_MAX) throw new ConcordError("CONCORD_TOO_MANY_REQUESTS");
+    this.#queued += 1;
+    // Without a majority it fails here, and does not wait behind others to be made long after its client gave up.
+    const changed = Promise.all([this.#node.barrier(options), this.#previous]).then(async () => {
+      for (let tries = 0; tries < TRIES_MAX; tries += 1) if (await this.#attempt(principal, plan, options)) return;
       throw new ConcordError("CONCORD_ACCESS_CHANGED");
     });
-    this.#previous = Promise.allSettled([changed]);
+    this.#previous = Promise.allSettled([this.#previous, changed]).then(() => (this.#queued -= 1));
     await changed;
   }
 

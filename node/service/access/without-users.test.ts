@@ -43,8 +43,8 @@ describe("what an operation touches", () => {
     ["a put writes", put("a"), ["write a"]],
     ["a put that returns the old row reads it", put("a", { previous: true }), ["write a", "read a"]],
     ["a put that keeps the old value reads it", put("a", { ignoreValue: true }), ["write a", "read a"]],
-    ["a delete writes", remove("a", false), ["write a"]],
-    ["a delete that returns rows reads them", remove("a", true), ["write a", "read a"]],
+    ["a delete deletes", remove("a", false), ["delete a"]],
+    ["a delete that returns rows reads them", remove("a", true), ["delete a", "read a"]],
   ])("%s", (_what, operation, expected) => {
     expect(touched(operation)).toEqual(expected);
   });
@@ -58,7 +58,7 @@ describe("what an operation touches", () => {
       success: [put("a")],
       failure: [remove("b", false), inner],
     };
-    expect(touched(operation)).toEqual(["write a", "write b", "read c", "read d", "write e"]);
+    expect(touched(operation)).toEqual(["write a", "delete b", "read c", "read d", "write e"]);
     expect(isReadOnly(operation)).toBe(false);
     expect(isReadOnly({ type: "txn", compares: [compare], success: [range("d")], failure: [] })).toBe(true);
   });

@@ -1,0 +1,60 @@
+import { describe, expect, test } from "vitest";
+import { hashPassword } from "../../security/password.ts";
+import { newUser } from "./changes.ts";
+import { type Attempt, PasswordChecks } from "./password-checks.ts";
+import { RequestRates } from "./usage.ts";
+
+const RIGHT = { name: "ann", password: "caf\u00e9", hash: await hashPassword("cafe\u0301"), address: "::1" };
+const PAUSED = "CONCORD_TOO_MANY_LOGINS";
+
+function checker() {
+  const clock = { now: 0 };
+  const checks = new PasswordChecks(() => clock.now);
+  const attempt = async (other: Partial<Attempt> = {}): Promise<boolean | string> =>
+    checks.verify({ ...RIGHT, ...other }).catch((error: unknown) => (error as { code: string }).code);
+  const guess = async (count: number, other: Partial<Attempt> = {}) =>
+    Promise.all(Array.from({ length: count }, async (_, at) => attempt({ ...other, password: `guess ${at}` })));
+  return { clock, attempt, guess };
+}
+
+describe("passwords", () => {
+  test.each([
+    ["a user", RIGHT.hash],
+    ["a name that is nobody's", ""],
+  ])("[A15] of 1000 guesses at once for %s, five are checked", async (_, hash) => {
+    const answers = await checker().guess(1000, { hash });
+    expect(answers).toEqual(answers.map((_, at) => (at < 5 ? false : PAUSED)));
+  });
+
+  test("pauses double, and do not show whether a guess is a password that others have used", async () => {
+    const { clock, attempt, guess } = checker();
+    await guess(5);
+    expect([await attempt({ address: "127.0.0.1" }), await attempt()]).toEqual([true, PAUSED]);
+    clock.now = 1000;
+    expect(await guess(2)).toEqual([false, PAUSED]);
+    clock.now = 2999;
+    expect(await attempt()).toBe(PAUSED);
+    clock.now = 3000;
+    expect(await attempt()).toBe(true);
+  });
+
+  test("strangers behind the same address do not lock out a client that has signed in", async () => {
+    const { attempt, guess } = checker();
+    expect(new Set(await Promise.all(Array.from({ length: 100 }, async () => attempt())))).toEqual(new Set([true]));
+    expect((await guess(6)).at(-1)).toBe(PAUSED);
+    expect(await attempt()).toBe(true);
+  });
+});
+
+test("a user's requests are limited to its rate, and idle time saves up one second's worth", () => {
+  const rates = new RequestRates();
+  const user = { ...newUser("ann"), requestsPerSecond: 10 };
+  for (const [nowMs, allowed] of [
+    [0, 10],
+    [300, 3],
+    [60_000, 10],
+  ] as const) {
+    for (let sent = 0; sent < allowed; sent += 1) rates.count(user, nowMs);
+    expect(() => rates.count(user, nowMs)).toThrow("limited to 10 requests a second");
+  }
+});

@@ -1,0 +1,304 @@
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { encodeCommand } from "../../node/codec/command.ts";
+import type { AccessObject, AuthMode, Role, Token, Verb } from "../../node/machine/access/objects.ts";
+import type { Command, Outcome } from "../../node/machine/commands.ts";
+import { putOf, rangeOf } from "../../node/machine/operations.ts";
+import type { ProposeOptions } from "../../node/runtime/node-api.ts";
+import { LoginSigner } from "../../node/security/login-token.ts";
+import { hashPassword } from "../../node/security/password.ts";
+import { authSetting, deleting, existing, newToken, newUser, putting } from "../../node/service/access/changes.ts";
+import type { Principal } from "../../node/service/principal.ts";
+import { Services } from "../../node/service/services.ts";
+import { LocalNode } from "../support/local-node.ts";
+
+// The services in front of a leader, and of a follower that lags as far as Raft allows.
+
+class Leader extends LocalNode {
+  readonly log: [Command, ProposeOptions | undefined][] = [];
+
+  override async propose(command: Command, options?: ProposeOptions): Promise<Outcome> {
+    const outcome = await super.propose(command, options);
+    this.log.push([command, options]);
+    return outcome;
+  }
+}
+
+/** Applies the leader's log only when a linearizable read demands it. */
+class Follower extends LocalNode {
+  readonly #leader: Leader;
+  #applied = 0;
+  rounds = 0;
+
+  constructor(leader: Leader) {
+    super();
+    this.#leader = leader;
+    void this.raiseVersion();
+  }
+
+  override async propose(command: Command, options?: ProposeOptions): Promise<Outcome> {
+    await super.barrier();
+    return this.#leader.propose(command, options);
+  }
+
+  override async barrier(): Promise<void> {
+    await super.barrier();
+    this.rounds += 1;
+    for (const [command, options] of this.#leader.log.slice(this.#applied)) {
+      const index = this.machine.appliedIndex + 1;
+      this.machine.apply({ index, clusterTimeMs: index, wallTimeMs: index, actor: options?.actor }, command);
+      this.#applied += 1;
+    }
+  }
+}
+
+const ADMIN: Principal = { kind: "admin", name: "operator" };
+const NOBODY: Principal = { kind: "anonymous", local: false, secure: false, clusterUid: "test-uid", address: "::1" };
+const HOUR_MS = 3_600_000;
+const PASSWORD = "correct horse";
+const HASH = await hashPassword(PASSWORD);
+const KEY = { key: Buffer.from("a/1"), rangeEnd: Buffer.alloc(0) };
+const GET = rangeOf({ ...KEY, revision: 0 });
+const PUT = putOf({ key: KEY.key, value: Buffer.from("v"), lease: 0n });
+const WATCH = { ...KEY, startRevision: 0, previous: false, filterPut: false, filterDelete: false };
+
+const bearing = (token: string): Principal => ({ ...NOBODY, token });
+const role = (...verbs: Verb[]): Role => ({
+  kind: "role",
+  name: "a",
+  capabilities: ["operate", "backup"],
+  permissions: [{ key: Buffer.from("a/"), rangeEnd: Buffer.from("a0"), verbs }],
+});
+const codeOf = async (request: Promise<unknown>): Promise<string> =>
+  request.then(
+    () => "ok",
+    (error: unknown) => (error as { code: string }).code,
+  );
+const servicesOf = (node: LocalNode): Services =>
+  new Services(node, {
+    name: "a",
+    clusterUid: "",
+    idempotency: { ttlMs: HOUR_MS, budgetBytes: 1 << 20 },
+    maxRequestBytes: 1 << 20,
+  });
+
+async function cluster(mode: AuthMode = "on") {
+  const leader = new Leader();
+  const follower = new Follower(leader);
+  const [first, second] = [servicesOf(leader), servicesOf(follower)];
+  const put = async (...objects: AccessObject[]) => first.access.change(ADMIN, () => putting(...objects));
+  const issue = async (fields: Partial<Token> = {}, user = "ann") => {
+    const { text, token } = newToken(user, fields);
+    await put(token);
+    return { text, token, as: bearing(text), revoke: async () => first.access.change(ADMIN, () => deleting(token)) };
+  };
+  const ann = () => existing(leader.machine.access, "user", "ann");
+  const users = [newUser("root", ["root"]), { ...newUser("ann", ["a"]), passwordHash: HASH }];
+  await put(role("read", "write", "delete"), ...users, authSetting(mode));
+  await follower.barrier();
+  const login = async (at = first) => bearing((await at.logins.login(NOBODY, "ann", PASSWORD)).token);
+  const get = async (as: Principal, at = first) => codeOf(at.kv.range(as, GET, "eventual"));
+  return { leader, follower, first, second, put, issue, ann, login, get };
+}
+
+const pass = (ms: number): unknown => vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + ms });
+afterEach(() => vi.useRealTimers());
+
+describe("a member that lags", () => {
+  test("accepts a token and a login of which it has not heard", async () => {
+    const { second, issue, login, get } = await cluster();
+    expect(await get((await issue()).as, second)).toBe("ok");
+    expect(await get(await login(), second)).toBe("ok");
+  });
+
+  const REQUESTS: [string, (services: Services, as: Principal) => Promise<unknown>][] = [
+    ["a write", ({ kv }, as) => kv.put(as, PUT)],
+    ["a linearizable read", ({ kv }, as) => kv.range(as, GET, "strong")],
+    ["a new lease", ({ lease }, as) => lease.grant(as, 0n, 60)],
+    ["a new member", ({ cluster }, as) => cluster.addLearner(as, { name: "b", peerUrls: ["http://127.0.0.1:2"] })],
+  ];
+
+  test.each(REQUESTS)("[A10] refuses %s with a token that it still takes for valid", async (_, request) => {
+    const { leader, follower, second, issue } = await cluster();
+    const { as, revoke } = await issue();
+    await follower.barrier();
+    await revoke();
+    expect(await codeOf(request(second, as))).toBe("CONCORD_TOKEN_INVALID");
+    expect([leader.machine.revision, leader.leases().length, follower.info().members.length]).toEqual([1, 0, 1]);
+  });
+
+  test.each(REQUESTS)("refuses %s without credentials before it has heard that auth is on", async (_, request) => {
+    const { second, put } = await cluster("off");
+    await put(authSetting("on"));
+    expect(await codeOf(request(second, { ...NOBODY, local: true }))).toBe("CONCORD_CREDENTIALS_MISSING");
+  });
+
+  test("writes once for a certificate whose request crosses the switch", async () => {
+    const { second, put } = await cluster("off");
+    await put(authSetting("on"));
+    const client = { kind: "client", name: "ann", identity: undefined, clusterUid: "test-uid" } as const;
+    expect((await second.kv.put(client, PUT)).revision).toBe(2);
+  });
+
+  test("shares one quorum round among refusals that come together", async () => {
+    const { follower, second, get } = await cluster();
+    const { rounds } = follower;
+    const codes = await Promise.all(Array.from({ length: 500 }, async () => get(NOBODY, second)));
+    expect([...new Set(codes), follower.rounds - rounds]).toEqual(["CONCORD_CREDENTIALS_MISSING", 1]);
+  });
+
+  test("signs people in without a leader, and refuses nobody for good", async () => {
+    const { follower, second, login, get } = await cluster();
+    follower.situation.leaderless = true;
+    expect(await get(await login(second), second)).toBe("ok");
+    expect(await get(bearing("new"), second)).toBe("CONCORD_NO_LEADER");
+    expect(await codeOf(second.logins.login(NOBODY, "ann", "new"))).toBe("CONCORD_NO_LEADER");
+  });
+});
+
+describe("tokens", () => {
+  test("[A9] [A12] [A13] a wrong secret, a bare id and another cluster's token prove nobody", async () => {
+    const { issue, get } = await cluster();
+    const other = await cluster();
+    const { token } = await issue();
+    const strangers = [bearing(`cnc_${token.name}_${token.hash}`), bearing(token.name), (await other.issue()).as];
+    for (const as of [...strangers, await other.login(), { ...ADMIN, token: "wrong" }])
+      expect(await get(as)).toBe("CONCORD_TOKEN_INVALID");
+  });
+
+  test("a login token can be neither edited nor signed by a stranger", async () => {
+    const { leader, login, get } = await cluster();
+    const { loginId } = existing(leader.machine.access, "user", "root");
+    const parts = (await login()).token!.split(".");
+    const edited = parts.toSpliced(3, 2, loginId, Buffer.from("root").toString("base64url")).join(".");
+    const claims = { member: leader.header().memberId, user: "root", loginId, expiresMs: Date.now() + HOUR_MS };
+    for (const token of [edited, new LoginSigner().sign(claims)])
+      expect(await get(bearing(token))).toBe("CONCORD_TOKEN_INVALID");
+  });
+
+  test("a login survives one restart of its member, and not two", async () => {
+    const { leader, login, get } = await cluster();
+    const old = await login();
+    for (const code of ["ok", "CONCORD_TOKEN_INVALID"]) {
+      const restarted = servicesOf(leader);
+      await login(restarted);
+      expect(await get(old, restarted)).toBe(code);
+    }
+  });
+
+  test("a login does not come back with its user", async () => {
+    const { put, ann, login, get } = await cluster();
+    const as = await login();
+    await put({ ...ann(), disabled: true });
+    await put({ ...ann(), disabled: false });
+    expect(await get(as)).toBe("CONCORD_TOKEN_INVALID");
+  });
+
+  test("a token that is sent as a password keeps its limits, and works for its own user only", async () => {
+    const { first, issue } = await cluster();
+    const { text } = await issue({ roles: [] });
+    expect((await first.logins.login(NOBODY, "ann", text)).token).toBe(text);
+    expect(await codeOf(first.logins.login(NOBODY, "root", text))).toBe("CONCORD_LOGIN_FAILED");
+  });
+
+  test("its use is recorded once a day", async () => {
+    pass(0);
+    const { leader, issue, get } = await cluster();
+    const { as } = await issue();
+    for (const hours of [0, 0, 24, 0]) {
+      pass(hours * HOUR_MS);
+      await get(as);
+    }
+    await expect.poll(() => leader.log.filter(([{ type }]) => type === "tokensUsed")).toHaveLength(2);
+  });
+
+  test("root's first token goes once another one can do as much", async () => {
+    const { issue, get } = await cluster();
+    const { as } = await issue({ initial: true }, "root");
+    await issue({ roles: [] }, "root");
+    expect(await get(as)).toBe("ok");
+    await issue({}, "root");
+    expect(await get(as)).toBe("CONCORD_TOKEN_INVALID");
+  });
+});
+
+describe("a long request", () => {
+  test("gets nothing that was written after its right was revoked", async () => {
+    const { first, put, issue } = await cluster();
+    const watch = first.watch.open((await issue()).as, WATCH);
+    await put(role("write"));
+    await first.kv.put(ADMIN, PUT);
+    expect(await codeOf(watch.next())).toBe("CONCORD_PERMISSION_DENIED");
+    watch.cancel();
+  });
+
+  test("[A11] outlives its login, but not its API token, even while it is idle", async () => {
+    const { first, issue, login, get } = await cluster();
+    const as = await login();
+    const ofLogin = first.watch.open({ ...as, sinceMs: Date.now() }, WATCH);
+    const ended = codeOf(first.watch.open((await issue({ expiresMs: Date.now() + HOUR_MS })).as, WATCH).next());
+    pass(13 * HOUR_MS);
+    expect([await ended, await get(as)]).toEqual(["CONCORD_TOKEN_INVALID", "CONCORD_TOKEN_INVALID"]);
+    await issue();
+    await first.kv.put(ADMIN, PUT);
+    expect((await ofLogin.next())?.events).toHaveLength(1);
+    ofLogin.cancel();
+  });
+
+  test("a backup ends with its token", async () => {
+    const { first, issue } = await cluster();
+    const { as, revoke } = await issue();
+    const pieces = first.maintenance.snapshot(as)[Symbol.asyncIterator]();
+    await pieces.next();
+    await revoke();
+    expect(await codeOf(pieces.next())).toBe("CONCORD_TOKEN_INVALID");
+  });
+});
+
+describe("changes", () => {
+  test("that are made at two members at once all take effect", async () => {
+    const { first, second, ann } = await cluster();
+    const raise = async ({ access }: Services) =>
+      access.change(ADMIN, (state) => {
+        const user = existing(state, "user", "ann");
+        return putting({ ...user, requestsPerSecond: user.requestsPerSecond + 1 });
+      });
+    await Promise.all([first, second, first, second, first, second].map(raise));
+    expect(ann().requestsPerSecond).toBe(6);
+  });
+
+  test("that are refused leave the way back to the previous release open", async () => {
+    const node = new LocalNode();
+    const enabling = servicesOf(node).access.change(ADMIN, () => putting(authSetting("on")));
+    expect([await codeOf(enabling), node.machine.version]).toEqual(["CONCORD_ROOT_USER_MISSING", 1]);
+  });
+
+  test("of one's own password need the current one, end the login, and put no secret into the log", async () => {
+    const { leader, first, issue, login, get } = await cluster();
+    const [as, { text }] = [await login(), await issue()];
+    expect(await codeOf(first.access.changeOwnPassword(as, "guess", "battery staple"))).toBe("CONCORD_LOGIN_FAILED");
+    await first.access.changeOwnPassword(as, PASSWORD, "battery staple");
+    expect([await get(as), await codeOf(login())]).toEqual(["CONCORD_TOKEN_INVALID", "CONCORD_LOGIN_FAILED"]);
+    const log = Buffer.concat(leader.log.map(([command]) => encodeCommand(command)));
+    expect([HASH, "battery", text.slice(-16)].map((each) => log.includes(each))).toEqual([true, false, false]);
+  });
+});
+
+test("one user does not get the outcome of another's write by its idempotency key", async () => {
+  const { first, issue, login } = await cluster();
+  const options = { idempotencyKey: Buffer.from("once") };
+  await first.kv.put((await issue()).as, PUT, options);
+  expect((await first.kv.put(await login(), PUT, options)).replayed).toBe(true);
+  expect(await codeOf(first.kv.put((await issue({}, "root")).as, PUT, options))).toBe("CONCORD_IDEMPOTENCY_CONFLICT");
+});
+
+test("observing refuses nothing, and lists what would be refused", async () => {
+  const { first, issue, get } = await cluster("observe");
+  for (const as of [NOBODY, NOBODY, (await issue()).as, (await issue({ roles: [] })).as])
+    expect(await get(as)).toBe("ok");
+  expect(await codeOf(first.logins.login(NOBODY, "ann", "wrong"))).toBe("CONCORD_AUTH_NOT_ENABLED");
+  expect(await first.access.observations(ADMIN)).toMatchObject([
+    { user: "ann", address: "::1", operation: "login", count: 1 },
+    { user: "ann", operation: "read", count: 1 },
+    { user: "", operation: "read", count: 2 },
+  ]);
+});
