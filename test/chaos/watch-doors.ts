@@ -55,15 +55,18 @@ export class GrpcDoor implements WatchDoor {
 export class GatewayDoor implements WatchDoor {
   readonly name = "JSON gateway";
   readonly #endpoints: readonly string[];
+  readonly #further: readonly object[];
 
-  constructor(endpoints: readonly string[]) {
+  /** @param further - requests that follow the watch in the same body */
+  constructor(endpoints: readonly string[], further: readonly object[] = []) {
+    this.#further = further;
     this.#endpoints = endpoints;
   }
 
   async *open(from: number, attempt: number): AsyncIterable<WatchMessage> {
     const { key, range_end, ...rest } = createRequest(from, WATCHED_PREFIX);
     const create = { key: key.toString("base64"), range_end: range_end.toString("base64"), ...rest };
-    const body = JSON.stringify({ create_request: create });
+    const body = [{ create_request: create }, ...this.#further].map((each) => JSON.stringify(each)).join("\n");
     const url = `${endpointOf(this.#endpoints, attempt)}/v3/watch`;
     for await (const line of parts("POST", url, "\n", body)) {
       const { result, error } = JSON.parse(line) as { result?: EtcdWatchResponse<string>; error?: unknown };

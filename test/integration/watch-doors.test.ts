@@ -8,6 +8,7 @@ import { SessionDoor } from "../chaos/session-door.ts";
 import { GatewayDoor, GrpcDoor, RestDoor, type WatchDoor } from "../chaos/watch-doors.ts";
 import { WATCHED_PREFIX, type WatchedEvent } from "../chaos/watch-history.ts";
 import { sized } from "../support/depth.ts";
+import { openDoors, type OpenDoors } from "../support/open-doors.ts";
 import { SessionTester, watchOf } from "../support/session-tester.ts";
 
 // What every door promises of its watches, at members that are well.
@@ -146,6 +147,45 @@ describe("progress that is asked for with the watch itself is told behind its ch
     const closed = once(session.socket, "close");
     session.socket.close();
     await closed;
+  });
+});
+
+// A watch in process has no progress: it gives changes and nothing else.
+describe("progress over HTTP is told behind its changes", () => {
+  const ROUNDS = 20;
+  /** Together more than a response buffers, so that changes wait while progress is due. */
+  const VALUE = "v".repeat(200_000);
+  const revisions: number[] = [];
+  let doors: OpenDoors;
+
+  beforeAll(async () => {
+    doors = await openDoors({ watchProgressNotifyIntervalMs: 1 });
+    const client = new EtcdClient(doors.url);
+    for (let count = 0; count < 12; count += 1)
+      revisions.push(Number(await client.put(`${WATCHED_PREFIX}${count}`, VALUE, TIMEOUT_MS)));
+    client.close();
+  });
+  afterAll(async () => doors.close());
+
+  test.each([
+    [
+      "the JSON gateway, asked with the watch itself",
+      (url: string) => new GatewayDoor([url], [{ progress_request: {} }]),
+    ],
+    ["REST events, which tell it unasked: at the start and when idle", (url: string) => new RestDoor([url])],
+  ])("over %s", async (_, doorAt) => {
+    for (let round = 0; round < ROUNDS; round += 1) {
+      const told: number[] = [];
+      let progress = 0;
+      for await (const message of doorAt(doors.url).open(revisions[0] ?? 0, 0)) {
+        if (message.type === "changes") told.push(...message.events.map(({ revision }) => revision));
+        if (message.type !== "progress") continue;
+        expect(told).toEqual(revisions.filter((revision) => revision <= message.revision));
+        progress = message.revision;
+        if (told.length === revisions.length) break;
+      }
+      expect(progress).toBe(revisions.at(-1));
+    }
   });
 });
 
