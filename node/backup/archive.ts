@@ -213,7 +213,7 @@ export function rangeText({ from, to }: Range): string {
 const timeText = (timeMs: number | undefined): string =>
   timeMs === undefined ? "anything" : new Date(timeMs).toISOString();
 
-const byIndex = (a: Point, b: Point): number => a.index - b.index;
+const byIndex = (a: Point, b: Point): number => a.index - b.index || a.timeMs - b.timeMs;
 
 const later = (a: Point, b: Point): Point =>
   b.index > a.index || (b.index === a.index && b.timeMs > a.timeMs) ? b : a;

@@ -2,7 +2,7 @@ import { CodecError } from "../codec/bytes.ts";
 import { LogStreamDecoder } from "../codec/log-stream.ts";
 import type { Entry } from "../raft/types.ts";
 import type { Stored } from "./archive.ts";
-import { decompressed } from "./compression.ts";
+import { unpacked } from "./packing.ts";
 import type { Folder } from "./place.ts";
 import { unreadable } from "./snapshot-file.ts";
 
@@ -15,13 +15,15 @@ export async function* segmentEntries(folder: Folder, segment: Stored): AsyncGen
   const place = folder.place(segment.name);
   const decoder = new LogStreamDecoder();
   try {
-    for await (const chunk of decompressed(await place.read())) {
-      for (const record of decoder.push(chunk)) if (record.type === "entries") yield record.entries;
+    for await (const chunk of unpacked(place)) {
+      const records = decoder.push(chunk);
+      // Before the first entry: a reader that has come to its target does not read to the end.
+      const { clusterId, after } = decoder.header ?? segment;
+      if (clusterId !== segment.clusterId || after !== segment.after)
+        throw new CodecError(`It begins behind entry ${after} of cluster ${clusterId}`);
+      for (const record of records) if (record.type === "entries") yield record.entries;
     }
     const { index, revision } = decoder.finish();
-    const { clusterId, after } = decoder.header ?? {};
-    if (clusterId !== segment.clusterId || after !== segment.after)
-      throw new CodecError(`It begins behind entry ${after ?? 0} of cluster ${clusterId ?? ""}`);
     if (index !== segment.index || revision !== segment.revision)
       throw new CodecError(`It ends at entry ${index} and revision ${revision}`);
   } catch (error) {

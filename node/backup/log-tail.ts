@@ -2,7 +2,7 @@ import { encodeLogHeader, encodeLogMark, type LogMark, type LogRecord } from "..
 import type { Index } from "../raft/types.ts";
 import { GROUP_ID } from "../runtime/constants.ts";
 import { named, type Point, type Stored } from "./archive.ts";
-import { compressed } from "./compression.ts";
+import { packed } from "./packing.ts";
 import type { Folder } from "./place.ts";
 
 /**
@@ -84,7 +84,8 @@ export class LogTail {
     const { index, revision, wallTimeMs: timeMs } = mark;
     const segment = named({ type: "log", clusterId, after: this.#after, index, revision, timeMs });
     const header = encodeLogHeader({ groupId: GROUP_ID, clusterId, after: this.#after });
-    await this.#folder.place(segment.name).write(compressed([header, ...records, encodeLogMark(mark)]));
+    const place = this.#folder.place(segment.name);
+    await place.write(packed(place, [header, ...records, encodeLogMark(mark)]));
     this.#saved = segment;
     this.#isOpen = !this.#finish(records, index);
     if (former !== undefined) await this.#folder.place(former.name).remove();

@@ -3,8 +3,9 @@ import { ETCDCTL_REST_BYTES_MAX, SnapshotDecoder, type SnapshotHeader } from "..
 import { Machine } from "../machine/machine.ts";
 import { decodeMeta } from "../machine/pages/meta.ts";
 import { archivesIn } from "./archive.ts";
-import { decompressed } from "./compression.ts";
-import { type Folder, isHidden, isMissing, type Place, placeError } from "./place.ts";
+import { unpacked } from "./packing.ts";
+import { type Folder, isHidden, isMissing, type Place, placeError, type Source } from "./place.ts";
+import { refusedKeyId } from "./seal.ts";
 import { unreadable } from "./snapshot-file.ts";
 
 /**
@@ -13,11 +14,13 @@ import { unreadable } from "./snapshot-file.ts";
  * @returns undefined when there is none, or an empty file
  * @throws ConcordError `CONCORD_FILE_FAILED` when it cannot be read, or is no backup of Concord
  */
-async function headerOf(place: Pick<Place, "name" | "read">): Promise<SnapshotHeader | undefined> {
+async function headerOf(place: Source): Promise<SnapshotHeader | undefined> {
   const decoder = new SnapshotDecoder({ restBytesMax: ETCDCTL_REST_BYTES_MAX });
   let isEmpty = true;
+  // Nothing is restored from here, and a sealed backup may take the place of one from before there was a key.
+  const seal = place.seal && { ...place.seal, allowUnsealed: true };
   try {
-    for await (const chunk of decompressed(await place.read())) {
+    for await (const chunk of unpacked({ ...place, seal })) {
       isEmpty = false;
       decoder.push(chunk);
       if (decoder.header !== undefined) return decoder.header;
@@ -70,7 +73,15 @@ export function shippedBy(folder: Folder, clusterUid: string): Folder {
         if (whole === undefined) continue;
         let isOwn = known.get(clusterId);
         if (isOwn === undefined) {
-          const header = await headerOf(folder.place(whole.name));
+          const header = await headerOf(folder.place(whole.name)).catch((error: unknown) => {
+            if (refusedKeyId(error) === undefined) throw error;
+            // The newest come first. To pass over one that may be the newest of its own would restore an old state unnoticed.
+            if (names.length > 0) return undefined;
+            throw placeError(
+              `Cannot tell who shipped cluster ${clusterId}; if others did, name the folder of yours`,
+              error,
+            );
+          });
           isOwn =
             header !== undefined && decodeMeta(header.machine, Machine.versionMax).cluster.clusterUid === clusterUid;
           known.set(clusterId, isOwn);

@@ -1,15 +1,21 @@
 import { ConcordError } from "../contract/errors.ts";
+import type { Seal } from "./seal-keys.ts";
 
 /** Where a backup lies, or is to lie. All methods reject with ConcordError `CONCORD_FILE_FAILED`, besides what `bytes` throws. */
 export interface Place {
   /** As people write it. */
   readonly name: string;
+  /** For `packed` and `unpacked`: `read` and `write` take the bytes as they lie there. */
+  readonly seal?: Seal | undefined;
   read(): Promise<AsyncIterable<Uint8Array>>;
   /** All of it or nothing: what fails leaves nothing under the name. Replaces what was there. */
   write(bytes: AsyncIterable<Uint8Array>): Promise<void>;
   /** Gone afterwards, also when nothing was there. */
   remove(): Promise<void>;
 }
+
+/** What can be read like a backup. */
+export type Source = Pick<Place, "name" | "seal" | "read">;
 
 /** Places that lie together: a directory, or a prefix of a bucket. */
 export interface Folder {

@@ -1,6 +1,7 @@
 import { stat } from "node:fs/promises";
 import { fileFolder, filePlace } from "./file-place.ts";
 import type { Folder, Place } from "./place.ts";
+import type { Seal } from "./seal-keys.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -11,21 +12,22 @@ const isInBucket = (name: string): boolean => name.startsWith("s3://");
  * @param env - for buckets, the variables that AWS's own tools know
  * @throws ConcordError `CONCORD_USAGE`
  */
-export async function placeOf(name: string, env: Environment): Promise<Place> {
-  if (!isInBucket(name)) return filePlace(name);
+export async function placeOf(name: string, env: Environment, seal?: Seal): Promise<Place> {
+  if (!isInBucket(name)) return { ...filePlace(name), seal };
   const { s3Place } = await import("./s3/place.ts");
-  return s3Place(name, env);
+  return { ...(await s3Place(name, env)), seal };
 }
 
 /**
  * @param name - path of a directory, or `s3://<bucket>/<prefix>`; a slash at its end makes no difference
  * @throws ConcordError `CONCORD_USAGE`
  */
-export async function folderOf(name: string, env: Environment): Promise<Folder> {
+export async function folderOf(name: string, env: Environment, seal?: Seal): Promise<Folder> {
   const withSlash = name.endsWith("/") ? name : `${name}/`;
-  if (!isInBucket(name)) return fileFolder(withSlash);
-  const { s3Folder } = await import("./s3/place.ts");
-  return s3Folder(withSlash, env);
+  const folder = isInBucket(name)
+    ? await (await import("./s3/place.ts")).s3Folder(withSlash, env)
+    : fileFolder(withSlash);
+  return { ...folder, place: (rest) => ({ ...folder.place(rest), seal }) };
 }
 
 /** Whether a name is that of a folder: it ends with a slash, or is that of a directory. */

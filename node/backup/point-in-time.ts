@@ -3,12 +3,12 @@ import type { Index } from "../raft/types.ts";
 import { snapshotChunks } from "../runtime/replica/snapshot-chunks.ts";
 import { type Archive, archivesIn, type Chain, chainTo, type Stored, type Target } from "./archive.ts";
 import { segmentEntries } from "./log-segment.ts";
-import { type Folder, placeError, type Place } from "./place.ts";
+import { type Folder, placeError, type Source } from "./place.ts";
 import { Replay } from "./replay.ts";
 import { unreadable } from "./snapshot-file.ts";
 
 /** A state of the past, to be read like a backup that was taken then. */
-export interface PointInTime extends Pick<Place, "name" | "read"> {
+export interface PointInTime extends Source {
   readonly chain: Chain;
 }
 

@@ -4,7 +4,7 @@ import type { Machine } from "../machine/machine.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";
 import { ApplyQueue } from "../runtime/replica/apply-queue.ts";
 import type { Target } from "./archive.ts";
-import type { Place } from "./place.ts";
+import type { Source } from "./place.ts";
 import { loadSnapshotFile, unreadable } from "./snapshot-file.ts";
 
 /** Applies the log to a whole backup, as members did, until it has come to the target. */
@@ -29,7 +29,7 @@ export class Replay {
 
   /** @param expected - what the backup is said to be */
   static async from(
-    place: Pick<Place, "name" | "read">,
+    place: Source,
     target: Target,
     expected?: { readonly clusterId: string; readonly index: Index },
   ): Promise<Replay> {

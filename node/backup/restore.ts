@@ -17,11 +17,11 @@ import { LevelCheckpoints } from "../storage/level/checkpoints.ts";
 import type { LogGroup, LogIdentity } from "../storage/log-store.ts";
 import { NodeDisk } from "../storage/node-disk.ts";
 import { createLog } from "../storage/wal/open.ts";
-import type { Place } from "./place.ts";
+import type { Source } from "./place.ts";
 import { BACKUP_MACHINE, readSnapshotFile, unreadable } from "./snapshot-file.ts";
 
 export interface RestoreOptions {
-  readonly from: Pick<Place, "name" | "read">;
+  readonly from: Source;
   /** Must be empty, or hold a restore that did not finish. */
   readonly dataDir: string;
   /** Name of the member whose data directory this becomes; one of `initialCluster`. */
@@ -79,10 +79,7 @@ export async function restoreMember(options: RestoreOptions): Promise<Restored> 
 }
 
 /** The state of a backup, made into that of a new cluster. */
-async function readMachine(
-  from: Pick<Place, "name" | "read">,
-  restorationOf: (header: SnapshotHeader) => Restoration,
-): Promise<Machine> {
+async function readMachine(from: Source, restorationOf: (header: SnapshotHeader) => Restoration): Promise<Machine> {
   let restorer: MachineRestorer<Machine> | undefined;
   await readSnapshotFile(
     from,

@@ -12,7 +12,8 @@ export function outdated({ snapshots, segments }: Archive, sinceMs: number): rea
   const base = snapshots.findLast(({ timeMs }) => timeMs <= sinceMs);
   if (base === undefined) return [];
   return [
-    ...snapshots.filter(({ index }) => index < base.index),
+    // Also those of the same state: they may be unsealed, or need a former key.
+    ...snapshots.slice(0, snapshots.indexOf(base)),
     ...segments.filter(({ index }) => index <= base.index),
   ];
 }

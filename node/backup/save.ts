@@ -1,6 +1,6 @@
 import { ConcordError } from "../contract/errors.ts";
 import type { SavedBackup } from "../contract/saved-backup.ts";
-import { compressed, COMPRESSED_SUFFIX } from "./compression.ts";
+import { packed } from "./packing.ts";
 import type { Place } from "./place.ts";
 import { Measured, SnapshotCheck, type SnapshotState } from "./snapshot-file.ts";
 
@@ -40,7 +40,7 @@ export async function saveSnapshot(
     const place = await placeFor(state);
     const { name } = place;
     const whole = behind(head, chunks);
-    const stored = new Measured(name.endsWith(COMPRESSED_SUFFIX) ? compressed(whole) : whole);
+    const stored = new Measured(packed(place, whole));
     await place.write(stored);
     // If the reader stopped early, the backup is incomplete too.
     check.finish();

@@ -6,9 +6,12 @@ import type { Logger } from "../observability/log.ts";
 import type { Index } from "../raft/types.ts";
 import { type Archive, archivesIn, named, type Stored } from "./archive.ts";
 import { LogTail } from "./log-tail.ts";
+import { keyIdAt } from "./packing.ts";
 import type { Folder } from "./place.ts";
 import { leftovers, outdated } from "./retention.ts";
 import { saveSnapshot } from "./save.ts";
+import type { KeyFile } from "./seal-keys.ts";
+import { UNSEALED } from "./seal.ts";
 
 /** What has come is written so often. With the second in which a member looks, that is well below the 5 s that are promised. */
 const SAVE_MS = 1_500;
@@ -24,6 +27,8 @@ const RETRY_MAX_MS = 10_000;
 
 export interface ShipperOptions {
   readonly folder: Folder;
+  /** That which the folder seals with. It is read again and again, so that a new key needs no restart. */
+  readonly keyFile?: KeyFile | undefined;
   /** Client URLs of the members, those first that are to be asked first. */
   readonly endpoints: () => Promise<readonly string[]>;
   readonly open: (url: string) => AdminClient;
@@ -73,6 +78,8 @@ export class Shipper {
   #gapless: Index = 0;
   #whole: Stored | undefined;
   #wholeAt = 0;
+  /** Ids of the keys that the newest state in the folder needs. */
+  #neededKeys: readonly string[] = [];
   /** No member has what comes next. */
   #isCut = false;
   /** The states that can be restored, as the folder was when it was looked at. */
@@ -110,6 +117,7 @@ export class Shipper {
       this.#repeat(UNREADABLE, AGAIN_MS, signal, () => this.#follow(signal)),
       this.#repeat("The log cannot be saved", SAVE_MS, signal, async () => this.#tail?.save()),
       this.#repeat("No whole backup can be taken", LOOK_MS, signal, () => this.#maybeTakeWhole(signal)),
+      this.#repeat("The seal key stays as it was", SAVE_MS, signal, async () => this.#options.keyFile?.reload()),
     ]);
     await this.#tail?.save();
   }
@@ -210,6 +218,10 @@ export class Shipper {
     while (former?.isSaved === false && !signal.aborted) await sleep(LOOK_MS);
     const archive = (await archivesIn(folder)).find((each) => each.clusterId === clusterId);
     const [run, whole] = [archive?.runs.at(-1), archive?.snapshots.at(-1)];
+    const newest = [whole, whole && archive?.segments.findLast(({ index }) => index > whole.index)];
+    const keyIds = newest.filter((each) => each !== undefined).map(({ name }) => keyIdAt(folder.place(name)));
+    // Credentials that may only write cannot look.
+    this.#neededKeys = (await Promise.all(keyIds)).map((id) => id ?? UNSEALED);
     // No member has what is behind this entry.
     const cutAt = this.#isCut ? (former?.index ?? 0) : -1;
     let [after, gapless] = [now, now];
@@ -226,7 +238,20 @@ export class Shipper {
     return this.#tail;
   }
 
+  /** Another key begins with a whole backup behind all that was shipped, so that it alone restores what follows. */
+  #followKey(tail: LogTail): void {
+    const { keyFile, logger } = this.#options;
+    const sealKeyId = keyFile?.keys[0].id ?? UNSEALED;
+    if (this.#neededKeys.some((id) => id !== sealKeyId)) {
+      [this.#whole, this.#gapless] = [undefined, tail.index];
+      if (sealKeyId === UNSEALED) logger.warn("The backup was sealed, and goes on unsealed", {});
+      else logger.info("Sealing with a new key", { sealKeyId });
+    }
+    this.#neededKeys = [sealKeyId];
+  }
+
   async #maybeTakeWhole(signal: AbortSignal): Promise<void> {
+    if (this.#tail !== undefined) this.#followKey(this.#tail);
     const clusterId = this.#tail?.clusterId;
     if (clusterId === undefined || (!this.#lacksWhole && Date.now() - this.#wholeAt < this.#options.wholeEveryMs))
       return;

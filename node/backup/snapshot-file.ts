@@ -8,7 +8,9 @@ import { LIMIT_CEILINGS } from "../machine/limits.ts";
 import { decodeMeta } from "../machine/pages/meta.ts";
 import type { Index, Term } from "../raft/types.ts";
 import { decompressed } from "./compression.ts";
-import type { Place } from "./place.ts";
+import { opened } from "./packing.ts";
+import type { Source } from "./place.ts";
+import { Opener, UNSEALED } from "./seal.ts";
 
 /** The limits of the members that wrote a backup do not apply when reading it. */
 export const BACKUP_MACHINE: MachineOptions = {
@@ -29,6 +31,8 @@ export interface SnapshotFacts {
   readonly bytes: number;
   /** Of the file. */
   readonly sha256: string;
+  /** Of the key that the file is sealed with. */
+  readonly sealKeyId: string | undefined;
   /** Of the stream, and who saved it. */
   readonly format: { readonly version: number; readonly savedBy: "concord" | "etcdctl" };
   readonly clusterId: string;
@@ -55,6 +59,7 @@ export interface ReadFile {
   readonly header: SnapshotHeader;
   readonly bytes: number;
   readonly sha256: string;
+  readonly sealKeyId: string | undefined;
   readonly savedBy: "concord" | "etcdctl";
 }
 
@@ -64,18 +69,16 @@ export interface ReadFile {
  * @param begin - called with the header before the first page
  * @throws ConcordError `CONCORD_FILE_FAILED` when it cannot be read, is damaged or cut, or is no backup of Concord
  */
-export async function readSnapshotFile(
-  place: Pick<Place, "name" | "read">,
-  begin: (header: SnapshotHeader) => PageSink,
-): Promise<ReadFile> {
+export async function readSnapshotFile(place: Source, begin: (header: SnapshotHeader) => PageSink): Promise<ReadFile> {
   const { name } = place;
   const decoder = new SnapshotDecoder({ restBytesMax: ETCDCTL_REST_BYTES_MAX });
   const stored = new Measured(await place.read());
+  const opener = new Opener(name, place.seal);
   const before = new HashBeforeEnd();
   let sink: PageSink | undefined;
   let isFirst = true;
   try {
-    for await (const chunk of decompressed(stored)) {
+    for await (const chunk of decompressed(opened(stored, opener))) {
       if (isFirst) refuseEtcds(name, chunk);
       isFirst = false;
       before.update(chunk);
@@ -85,7 +88,7 @@ export async function readSnapshotFile(
     }
     const header = decoder.finish();
     const savedBy = saverOf(decoder.rest, before.digest());
-    return { header, ...stored.measure(), savedBy };
+    return { header, ...stored.measure(), sealKeyId: opener.keyId === UNSEALED ? undefined : opener.keyId, savedBy };
   } catch (error) {
     throw unreadable(name, error);
   }
@@ -133,9 +136,7 @@ class HashBeforeEnd {
 }
 
 /** Reads a backup and builds the state in it. @throws ConcordError as `readSnapshotFile`, also when it does not fit together */
-export async function loadSnapshotFile(
-  place: Pick<Place, "name" | "read">,
-): Promise<ReadFile & { readonly machine: Machine }> {
+export async function loadSnapshotFile(place: Source): Promise<ReadFile & { readonly machine: Machine }> {
   const loader = Machine.loader(BACKUP_MACHINE);
   const file = await readSnapshotFile(place, () => loader);
   try {
@@ -146,13 +147,14 @@ export async function loadSnapshotFile(
 }
 
 /** What is in a backup that is whole, fits together, and has values that can be read. */
-export async function verifySnapshotFile(place: Pick<Place, "name" | "read">): Promise<SnapshotFacts> {
-  const { header, bytes, sha256, savedBy, machine } = await loadSnapshotFile(place);
+export async function verifySnapshotFile(place: Source): Promise<SnapshotFacts> {
+  const { header, bytes, sha256, sealKeyId, savedBy, machine } = await loadSnapshotFile(place);
   const stats = machine.stats();
   return {
     file: place.name,
     bytes,
     sha256,
+    sealKeyId,
     format: { version: SNAPSHOT_VERSION, savedBy },
     clusterId: header.clusterId,
     lastEntry: { term: header.snapshot.term, index: header.snapshot.index },

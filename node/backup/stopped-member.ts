@@ -12,7 +12,7 @@ import { LevelCheckpoints } from "../storage/level/checkpoints.ts";
 import type { RecoveredLog } from "../storage/log-store.ts";
 import { NodeDisk } from "../storage/node-disk.ts";
 import { recoverLog } from "../storage/wal/recover.ts";
-import type { Place } from "./place.ts";
+import type { Source } from "./place.ts";
 import { Replay } from "./replay.ts";
 import { BACKUP_MACHINE } from "./snapshot-file.ts";
 
@@ -25,7 +25,7 @@ export const isDataDirectory = (path: string): boolean => existsSync(join(path, 
  * All that a stopped member has, to be read like a backup: as `survivor` gives it of one that runs, with the end of its log
  * that nobody may have confirmed. The directory is locked meanwhile; its log and its state stay as they are.
  */
-export const stoppedMember = (path: string): Pick<Place, "name" | "read"> => ({
+export const stoppedMember = (path: string): Source => ({
   name: path,
   read: () => Promise.resolve(wholeState(path)),
 });

@@ -1,7 +1,7 @@
 import type { AdminClient } from "../client/admin-client.ts";
 import { LogStreamDecoder } from "../codec/log-stream.ts";
 import { snapshotChunks } from "../runtime/replica/snapshot-chunks.ts";
-import type { Place } from "./place.ts";
+import type { Source } from "./place.ts";
 import { Replay } from "./replay.ts";
 import { unreadable } from "./snapshot-file.ts";
 
@@ -9,7 +9,7 @@ import { unreadable } from "./snapshot-file.ts";
  * All that a member has of a cluster that lost its majority, to be read like a backup. What its log holds behind the last
  * entry that it knows to be committed is in it: clients may have been told that it was done, and nobody can say any more.
  */
-export const survivor = (admin: AdminClient): Pick<Place, "name" | "read"> => ({
+export const survivor = (admin: AdminClient): Source => ({
   name: admin.url,
   read: () => Promise.resolve(wholeState(admin)),
 });

@@ -3,6 +3,7 @@ import { type Archive, archivesIn, type Gap, type Range, type Stored, type Targe
 import { segmentEntries } from "./log-segment.ts";
 import type { Folder } from "./place.ts";
 import { pointInTime } from "./point-in-time.ts";
+import { refusedKeyId } from "./seal.ts";
 import { readSnapshotFile, type SnapshotFacts, verifySnapshotFile } from "./snapshot-file.ts";
 
 export interface FolderFacts extends SnapshotFacts {
@@ -30,13 +31,19 @@ export async function verifyFolder(folder: Folder, target: Target | undefined): 
 
 async function verifyFiles(folder: Folder, archives: readonly Archive[]): Promise<void> {
   const damaged: string[] = [];
+  const refusedKeys = new Set<string>();
   for (const stored of archives.flatMap(({ snapshots, segments }) => [...snapshots, ...segments])) {
     try {
       await readWhole(folder, stored);
     } catch (error) {
       if (!ConcordError.is(error)) throw error;
+      // One file stands for all that lack the same key: there may be thousands.
+      const keyId = refusedKeyId(error);
+      if (keyId !== undefined && refusedKeys.has(keyId)) continue;
       // A shipper that is still running may have replaced it.
-      if ((await folder.list()).includes(stored.name)) damaged.push(error.message);
+      if (!(await folder.list()).includes(stored.name)) continue;
+      damaged.push(error.message);
+      if (keyId !== undefined) refusedKeys.add(keyId);
     }
   }
   if (damaged.length > 0) throw new ConcordError("CONCORD_FILE_FAILED", damaged.join("; "));

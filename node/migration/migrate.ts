@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { compressed, COMPRESSED_SUFFIX } from "../backup/compression.ts";
 import { refuseToReplace } from "../backup/owner.ts";
+import { packed } from "../backup/packing.ts";
 import type { Place } from "../backup/place.ts";
 import { Measured } from "../backup/snapshot-file.ts";
 import { ConcordError } from "../contract/errors.ts";
@@ -58,7 +58,7 @@ export async function migrate(source: EtcdSource, place: Place, options: Migrati
     facts = { clusterId, revision, keys, leases, databaseBytes, longestBytes };
   }
   // The place is opened first: what was followed for hours must not end at one that cannot be written.
-  const stored = new Measured(place.name.endsWith(COMPRESSED_SUFFIX) ? compressed(backup()) : backup());
+  const stored = new Measured(packed(place, backup()));
   await place.write(stored);
   if (facts === undefined) throw new ConcordError("CONCORD_INTERNAL", `"${place.name}" took a part for the whole`);
   return { file: place.name, ...stored.measure(), ...facts };

@@ -41,6 +41,7 @@ test("every option is in the manual, by its name", async () => {
     () => store.lease(60, wrong),
     () => store.leaseOf(1n, 60).timeToLive(wrong),
     () => store.campaign("e", "v", wrong),
+    () => store.backup("b", wrong),
     () => op.put("k", "v", wrong),
     () => op.delete({ key: "k" }, wrong),
   ];

@@ -13,8 +13,9 @@ import {
   wholeNumber,
 } from "../context.ts";
 import { print } from "../output.ts";
+import { OPEN_OPTION, SEAL_OPTION, type SealFlags, sealOf, UNSEALED_OPTION } from "../seal-options.ts";
 
-interface EtcdFlags extends ClientOptions {
+interface EtcdFlags extends ClientOptions, SealFlags {
   readonly user?: string;
   readonly password?: string;
 }
@@ -32,6 +33,7 @@ export function registerMigrate(program: Command, io: CommandIo, setStatus: (sta
   addEtcdOptions(migrate.command("save <file>"), io)
     .description("save the data of a running etcd (3.4 or later) as a backup of Concord; etcd does not change")
     .option("--follow", "also save what is written meanwhile, until Ctrl-C; stop all writers before you press it")
+    .option(...SEAL_OPTION)
     .action(async (file: string, options: EtcdFlags & { readonly follow?: true }) => {
       const migrated = await save(file, options, io);
       print(io, options.output, migrated, () => migratedText(migrated));
@@ -40,6 +42,8 @@ export function registerMigrate(program: Command, io: CommandIo, setStatus: (sta
   addEtcdOptions(migrate.command("check <file>"), io)
     .description("compare every key of a backup with a running cluster, Concord or etcd, at the same revision")
     .option("--revision-bump <number>", "the --revision-bump that the backup was restored with", "0")
+    .option(...OPEN_OPTION)
+    .option(...UNSEALED_OPTION)
     .action(async (file: string, options: EtcdFlags & { readonly revisionBump: string }) => {
       const comparison = await check(file, options, io);
       if (comparison.differences > 0) setStatus(DIFFERENT);
@@ -59,7 +63,7 @@ async function save(file: string, options: EtcdFlags & { readonly follow?: true 
     import("../../migration/migrate.ts"),
     import("../../backup/places.ts"),
   ]);
-  const place = await placeOf(file, io.env);
+  const place = await placeOf(file, io.env, await sealOf(options));
   const interrupted = io.interrupted();
   const { follow = false } = options;
   const until = follow ? interrupted : AbortSignal.abort();
@@ -89,7 +93,7 @@ async function check(
     import("../../migration/compare.ts"),
     import("../../backup/places.ts"),
   ]);
-  const place = await placeOf(file, io.env);
+  const place = await placeOf(file, io.env, await sealOf(options));
   return withSource(options, io, io.interrupted(), async (source) =>
     compare(place, source, { revisionBump, report: (text) => io.progress(text) }),
   );

@@ -3,8 +3,9 @@ import type { Shipped, Shipper as Ship } from "../../backup/shipper.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, connectionOptions } from "../context.ts";
 import { followersFirst, loadAdminClient } from "../followers-first.ts";
+import { SEAL_OPTION, type SealFlags, sealOf } from "../seal-options.ts";
 
-interface ShipFlags extends ClientOptions {
+interface ShipFlags extends ClientOptions, SealFlags {
   readonly wholeEvery: string;
   readonly keep?: string;
   readonly metricsAddress?: string;
@@ -26,6 +27,7 @@ export function registerShip(snapshot: Command, io: CommandIo): void {
       "delete what is only needed to restore states older than this; default: delete nothing",
     )
     .option("--metrics-address <host:port>", "address for /metrics, /status and /livez")
+    .option(...SEAL_OPTION)
     .action((prefix: string, flags: ShipFlags) => ship(prefix, flags, io));
 }
 
@@ -39,8 +41,10 @@ async function ship(prefix: string, flags: ShipFlags, io: CommandIo): Promise<vo
   const logger = jsonLogger({ level: "info", stream: { write: (line) => io.stdout(line) } });
   // Said now, where something is wrong with it, and read again for every connection: certificates are renewed.
   connectionOptions(flags);
+  const seal = await sealOf(flags);
   const shipper = new Shipper({
-    folder: await folderOf(prefix, io.env),
+    folder: await folderOf(prefix, io.env, seal),
+    keyFile: seal?.file,
     endpoints: () => followersFirst({ ...flags, timeout: LOOK_TIMEOUT_MS }),
     open: (url) => new AdminClient(url, connectionOptions(flags)),
     wholeEveryMs: await duration("--whole-every", flags.wholeEvery),

@@ -1,8 +1,9 @@
 import type { Command } from "commander";
 import { rangeText, type Target } from "../../backup/archive.ts";
-import type { Folder, Place } from "../../backup/place.ts";
+import type { Folder, Place, Source } from "../../backup/place.ts";
 import type { PointInTime } from "../../backup/point-in-time.ts";
 import type { Restored } from "../../backup/restore.ts";
+import type { Seal } from "../../backup/seal-keys.ts";
 import type { SnapshotFacts } from "../../backup/snapshot-file.ts";
 import type { FolderFacts } from "../../backup/verify.ts";
 import type { MemberStatus } from "../../contract/admin.ts";
@@ -18,13 +19,19 @@ import {
 } from "../context.ts";
 import { followersFirst, loadAdminClient } from "../followers-first.ts";
 import { addOutputOption, print, table } from "../output.ts";
+import { OPEN_OPTION, SEAL_OPTION, type SealFlags, sealOf, UNSEALED_OPTION } from "../seal-options.ts";
 import { registerShip } from "./snapshot-ship.ts";
 
 /** A state of what `concord snapshot ship` has saved. */
-interface TargetFlags {
+interface TargetFlags extends SealFlags {
   readonly toRevision?: string;
   readonly toTime?: string;
   readonly shippedBy?: string;
+}
+
+interface SaveFlags extends ClientOptions, SealFlags {
+  readonly report?: string;
+  readonly verify?: true;
 }
 
 interface RestoreFlags extends TargetFlags, Readonly<Record<string, unknown>> {
@@ -46,11 +53,13 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
   addClientOptions(snapshot.command("save <file>"), io)
     .description("save all data, from a follower if there is one; compressed if the name ends in .zst")
     .option("--verify", "read the backup again, and restore it in memory")
+    .option(...SEAL_OPTION)
     .option(...REPORT_OPTION)
-    .action(async (file: string, options: ClientOptions & { readonly report?: string; readonly verify?: true }) => {
+    .action(async (file: string, options: SaveFlags) => {
+      const seal = await sealOf(options);
       const endpoints = await followersFirst(options);
-      const saved = await save(file, { ...options, endpoints: endpoints.join(",") }, io);
-      if (options.verify === true) await verify(file, {}, io);
+      const saved = await save(file, { ...options, endpoints: endpoints.join(",") }, io, seal);
+      if (options.verify === true) await verify(file, {}, io, seal);
       if (options.report !== undefined) await writeReport(options.report, saved);
       print(io, options.output, saved, () => `Saved ${saved.bytes} bytes, SHA-256 ${saved.sha256}\n`);
     });
@@ -64,7 +73,7 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
     .option(...REPORT_OPTION)
     .action(
       async (file: string, options: TargetFlags & Pick<ClientOptions, "output"> & { readonly report?: string }) => {
-        const facts = await verify(file, options, io);
+        const facts = await verify(file, options, io, await sealOf(options));
         if (options.report !== undefined) await writeReport(options.report, facts);
         print(io, options.output, facts, () => factsTable(facts));
       },
@@ -109,8 +118,10 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
     .command("delete <file>")
     .description("delete a backup; succeeds if it does not exist")
     .option("--cluster-id <id>", "delete it only if it is a backup of this cluster (CONCORD_CLUSTER_ID)")
-    .action(async (file: string, { clusterId = io.env["CONCORD_CLUSTER_ID"] }: { readonly clusterId?: string }) => {
-      const place = await placeOf(file, io);
+    .option(OPEN_OPTION[0], `with --cluster-id: ${OPEN_OPTION[1]}`)
+    .action(async (file: string, options: SealFlags & { readonly clusterId?: string }) => {
+      const { clusterId = io.env["CONCORD_CLUSTER_ID"] } = options;
+      const place = await placeOf(file, io, await sealOf(options));
       if (clusterId === undefined) await place.remove();
       else if (!(await (await import("../../backup/owner.ts")).removeOf(place, clusterId)))
         io.stderr(`"${file}" is a backup of another cluster and stays\n`);
@@ -134,8 +145,8 @@ interface FoundFlags {
   readonly revisionBump: string;
 }
 
-const placeOf = async (name: string, { env }: CommandIo): Promise<Place> =>
-  (await import("../../backup/places.ts")).placeOf(name, env);
+const placeOf = async (name: string, { env }: CommandIo, seal: Seal | undefined): Promise<Place> =>
+  (await import("../../backup/places.ts")).placeOf(name, env, seal);
 
 function addTargetOptions(command: Command): Command {
   return command
@@ -147,7 +158,9 @@ function addTargetOptions(command: Command): Command {
     .option(
       "--shipped-by <uid>",
       "of a continuous backup: use only what clusters with this --cluster-uid saved (CONCORD_SHIPPED_BY)",
-    );
+    )
+    .option(...OPEN_OPTION)
+    .option(...UNSEALED_OPTION);
 }
 
 /** Undefined when none is asked for. */
@@ -163,8 +176,13 @@ function targetOf({ toRevision, toTime }: TargetFlags): Target | undefined {
 }
 
 /** A directory or prefix that is shipped to. */
-async function folderAt(name: string, { shippedBy }: TargetFlags, { env }: CommandIo): Promise<Folder> {
-  const folder = await (await import("../../backup/places.ts")).folderOf(name, env);
+async function folderAt(
+  name: string,
+  { shippedBy }: TargetFlags,
+  { env }: CommandIo,
+  seal: Seal | undefined,
+): Promise<Folder> {
+  const folder = await (await import("../../backup/places.ts")).folderOf(name, env, seal);
   const clusterUid = shippedBy ?? env["CONCORD_SHIPPED_BY"] ?? "";
   return clusterUid === "" ? folder : (await import("../../backup/owner.ts")).shippedBy(folder, clusterUid);
 }
@@ -172,51 +190,51 @@ async function folderAt(name: string, { shippedBy }: TargetFlags, { env }: Comma
 const isMember = (name: string): boolean => /^https?:\/\//.test(name);
 
 /** A member of a cluster that lost its majority; reached as the new one is. */
-async function survivorAt(url: string, options: ClientOptions): Promise<Pick<Place, "name" | "read">> {
+async function survivorAt(url: string, options: ClientOptions): Promise<Source> {
   const [{ survivor }, AdminClient] = await Promise.all([import("../../backup/survivor.ts"), loadAdminClient()]);
   return survivor(new AdminClient(url, connectionOptions(options)));
 }
 
 /** A stopped member, when the name is that of its data directory. */
-async function stoppedMemberAt(name: string): Promise<Pick<Place, "name" | "read"> | undefined> {
+async function stoppedMemberAt(name: string, seal: Seal | undefined): Promise<Source | undefined> {
   const { isDataDirectory, stoppedMember } = await import("../../backup/stopped-member.ts");
-  return isDataDirectory(name) ? stoppedMember(name) : undefined;
+  if (!isDataDirectory(name)) return undefined;
+  // Whoever can write to a folder of sealed backups can make it look like a data directory.
+  if (seal !== undefined && seal.allowUnsealed !== true) throw (await import("../../backup/seal.ts")).notSealed(name);
+  return stoppedMember(name);
 }
 
 /** A backup, a state of what was shipped, or all that a stopped member has. */
-async function sourceOf(
-  name: string,
-  flags: TargetFlags,
-  io: CommandIo,
-): Promise<Pick<Place, "name" | "read"> | PointInTime> {
+async function sourceOf(name: string, flags: TargetFlags, io: CommandIo): Promise<Source | PointInTime> {
   const { isFolder } = await import("../../backup/places.ts");
   const target = targetOf(flags);
-  const member = target === undefined ? await stoppedMemberAt(name) : undefined;
+  const seal = await sealOf(flags);
+  const member = target === undefined ? await stoppedMemberAt(name, seal) : undefined;
   if (member !== undefined) return member;
-  if (target === undefined && !(await isFolder(name))) return placeOf(name, io);
+  if (target === undefined && !(await isFolder(name))) return placeOf(name, io, seal);
   const { pointInTime } = await import("../../backup/point-in-time.ts");
-  return pointInTime(await folderAt(name, flags, io), target ?? {});
+  return pointInTime(await folderAt(name, flags, io, seal), target ?? {});
 }
 
 type Facts = SnapshotFacts & Partial<Pick<FolderFacts, "ranges" | "gaps">>;
 
-async function verify(name: string, flags: TargetFlags, io: CommandIo): Promise<Facts> {
+async function verify(name: string, flags: TargetFlags, io: CommandIo, seal: Seal | undefined): Promise<Facts> {
   const { isFolder } = await import("../../backup/places.ts");
   const target = targetOf(flags);
-  const member = target === undefined ? await stoppedMemberAt(name) : undefined;
+  const member = target === undefined ? await stoppedMemberAt(name, seal) : undefined;
   if (member === undefined && (target !== undefined || (await isFolder(name)))) {
     const { verifyFolder } = await import("../../backup/verify.ts");
-    return verifyFolder(await folderAt(name, flags, io), target);
+    return verifyFolder(await folderAt(name, flags, io, seal), target);
   }
   const { verifySnapshotFile } = await import("../../backup/snapshot-file.ts");
-  return verifySnapshotFile(member ?? (await placeOf(name, io)));
+  return verifySnapshotFile(member ?? (await placeOf(name, io, seal)));
 }
 
-async function save(file: string, options: ClientOptions, io: CommandIo): Promise<SavedBackup> {
+async function save(file: string, options: ClientOptions, io: CommandIo, seal: Seal | undefined): Promise<SavedBackup> {
   const [{ saveSnapshot }, { refuseToReplace }, place] = await Promise.all([
     import("../../backup/save.ts"),
     import("../../backup/owner.ts"),
-    placeOf(file, io),
+    placeOf(file, io, seal),
   ]);
   const report = (bytes: number, about: number): void =>
     io.progress(`${Math.floor(bytes / MIB)} MiB of about ${Math.ceil(Math.max(bytes, about) / MIB)}`);
@@ -250,7 +268,7 @@ async function found(
   io: CommandIo,
 ): Promise<MemberStatus> {
   const source = await (isMember(file) ? survivorAt(file, options) : sourceOf(file, options, io));
-  const { decompressed } = await import("../../backup/compression.ts");
+  const { unpacked } = await import("../../backup/packing.ts");
   const request = {
     clusterId: options.clusterId ?? randomId(),
     clusterUid: options.clusterUid,
@@ -261,7 +279,20 @@ async function found(
     const { memberId, memberName } = options;
     const shown = memberId === undefined || memberName === undefined ? await admin.status() : { id: "", name: "" };
     const target = { memberId: memberId ?? shown.id, memberName: memberName ?? shown.name };
-    return admin.restore({ ...request, ...target }, decompressed(await source.read()));
+    const stored = await source.read();
+    let refusal: ConcordError | undefined;
+    async function* backup(): AsyncGenerator<Uint8Array> {
+      try {
+        yield* unpacked({ ...source, read: () => Promise.resolve(stored) });
+      } catch (error) {
+        if (ConcordError.is(error) && error.code === "CONCORD_FILE_FAILED") refusal = error;
+        throw error;
+      }
+    }
+    // The connection only knows that the request broke off, not what is wrong with the backup.
+    return admin.restore({ ...request, ...target }, backup()).catch((error: unknown) => {
+      throw refusal ?? error;
+    });
   });
 }
 
@@ -309,6 +340,7 @@ function factsTable(facts: Facts): string {
     ["File", facts.file],
     ["Size", `${facts.bytes} bytes`],
     ["SHA-256", facts.sha256],
+    ...(facts.sealKeyId === undefined ? [] : [["Sealed", `with the key ${facts.sealKeyId}`]]),
     ["Format", `version ${format.version}, saved by ${format.savedBy}; state machine version ${facts.machineVersion}`],
     ["Cluster", facts.clusterId],
     ["Last entry", `${facts.lastEntry.index} in term ${facts.lastEntry.term}`],

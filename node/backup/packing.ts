@@ -1,0 +1,40 @@
+import { ConcordError } from "../contract/errors.ts";
+import { compressed, COMPRESSED_SUFFIX, decompressed } from "./compression.ts";
+import type { Place, Source } from "./place.ts";
+import { Opener, refusedKeyId, Sealer } from "./seal.ts";
+
+/** Bytes as they are to lie at a place: compressed if its name says so, then sealed if it has a key. */
+export async function* packed(
+  { name, seal }: Pick<Place, "name" | "seal">,
+  bytes: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  const sealer = seal && new Sealer(seal.file.keys[0]);
+  if (sealer !== undefined) yield sealer.header;
+  for await (const chunk of name.endsWith(COMPRESSED_SUFFIX) ? compressed(bytes) : bytes)
+    yield* sealer?.push(chunk) ?? [chunk];
+  if (sealer !== undefined) yield sealer.finish();
+}
+
+/** What lies at a place, as it was before it was packed. */
+export async function* unpacked(source: Source): AsyncGenerator<Uint8Array> {
+  yield* decompressed(opened(await source.read(), new Opener(source.name, source.seal)));
+}
+
+export async function* opened(bytes: AsyncIterable<Uint8Array>, opener: Opener): AsyncGenerator<Uint8Array> {
+  for await (const chunk of bytes) yield* opener.push(chunk);
+  yield* opener.finish();
+}
+
+/** Id of the key that something is sealed with, or `UNSEALED`; undefined when its beginning cannot be read. */
+export async function keyIdAt(source: Source): Promise<string | undefined> {
+  const opener = new Opener(source.name, source.seal);
+  try {
+    const chunks = opened(await source.read(), opener);
+    await chunks.next();
+    await chunks.return(undefined);
+    return opener.keyId;
+  } catch (error) {
+    if (!ConcordError.is(error)) throw error;
+    return refusedKeyId(error);
+  }
+}
