@@ -699,6 +699,20 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: PersistentVolumeClaim in the same namespace that pods can write to.
+                        sealKeySecretRef:
+                          type: object
+                          required:
+                            - name
+                          properties:
+                            name:
+                              type: string
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                              description: >-
+                                Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
+                                backups, one in each line: the first seals, all open. Default: backups are not
+                                encrypted.
                       description: 'Where backups are stored: exactly one of `s3` and `volume`.'
                       x-kubernetes-validations:
                         - rule: has(self.s3) != has(self.volume)
@@ -816,6 +830,20 @@ spec:
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                                   description: PersistentVolumeClaim in the same namespace that pods can write to.
+                            sealKeySecretRef:
+                              type: object
+                              required:
+                                - name
+                              properties:
+                                name:
+                                  type: string
+                                  minLength: 1
+                                  maxLength: 253
+                                  pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                  description: >-
+                                    Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
+                                    backups, one in each line: the first seals, all open. Default: backups are not
+                                    encrypted.
                           description: 'Where backups are stored: exactly one of `s3` and `volume`.'
                           x-kubernetes-validations:
                             - rule: has(self.s3) != has(self.volume)
@@ -833,6 +861,24 @@ spec:
                               message: >-
                                 expected the place in the bucket or volume alone, without s3:// and the name of the
                                 bucket
+                        sealKeySecretRef:
+                          type: object
+                          required:
+                            - name
+                          properties:
+                            name:
+                              type: string
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                              description: >-
+                                Secret in the same namespace whose key `seal.key` holds the keys of a sealed backup.
+                                Default: that of the backup's destination.
+                        allowUnsealed:
+                          type: boolean
+                          description: >-
+                            Whether files that are not sealed are read although there is a seal key: for a continuous
+                            backup that began without one. Default false.
                         toRevision:
                           type: integer
                           minimum: 1
@@ -1070,10 +1116,26 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: PersistentVolumeClaim in the same namespace that pods can write to.
+                        sealKeySecretRef:
+                          type: object
+                          required:
+                            - name
+                          properties:
+                            name:
+                              type: string
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                              description: >-
+                                Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
+                                backups, one in each line: the first seals, all open. Default: backups are not
+                                encrypted.
                       description: 'Where backups are stored: exactly one of `s3` and `volume`.'
                       x-kubernetes-validations:
                         - rule: has(self.s3) != has(self.volume)
                           message: destination needs exactly one of s3 and volume
+                    allowUnsealed:
+                      type: boolean
                     shippedBy:
                       type: string
                       description: UID of the ConcordCluster that made the continuous backup, as others may share its folder.
@@ -1438,6 +1500,19 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                           description: PersistentVolumeClaim in the same namespace that pods can write to.
+                    sealKeySecretRef:
+                      type: object
+                      required:
+                        - name
+                      properties:
+                        name:
+                          type: string
+                          minLength: 1
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                          description: >-
+                            Secret in the same namespace whose key `seal.key` holds the keys that encrypt the backups,
+                            one in each line: the first seals, all open. Default: backups are not encrypted.
                   description: 'Where backups are stored: exactly one of `s3` and `volume`.'
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.volume)
@@ -1705,6 +1780,19 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                           description: PersistentVolumeClaim in the same namespace that pods can write to.
+                    sealKeySecretRef:
+                      type: object
+                      required:
+                        - name
+                      properties:
+                        name:
+                          type: string
+                          minLength: 1
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                          description: >-
+                            Secret in the same namespace whose key `seal.key` holds the keys that encrypt the backups,
+                            one in each line: the first seals, all open. Default: backups are not encrypted.
                   description: 'Where backups are stored: exactly one of `s3` and `volume`.'
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.volume)
@@ -2119,6 +2207,20 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: PersistentVolumeClaim in the same namespace that pods can write to.
+                        sealKeySecretRef:
+                          type: object
+                          required:
+                            - name
+                          properties:
+                            name:
+                              type: string
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                              description: >-
+                                Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
+                                backups, one in each line: the first seals, all open. Default: backups are not
+                                encrypted.
                       description: 'Where backups are stored: exactly one of `s3` and `volume`.'
                       x-kubernetes-validations:
                         - rule: has(self.s3) != has(self.volume)
@@ -2134,6 +2236,24 @@ spec:
                             self.matches(r"^[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+, -][A-Za-z0-9!_.*'()=@:+,
                             -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+, -][A-Za-z0-9!_.*'()=@:+, -]*)*/?$")
                           message: expected the place in the bucket or volume alone, without s3:// and the name of the bucket
+                    sealKeySecretRef:
+                      type: object
+                      required:
+                        - name
+                      properties:
+                        name:
+                          type: string
+                          minLength: 1
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                          description: >-
+                            Secret in the same namespace whose key `seal.key` holds the keys of a sealed backup.
+                            Default: that of the backup's destination.
+                    allowUnsealed:
+                      type: boolean
+                      description: >-
+                        Whether files that are not sealed are read although there is a seal key: for a continuous backup
+                        that began without one. Default false.
                     toRevision:
                       type: integer
                       minimum: 1

@@ -688,6 +688,20 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: PersistentVolumeClaim in the same namespace that pods can write to.
+                        sealKeySecretRef:
+                          type: object
+                          required:
+                            - name
+                          properties:
+                            name:
+                              type: string
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                              description: >-
+                                Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
+                                backups, one in each line: the first seals, all open. Default: backups are not
+                                encrypted.
                       description: 'Where backups are stored: exactly one of `s3` and `volume`.'
                       x-kubernetes-validations:
                         - rule: has(self.s3) != has(self.volume)
@@ -805,6 +819,20 @@ spec:
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                                   description: PersistentVolumeClaim in the same namespace that pods can write to.
+                            sealKeySecretRef:
+                              type: object
+                              required:
+                                - name
+                              properties:
+                                name:
+                                  type: string
+                                  minLength: 1
+                                  maxLength: 253
+                                  pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                  description: >-
+                                    Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
+                                    backups, one in each line: the first seals, all open. Default: backups are not
+                                    encrypted.
                           description: 'Where backups are stored: exactly one of `s3` and `volume`.'
                           x-kubernetes-validations:
                             - rule: has(self.s3) != has(self.volume)
@@ -822,6 +850,24 @@ spec:
                               message: >-
                                 expected the place in the bucket or volume alone, without s3:// and the name of the
                                 bucket
+                        sealKeySecretRef:
+                          type: object
+                          required:
+                            - name
+                          properties:
+                            name:
+                              type: string
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                              description: >-
+                                Secret in the same namespace whose key `seal.key` holds the keys of a sealed backup.
+                                Default: that of the backup's destination.
+                        allowUnsealed:
+                          type: boolean
+                          description: >-
+                            Whether files that are not sealed are read although there is a seal key: for a continuous
+                            backup that began without one. Default false.
                         toRevision:
                           type: integer
                           minimum: 1
@@ -1059,10 +1105,26 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: PersistentVolumeClaim in the same namespace that pods can write to.
+                        sealKeySecretRef:
+                          type: object
+                          required:
+                            - name
+                          properties:
+                            name:
+                              type: string
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                              description: >-
+                                Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
+                                backups, one in each line: the first seals, all open. Default: backups are not
+                                encrypted.
                       description: 'Where backups are stored: exactly one of `s3` and `volume`.'
                       x-kubernetes-validations:
                         - rule: has(self.s3) != has(self.volume)
                           message: destination needs exactly one of s3 and volume
+                    allowUnsealed:
+                      type: boolean
                     shippedBy:
                       type: string
                       description: UID of the ConcordCluster that made the continuous backup, as others may share its folder.

@@ -1,4 +1,4 @@
-import type { RestoreSource } from "../api/v1alpha1/backup.ts";
+import type { BackupDestination, RestoreSource } from "../api/v1alpha1/backup.ts";
 import type { ClusterFacts, Restoration } from "../plan/observed.ts";
 import { hasSucceeded } from "../plan/backups/finite.ts";
 import { locationOf } from "../resources/destination.ts";
@@ -12,20 +12,40 @@ const missing = (fault: string) => ({ source: undefined, fault });
 export function restoreSource(
   { backups }: Pick<CacheSet, "backups">,
   cluster: ClusterFacts,
-  { backupRef, destination, path, toRevision, toTime, keepRevisions = false }: RestoreSource,
+  {
+    backupRef,
+    destination,
+    path,
+    toRevision,
+    toTime,
+    keepRevisions = false,
+    sealKeySecretRef,
+    allowUnsealed = false,
+  }: RestoreSource,
 ): Pick<Restoration, "source" | "fault"> {
   const target = {
     ...(toRevision === undefined ? {} : { toRevision }),
     ...(toTime === undefined ? {} : { toTime }),
     ...(keepRevisions ? { keepRevisions } : {}),
+    ...(allowUnsealed ? { allowUnsealed } : {}),
   };
+  const keyed = (at: BackupDestination): BackupDestination =>
+    sealKeySecretRef === undefined ? at : { ...at, sealKeySecretRef };
   if (destination !== undefined && path !== undefined)
-    return { source: { destination, location: locationOf(destination, path), ...target }, fault: "" };
+    return {
+      source: { destination: keyed(destination), location: locationOf(destination, path), ...target },
+      fault: "",
+    };
   if (backupRef === undefined) {
     const own = cluster.spec.continuousBackup?.destination;
     if (own === undefined) return missing(`${cluster.name} has no continuous backup: name the backup to restore`);
     // Clusters of the same name, in other Kubernetes clusters too, may ship to the same place.
-    const source = { destination: own, location: continuousLocation(own, cluster), shippedBy: cluster.uid, ...target };
+    const source = {
+      destination: keyed(own),
+      location: continuousLocation(own, cluster),
+      shippedBy: cluster.uid,
+      ...target,
+    };
     return { source, fault: "" };
   }
   const backup = backups.get(objectKey(cluster.namespace, backupRef.name));
@@ -33,5 +53,5 @@ export function restoreSource(
   const { spec, status = {} } = backup;
   if (status.location === undefined || !hasSucceeded({ status }))
     return missing(`ConcordBackup ${backupRef.name} has not succeeded`);
-  return { source: { destination: spec.destination, location: status.location, ...target }, fault: "" };
+  return { source: { destination: keyed(spec.destination), location: status.location, ...target }, fault: "" };
 }

@@ -2,7 +2,7 @@ import type { PlannedEvent } from "./status/events.ts";
 import { readSavedBackup } from "../../node/contract/saved-backup.ts";
 import { API_VERSION } from "../api/v1alpha1/cluster.ts";
 import { BACKUP_KIND, type ConcordBackupSpec, type ConcordBackupStatus } from "../api/v1alpha1/backup.ts";
-import { newLocation, pathOf } from "../resources/destination.ts";
+import { newLocation, pathOf, withoutSeal } from "../resources/destination.ts";
 import { adminFlags, buildSnapshotJob, REPORT_FLAG, type SnapshotJob } from "../resources/jobs.ts";
 import type { ClusterName } from "../resources/names.ts";
 import type { KubernetesObject } from "../resources/object.ts";
@@ -166,7 +166,7 @@ function savingJob(
 const deletionJob = (backup: BackupFacts, location: string, image: JobImage): KubernetesObject =>
   buildSnapshotJob({
     ...jobOf(backup, deletionJobName(backup), image),
-    destination: backup.spec.destination,
+    destination: withoutSeal(backup.spec.destination),
     command: ["delete", location],
     env: ownPlace(backup) === undefined ? { CONCORD_CLUSTER_ID: backup.status.clusterID } : {},
     timeoutSeconds: DELETION_SECONDS,

@@ -322,6 +322,7 @@ export interface JobFacts {
 /** A backup at its destination, or a member that still has the data. */
 export interface RestoredFrom {
   readonly destination?: BackupDestination;
+  readonly allowUnsealed?: boolean;
   /** As `concord snapshot` takes it. */
   readonly location: string;
   /** Of a continuous backup; the newest state when neither is given. */

@@ -248,3 +248,17 @@ it("a cluster that goes back takes its own continuous backup, though others of i
   const { status } = plan({ ...ordered, verification: job }, NOW);
   expect(status.renewal).toMatchObject({ location: "s3://backups/default/demo/continuous/", shippedBy: cluster.uid });
 });
+
+it("a sealed backup is checked with its key before the cluster goes back, and what is missing is told", () => {
+  const destination = { volume: { claimName: "nas" }, sealKeySecretRef: { name: "keys" } };
+  const observed = runningCluster({ replicas: 3, continuousBackup: { destination } }, [1, 2, 3]);
+  const restore = { allowUnsealed: true, confirmClusterID: CLUSTER_ID };
+  const found = restoreSource({ backups: new Store() }, observed.cluster, restore);
+  const ordered = withOperations({ ...observed, restoreSource: found }, operation({ restore }));
+  expect(JSON.stringify(decisive(plan(ordered, NOW)))).toContain('"--allow-unsealed","--seal-key-file=/seal/seal.key"');
+  const planned = (state: "running" | "failed" | "succeeded", message: string) =>
+    plan({ ...ordered, verification: { name: "look", uid: "l", foreign: false, state, message } }, NOW);
+  expect(JSON.stringify(planned("running", "secret not found"))).toContain("secret not found");
+  expect(JSON.stringify(planned("failed", "sealed with the key"))).toContain("cannot be restored: sealed with the key");
+  expect(planned("succeeded", "").status.renewal).toMatchObject({ destination, allowUnsealed: true });
+});

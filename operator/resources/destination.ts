@@ -4,6 +4,9 @@ import type { BackupDestination } from "../api/v1alpha1/backup.ts";
 const VOLUME_PATH = "/backups";
 /** Where the authorities of a bucket's endpoint are. */
 const AUTHORITIES_PATH = "/bucket-ca";
+/** Where the Secret with the seal keys is, and its key. */
+const SEAL_PATH = "/seal";
+const SEAL_FILE = "seal.key";
 
 /** People end the name of a folder with a slash, or do not. */
 export const prefixOf = ({ prefix }: NonNullable<BackupDestination["s3"]>): string | undefined =>
@@ -44,7 +47,29 @@ export interface Access {
   readonly serviceAccountName?: string | undefined;
 }
 
+/** A flag and no variable: an older image must fail, where it would otherwise write backups that are not sealed. */
+export const sealFlags = (destination: BackupDestination | undefined): readonly string[] =>
+  destination?.sealKeySecretRef === undefined ? [] : [`--seal-key-file=${SEAL_PATH}/${SEAL_FILE}`];
+
+/** For work that reads no backup, and must go on when the key is gone. */
+export const withoutSeal = ({ s3, volume }: BackupDestination): BackupDestination => ({
+  ...(s3 && { s3 }),
+  ...(volume && { volume }),
+});
+
 export function accessTo(destination: BackupDestination | undefined): Access {
+  const access = storageAccess(destination);
+  if (destination?.sealKeySecretRef === undefined) return access;
+  // With the item named, the kubelet says so when the Secret lacks it.
+  const secret = { secretName: destination.sealKeySecretRef.name, items: [{ key: SEAL_FILE, path: SEAL_FILE }] };
+  return {
+    ...access,
+    volumes: [...access.volumes, { name: "seal-key", secret }],
+    volumeMounts: [...access.volumeMounts, { name: "seal-key", mountPath: SEAL_PATH, readOnly: true }],
+  };
+}
+
+function storageAccess(destination: BackupDestination | undefined): Access {
   const { s3, volume } = destination ?? {};
   if (volume !== undefined) {
     return {

@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { load as loadYaml } from "js-yaml";
 import { expect } from "vitest";
@@ -145,6 +146,55 @@ scenario("backup-without-keys: a ServiceAccount's role, at a store with a privat
   expect(await restored("by-role", { backupRef: { name: "by-role" } }, "role")).toBe("no keys");
   return { told, toldAfterMs };
 });
+
+scenario(
+  "backup-sealed: only its key restores it, and the status says which",
+  { level: "full", needs: "s3" },
+  async () => {
+    const [first, second] = [randomBytes(32).toString("base64"), randomBytes(32).toString("hex")];
+    const keys = (name: string, ...lines: readonly string[]) => ({
+      ...{ apiVersion: "v1", kind: "Secret", metadata: { name, namespace: NAMESPACE } },
+      stringData: { "seal.key": `${lines.join("\n")}\n` },
+    });
+    const sealed = (name: string) => ({ ...s3("s3"), sealKeySecretRef: { name } });
+    const source = stage.cluster("sealed");
+    await source.create({ replicas: 1, continuousBackup: { destination: sealed("seal") } });
+    await source.waitReady();
+    const pod = await CommandPod.start(NAMESPACE, source.name, stage.image);
+    await pod.run("put", "secret", "sealed");
+    await pod.stop();
+    await apply(
+      object("ConcordBackup", "sealed", {
+        clusterRef: { name: source.name },
+        destination: sealed("seal"),
+        verify: true,
+      }),
+    );
+    await until("the missing Secret to be named", 90_000, async () => {
+      const conditions = [await succeededOf("sealed"), await source.condition("ContinuousBackup")];
+      return conditions.every((condition) => condition?.message.includes('secret "seal" not found') === true);
+    });
+    await apply(keys("seal", first), keys("seal-other", second), keys("seal-both", second, first));
+    expect(await backupEnds("sealed")).toMatchObject({ status: "True" });
+    await source.conditionBecomes("ContinuousBackup", "True", "Shipping");
+
+    const locked = stage.cluster("locked");
+    const backupRef = { name: "sealed" };
+    await locked.create({
+      replicas: 1,
+      bootstrap: { restore: { backupRef, sealKeySecretRef: { name: "seal-other" } } },
+    });
+    const told = await until("the missing key to be named", 90_000, async () => {
+      const { message = "" } = (await locked.condition("Progressing")) ?? {};
+      return /is sealed with the key [0-9a-f]{16}/.test(message) && message;
+    });
+    await kubectl("-n", NAMESPACE, "delete", "concordcluster", locked.name, source.name);
+    expect(await restored("opened", { backupRef }, "secret")).toBe("sealed");
+    const path = `e2e/${NAMESPACE}/${source.name}/continuous/`;
+    expect(await restored("rotated", { destination: sealed("seal-both"), path }, "secret")).toBe("sealed");
+    return { told };
+  },
+);
 
 scenario("backup-applied-again: the former one stays", { needs: "s3" }, async () => {
   const manifest = object("ConcordBackup", "again", { destination: s3("s3") });

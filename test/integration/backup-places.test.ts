@@ -120,6 +120,13 @@ describe("backups of the same name in one bucket", () => {
     expect(await holders()).toEqual(["east", undefined, "west"]);
   });
 
+  test("are removed without their seal key, which may be gone", async () => {
+    const backup = await save(east!, applied("uid-1"));
+    const destination = { ...DESTINATION, sealKeySecretRef: { name: "gone" } };
+    expect(await remove(east!, { ...backup, spec: { ...backup.spec, destination } })).toMatchObject({ status: 0 });
+    expect(bucket.objects.size).toBe(0);
+  });
+
   test("are still found and removed where the first version put them, by the cluster whose they are", async () => {
     const saveThere = (cluster: Cluster) =>
       runCommand(["snapshot", "save", FORMER_PLACE], { endpoints: cluster.url, env: bucket.env });

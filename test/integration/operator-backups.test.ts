@@ -69,6 +69,43 @@ describe("the operator and backups", () => {
     expect(new Set(jobs)).toEqual(new Set(["demo-m1-restore"]));
   });
 
+  test("the seal key goes to the pods that write or read backups, and to no others", async () => {
+    const specs = new Map<string | undefined, string>();
+    fake.server.storage.onEvent(({ resource, object }) => {
+      if (["batch/jobs", "apps/statefulsets"].includes(resource))
+        specs.set(object.metadata.name, JSON.stringify(object["spec"]));
+    });
+    const gets = async (name: string, secret: string): Promise<void> => {
+      await fake.until(`${name} with its key`, () => specs.get(name)?.includes(`"secretName":"${secret}"`) === true);
+      expect(specs.get(name)).toContain('"--seal-key-file=/seal/seal.key"');
+      expect(specs.get(name)).toContain('"mountPath":"/seal"');
+    };
+    fake.createCluster("demo", { replicas: 1, continuousBackup: { destination: DESTINATION } });
+    await fake.until("Ready", () => fake.isReady("demo") && specs.has("demo-shipper"));
+    expect([...specs.values()].join()).not.toContain("seal");
+    const member = specs.get("demo-m1") ?? "none";
+
+    const destination = { ...DESTINATION, sealKeySecretRef: { name: "keys" } };
+    fake.patchCluster("demo", { spec: { continuousBackup: { destination } } });
+    await gets("demo-shipper", "keys");
+    create("concord.io/concordbackupschedules", "yearly", {
+      ...{ apiVersion: API_VERSION, kind: "ConcordBackupSchedule" },
+      spec: { clusterRef: { name: "demo" }, destination, schedule: "0 0 1 1 *", immediate: true },
+    });
+    await fake.until("a backup", () => JSON.stringify(fake.server.storage.list(BACKUPS)).includes('"Saved"'));
+    const backupRef = { name: fake.server.storage.list(BACKUPS)[0]?.metadata.name ?? "" };
+    await gets(backupRef.name, "keys");
+
+    fake.createCluster("copy", { replicas: 1, bootstrap: { restore: { backupRef } } });
+    await gets("copy-m1-restore", "keys");
+    expect(specs.get("copy-m1-restore")).not.toContain("--allow-unsealed");
+    const restore = { backupRef, sealKeySecretRef: { name: "old-keys" }, allowUnsealed: true };
+    fake.createCluster("other", { replicas: 1, bootstrap: { restore } });
+    await gets("other-m1-restore", "old-keys");
+    expect(specs.get("other-m1-restore")).toContain("--allow-unsealed");
+    expect(specs.get("demo-m1")).toBe(member);
+  });
+
   test("the backup to begin with is corrected while its Job fails", async () => {
     fake.kubelet.brokenJobs.set("demo-m1-restore", "there is no such object");
     const restore = (path: string) => ({ bootstrap: { restore: { destination: DESTINATION, path } } });

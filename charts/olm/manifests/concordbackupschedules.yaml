@@ -135,6 +135,19 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                           description: PersistentVolumeClaim in the same namespace that pods can write to.
+                    sealKeySecretRef:
+                      type: object
+                      required:
+                        - name
+                      properties:
+                        name:
+                          type: string
+                          minLength: 1
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                          description: >-
+                            Secret in the same namespace whose key `seal.key` holds the keys that encrypt the backups,
+                            one in each line: the first seals, all open. Default: backups are not encrypted.
                   description: 'Where backups are stored: exactly one of `s3` and `volume`.'
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.volume)

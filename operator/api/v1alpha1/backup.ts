@@ -66,6 +66,11 @@ export const BackupDestination = Type.Object(
     volume: Type.Optional(
       Type.Object({ claimName: objectName("PersistentVolumeClaim in the same namespace that pods can write to.") }),
     ),
+    sealKeySecretRef: Type.Optional(
+      reference(
+        "Secret in the same namespace whose key `seal.key` holds the keys that encrypt the backups, one in each line: the first seals, all open. Default: backups are not encrypted.",
+      ),
+    ),
   },
   {
     description: "Where backups are stored: exactly one of `s3` and `volume`.",
@@ -215,6 +220,17 @@ export const restoreSourceFields = {
       maxLength: 1024,
       description:
         "With `destination`: key of the object in the bucket, or path in the volume. For a continuous backup it is the folder, with a slash at its end.",
+    }),
+  ),
+  sealKeySecretRef: Type.Optional(
+    reference(
+      "Secret in the same namespace whose key `seal.key` holds the keys of a sealed backup. Default: that of the backup's destination.",
+    ),
+  ),
+  allowUnsealed: Type.Optional(
+    Type.Boolean({
+      description:
+        "Whether files that are not sealed are read although there is a seal key: for a continuous backup that began without one. Default false.",
     }),
   ),
   toRevision: Type.Optional(

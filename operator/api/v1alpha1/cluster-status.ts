@@ -41,6 +41,7 @@ export const RenewalStatus = Type.Object(
     }),
     location: Type.String({ description: "Source of the data, as `concord snapshot` accepts it." }),
     destination: Type.Optional(BackupDestination),
+    allowUnsealed: Type.Optional(Type.Boolean()),
     shippedBy: Type.Optional(
       Type.String({
         description: "UID of the ConcordCluster that made the continuous backup, as others may share its folder.",

@@ -35,10 +35,11 @@ export function restoring(
   return act("Restoring", why, deleteJob(job, why));
 }
 
-/** Which state of a continuous backup. */
-export const targetFlags = ({ toRevision, toTime }: RestoredFrom): readonly string[] => [
+/** Which state of a continuous backup, and from which files. */
+export const targetFlags = ({ toRevision, toTime, allowUnsealed }: RestoredFrom): readonly string[] => [
   ...(toRevision === undefined ? [] : [`--to-revision=${toRevision}`]),
   ...(toTime === undefined ? [] : [`--to-time=${toTime}`]),
+  ...(allowUnsealed === true ? ["--allow-unsealed"] : []),
 ];
 
 function restoreJob(view: View, founder: MemberView, size: number, source: RestoredFrom): KubernetesObject {

@@ -73,7 +73,8 @@ function verify(view: View, { uid }: OperationFacts, source: RestoredFrom): Task
     });
     return step(act("RunningOperation", `Check that ${source.location} can be restored`, { type: "createJob", job }));
   }
-  if (verification.state === "running") return step(wait("RunningOperation", `Checking ${source.location}`));
+  const trouble = verification.message === "" ? "" : `: ${verification.message}`;
+  if (verification.state === "running") return step(wait("RunningOperation", `Checking ${source.location}${trouble}`));
   if (verification.state === "succeeded") return undefined;
   return failed("UnusableBackup", `${source.location} cannot be restored: ${verification.message}`);
 }
