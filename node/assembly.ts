@@ -39,6 +39,7 @@ export interface AssemblyOptions {
   readonly clientUrls: readonly string[];
   readonly initialCluster: readonly FoundingPeer[];
   readonly initialClusterState: "new" | "existing";
+  readonly firstUsers?: MemberOptions["firstUsers"];
   readonly token: string;
   readonly clusterUid: string;
   readonly heartbeatMs: number;
@@ -86,6 +87,7 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
     clusterUid: options.clusterUid,
     initialCluster: options.initialCluster,
     initialClusterState: options.initialClusterState,
+    ...(options.firstUsers === undefined ? {} : { firstUsers: options.firstUsers }),
     machine: {
       limits: options.limits,
       get quotaBytes() {

@@ -3,6 +3,8 @@ import { Doors } from "./api/doors.ts";
 import { type Assembled, openMember } from "./assembly.ts";
 import { ConcordError } from "./contract/errors.ts";
 import { BULK_ITEMS_MAX } from "./contract/rest-limits.ts";
+import { localEndpoint } from "./config/addresses.ts";
+import { authWarnings } from "./config/auth-defaults.ts";
 import type { Configuration } from "./config/configuration.ts";
 import type { ConfigurationSource } from "./config/source.ts";
 import type { TlsSettings } from "./config/tls-settings.ts";
@@ -14,16 +16,19 @@ import { wantsTraces } from "./observability/otlp-endpoint.ts";
 import type { Tracing } from "./observability/tracing.ts";
 import { TlsSource } from "./security/tls.ts";
 import { VERSION } from "./package.ts";
+import { RootToken } from "./root-token.ts";
 
 /** A member with its doors, as `concord node` runs it. */
 export class NodeServer {
   readonly #source: ConfigurationSource;
   readonly #logger: Logger;
   readonly #sources: TlsSource[] = [];
+  readonly #rootToken: RootToken;
   #assembled: Assembled | undefined;
   #doors: Doors | undefined;
   #tracing: Tracing | undefined;
   #endSlowLog: () => void = () => undefined;
+  #authOpened: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
   #fail: (error: Error) => void = () => undefined;
   /** Resolves with the reason when this member has to stop. */
@@ -32,6 +37,7 @@ export class NodeServer {
   constructor(source: ConfigurationSource, logger: Logger) {
     this.#source = source;
     this.#logger = logger;
+    this.#rootToken = new RootToken(source.configuration.dataDir, logger);
     this.failed = new Promise((resolve) => {
       this.#fail = resolve;
     });
@@ -55,6 +61,7 @@ export class NodeServer {
         clientUrls: configuration.advertiseClientUrls,
         initialCluster: configuration.initialMembers,
         initialClusterState: configuration.initialClusterState,
+        firstUsers: configuration.foundingAuth === "on" ? () => this.#rootToken.firstUsers() : undefined,
         token: configuration.initialClusterToken,
         clusterUid: configuration.clusterUid,
         heartbeatMs: configuration.heartbeatInterval,
@@ -95,11 +102,15 @@ export class NodeServer {
     }
   }
 
-  /** Resolves when the member serves linearizable reads for the first time; never, when it is stopped before. */
+  /**
+   * Resolves when the member serves linearizable reads for the first time, and has said who gets in and how; never, when
+   * it is stopped before.
+   */
   async ready(): Promise<void> {
     while (this.#stopping === undefined && this.#assembled !== undefined) {
       try {
         await this.#assembled.node.ready({ timeoutMs: 1_000 });
+        await (this.#authOpened ??= this.#openAuth());
         return;
       } catch (error) {
         if (!ConcordError.is(error)) throw error;
@@ -126,12 +137,23 @@ export class NodeServer {
   }
 
   async #stop(): Promise<void> {
+    this.#rootToken.close();
     await this.#assembled?.node.handOver();
     await this.#doors?.close();
     await this.#assembled?.close();
     this.#endSlowLog();
     await this.#tracing?.close();
     for (const source of [this.#source, ...this.#sources]) source.close();
+  }
+
+  /** Only a member that has caught up knows whether auth is on: the flags count at the founding alone. */
+  async #openAuth(): Promise<void> {
+    if (this.#doors === undefined) return;
+    const { configuration } = this.#source;
+    const { services } = this.#doors;
+    for (const reason of authWarnings(configuration, services.authority.mode))
+      this.#logger.warn("A setting needs attention", { reason });
+    await this.#rootToken.open(services, localEndpoint(configuration));
   }
 
   /** The libraries are loaded by those who want traces. */

@@ -80,8 +80,8 @@ const FAREWELL_MS = 1_000;
 
 /** Everything that listens for clients: opened after the node's state is loaded, closed before the node stops. */
 export class Doors {
+  readonly services: Services;
   readonly #node: NodeApi;
-  readonly #services: Services;
   readonly #etcd: EtcdDoor;
   readonly #sessions: SessionDoor;
   readonly #http: readonly HttpDoor[];
@@ -106,7 +106,7 @@ export class Doors {
     tls?.on("changed", this.#onCertificate);
     const services = new Services(node, configuration);
     this.#node = node;
-    this.#services = services;
+    this.services = services;
     this.#metrics = new NodeMetrics(this.#handle, () => this.#snapshot(node, configuration, options), options.peers);
     this.#delays = new Delays(this.#handle, logger);
     const events = new RequestEvents(this.#handle);
@@ -203,7 +203,7 @@ export class Doors {
 
   /** Reports this member as not ready from now on. It keeps serving, and still accepts new connections. */
   leave(): void {
-    this.#services.leave();
+    this.services.leave();
   }
 
   /**
@@ -244,8 +244,12 @@ export class Doors {
 
   #snapshot(node: NodeApi, configuration: DoorsConfiguration, options: DoorsOptions): NodeSnapshot {
     const sessions = this.#sessions.numbers();
+    const info = node.info();
+    const { mode, observations } = this.services.authority;
+    const hasState = info.state === "running" || info.state === "founding";
     return {
-      ...memberNumbers(node.info()),
+      ...memberNumbers(info),
+      auth: { mode: hasState ? mode : undefined, ...observations.counts },
       activity: node.activity(),
       etcdVersion: ETCD_API_VERSION,
       quotaBytes: configuration.quotaBackendBytes,

@@ -37,18 +37,26 @@ export function sameAddresses(urls: readonly string[]): string {
   return resolved.sort().join(",");
 }
 
-const isEveryAddress = (each: string): boolean => ["0.0.0.0", "::"].includes(listenAddress(each).host);
+export const isEveryAddress = (each: string): boolean => ["0.0.0.0", "::"].includes(listenAddress(each).host);
 
-export function advertisedToClients({ advertiseClientUrls, listenClientUrls }: Settings): string[] {
+/** A member that listens on all addresses is known by the name of its machine. */
+export function advertisedToClients({ advertiseClientUrls, listenClientUrls }: Settings, hostname: string): string[] {
   if (advertiseClientUrls.length > 0) return [...advertiseClientUrls];
-  const every = listenClientUrls.find(isEveryAddress);
-  if (every !== undefined) {
-    throw invalid(
-      `--advertise-client-urls is not given, expected an address that others can reach: the node listens on ${every}`,
-    );
-  }
   const forOthers = listenClientUrls.filter((each) => !isOfThisMachine(listenAddress(each)));
-  return [...(forOthers.length > 0 ? forOthers : listenClientUrls)];
+  if (forOthers.length === 0) return [...listenClientUrls];
+  return [...new Set(forOthers.map((each) => (isEveryAddress(each) ? withHost(each, hostname) : each)))];
+}
+
+/** Where a person on the member's machine reaches it. A certificate is made for the advertised name. */
+export function localEndpoint(settings: Pick<Settings, "listenClientUrls" | "advertiseClientUrls">): string {
+  const plain = settings.listenClientUrls.find((each) => each.startsWith("http:"));
+  if (plain === undefined) return settings.advertiseClientUrls[0] ?? "";
+  return isEveryAddress(plain) ? withHost(plain, "127.0.0.1") : plain;
+}
+
+function withHost(listenUrl: string, host: string): string {
+  const { secure, port } = listenAddress(listenUrl);
+  return `${secure ? "https" : "http"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
 /** Who listens on all addresses is known by the one in the founding list; a member alone, as in etcd, by that of its machine. */
@@ -70,8 +78,7 @@ export function advertisedToPeers(
       `--initial-advertise-peer-urls is not given, expected an address that others can reach: the node listens on ${every}`,
     );
   }
-  const { secure, port } = listenAddress(every);
-  const own = `${secure ? "https" : "http"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+  const own = withHost(every, host);
   warnings.push(`--initial-advertise-peer-urls is not given; other members are told ${own}`);
   return [own];
 }

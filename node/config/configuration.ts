@@ -8,6 +8,7 @@ import {
   plainAddresses,
   sameAddresses,
 } from "./addresses.ts";
+import { foundingAuth } from "./auth-defaults.ts";
 import { flagName, KEY_BYTES_MAX, type Settings, type SettingName } from "./schema.ts";
 import { type TlsSettings, tlsSettings } from "./tls-settings.ts";
 import { durationMs, listenAddress } from "./values.ts";
@@ -39,6 +40,8 @@ export interface Configuration extends Readonly<
 > {
   /** The founding list; empty in mode `wait`. */
   readonly initialMembers: readonly InitialMember[];
+  /** Of a cluster that this member founds. */
+  readonly foundingAuth: "on" | "off";
   readonly clientTls: TlsSettings | undefined;
   readonly peerTls: TlsSettings | undefined;
   readonly autoCompaction: AutoCompaction;
@@ -81,6 +84,9 @@ interface Circumstances {
   /** The settings that somebody gave, as opposed to defaults, and where: a flag, a variable, a line of a file. */
   readonly given: ReadonlyMap<SettingName, string>;
   readonly warnings: readonly string[];
+  /** Whether a flag that only etcd has was given, or one of its variables. */
+  readonly usesEtcdNames: boolean;
+  readonly hostname: string;
   readonly memoryBytes: number;
   /** Size of the file system that a path is on, or will be. */
   readonly diskBytes: (path: string) => number;
@@ -148,7 +154,7 @@ function deriveAll(settings: Settings, circumstances: Circumstances): Configurat
   const resolved = {
     ...kept,
     dataDir,
-    advertiseClientUrls: advertisedToClients(settings),
+    advertiseClientUrls: advertisedToClients(settings, circumstances.hostname),
     initialAdvertisePeerUrls: advertisedToPeers(settings, circumstances.ownAddress, warnings),
     snapshotCount: settings.snapshotCount > 0 ? settings.snapshotCount : SNAPSHOT_COUNT_DEFAULT,
     maxKeyBytes: settings.maxKeyBytes > 0 ? settings.maxKeyBytes : Math.min(settings.maxRequestBytes, KEY_BYTES_MAX),
@@ -167,6 +173,10 @@ function deriveAll(settings: Settings, circumstances: Circumstances): Configurat
   return deepFreeze({
     ...resolved,
     initialMembers: initialMembers(resolved, given),
+    foundingAuth: foundingAuth(
+      { ...resolved, advertiseClientUrls: settings.advertiseClientUrls },
+      circumstances.usesEtcdNames || startedLikeEtcd(given),
+    ),
     clientTls,
     peerTls,
     autoCompaction: autoCompaction(settings, startedLikeEtcd(given)),

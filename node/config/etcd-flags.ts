@@ -88,6 +88,9 @@ export const FLAGS_WITHOUT_EFFECT: readonly string[] = [
 
 /** What to give instead of a flag without effect, where there is something. */
 const INSTEAD: Readonly<Record<string, string>> = {
+  "auth-token": ": login tokens are signed with keys that the members make themselves",
+  "auth-token-ttl": ": a login is valid for 12 hours",
+  "bcrypt-cost": ": passwords are hashed with Argon2id",
   debug: "; --log-level=debug logs more",
   "client-cert-file": ": a member does not connect to itself",
   "client-key-file": ": a member does not connect to itself",
@@ -140,6 +143,8 @@ const OTHER_VARIABLES = /^ETCD_(UNSUPPORTED_ARCH|CONFIG_FILE|(.*_)?(SERVICE_HOST
 
 /** The names that etcd gives to the variable of a setting: `dataDir` -> `ETCD_DATA_DIR`, and what it was called before. */
 export function etcdVariableNames(name: SettingName): readonly string[] {
+  // etcd has no such setting, and scripts use ETCD_AUTH for their own purposes, such as a password.
+  if (name === "auth") return [];
   return variablesOf(variableName(name).replace(/^CONCORD_/, ""));
 }
 

@@ -1,5 +1,5 @@
 import { statfsSync } from "node:fs";
-import { networkInterfaces, totalmem } from "node:os";
+import { hostname, networkInterfaces, totalmem } from "node:os";
 import { dirname, resolve } from "node:path";
 import { Command, CommanderError, Option } from "commander";
 import { ConcordError } from "../contract/errors.ts";
@@ -98,10 +98,12 @@ export function configurationFrom(
       warnings.push(`${found.label} is ${String(found.value)}; it is ${most} here, the most there is`);
     settings[name] = most ?? parse(name, found);
   }
-  warnings.push(...etcdWarnings(flags, env, SETTING_NAMES, file?.others));
+  const ofEtcd = etcdWarnings(flags, env, SETTING_NAMES, file?.others);
   return derive(settings as Settings, {
     given,
-    warnings,
+    warnings: [...warnings, ...ofEtcd],
+    usesEtcdNames: ofEtcd.length > 0 || [...given.values()].some((label) => label.startsWith("ETCD_")),
+    hostname: hostname(),
     memoryBytes: options.memoryBytes ?? availableMemory(),
     diskBytes: options.diskBytes ?? fileSystemBytes,
     ownAddress: options.ownAddress ?? ownAddress,

@@ -88,7 +88,7 @@ const ADDRESSES = {
   ),
   listenClientHttpUrls: urls("More addresses for clients, without gRPC", []),
   advertiseClientUrls: urls(
-    "Addresses that clients are told to use. Default: those of --listen-client-urls that other machines can reach",
+    "Addresses that clients are told to use. Default: those of --listen-client-urls that other machines can reach; for 0.0.0.0 the name of this machine",
     [],
   ),
   listenPeerUrls: urls("Addresses for the other members", ["http://localhost:2380"], "peer-url"),
@@ -105,6 +105,11 @@ const ADDRESSES = {
 };
 
 const SECURITY = {
+  auth: choice(
+    "Whether a new cluster asks for credentials; an existing one keeps its setting. With on, the member that founds it writes the token of root to root-token in its data directory. auto: on if this member listens on all addresses without --advertise-client-urls and without requiring client certificates",
+    ["auto", "on", "off"],
+    "auto",
+  ),
   certFile: file("Server certificate of the client addresses (PEM); read again when it changes"),
   keyFile: file("Private key of the server certificate (PEM)"),
   clientCertAuth: yesNo("Require a certificate that --trusted-ca-file has signed; that flag turns this on"),

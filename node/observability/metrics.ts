@@ -1,6 +1,7 @@
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { Counter, Gauge, type Metric, Registry } from "prom-client";
 import { type Activity, addEtcdMetrics } from "./etcd-metrics.ts";
+import { addAuthMetrics, type AuthSnapshot } from "./auth-metrics.ts";
 import { CHANNELS } from "./channels.ts";
 import type { NodeHandle } from "./events.ts";
 import type { GrpcTraffic } from "./grpc-metrics.ts";
@@ -42,6 +43,8 @@ export interface NodeSnapshot {
   readonly idempotencyBytesMax: number;
   readonly compressedValues: number;
   readonly savedBytes: number;
+  readonly machineVersion: number;
+  readonly auth: AuthSnapshot;
   readonly voters: number;
   readonly learners: number;
   readonly alarms: number;
@@ -108,6 +111,11 @@ const GAUGES: readonly [name: string, help: string, value: (now: NodeSnapshot) =
   ],
   ["concord_cluster_voters", "Members with a vote", (now) => now.voters],
   ["concord_cluster_learners", "Members without a vote", (now) => now.learners],
+  [
+    "concord_cluster_machine_version",
+    "Version of the commands and formats that the cluster uses",
+    (now) => now.machineVersion,
+  ],
   ["concord_alarms_active", "Number of active alarms", (now) => now.alarms],
   ["concord_watches_open", "Open watches at this member", (now) => now.watches],
   ["concord_connections_open", "Open client connections", (now) => now.connections],
@@ -173,6 +181,7 @@ export class NodeMetrics {
       },
     });
     const endRequests = addRequestMetrics(registers, node, () => now().grpcTraffic);
+    addAuthMetrics(registers, () => now().auth);
     const endRefusals = countRefusals(registers, node);
     this.#loopDelay = monitorEventLoopDelay({ resolution: LOOP_DELAY_RESOLUTION_MS });
     this.#loopDelay.enable();

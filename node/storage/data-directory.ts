@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { ConcordError } from "../contract/errors.ts";
 import { NodeDisk } from "./node-disk.ts";
+import { ROOT_TOKEN_NAME, ROOT_TOKEN_WANTED_NAME, RootTokenFile } from "./root-token-file.ts";
 
 /** A data directory that this instance alone uses until `close`. */
 export interface DataDirectory {
@@ -28,8 +29,18 @@ const LOCK_NAME = "lock";
 const HOLDER_NAME = "lock-holder";
 /** Stands in a directory that is being restored, from before the first byte of its data until all of it is durable. */
 const RESTORING_NAME = "restoring";
-/** No data: the lock, the journal that SQLite keeps beside it, and what many file systems have in their root. */
-const OF_EVERY_DIRECTORY: ReadonlySet<string> = new Set([LOCK_NAME, `${LOCK_NAME}-journal`, HOLDER_NAME, "lost+found"]);
+/**
+ * No data: the lock, the journal that SQLite keeps beside it, what many file systems have in their root, and the token of
+ * root, which may be the only way into the backup that is restored here.
+ */
+const OF_EVERY_DIRECTORY: ReadonlySet<string> = new Set([
+  LOCK_NAME,
+  `${LOCK_NAME}-journal`,
+  HOLDER_NAME,
+  "lost+found",
+  ROOT_TOKEN_NAME,
+  ROOT_TOKEN_WANTED_NAME,
+]);
 /** Only the owner may enter: keys and values lie in there. */
 const MODE = 0o700;
 const SQLITE_BUSY = 5;
@@ -101,6 +112,23 @@ export async function openRestoredDirectory(path: string): Promise<RestoredDirec
       disk.syncDirectory(directory);
     },
   };
+}
+
+/**
+ * Asks the member of a data directory for a new token of root at its next start. It takes no lock: in a container the
+ * directory can often be reached only while the member runs.
+ *
+ * @returns The file in which the token will be.
+ * @throws ConcordError CONCORD_USAGE when it is not the directory of a member; CONCORD_STORAGE_FAILED
+ */
+export function requestRootToken(path: string): string {
+  if (!existsSync(join(path, LOG_NAME))) {
+    const message = `"${resolve(path)}" is not the data directory of a member, or this user may not enter it. Give the --data-dir of "concord node", as the user that runs it`;
+    throw new ConcordError("CONCORD_USAGE", message);
+  }
+  const file = new RootTokenFile(path);
+  file.request();
+  return file.path;
 }
 
 async function lockDirectory(directory: string): Promise<DataDirectory> {

@@ -38,6 +38,8 @@ export const SNAPSHOT: NodeSnapshot = {
   idempotencyBytesMax: 500,
   compressedValues: 2,
   savedBytes: 70,
+  machineVersion: 2,
+  auth: { mode: "off", denied: 0, wouldDeny: 0 },
   voters: 3,
   learners: 1,
   alarms: 0,

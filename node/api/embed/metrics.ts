@@ -5,11 +5,12 @@ import type { NodeApi } from "../../runtime/node-api.ts";
 import { memberNumbers } from "../member-numbers.ts";
 
 /** What only members with doors have, and what is of the process: the program's own metrics have that. */
-const OTHERS = /^concord_(sessions?_|connections_|certificate_|config_|process_|event_loop_)/;
+const OTHERS = /^concord_(auth_|sessions?_|connections_|certificate_|config_|process_|event_loop_)/;
 
 /** Nobody is connected with an embedded member but others of its cluster. */
 const NO_DOORS = {
   etcdVersion: "",
+  auth: { mode: undefined, denied: 0, wouldDeny: 0 },
   watches: 0,
   watchStreams: 0,
   grpcTraffic: [],

@@ -183,7 +183,7 @@ const METRIC_GROUPS: readonly (readonly [title: string, fits: (metric: MetricDes
   ["More metrics of etcd", ({ name }) => /^(etcd|grpc)_/.test(name)],
   ["Raft", ({ name }) => /^concord_(raft|cluster)_/.test(name)],
   ["Stored data", ({ name }) => /^concord_(store|idempotency|alarms)_/.test(name)],
-  ["Clients", ({ name }) => /^concord_(requests?|writes|watches|connections|sessions?)_/.test(name)],
+  ["Clients", ({ name }) => /^concord_(auth|requests?|writes|watches|connections|sessions?)_/.test(name)],
   ["Other members", ({ name }) => name.startsWith("concord_peer_")],
   ["Disk", ({ name }) => /^concord_(log|checkpoint)_/.test(name)],
   ["The process", () => true],

@@ -1,0 +1,37 @@
+import type { Registry } from "prom-client";
+import { addSeries } from "./series.ts";
+
+const MODES = ["off", "observe", "on"] as const;
+
+/** Without names of users: `/metrics` is open to everybody. */
+export interface AuthSnapshot {
+  /** Undefined while this member does not have the state of a cluster. */
+  readonly mode: (typeof MODES)[number] | undefined;
+  readonly denied: number;
+  readonly wouldDeny: number;
+}
+
+export function addAuthMetrics(registers: readonly Registry[], now: () => AuthSnapshot): void {
+  const help = "1 for the mode of auth in this cluster (off, observe or on), 0 for the others";
+  addSeries(registers, { name: "concord_auth_mode", help, type: "gauge", labelNames: ["mode"] }, () =>
+    MODES.map((mode) => ({ labels: { mode }, value: Number(mode === now().mode) })),
+  );
+  addSeries(
+    registers,
+    {
+      name: "concord_auth_denied_total",
+      help: "Requests that this member refused for lack of a valid credential or of a right",
+      type: "counter",
+    },
+    () => [{ value: now().denied }],
+  );
+  addSeries(
+    registers,
+    {
+      name: "concord_auth_would_deny_total",
+      help: "Requests that this member allowed in the mode observe, and would refuse with auth on",
+      type: "counter",
+    },
+    () => [{ value: now().wouldDeny }],
+  );
+}

@@ -1,0 +1,130 @@
+/** The token with which root gets in while it has no other credential. Its file is the only copy of the secret. */
+import { setTimeout } from "node:timers/promises";
+import { ConcordError } from "./contract/errors.ts";
+import { type AccessObject, ROOT } from "./machine/access/objects.ts";
+import type { Logger } from "./observability/log.ts";
+import { digestOf } from "./security/api-token.ts";
+import { authSetting, newToken, newUser, putting } from "./service/access/changes.ts";
+import type { Principal } from "./service/principal.ts";
+import type { Services } from "./service/services.ts";
+import { RootTokenFile } from "./storage/root-token-file.ts";
+
+const LOOK_MS = 500;
+/** Whoever can write to the data directory has all rights anyway. */
+const OWNER: Principal = { kind: "admin", name: "data directory" };
+
+type Cluster = Pick<Services, "access" | "authority">;
+
+/** Writes the file for a founding and after `concord auth recover`, and removes it when its token is gone. */
+export class RootToken {
+  readonly #file: RootTokenFile;
+  readonly #logger: Logger;
+  #isClosed = false;
+  #lastFailure = "";
+
+  constructor(dataDir: string, logger: Logger) {
+    this.#file = new RootTokenFile(dataDir);
+    this.#logger = logger;
+  }
+
+  /** The file is durable before the cluster is. After a crash between the two, the next founding replaces it. */
+  firstUsers(): readonly AccessObject[] {
+    const { text, token } = newToken(ROOT, { initial: true, description: "Made when the cluster was founded" });
+    this.#file.write(text);
+    return [newUser(ROOT, [ROOT]), token, authSetting("on")];
+  }
+
+  /**
+   * For a member that has caught up with its cluster. Resolves after a first look at the file; further ones follow while
+   * there is something to wait for.
+   *
+   * @param endpoint - at which a person on this machine reaches the member
+   */
+  async open(cluster: Cluster, endpoint: string): Promise<void> {
+    let { isWanted } = this.#file;
+    let isAnnounced = false;
+    const look = async (): Promise<boolean> => {
+      if (isWanted) await this.#recover(cluster);
+      isWanted = false;
+      const isKept = await this.#review(cluster);
+      if (!isAnnounced) this.#announce(cluster, isKept, endpoint);
+      isAnnounced = true;
+      return isKept;
+    };
+    await this.#repeat(look);
+  }
+
+  /** From now on the data directory is left alone: it may belong to the next process. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /** Until `look` says that nothing is left. A failure does not end the member: its clients do not depend on the file. */
+  async #repeat(look: () => Promise<boolean>): Promise<void> {
+    try {
+      this.#requireOpen();
+      if (!(await look())) return;
+    } catch (error) {
+      if (!ConcordError.is(error)) throw error;
+      if (this.#isClosed) return;
+      const { code, message: reason } = error;
+      if (code !== this.#lastFailure)
+        this.#logger.warn("The file with the token of root cannot be brought up to date", { code, reason });
+      this.#lastFailure = code;
+      // Trying again would add an entry to the log each time, and help nobody. The next start does.
+      if (code === "CONCORD_STORAGE_FAILED" || code === "CONCORD_ACCESS_FULL") return;
+    }
+    void setTimeout(LOOK_MS, undefined, { ref: false }).then(async () => this.#repeat(look));
+  }
+
+  /** The request goes last. After a crash it is served again, and the new token revokes the one that nobody got. */
+  async #recover({ access, authority }: Cluster): Promise<void> {
+    // Without auth nobody is locked out, and a change could raise the machine version, which cannot be undone.
+    if (authority.mode === "on") {
+      const { text, token } = newToken(ROOT, { initial: true, description: "Made by concord auth recover" });
+      await access.change(OWNER, () => putting(token));
+      this.#requireOpen();
+      this.#file.write(text);
+      this.#logger.warn("Root has a new token, as concord auth recover asked", { tokenId: token.name });
+    } else {
+      this.#logger.warn("Auth is not on, so concord auth recover has made no token");
+    }
+    this.#file.clearRequest();
+  }
+
+  /** @returns whether the file still holds a token. */
+  async #review({ access, authority }: Cluster): Promise<boolean> {
+    const text = this.#file.read();
+    const id = digestOf(text)?.id;
+    if (id === undefined) return false;
+    if (authority.access.get("token", id) !== undefined) return true;
+    // This member may be behind, and somebody may put another token into the file meanwhile.
+    const isGone = await access.read(OWNER, (current) => current.get("token", id) === undefined);
+    this.#requireOpen();
+    if (!isGone || this.#file.read() !== text) return true;
+    this.#file.remove();
+    this.#logger.info("Removed the file with a token of root that is no longer valid", { file: this.#file.path });
+    return false;
+  }
+
+  #announce({ authority }: Cluster, hasFile: boolean, endpoint: string): void {
+    if (authority.mode !== "on") return;
+    const file = this.#file.path;
+    if (hasFile) {
+      const next = `concord login --token-file ${quoted(file)} --endpoints ${quoted(endpoint)}`;
+      this.#logger.info("Auth is on. The token of root is in a file", { file, next });
+    } else if (authority.access.tokensOf(ROOT).some(({ initial }) => initial)) {
+      const next = `Look for the file root-token at the member that founded the cluster. If it is lost, run "concord auth recover"`;
+      this.#logger.info("Auth is on. The token of root is not at this member", { next });
+    }
+  }
+
+  #requireOpen(): void {
+    if (this.#isClosed) throw new ConcordError("CONCORD_STOPPED");
+  }
+}
+
+/** As one word of a shell. */
+function quoted(text: string): string {
+  return /^[\w./:-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
+}

@@ -1,0 +1,68 @@
+import { join, resolve } from "node:path";
+import { ConcordError } from "../contract/errors.ts";
+import { NodeDisk } from "./node-disk.ts";
+
+export const ROOT_TOKEN_NAME = "root-token";
+/** Empty. While it exists, each start of the member makes a new token. */
+export const ROOT_TOKEN_WANTED_NAME = "root-token-wanted";
+
+/** Root's token in a data directory, and the request for a new one. Failures are `CONCORD_STORAGE_FAILED`. */
+export class RootTokenFile {
+  /** Absolute. */
+  readonly path: string;
+  readonly #directory: string;
+  readonly #request: string;
+  readonly #disk = new NodeDisk();
+
+  constructor(dataDir: string) {
+    this.#directory = resolve(dataDir);
+    this.path = join(this.#directory, ROOT_TOKEN_NAME);
+    this.#request = join(this.#directory, ROOT_TOKEN_WANTED_NAME);
+  }
+
+  get isWanted(): boolean {
+    return this.#disk.exists(this.#request);
+  }
+
+  /** Empty when there is no file. */
+  read(): string {
+    if (!this.#disk.exists(this.path)) return "";
+    return attempt("read", this.path, () => new TextDecoder().decode(this.#disk.readFile(this.path)).trim());
+  }
+
+  /** Durably, with mode 0600. */
+  write(token: string): void {
+    // A file that is overwritten would keep its mode.
+    this.remove();
+    attempt("write", this.path, () => this.#disk.writeFileDurably(this.path, Buffer.from(`${token}\n`)));
+  }
+
+  remove(): void {
+    this.#remove(this.path);
+  }
+
+  request(): void {
+    attempt("write", this.#request, () => this.#disk.writeFileDurably(this.#request, new Uint8Array(0)));
+  }
+
+  clearRequest(): void {
+    this.#remove(this.#request);
+  }
+
+  #remove(path: string): void {
+    if (!this.#disk.exists(path)) return;
+    attempt("remove", path, () => {
+      this.#disk.remove(path);
+      this.#disk.syncDirectory(this.#directory);
+    });
+  }
+}
+
+function attempt<T>(verb: string, path: string, work: () => T): T {
+  try {
+    return work();
+  } catch (cause) {
+    const message = `Cannot ${verb} "${path}": ${(cause as Error).message}`;
+    throw new ConcordError("CONCORD_STORAGE_FAILED", message, { cause, details: { path } });
+  }
+}
