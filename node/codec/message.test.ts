@@ -117,6 +117,7 @@ const ARBITRARIES: { readonly [T in PeerMessage["type"]]: fc.Arbitrary<PeerMessa
       fc.record({ type: fc.constant("addVoter" as const), peerUrls: urls }),
       fc.record({ type: fc.constant("expectAt" as const), id, peerUrls: urls }),
       fc.record({ type: fc.constantFrom("promote", "remove"), id }),
+      fc.record({ type: fc.constant("raiseVersion" as const), version: fc.nat() }),
       fc.record({ type: fc.constant("transfer" as const), to: fc.oneof(id, fc.constant("")) }),
     ),
   }),

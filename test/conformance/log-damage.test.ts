@@ -289,14 +289,14 @@ describe("damage", () => {
     const whole = image("newer", true);
     const path = livePaths(whole).at(-1)!;
     whole.disk.corrupt(path, (bytes) => {
-      bytes[4] = 2;
+      bytes[4] = 99;
       new DataView(bytes.buffer, bytes.byteOffset).setUint32(508, crc32(bytes.subarray(0, 508)), true);
       return bytes;
     });
     const before = whole.disk.paths().map((each) => [each, whole.disk.read(each)]);
     const attempt = (): unknown => openLog(whole.disk.mount(), LOG_DIRECTORY, OPTIONS);
     expect(attempt).toThrow(ConcordError);
-    expect(attempt).toThrow(`"${path}" has format version 2`);
+    expect(attempt).toThrow(`"${path}" has format version 99`);
     expect(whole.disk.paths().map((each) => [each, whole.disk.read(each)])).toEqual(before);
   });
 

@@ -230,3 +230,42 @@ describe("the room of a log", () => {
     expect(opened.recovered.entries.map(({ index }) => index)).toEqual([1, 2]);
   });
 });
+
+describe("the format of a log", () => {
+  it.each([0, 3, 6, 9, 12, 15])(
+    "raised after %i steps is durable before the next group, and never goes back",
+    (steps) => {
+      const { disk, schedule, store } = simulated();
+      appendMany(store, 6, 3000);
+      for (let step = 0; step < steps && schedule.pending > 0; step += 1) schedule.run();
+      expect(store.format).toBe(1);
+      store.raiseFormat(2);
+      store.raiseFormat(1);
+      for (let index = 7; index <= 12; index += 1)
+        store.append({ entries: [normal(index, 1, new Uint8Array(3000))] }, () => undefined);
+      const moments = [];
+      while (schedule.pending > 0) {
+        schedule.run();
+        moments.push({ crashed: disk.snapshot(), format: store.format });
+      }
+      for (const { crashed, format } of moments) {
+        crashed.losePower();
+        const opened = openLog(crashed.mount(), LOG_DIRECTORY, SMALL_LOG);
+        if (opened.type !== "opened") throw new Error(`Not opened: ${JSON.stringify(opened)}`);
+        if (format === 2 || opened.recovered.entries.length > 6) expect(opened.begin().format).toBe(2);
+      }
+      expect(store.format).toBe(2);
+    },
+  );
+
+  it("is raised while the log is full: the checkpoint that makes room waits for it", () => {
+    const { disk, schedule } = simulated();
+    const store = createLog(disk.mount(), "/small/log", IDENTITY, { ...SMALL_LOG, bytesMax: 5 * 16_384 });
+    const results = appendMany(store, 60, 2000);
+    schedule.drain();
+    store.raiseFormat(2);
+    schedule.drain();
+    expect(results.length).toBeLessThan(60);
+    expect(store.format).toBe(2);
+  });
+});

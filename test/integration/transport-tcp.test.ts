@@ -140,7 +140,7 @@ describe("strangers at the peer port", () => {
     [
       "a hello of a later protocol",
       frame("hello", Buffer.from("0900090000000000", "hex")),
-      "Peer speaks protocol versions 9 to 9, wanted 1 to 2",
+      "Peer speaks protocol versions 9 to 9, wanted 1 to 3",
     ],
     ["a hello that is cut short", frame("hello", Buffer.from("01000100000000", "hex")), "Ends at byte 7"],
   ])("that send %s are told what is wrong", async (_, bytes, reason) => {

@@ -78,7 +78,7 @@ interface MemberStatus {
 /** Fields that say how a member is at the moment, and what is written for people: they are there, and of the same type. */
 const VARYING = new Set([
   ...["term", "raft_term", "raftTerm", "concord-term", "lastLogTerm", "stalenessMs", "concord-staleness-ms"],
-  ...["commitIndex", "appliedIndex", "matchIndex", "lastLogIndex", "raftIndex", "raftAppliedIndex"],
+  ...["commitIndex", "appliedIndex", "matchIndex", "lastLogIndex", "raftIndex", "raftAppliedIndex", "machineVersion"],
   ...["databaseBytes", "databaseBytesInUse", "dbSize", "dbSizeInUse", "dbSizeQuota", "hash", "detail"],
 ]);
 /** What is left of a time to live may differ by so much of it. */

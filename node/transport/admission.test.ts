@@ -1,0 +1,53 @@
+import { describe, expect, it } from "vitest";
+import { type Hello, type HelloAnswer, protocolOf } from "../codec/handshake.ts";
+import { answerHello, judgeAnswer, probeHello, sessionHello } from "./admission.ts";
+import type { TransportHandler } from "./transport.ts";
+
+const CLUSTER = { groupId: 0, clusterId: "00000000000000c1", token: "", initialCluster: "" };
+const A = { id: "000000000000000a", name: "a" };
+const B = { id: "000000000000000b", name: "b" };
+const RAISED = { ...CLUSTER, memberId: A.id, memberName: A.name, minimumVersion: protocolOf(2) };
+const BEHIND = { ...CLUSTER, memberId: B.id, memberName: B.name };
+const TOO_OLD = 'member "b" runs a release that is too old for this cluster: upgrade it';
+
+function answer(asked: Hello, removed = false): HelloAnswer {
+  const nothing = (): void => undefined;
+  const handler: TransportHandler = {
+    onFrame: nothing,
+    onConnectionLost: nothing,
+    onUnreachable: nothing,
+    onRemoved: nothing,
+    onAdopt: () => false,
+    members: () => [],
+    isRemoved: () => removed,
+  };
+  return answerHello(RAISED, handler, asked, undefined);
+}
+
+describe("a member at machine version 2", () => {
+  it("demands protocol 3 in every hello", () => {
+    const hellos = [sessionHello(RAISED, B), sessionHello(RAISED, { ...B, drawnId: A.id }), probeHello(RAISED, 2)];
+    expect(hellos.map(({ minimumVersion }) => minimumVersion)).toEqual([3, 3, 3]);
+  });
+
+  it("accepts a member that has not heard of the raise yet", () => {
+    expect(answer(sessionHello(BEHIND, A)).type).toBe("accepted");
+  });
+
+  it.each([1, 2])("refuses protocol %i, whoever dials", (protocolVersion) => {
+    expect(answer({ ...sessionHello(BEHIND, A), protocolVersion })).toEqual({ type: "refused", reason: TOO_OLD });
+    expect(answer({ ...probeHello(BEHIND), protocolVersion })).toMatchObject({ reply: { reason: TOO_OLD } });
+    const accepted = {
+      type: "accepted",
+      protocolVersion,
+      clusterId: CLUSTER.clusterId,
+      member: B,
+      adopted: false,
+    } as const;
+    expect(judgeAnswer(RAISED, B, accepted, undefined)).toEqual({ type: "refused", reason: TOO_OLD });
+  });
+
+  it("still tells an old member that it was removed", () => {
+    expect(answer({ ...sessionHello(BEHIND, A), protocolVersion: 1 }, true).type).toBe("removed");
+  });
+});

@@ -1,0 +1,16 @@
+import { execFileSync } from "node:child_process";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import type { Release } from "./release.ts";
+
+export const ROOT = join(import.meta.dirname, "../../..");
+
+/** The sources of a release, from the history of this repository, with its packages. */
+export function checkOut(release: Release, directory: string): string {
+  const { commit } = release.json("release.json") as { readonly commit: string };
+  mkdirSync(directory);
+  const input = execFileSync("git", ["archive", commit], { cwd: ROOT, maxBuffer: 1 << 28 });
+  execFileSync("tar", ["-x"], { cwd: directory, input });
+  execFileSync("npm", ["ci", "--omit=dev", "--ignore-scripts", "--prefer-offline", "--no-audit"], { cwd: directory });
+  return directory;
+}

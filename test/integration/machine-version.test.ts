@@ -1,0 +1,145 @@
+import { Readable } from "node:stream";
+import { beforeEach, expect, test } from "vitest";
+import { Replay } from "../../node/backup/replay.ts";
+import { BACKUP_MACHINE } from "../../node/backup/snapshot-file.ts";
+import type { AdminRequest } from "../../node/codec/message.ts";
+import type { Role } from "../../node/machine/access/objects.ts";
+import { snapshotChunks } from "../../node/runtime/replica/snapshot-chunks.ts";
+import { restoredMachine } from "../../node/runtime/restored-machine.ts";
+import { Prng } from "../support/prng.ts";
+import { SimClock } from "../support/sim-clock.ts";
+import { SimMember } from "../support/sim-member.ts";
+import { SimNetwork } from "../support/sim-network.ts";
+
+// With the real older release: test/compat/upgrade.test.ts.
+
+const RAISE: AdminRequest = { type: "raiseVersion", version: 2 };
+const FAULTS = { delayMinMs: 0.1, delayMeanMs: 0.2, lossProbability: 0, replayProbability: 0, corruptProbability: 0 };
+const urlOf = (name: string): string => `http://${name}:2380`;
+const peer = (name: string): { name: string; peerUrls: string[] } => ({ name, peerUrls: [urlOf(name)] });
+let clock: SimClock;
+let network: SimNetwork;
+/** `a` leads `b` and `c` at machine version 1, and `d` waits. */
+let a: SimMember, b: SimMember, c: SimMember, d: SimMember;
+
+beforeEach(() => {
+  const prng = new Prng(1);
+  clock = new SimClock();
+  network = new SimNetwork(clock, prng.fork("network"), FAULTS);
+  const start = (name: string): SimMember => new SimMember({ clock, network, prng, founding: [] }, peer(name));
+  [a, b, c, d] = [start("a"), start("b"), start("c"), start("d")];
+  const cluster = { clusterId: "00000000000000c1", clusterUid: "", size: 3, awaited: [peer("b"), peer("c")] };
+  a.member.found({ ...cluster, version: 1 }, () => undefined);
+  runFor(2_000);
+  expect(a.leads).toBe(true);
+});
+
+function runFor(durationMs: number): void {
+  const end = clock.now + durationMs;
+  clock.schedule(durationMs, () => undefined);
+  while (clock.now < end) clock.step();
+}
+
+/** Returns a function that runs until the answer is there. */
+function ask(member: SimMember, request: AdminRequest): () => string {
+  let answer: string | undefined;
+  member.replica.membership.request(request, 10_000, (result) => {
+    answer = result.ok ? "ok" : `${result.error.code}: ${result.error.message}`;
+  });
+  return () => {
+    while (answer === undefined) clock.step();
+    return answer;
+  };
+}
+
+function expectVersion(version: 1 | 2, members: readonly SimMember[]): void {
+  runFor(2_000);
+  for (const { replica, member } of members) {
+    expect(replica.machine.version).toBe(version);
+    expect(replica.options.log.format).toBe(version);
+    expect(network.at(urlOf(member.options.name))?.identity.minimumVersion).toBe(version === 1 ? 1 : 3);
+  }
+}
+
+test("any member has the version raised, and logs and handshakes follow for good", () => {
+  expectVersion(1, [a, b, c]);
+  const answers = [a, b, c].map((member) => ask(member, RAISE));
+  expect(answers.map((answer) => answer())).toEqual(["ok", "ok", "ok"]);
+  expectVersion(2, [a, b, c]);
+  b.restart();
+  expectVersion(2, [b]);
+});
+
+test("a learner that does not answer is named", () => {
+  expect(ask(a, { type: "addLearner", ...peer("d") })()).toBe("ok");
+  runFor(1_000);
+  d.pause(60_000);
+  expect(ask(b, RAISE)()).toMatch(/^CONCORD_MEMBERS_TOO_OLD: .* Member "d" does not answer/);
+  expectVersion(1, [a, b, c]);
+});
+
+test("a member that was added and never ran is named", () => {
+  expect(ask(a, { type: "addVoter", peerUrls: [urlOf("e")] })()).toBe("ok");
+  expect(ask(b, RAISE)()).toMatch(/^CONCORD_MEMBERS_TOO_OLD: .* added at http:\/\/e:2380 and has never run/);
+});
+
+test.each(["applied", "only proposed"])(
+  "a member is asked too whose addition is %s while the others are asked",
+  (how) => {
+    if (how === "only proposed") a.holds = () => true;
+    c.pause(100);
+    const raised = ask(a, RAISE);
+    ask(a, { type: "addLearner", ...peer("d") });
+    runFor(50);
+    d.pause(60_000);
+    runFor(100);
+    a.release();
+    expect(raised()).toContain('Member "d" does not answer');
+  },
+);
+
+test("nobody is added while the version rises", () => {
+  a.holds = () => true;
+  const raised = ask(a, RAISE);
+  runFor(50);
+  const added = ask(a, { type: "addLearner", ...peer("d") });
+  runFor(50);
+  expect(a.replica.status.configurationPending).toBe(false);
+  a.release();
+  expect([raised(), added()]).toEqual(["ok", "ok"]);
+  expectVersion(2, [a, b, c, d]);
+});
+
+test("the request outlives a leader that had proposed it", () => {
+  a.holds = () => true;
+  const raised = ask(b, RAISE);
+  runFor(50);
+  expect(a.replica.version.rising).toBe(true);
+  a.holds = () => false;
+  a.restart();
+  expect(raised()).toBe("ok");
+  expectVersion(2, [a, b, c]);
+});
+
+test("a restored cluster has the version and the roles of the moment to which its backup was replayed", async () => {
+  const { machine, core } = a.replica;
+  const backup = Readable.from([...snapshotChunks(machine, core.term)].flat());
+  const replay = await Replay.from({ name: "backup", read: () => Promise.resolve(backup) }, {});
+  const restore = (): ReturnType<typeof restoredMachine> =>
+    restoredMachine(Readable.from([...snapshotChunks(replay.machine, replay.term)].flat()), BACKUP_MACHINE, {
+      revisionBump: 0,
+      clusterId: "00000000000000c2",
+      clusterUid: "",
+      members: [d.member.founder],
+    });
+  expect((await restore()).version).toBe(1);
+
+  expect(ask(a, RAISE)()).toBe("ok");
+  const role: Role = { kind: "role", name: "watcher", permissions: [], capabilities: ["monitor"] };
+  a.replica.propose({ type: "access", epoch: machine.access.epoch, puts: [role], deletes: [] }, 5_000, () => undefined);
+  runFor(100);
+  replay.apply(core.entries(replay.index + 1, machine.appliedIndex, Infinity) ?? [], Infinity);
+  const restored = await restore();
+  expect(restored.version).toBe(2);
+  expect(restored.access.get("role", "watcher")).toMatchObject(role);
+});
