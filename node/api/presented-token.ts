@@ -12,7 +12,9 @@ const BEARER = /^(?:bearer +)?(\S+)$/i;
  * @throws ConcordError `CONCORD_HEADERS_TOO_LARGE`
  */
 export function presentedToken(headers: Headers): string | undefined {
-  const { token, authorization, "x-api-key": apiKey } = headers;
+  const { authorization, "x-api-key": apiKey } = headers;
+  // Sent twice, as by a client whose caller has put one into the context too, it comes as a list. The first counts, as with etcd.
+  const token = headers["token"]?.toString().split(",", 1)[0];
   const found = token ?? (authorization === undefined ? apiKey : (BEARER.exec(String(authorization))?.[1] ?? apiKey));
   if (found === undefined || found === "") return undefined;
   if (found.length > TOKEN_LENGTH_MAX)

@@ -1,4 +1,9 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { once } from "node:events";
+import { request } from "node:http";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { ConcordError } from "../../node/contract/errors.ts";
+import { EMPTY } from "../../node/machine/key-range.ts";
+import { authSetting, newToken, newUser, putting } from "../../node/service/access/changes.ts";
 import { etcdClient, type EtcdTestClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
 
 let doors: OpenDoors;
@@ -14,6 +19,9 @@ afterEach(async () => {
   await doors.close();
 });
 
+const auth = async (method: string, fields = {}, metadata = {}) => etcd.call("Auth", method, fields, metadata);
+const status = (code: number, text: string) => ({ code, details: `etcdserver: ${text}` });
+
 describe("a member without users", () => {
   test("says so as an etcd does that has none: its clients then go on without their password", async () => {
     expect(await etcd.call("Auth", "AuthStatus", {})).toMatchObject({ enabled: false, authRevision: "1" });
@@ -25,18 +33,131 @@ describe("a member without users", () => {
       expect((await etcd.call("Auth", method, {})).header.member_id).toBe("161");
   });
 
-  test.each(["AuthEnable", "UserAdd", "RoleAdd", "RoleGrantPermission", "UserGet"])(
-    "refuses %s, and names what there is instead",
-    async (method) => {
-      const refusal = { code: 12, details: expect.stringContaining("clients have certificates instead") as unknown };
-      await expect(etcd.call("Auth", method, { name: "alice" })).rejects.toMatchObject(refusal);
-    },
-  );
+  test("keeps its machine version until something really changes", async () => {
+    const raise = vi.spyOn(doors.node, "raiseVersion");
+    await auth("AuthDisable");
+    await expect(auth("AuthEnable")).rejects.toMatchObject(status(9, "root user does not exist"));
+    await expect(auth("UserAdd")).rejects.toMatchObject(status(3, "user name is empty"));
+    await expect(auth("RoleAdd")).rejects.toMatchObject(status(3, "role name is empty"));
+    await expect(auth("RoleDelete", { role: "x" })).rejects.toMatchObject(status(9, "role name not found"));
+    await expect(auth("RoleGrantPermission")).rejects.toMatchObject(status(3, "permission not given"));
+    await expect(auth("UserAdd", { name: "x", hashedPassword: "eA==" })).rejects.toMatchObject({ code: 3 });
+    expect(raise).not.toHaveBeenCalled();
+    await auth("RoleAdd", { name: "x" });
+    expect(raise).toHaveBeenCalledOnce();
+  });
+});
 
-  test("refuses them as JSON too", async () => {
-    const answer = await fetch(`${doors.url}/v3/auth/user/add`, { method: "POST", body: '{"name":"alice"}' });
-    expect(answer.status).toBe(501);
-    expect(await answer.text()).toContain("clients have certificates instead");
+describe("with auth on", () => {
+  const DENIED = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
+  const tokens = { root: newToken("root"), web: newToken("web") };
+  const root = { token: tokens.root.text };
+  const web = { token: tokens.web.text };
+  const key = (text: string) => ({ key: Buffer.from(text) });
+  const create = (text: string) => ({ create_request: key(text) });
+  const post = async (path: string, body: unknown, headers = {}) =>
+    fetch(`${doors.url}/v3/${path}`, { method: "POST", body: JSON.stringify(body), headers });
+
+  beforeEach(async () => {
+    const permissions = ["a", "b"].map((each) => ({ ...key(each), rangeEnd: EMPTY, verbs: ["read" as const] }));
+    const change = putting(
+      { kind: "role", name: "reader", permissions, capabilities: [] },
+      newUser("root", ["root"]),
+      newUser("web", ["reader"]),
+      tokens.root.token,
+      tokens.web.token,
+      authSetting("on"),
+    );
+    await doors.node.raiseVersion();
+    await doors.node.propose({ type: "access", epoch: 0, ...change });
+  });
+
+  test("an empty password lets nobody in, and a failed login does not tell whether the user exists", async () => {
+    await auth("UserAdd", { name: "empty" }, root);
+    const failed = status(3, "authentication failed, invalid user ID or password");
+    for (const login of [{ name: "empty" }, { name: "web", password: "x" }, { name: "nobody", password: "x" }])
+      await expect(auth("Authenticate", login)).rejects.toMatchObject(failed);
+  });
+
+  test("the gateway signs in, and takes the token in every usual header", async () => {
+    const login = { name: "web", password: "secret" };
+    await post("auth/user/changepw", login, { authorization: root.token });
+    const { token } = (await (await post("auth/authenticate", login)).json()) as typeof web;
+    for (const headers of [
+      { authorization: token },
+      { authorization: `Bearer ${token}` },
+      { "x-api-key": token },
+      { "grpc-metadata-token": `${token}, another` },
+    ]) {
+      const answer = await post("auth/role/get", { role: "reader" }, headers);
+      expect(await answer.json()).toMatchObject({ perm: [{ key: "YQ==" }, { key: "Yg==" }] });
+    }
+    expect((await post("auth/user/list", {})).status).toBe(400);
+    expect((await post("auth/user/list", {}, { authorization: "wrong" })).status).toBe(401);
+    expect((await post("auth/user/list", {}, { authorization: token })).status).toBe(403);
+  });
+
+  test("the gateway does not repeat a password that it cannot read", async () => {
+    for (const body of [{ password: 4711 }, '{"password":"4711"}'])
+      expect(await (await post("auth/authenticate", body)).text()).toContain("is of another type");
+  });
+
+  test("maintenance is refused even if there is nothing to do", async () => {
+    const denied = status(7, "permission denied");
+    await expect(etcd.call("Maintenance", "Alarm", { action: "DEACTIVATE" }, web)).rejects.toMatchObject(denied);
+    await expect(etcd.call("Maintenance", "MoveLeader", {}, web)).rejects.toMatchObject(denied);
+  });
+
+  test("snapshot calls without credentials do not use up the places of backups", async () => {
+    const options = { method: "POST", headers: { expect: "100-continue" } };
+    const idle = Array.from({ length: 4 }, () => request(`${doors.url}/v3/maintenance/snapshot`, options));
+    await Promise.all(idle.map(async (each) => once(each, "continue")));
+    const answer = await post("maintenance/snapshot", {}, { authorization: root.token });
+    expect(await answer.text()).toContain('"blob"');
+    await Promise.all(idle.map(async (each) => once(each.end(), "response")));
+  });
+
+  test("[C36] watches are answered in their order, although a refusal takes longer", async () => {
+    const stream = etcd.watch(web);
+    const wide = { create_request: { ...key("a"), range_end: Buffer.from("c") } };
+    for (const each of [wide, create("a"), create("c"), { cancel_request: { watch_id: 0 } }]) stream.send(each);
+    stream.finish();
+    const refused = { watch_id: "-1", created: true, canceled: true, cancel_reason: DENIED };
+    for (const each of [refused, { watch_id: "0", canceled: false }, refused, { watch_id: "0", canceled: true }])
+      expect(await stream.next()).toMatchObject(each);
+    expect(await stream.ended).toMatchObject({ code: 0 });
+  });
+
+  test("a lost right cancels its watch only, and a lost credential fails the streams once", async () => {
+    const stream = etcd.watch(web);
+    const renewals = etcd.stream("Lease", "LeaseKeepAlive", web);
+    for (const each of ["a", "b"]) stream.send(create(each));
+    renewals.send({ ID: 1 });
+    await Promise.all([stream.next(), stream.next(), renewals.next()]);
+    await auth("RoleRevokePermission", { role: "reader", ...key("a") }, root);
+    await etcd.call("KV", "Put", key("a"), root);
+    expect(await stream.next()).toMatchObject({ watch_id: "0", canceled: true, cancel_reason: DENIED, events: [] });
+    await etcd.call("KV", "Put", key("b"), root);
+    expect(await stream.next()).toMatchObject({ watch_id: "1", events: [{ kv: key("b") }] });
+
+    await auth("UserDelete", { name: "web" }, root);
+    await etcd.call("KV", "Put", key("b"), root);
+    renewals.send({ ID: 1 });
+    for (const each of [stream, renewals]) {
+      expect(await each.ended).toMatchObject(status(14, "invalid auth token"));
+      expect(each.waiting).toBe(0);
+    }
+    const again = etcd.watch(web);
+    again.send(create("b"));
+    const cancel_reason = "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token";
+    expect(await again.next()).toMatchObject({ canceled: true, cancel_reason });
+  });
+
+  test("a member that cannot confirm a refusal has the client try again", async () => {
+    vi.spyOn(doors.node, "barrier").mockRejectedValue(new ConcordError("CONCORD_NO_LEADER"));
+    const stream = etcd.watch(web);
+    stream.send(create("c"));
+    expect(await stream.ended).toMatchObject(status(14, "unhealthy cluster"));
   });
 });
 

@@ -1,47 +1,130 @@
 import { ConcordError } from "../../contract/errors.ts";
-import type { EtcdCalls, UnaryHandlers } from "./calls.ts";
+import type { AccessView } from "../../machine/access/table.ts";
+import { existing } from "../../service/access/changes.ts";
+import * as plans from "../../service/access/etcd-changes.ts";
+import type { AccessOptions, Plan } from "../../service/access/service.ts";
+import type { Principal } from "../../service/principal.ts";
+import type { EtcdCalls, UnaryHandler, UnaryHandlers } from "./calls.ts";
+import type { AuthFields } from "./messages.ts";
+import { permissionMessages, permissionOf } from "./permissions.ts";
 
-/** Of a store whose users were never changed. */
-const FIRST_REVISION = 1;
-const CHANGES = [
-  "AuthEnable",
-  "UserAdd",
-  "UserGet",
-  "UserDelete",
-  "UserChangePassword",
-  "UserGrantRole",
-  "UserRevokeRole",
-  "RoleAdd",
-  "RoleGet",
-  "RoleDelete",
-  "RoleGrantPermission",
-  "RoleRevokePermission",
-];
-
-/**
- * etcdserverpb.Auth: there are no users, roles and passwords, identities come from client certificates. What asks whether
- * there are any hears so, as of an etcd without them: a client that has a password then works without it.
- */
+/** etcdserverpb.Auth */
 export function authMethods(calls: EtcdCalls): UnaryHandlers {
-  const nothing = calls.unary(async (_request, principal) => {
+  const { access, logins } = calls.services;
+  return {
+    AuthStatus: calls.unary(async () => {
+      calls.refuseLearner();
+      const { mode, authRevision } = await access.status();
+      return { header: calls.header(), enabled: mode === "on", authRevision };
+    }),
+
+    AuthEnable: changing(calls, () => plans.switchAuth("on")),
+
+    // Scripts call it to be on the safe side, so it succeeds for every client if auth is off already.
+    AuthDisable: calls.unary(async (_request, principal, options) => {
+      calls.refuseLearner();
+      const wasOff = await access.read(principal, isOff, { ...options, isOwn: (_self, view) => isOff(view) });
+      if (!wasOff) await access.change(principal, plans.switchAuth("off"), options);
+      return { header: calls.header() };
+    }),
+
+    // A learner answers too: its serializable reads and its status need a token.
+    Authenticate: calls.unary<AuthFields<"name" | "password">>(async ({ name, password }, principal, options) => {
+      const { token } = await logins.login(principal, name, password, options);
+      return { header: calls.header(), token };
+    }),
+
+    ...userMethods(calls),
+    ...roleMethods(calls),
+  };
+}
+
+function userMethods(calls: EtcdCalls): UnaryHandlers {
+  return {
+    UserAdd: changing(calls, async (request: NewPassword & AuthFields<"options">, principal) =>
+      plans.addUser(request.name, request.options?.no_password === true ? "" : await hashOf(calls, principal, request)),
+    ),
+    UserChangePassword: changing(calls, async (request: NewPassword, principal) =>
+      plans.changePassword(request.name, await hashOf(calls, principal, request)),
+    ),
+    UserDelete: changing(calls, ({ name }: AuthFields<"name">) => plans.remove("user", name)),
+    UserGrantRole: changing(calls, ({ user, role }: AuthFields<"user" | "role">) => plans.grantRole(user, role)),
+    UserRevokeRole: changing(calls, ({ name, role }: AuthFields<"name" | "role">) => plans.revokeRole(name, role)),
+    UserGet: reading(calls, ({ name }: AuthFields<"name">) => ({
+      look: (view) => ({ roles: existing(view, "user", name).roles.toSorted() }),
+      isOwn: (self) => self?.name === name,
+    })),
+    UserList: reading(calls, () => listing("user")),
+  };
+}
+
+function roleMethods(calls: EtcdCalls): UnaryHandlers {
+  return {
+    RoleAdd: changing(calls, ({ name }: AuthFields<"name">) => plans.addRole(name)),
+    RoleDelete: changing(calls, ({ role }: AuthFields<"role">) => plans.remove("role", role)),
+    RoleGrantPermission: changing(calls, ({ name, perm }: AuthFields<"name" | "perm">) =>
+      plans.grantPermission(name, perm === null ? undefined : permissionOf(perm)),
+    ),
+    RoleRevokePermission: changing(calls, ({ role, key, range_end }: AuthFields<"role" | "key" | "range_end">) =>
+      plans.revokePermission(role, { key, rangeEnd: range_end }),
+    ),
+    RoleGet: reading(calls, ({ role }: AuthFields<"role">) => ({
+      look: (view) => ({ perm: permissionMessages(existing(view, "role", role)) }),
+      isOwn: (self) => self?.roles.includes(role) === true,
+    })),
+    RoleList: reading(calls, () => listing("role")),
+  };
+}
+
+function changing(
+  calls: EtcdCalls,
+  planOf: (request: never, principal: Principal) => Plan | Promise<Plan>,
+): UnaryHandler {
+  return calls.unary<never>(async (request, principal, options) => {
     calls.refuseLearner();
-    await calls.services.cluster.info(principal);
+    await calls.services.access.change(principal, await planOf(request, principal), options);
     return { header: calls.header() };
   });
-  const refused = calls.unary(() => {
-    const message = "There are no users and roles: clients have certificates instead (--client-cert-auth)";
-    return Promise.reject(new ConcordError("CONCORD_UNIMPLEMENTED", message));
+}
+
+interface Query {
+  readonly look: (view: AccessView) => object;
+  readonly isOwn: NonNullable<AccessOptions["isOwn"]>;
+}
+
+function reading(calls: EtcdCalls, queryOf: (request: never) => Query): UnaryHandler {
+  return calls.unary<never>(async (request, principal, options) => {
+    calls.refuseLearner();
+    const { look, isOwn } = queryOf(request);
+    const found = await calls.services.access.read(principal, look, { ...options, isOwn });
+    return { header: calls.header(), ...found };
   });
+}
+
+/** Until auth is on, every client may learn that there are none. */
+function listing(kind: "user" | "role"): Query {
   return {
-    AuthStatus: calls.unary(async (_request, principal) => {
-      calls.refuseLearner();
-      await calls.services.cluster.info(principal);
-      return { header: calls.header(), enabled: false, authRevision: FIRST_REVISION };
-    }),
-    AuthDisable: nothing,
-    UserList: nothing,
-    RoleList: nothing,
-    Authenticate: calls.unary(() => Promise.reject(new ConcordError("CONCORD_AUTH_NOT_ENABLED"))),
-    ...Object.fromEntries(CHANGES.map((name) => [name, refused])),
+    look: (view) => {
+      const names = view.all(kind).map(({ name }) => name);
+      return { [`${kind}s`]: names.sort() };
+    },
+    isOwn: (_self, view) => view.mode !== "on" && view.count(kind) === 0,
   };
+}
+
+function isOff({ mode }: AccessView): boolean {
+  return mode === "off";
+}
+
+type NewPassword = AuthFields<"name" | "password" | "hashedPassword">;
+
+/** An empty password means none. It is what a forgotten field or an unset variable sends, and must not let everybody in. */
+async function hashOf(
+  calls: EtcdCalls,
+  principal: Principal,
+  { password, hashedPassword }: NewPassword,
+): Promise<string> {
+  if (password !== "") return calls.services.access.hashPassword(principal, password);
+  if (hashedPassword === "") return "";
+  throw new ConcordError("CONCORD_INVALID_ARGUMENT", "hashedPassword is not supported: send the password itself");
 }

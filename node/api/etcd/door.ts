@@ -34,8 +34,6 @@ export type EtcdDoorConfiguration = Pick<
 /** As at etcd, messages may be larger than the largest request, to leave room for what is around it. */
 const MESSAGE_OVERHEAD_BYTES = 512 * 1024;
 const WATCHES_PER_STREAM_MAX = 10_000;
-/** Snapshots under way at once: each holds on to the state it began with. */
-const SNAPSHOTS_MAX = 4;
 const REQUEST_TIMEOUT_MS = 5000;
 /** Looks without a leader, one election timeout apart, after which streams with `hasleader` end: as many as etcd takes. */
 const LEADERLESS_LOOKS = 3;
@@ -56,6 +54,7 @@ export class EtcdDoor {
   readonly #observers = new Set<ObserveStream>();
   readonly #ranges = new Set<RangeStream>();
   readonly #snapshots = new Set<SnapshotStream>();
+  readonly #snapshotsUnderWay = new Set<SnapshotStream>();
   readonly #healthWatches = new Set<HealthStream>();
   readonly #leaderWatch: NodeJS.Timeout;
   #leaderlessLooks = 0;
@@ -193,8 +192,7 @@ export class EtcdDoor {
   /** As at etcd, a learner gives one too. */
   #openSnapshot(call: MessageStream<SnapshotResponse>): SnapshotStream {
     this.#calls.requireLeader(call);
-    const stream = new SnapshotStream(call, this.#calls, () => this.#snapshots.delete(stream));
-    if (this.#snapshots.size >= SNAPSHOTS_MAX) throw new ConcordError("CONCORD_TOO_MANY_REQUESTS");
+    const stream = new SnapshotStream(call, this.#calls, this.#snapshotsUnderWay, () => this.#snapshots.delete(stream));
     this.#snapshots.add(stream);
     return stream;
   }

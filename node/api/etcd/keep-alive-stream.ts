@@ -1,9 +1,8 @@
 import { ConcordError } from "../../contract/errors.ts";
-import type { Principal } from "../../service/principal.ts";
 import type { MessageStream, StreamListener } from "../grpc/method.ts";
 import { type EtcdCalls, wantsLeader } from "./calls.ts";
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "./messages.ts";
-import { grpcStatus } from "./status.ts";
+import { StreamCredential } from "./stream-credential.ts";
 
 /** Renewals of one stream that have no answer yet. Then the client waits. */
 const UNANSWERED_MAX = 1_000;
@@ -15,7 +14,7 @@ const UNANSWERED_MAX = 1_000;
 export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
   readonly #call: MessageStream<LeaseKeepAliveResponse>;
   readonly #calls: EtcdCalls;
-  readonly #principal: Principal;
+  readonly #credential: StreamCredential;
   readonly #onClosed: () => void;
   /** Ends when everything that was received so far is answered. */
   #answered: Promise<void> = Promise.resolve();
@@ -26,7 +25,7 @@ export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
   constructor(call: MessageStream<LeaseKeepAliveResponse>, calls: EtcdCalls, onClosed: () => void) {
     this.#call = call;
     this.#calls = calls;
-    this.#principal = calls.principal(call);
+    this.#credential = new StreamCredential(call, calls);
     this.#onClosed = onClosed;
   }
 
@@ -41,7 +40,7 @@ export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
   }
 
   fail(error: unknown): void {
-    if (!this.#closed) this.#call.fail(grpcStatus(error));
+    if (!this.#closed) this.#call.fail(this.#credential.statusOf(error));
   }
 
   receive(request: LeaseKeepAliveRequest): void {
@@ -82,7 +81,9 @@ export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
   async #renew(id: string): Promise<LeaseKeepAliveResponse> {
     if (this.#calls.services.header().role === "learner") throw new ConcordError("CONCORD_LEARNER_UNSUPPORTED");
     const { timeoutMs } = this.#calls;
-    const { revision, reply } = await this.#calls.services.lease.renew(this.#principal, BigInt(id), { timeoutMs });
+    const { principal } = this.#credential;
+    const { revision, reply } = await this.#calls.services.lease.renew(principal, BigInt(id), { timeoutMs });
+    this.#credential.worked();
     return { header: this.#calls.header(revision), ID: id, TTL: reply.ttls[0] ?? 0 };
   }
 

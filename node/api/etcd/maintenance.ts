@@ -1,4 +1,5 @@
 import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
+import type { Access } from "../../machine/access/accesses.ts";
 import type { NodeInfo } from "../../runtime/node-api.ts";
 import type { EtcdCalls, UnaryHandlers } from "./calls.ts";
 import { ETCD_API_VERSION, ETCD_STORAGE_VERSION } from "./version.ts";
@@ -6,6 +7,7 @@ import type { AlarmRequest, DowngradeRequest, HashKvRequest, MoveLeaderRequest }
 import { hexId, natural } from "./requests.ts";
 import { decimalId } from "./responses.ts";
 
+const OPERATE: readonly Access[] = [{ type: "operate" }];
 const ALARM_ACTIONS: Readonly<Record<string, "set" | "clear">> = { ACTIVATE: "set", DEACTIVATE: "clear" };
 
 /** With or without a patch level. */
@@ -41,7 +43,7 @@ export function maintenanceMethods(
     }),
 
     Alarm: calls.unary<AlarmRequest>(async (request, principal, requestOptions) => {
-      const { maintenance } = calls.services;
+      const { authority, maintenance } = calls.services;
       if (request.action === "GET")
         return {
           header: calls.header(),
@@ -55,6 +57,8 @@ export function maintenanceMethods(
       const member = hexId(request.memberID);
       // Deactivating for member 0 means every member, which is what `etcdctl alarm disarm` sends.
       const members = member !== "" ? [member] : (await maintenance.alarms(principal)).map((each) => each.member);
+      // With auth on, the answer to somebody who may not disarm must not depend on whether there is an alarm.
+      if (members.length === 0 && authority.mode === "on") await authority.authorize(principal, OPERATE);
       let revision: number | undefined;
       for (const each of members) {
         revision = (await maintenance.setAlarm(principal, action, each, requestOptions)).revision;
@@ -105,6 +109,7 @@ export function maintenanceMethods(
     // As at etcd only the leader is asked. Any member could hand the request on, but a client that asks another one has
     // an old picture of the cluster.
     MoveLeader: calls.unary<MoveLeaderRequest>(async (request, principal, requestOptions) => {
+      await calls.services.authority.authorize(principal, OPERATE);
       const target = hexId(request.targetID);
       const { leaderId, memberId } = calls.services.header();
       if (leaderId !== memberId) throw new ConcordError("CONCORD_NOT_LEADER");

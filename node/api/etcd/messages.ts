@@ -230,3 +230,24 @@ export interface HealthCheckRequest {
 export interface HealthCheckResponse {
   readonly status: "SERVING" | "NOT_SERVING" | "SERVICE_UNKNOWN";
 }
+
+export interface PermissionMessage {
+  readonly permType: string | number;
+  readonly key: Uint8Array;
+  readonly range_end: Uint8Array;
+}
+
+interface AllAuthFields {
+  readonly name: string;
+  readonly user: string;
+  readonly role: string;
+  readonly password: string;
+  readonly hashedPassword: string;
+  readonly options: { readonly no_password: boolean } | null;
+  readonly perm: PermissionMessage | null;
+  readonly key: Uint8Array;
+  readonly range_end: Uint8Array;
+}
+
+/** A request of the Auth service, by the fields that it has. */
+export type AuthFields<Name extends keyof AllAuthFields> = Pick<AllAuthFields, Name>;

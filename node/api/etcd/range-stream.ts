@@ -1,5 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { RangeOperation } from "../../machine/commands.ts";
+import type { Principal } from "../../service/principal.ts";
 import type { MessageStream } from "../grpc/method.ts";
 import type { EtcdCalls } from "./calls.ts";
 import type { RangeRequest, RangeStreamResponse } from "./messages.ts";
@@ -18,6 +19,8 @@ const ZERO_BYTE = Buffer.alloc(1);
  */
 export class RangeStream extends ServerStream<RangeRequest, RangeStreamResponse> {
   readonly #partBytes: number;
+  /** The same for all parts, so that the call outlives its login. */
+  readonly #principal: Principal;
 
   constructor(
     call: MessageStream<RangeStreamResponse>,
@@ -27,6 +30,7 @@ export class RangeStream extends ServerStream<RangeRequest, RangeStreamResponse>
   ) {
     super(call, calls, onClosed);
     this.#partBytes = options.partBytes;
+    this.#principal = calls.principal(call);
   }
 
   /** @throws ConcordError as a range does, and `CONCORD_COMPACTED` when a compaction overtakes it. */
@@ -56,7 +60,7 @@ export class RangeStream extends ServerStream<RangeRequest, RangeStreamResponse>
   #read(operation: RangeOperation, serializable: boolean) {
     const { kv } = this.calls.services;
     const level = serializable ? "eventual" : "strong";
-    return kv.range(this.calls.principal(this.call), operation, level, this.calls.options(this.call));
+    return kv.range(this.#principal, operation, level, this.calls.options(this.call));
   }
 }
 

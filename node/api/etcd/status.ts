@@ -34,6 +34,21 @@ export function grpcStatus(error: unknown): GrpcStatus {
   const row = ERROR_TABLE[error.code];
   const own =
     WITH_OWN_MESSAGE.has(error.code) || (row.outcome === "unknown" && UNKNOWN_OUTCOME_TEXTS.has(error.message));
-  const text = own ? error.message : row.message;
+  // Programs written for etcd's users compare this refusal with etcd's text.
+  const isOfUser = error.code === "CONCORD_PERMISSION_DENIED" && error.details["user"] !== undefined;
+  const text = own && !isOfUser ? error.message : row.message;
   return { code: row.grpc, details: WITHOUT_PREFIX.has(error.code) ? text : PREFIX + text };
+}
+
+const REFUSAL_NAMES: Readonly<Partial<Record<ErrorCode, string>>> = {
+  CONCORD_PERMISSION_DENIED: "PermissionDenied",
+  CONCORD_TOKEN_INVALID: "Unauthenticated",
+  CONCORD_CREDENTIALS_MISSING: "InvalidArgument",
+};
+
+/** Why a watch is cancelled. For refusals etcd sends the status as Go prints it, and clients compare the whole text. */
+export function cancelReason(error: unknown): string {
+  const { details } = grpcStatus(error);
+  const name = ConcordError.is(error) ? REFUSAL_NAMES[error.code] : undefined;
+  return name === undefined ? details : `rpc error: code = ${name} desc = ${details}`;
 }

@@ -1,12 +1,14 @@
 import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
-import type { Watch, WatchBatch } from "../../runtime/node-api.ts";
-import type { Principal } from "../../service/principal.ts";
+import type { Watch, WatchBatch, WatchRequest } from "../../runtime/node-api.ts";
+import { isAuthRefusal } from "../../service/access/denials.ts";
 import type { MessageStream, StreamListener } from "../grpc/method.ts";
+import { STATUS } from "../grpc/status.ts";
 import { WatchDelivery, type WatchWriter } from "../watch-delivery.ts";
 import { wantsLeader, type EtcdCalls } from "./calls.ts";
 import type { WatchCreateRequest, WatchRequestMessage, WatchResponse } from "./messages.ts";
 import { watchRequest } from "./requests.ts";
-import { grpcStatus } from "./status.ts";
+import { cancelReason, grpcStatus } from "./status.ts";
+import { StreamCredential } from "./stream-credential.ts";
 import { ChangesResponse } from "./watch-response.ts";
 
 export interface WatchStreamOptions {
@@ -32,7 +34,7 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
   readonly #call: MessageStream<WatchResponse>;
   readonly #calls: EtcdCalls;
   readonly #options: WatchStreamOptions;
-  readonly #principal: Principal;
+  readonly #credential: StreamCredential;
   readonly #watches = new Map<string, RunningWatch>();
   readonly #ticker: NodeJS.Timeout;
   readonly #onClosed: () => void;
@@ -42,12 +44,14 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
   #isAsked = false;
   /** The client reads slower than it is written to. */
   #isFull = false;
+  /** A new watch waits for this member to catch up. Clients match answers to requests by their order, so the rest waits too. */
+  #isAdmitting = false;
 
   constructor(call: MessageStream<WatchResponse>, calls: EtcdCalls, options: WatchStreamOptions, onClosed: () => void) {
     this.#call = call;
     this.#calls = calls;
     this.#options = options;
-    this.#principal = calls.principal(call);
+    this.#credential = new StreamCredential(call, calls);
     this.#onClosed = onClosed;
     // Spread, so that streams that began together do not all speak at once.
     const interval = options.progressIntervalMs * (1 + Math.random() / 10);
@@ -65,10 +69,10 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
   }
 
   /** Ends the stream with an error. */
-  fail(error: ConcordError): void {
+  fail(error: unknown): void {
     if (this.#closed) return;
     this.#release();
-    this.#call.fail(grpcStatus(error));
+    this.#call.fail(this.#credential.statusOf(error));
   }
 
   receive(request: WatchRequestMessage): void {
@@ -97,7 +101,7 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
   drained(): void {
     if (!this.#isFull) return;
     this.#isFull = false;
-    this.#call.resume();
+    this.#readOn();
     for (const { delivery } of this.#watches.values()) delivery.resume();
   }
 
@@ -110,8 +114,7 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
       this.#refuse(new ConcordError("CONCORD_COMPACTED"));
       return;
     }
-    const id = request.watch_id === "0" ? this.#freeId() : request.watch_id;
-    if (this.#watches.has(id)) {
+    if (request.watch_id !== "0" && this.#watches.has(request.watch_id)) {
       this.#refuse(undefined, "mvcc: duplicate watch ID provided on the WatchStream");
       return;
     }
@@ -120,27 +123,55 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
       return;
     }
     const wanted = watchRequest(request);
-    let delivery: WatchDelivery;
     try {
-      delivery = new WatchDelivery(
-        (onWake) => this.#calls.services.watch.open(this.#principal, wanted, onWake),
-        this.#writer(id),
-        {
-          startRevision: wanted.startRevision,
-          inParts: request.fragment,
-          revision: () => this.#calls.services.header().revision,
-        },
-      );
+      const admitted = this.#calls.services.watch.admit(this.#credential.principal, wanted);
+      if (admitted === undefined) this.#open(request, wanted);
+      else void this.#openAfter(admitted, request, wanted);
     } catch (error) {
-      this.#refuse(error);
-      return;
+      this.#notOpened(error);
     }
+  }
+
+  async #openAfter(admitted: Promise<unknown>, request: WatchCreateRequest, wanted: WatchRequest): Promise<void> {
+    this.#isAdmitting = true;
+    this.#call.pause();
+    try {
+      await admitted;
+      if (!this.#closed) this.#open(request, wanted);
+    } catch (error) {
+      if (grpcStatus(error).code !== STATUS.unavailable) this.#notOpened(error);
+      // This member could not catch up, so the client should try again. After "no leader" clientv3 would not.
+      else this.fail(this.wantsLeader ? error : new ConcordError("CONCORD_UNHEALTHY"));
+    }
+    this.#isAdmitting = false;
+    this.#readOn();
+  }
+
+  #readOn(): void {
+    if (!this.#isFull && !this.#isAdmitting) this.#call.resume();
+  }
+
+  #open(request: WatchCreateRequest, wanted: WatchRequest): void {
+    const { services } = this.#calls;
+    const id = request.watch_id === "0" ? this.#freeId() : request.watch_id;
+    const delivery = new WatchDelivery(
+      (onWake) => services.watch.open(this.#credential.principal, wanted, onWake),
+      this.#writer(id),
+      { startRevision: wanted.startRevision, inParts: request.fragment, revision: () => services.header().revision },
+    );
+    this.#credential.worked();
     this.#watches.set(id, { delivery, progressNotify: request.progress_notify });
     this.#write({ header: this.#calls.header(delivery.startedAt), watch_id: id, created: true });
   }
 
+  /** Clients give up a watch that is refused, so the stream fails instead where a new one may succeed. */
+  #notOpened(error: unknown): void {
+    if (this.#credential.isOutdated(error)) this.fail(error);
+    else this.#refuse(error);
+  }
+
   /** A watch that was never begun is created and cancelled in one response. */
-  #refuse(error: unknown, reason = grpcStatus(error).details): void {
+  #refuse(error: unknown, reason = cancelReason(error)): void {
     this.#write({
       header: this.#calls.header(),
       watch_id: NO_WATCH,
@@ -150,12 +181,12 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
     });
   }
 
-  #cancel(id: string): void {
+  #cancel(id: string, reason = ""): void {
     const running = this.#watches.get(id);
     if (running === undefined) return;
     this.#watches.delete(id);
     running.delivery.cancel();
-    this.#write({ header: this.#calls.header(), watch_id: id, canceled: true });
+    this.#write({ header: this.#calls.header(), watch_id: id, canceled: true, cancel_reason: reason });
     if (this.#isAsked) this.#announceProgress();
   }
 
@@ -168,8 +199,10 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
         if (this.#isAsked) this.#announceProgress();
       },
       ended: (end) => this.#ended(id, end),
-      failed: (error) =>
-        this.fail(ConcordError.is(error) ? error : new ConcordError("CONCORD_INTERNAL", undefined, { cause: error })),
+      failed: (error) => {
+        if (isAuthRefusal(error) && !this.#credential.isOutdated(error)) this.#cancel(id, cancelReason(error));
+        else this.fail(error);
+      },
     };
   }
 

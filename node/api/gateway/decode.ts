@@ -132,5 +132,7 @@ function readBytes(value: JsonValue, path: string): Buffer {
 }
 
 function refused(path: string, expected: string, value: JsonValue): Error {
-  return badRequest(`${path} is ${shown(value)}, expected ${expected}`);
+  // A password of digits that lacks its quotes, or a login that was encoded twice, must not end up in the client's log.
+  const isSecret = /password/i.test(path) || (typeof value === "string" && value.includes('"password"'));
+  return badRequest(`${path} is ${isSecret ? "of another type" : shown(value)}, expected ${expected}`);
 }

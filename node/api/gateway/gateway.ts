@@ -31,6 +31,8 @@ const JSON_EXPANSION = 2;
 /** Nobody waits for the answer any more. */
 const CANCELLED: GrpcStatus = { code: STATUS.cancelled, details: "" };
 const METADATA_PREFIX = "grpc-metadata-";
+/** These have the same names as at the REST door. */
+const PLAIN_METADATA = ["authorization", "x-api-key", "idempotency-key"];
 
 /**
  * etcd's JSON gateway: the methods of its gRPC API as POST requests. A request is read from JSON, takes the form that gRPC
@@ -152,10 +154,10 @@ function callFacts({ request, response }: Exchange): CallFacts {
   };
 }
 
-/** Metadata are headers with a prefix. The idempotency key has the name here that it has at the REST door, too. */
+/** Metadata are headers with a prefix, and a few without it. */
 function metadataOf(headers: IncomingHttpHeaders): CallFacts["headers"] {
   const metadata = Object.create(null) as Record<string, string | undefined>;
-  metadata["idempotency-key"] = headers["idempotency-key"]?.toString();
+  for (const name of PLAIN_METADATA) metadata[name] = headers[name]?.toString();
   for (const [name, value] of Object.entries(headers)) {
     if (name.startsWith(METADATA_PREFIX)) metadata[name.slice(METADATA_PREFIX.length)] = value?.toString();
   }

@@ -6,6 +6,7 @@ export const STATUS = {
   resourceExhausted: 8,
   unimplemented: 12,
   internal: 13,
+  unavailable: 14,
 } as const;
 
 /** How a call ended. */

@@ -1,0 +1,82 @@
+/** Each change of etcd's Auth API as a plan. Where several things are wrong, the error is the one that etcd would give. */
+import { ConcordError } from "../../contract/errors.ts";
+import { type AuthMode, type Permission, ROOT } from "../../machine/access/objects.ts";
+import { flawOfPermission } from "../../machine/access/shape.ts";
+import type { KeyRange } from "../../machine/commands.ts";
+import { compareBytes } from "../../machine/key-range.ts";
+import { authSetting, deleting, existing, newUser, putting } from "./changes.ts";
+import type { Plan } from "./service.ts";
+
+export function switchAuth(mode: AuthMode): Plan {
+  return (access) => (access.mode === mode ? undefined : putting(authSetting(mode)));
+}
+
+export function addUser(name: string, passwordHash: string): Plan {
+  return (access) => {
+    if (name === "") throw new ConcordError("CONCORD_INVALID_ARGUMENT", "user name is empty");
+    if (access.get("user", name) !== undefined) throw new ConcordError("CONCORD_USER_EXISTS");
+    return putting({ ...newUser(name), passwordHash });
+  };
+}
+
+export function changePassword(name: string, passwordHash: string): Plan {
+  return (access) => putting({ ...existing(access, "user", name), passwordHash });
+}
+
+export function remove(kind: "user" | "role", name: string): Plan {
+  return (access) => {
+    // `apply` refuses this too, but the role root need not be stored, and would be reported as missing.
+    if (access.mode === "on" && name === ROOT) throw new ConcordError("CONCORD_ROOT_REQUIRED");
+    return deleting(existing(access, kind, name));
+  };
+}
+
+export function grantRole(name: string, role: string): Plan {
+  return (access) => {
+    const user = existing(access, "user", name);
+    if (role !== ROOT) existing(access, "role", role);
+    return user.roles.includes(role) ? undefined : putting({ ...user, roles: [...user.roles, role].sort() });
+  };
+}
+
+export function revokeRole(name: string, role: string): Plan {
+  return (access) => {
+    const user = existing(access, "user", name);
+    if (!user.roles.includes(role)) throw new ConcordError("CONCORD_ROLE_NOT_GRANTED");
+    return putting({ ...user, roles: user.roles.filter((each) => each !== role) });
+  };
+}
+
+export function addRole(name: string): Plan {
+  return (access) => {
+    if (name === "") throw new ConcordError("CONCORD_ROLE_NAME_EMPTY");
+    if (access.get("role", name) !== undefined) throw new ConcordError("CONCORD_ROLE_EXISTS");
+    return putting({ kind: "role", name, permissions: [], capabilities: [] });
+  };
+}
+
+/** Replaces what the role had for exactly this range, so it can also take verbs away. */
+export function grantPermission(name: string, permission: Permission | undefined): Plan {
+  return (access) => {
+    if (permission === undefined) throw new ConcordError("CONCORD_PERMISSION_NOT_GIVEN");
+    if (flawOfPermission(permission) !== undefined)
+      throw new ConcordError("CONCORD_INVALID_ARGUMENT", "invalid auth management");
+    const role = existing(access, "role", name);
+    const place = role.permissions.findIndex((each) => isSameRange(each, permission));
+    const others = role.permissions.filter((each) => !isSameRange(each, permission));
+    return putting({ ...role, permissions: others.toSpliced(place < 0 ? others.length : place, 0, permission) });
+  };
+}
+
+export function revokePermission(name: string, range: KeyRange): Plan {
+  return (access) => {
+    const role = existing(access, "role", name);
+    const permissions = role.permissions.filter((each) => !isSameRange(each, range));
+    if (permissions.length === role.permissions.length) throw new ConcordError("CONCORD_PERMISSION_NOT_GRANTED");
+    return putting({ ...role, permissions });
+  };
+}
+
+function isSameRange(a: KeyRange, b: KeyRange): boolean {
+  return compareBytes(a.key, b.key) === 0 && compareBytes(a.rangeEnd, b.rangeEnd) === 0;
+}
