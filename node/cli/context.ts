@@ -3,7 +3,10 @@ import { ConcordError } from "../contract/errors.ts";
 import { baseUrl } from "../client/endpoint.ts";
 import { leaseOf } from "../contract/rest-row.ts";
 import { decodeText, variable } from "../text/file-text.ts";
+import { addCredentialOptions, credentialsOf } from "./credential-options.ts";
 import { addOutputOption } from "./output.ts";
+import { StoredLogins } from "./stored-logins.ts";
+import type { Credentials } from "../client/credentials.ts";
 import type { Client as Store } from "../client/connect.ts";
 import type { Transport } from "../client/session/member-connection.ts";
 import { type ClientTls, clientTlsFromFiles, hasTls } from "../client/client-tls.ts";
@@ -35,6 +38,10 @@ export interface ClientOptions {
   readonly key?: string;
   readonly timeout: string;
   readonly output: OutputFormat;
+  /** From `--user`, `--token-file` or their variables. */
+  readonly credentials?: Credentials | undefined;
+  /** Used where there are no credentials. */
+  readonly logins?: StoredLogins | undefined;
 }
 
 export const ENDPOINT_DEFAULT = "http://127.0.0.1:2379";
@@ -44,7 +51,7 @@ const TIMEOUT_DEFAULT_MS = 5000;
  * The flags of etcdctl where it has them. `CONCORD_ENDPOINTS`, `CONCORD_CACERT`, `CONCORD_CERT`, `CONCORD_KEY` set them too, and
  * then etcdctl's own variables do.
  */
-export function addClientOptions(command: Command, io: CommandIo): Command {
+export function addEndpointOptions(command: Command, io: CommandIo): Command {
   const { env } = io;
   const set = (name: string): string | undefined => variable(env, `CONCORD_${name}`, `ETCDCTL_${name}`);
   const option = (flags: string, description: string, fallback: string | undefined): Option => {
@@ -60,18 +67,40 @@ export function addClientOptions(command: Command, io: CommandIo): Command {
   return addOutputOption(command);
 }
 
+/** Where the cluster is, and who asks. */
+export function addClientOptions(command: Command, io: CommandIo): Command {
+  const ask = async (prompt: string): Promise<string> => {
+    if (io.terminal?.() !== undefined) return (await import("./password-input.ts")).readPassword(io, prompt);
+    // Standard input belongs to the command: it may be the value of a put.
+    const message = "The user has no password, and there is no terminal to ask at: set CONCORD_PASSWORD";
+    throw new ConcordError("CONCORD_USAGE", message);
+  };
+  return addCredentialOptions(addEndpointOptions(command, io)).hook("preAction", async () => {
+    command.setOptionValue("credentials", await credentialsOf(command.opts(), io.env, ask));
+    command.setOptionValue("logins", StoredLogins.of(io.env));
+  });
+}
+
 /** A script gives what it has not as empty. */
 function tlsFiles({ cacert, cert, key }: ClientOptions): Parameters<typeof clientTlsFromFiles>[0] {
   return { ca: cacert || undefined, cert: cert || undefined, key: key || undefined };
 }
 
-/** @throws ConcordError `CONCORD_USAGE` */
-export function connectionOptions(options: ClientOptions): { readonly tls: ClientTls; readonly timeoutMs: number } {
+/**
+ * @param urls - all that the connection may go to: a stored login is used only if it was made for them
+ * @throws ConcordError `CONCORD_USAGE`
+ */
+export function connectionOptions(
+  options: ClientOptions,
+  urls: readonly string[],
+): { readonly tls: ClientTls; readonly timeoutMs: number; readonly credentials: Credentials | undefined } {
   const files = tlsFiles(options);
   if ((files.cert === undefined) !== (files.key === undefined)) {
     throw new ConcordError("CONCORD_USAGE", "--cert and --key are given together or not at all");
   }
-  return { tls: clientTlsFromFiles(files), timeoutMs: wholeNumber("--timeout", options.timeout, 1) };
+  const token = options.credentials === undefined ? options.logins?.tokenFor(urls) : undefined;
+  const credentials = token === undefined ? options.credentials : { token };
+  return { tls: clientTlsFromFiles(files), credentials, timeoutMs: wholeNumber("--timeout", options.timeout, 1) };
 }
 
 /**
@@ -110,11 +139,10 @@ export async function withSession<T>(options: ClientOptions, use: (store: Store)
 /** A function of its own: beside a `using`, TypeScript leaves the address of an import as it is in the sources. */
 async function openStore(options: ClientOptions, transport: Transport | undefined): Promise<Store> {
   const { connect } = await import("../client/connect.ts");
-  const { tls, timeoutMs } = connectionOptions(options);
+  const endpoints = endpointsOf(options);
   return connect({
-    endpoints: endpointsOf(options),
-    tls,
-    timeoutMs,
+    endpoints,
+    ...connectionOptions(options, endpoints),
     ...(transport === undefined ? {} : { transport }),
   });
 }
@@ -142,12 +170,11 @@ export async function atAnyEndpoint<C extends Client, T>(
   use: (client: C) => Promise<T>,
   { repeatable = false }: EndpointChoice = {},
 ): Promise<T> {
-  const connection = connectionOptions(options);
   const endpoints = endpointsOf(options);
   const Client = await load();
   let last: unknown;
   for (const url of endpoints) {
-    const client = new Client(url, connection);
+    const client = new Client(url, connectionOptions(options, [url]));
     try {
       return await use(client);
     } catch (error) {

@@ -122,7 +122,7 @@ export async function runProgram(argv: readonly string[], options: ProgramOption
 }
 
 /** What etcdctl takes before its command as well: `concord --endpoints=… put a b`. Each has a value. */
-const CLIENT_OPTION = /^(--(endpoints|cacert|cert|key|timeout|output)|-o)(=.*)?$/s;
+const CLIENT_OPTION = /^(--(endpoints|cacert|cert|key|user|token-file|timeout|output)|-o)(=.*)?$/s;
 
 function leadingOptions(argv: readonly string[]): readonly string[] {
   let end = 0;

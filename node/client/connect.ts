@@ -1,7 +1,8 @@
 import { baseUrl } from "./endpoint.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { type ClientTls, hasTls } from "./client-tls.ts";
-import { REQUEST_TIMEOUT_MS } from "./http-connection.ts";
+import { type Credentials, isRefusal, tokenSourceOf } from "./credentials.ts";
+import { HttpConnection, REQUEST_TIMEOUT_MS } from "./http-connection.ts";
 import { isSessionRefused, SessionConnection } from "./session/connection.ts";
 import { SessionLink } from "./session/link.ts";
 import type { ConnectionSettings, MemberConnection, Transport } from "./session/member-connection.ts";
@@ -35,6 +36,8 @@ export interface ConnectOptions {
   readonly endpoints: readonly string[];
   /** TLS settings for `https` endpoints. If set, endpoints without a scheme use `https`. */
   readonly tls?: ClientTls;
+  /** A token, a file with a token, or a user with a password. They take precedence over a client certificate. */
+  readonly credentials?: Credentials | undefined;
   /**
    * `session`: all requests share one WebSocket. `rest`: one HTTP/1.1 request per operation, for networks without
    * WebSockets. With `rest`, each watch and each wait for a lock or election uses its own connection, and concurrent
@@ -52,6 +55,7 @@ export interface ConnectOptions {
 const CONNECT_OPTIONS: Names<ConnectOptions> = {
   endpoints: true,
   tls: true,
+  credentials: true,
   transport: true,
   timeoutMs: true,
   connectTimeoutMs: true,
@@ -119,7 +123,7 @@ export class Client extends KeyValueStore {
 export async function connect(options: ConnectOptions): Promise<Client> {
   checkShape(options);
   const { tls, transport, connectTimeoutMs = CONNECT_TIMEOUT_MS } = options;
-  const settings = { tls, connectTimeoutMs, silenceMs: SILENCE_MS };
+  const settings = { tls, tokens: tokenSourceOf(options.credentials), connectTimeoutMs, silenceMs: SILENCE_MS };
   const link = new SessionLink({
     endpoints: options.endpoints.map((each) => baseUrl(each, hasTls(tls))),
     open: (url) => openMember(url, transport, settings),
@@ -141,6 +145,9 @@ export async function connect(options: ConnectOptions): Promise<Client> {
 function checkShape(options: ConnectOptions | undefined): void {
   if (typeof options !== "object" || (options as unknown) === null || Array.isArray(options))
     throw unexpected("The argument of connect", options, '{ endpoints: ["host:2379"] }');
+  // The message for other unknown options would show the secret.
+  if ("token" in options || "password" in options)
+    throw new ConcordError("CONCORD_INVALID_ARGUMENT", 'connect takes a token or a password inside "credentials"');
   const { endpoints, transport, timeoutMs = 0, connectTimeoutMs = 0 } = knownOf("connect", options, CONNECT_OPTIONS);
   if (!Array.isArray(endpoints) || endpoints.length === 0)
     throw unexpected("endpoints", endpoints, 'an array of addresses, such as ["host:2379"]');
@@ -156,11 +163,24 @@ async function openMember(
 ): Promise<MemberConnection> {
   if (transport === "rest") return RestConnection.open(url, settings);
   try {
-    return await SessionConnection.open(url, settings);
+    return await openSession(url, settings);
   } catch (error) {
     if (transport === "session" || !isSessionRefused(error)) throw error;
-    // When REST does not reach a member either, the first refusal says more.
-    return RestConnection.open(url, settings).catch(() => Promise.reject(error as Error));
+    return RestConnection.open(url, settings).catch((second: unknown) => {
+      // When REST does not reach a member either, the first refusal says more.
+      throw ConcordError.is(second) && isRefusal(second.code) ? second : error;
+    });
+  }
+}
+
+async function openSession(url: string, settings: ConnectionSettings): Promise<SessionConnection> {
+  const { tls, tokens, connectTimeoutMs } = settings;
+  if (tokens === undefined) return SessionConnection.open(url, settings);
+  const http = new HttpConnection(url, { tls, timeoutMs: connectTimeoutMs }, tokens);
+  try {
+    return await http.withToken((token) => SessionConnection.open(url, settings, token));
+  } finally {
+    await http.close();
   }
 }
 

@@ -2,12 +2,23 @@ import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage } from 
 import type { Socket } from "node:net";
 import { pipeline, type Readable } from "node:stream";
 import { type ClientTls, clientMaterial, connectionFailure, hasTls } from "./client-tls.ts";
+import {
+  bearerHeader,
+  type Credentials,
+  isRefusal,
+  type LogIn,
+  type TokenSource,
+  tokenSourceOf,
+} from "./credentials.ts";
 import { baseUrl, socketPathOf } from "./endpoint.ts";
 import { ConcordError, isErrorCode, type ErrorCode } from "../contract/errors.ts";
 import { PatientTimeout } from "./patient-timeout.ts";
+import { restCall } from "./rest-call.ts";
+import { Deadline } from "./session/deadline.ts";
 
 export interface ConnectionOptions {
   readonly tls?: ClientTls | undefined;
+  readonly credentials?: Credentials | undefined;
   /** Milliseconds a request may take, the body of the answer included. @default 5000 */
   readonly timeoutMs?: number | undefined;
   /** Requests at a time, Infinity for any number; further ones wait. @default 4 */
@@ -39,13 +50,16 @@ export interface Answer {
 export const REQUEST_TIMEOUT_MS = 5000;
 const CONNECT_TIMEOUT_MS = 3000;
 const CONNECTIONS_MAX = 4;
+const LOGIN_PATH = "/api/v1/login";
+/** Tokens that one request tries: the second may be revoked on its way, too. */
+const TOKENS_MAX = 3;
 /** Largest answer that is read into memory. Snapshots are streamed and have no limit here. */
 const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * One member, reached over HTTP/1.1. Every failure is a ConcordError: the server's own code where it gave one, otherwise
  * `CONCORD_UNREACHABLE` (nothing was sent, or the request changes nothing) or `CONCORD_OUTCOME_UNKNOWN`.
- * Nothing is retried here.
+ * A request is sent again only if its token was refused and there is a new one.
  */
 export class HttpConnection {
   readonly url: string;
@@ -53,14 +67,17 @@ export class HttpConnection {
   readonly #begin: (call: Call, signal: AbortSignal) => ClientRequest;
   readonly #requests = new Set<ClientRequest>();
   readonly #timeoutMs: number;
+  readonly #tokens: TokenSource | undefined;
   /** Shown to the server, PEM. */
   readonly #certificate: string | undefined;
 
   /**
    * @param url - `https://host:2379`, `unix:///path`, or `host:2379`, which is https when there is `tls`.
-   * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for anything else.
+   * @param tokens - for connections that share a login
+   * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for any other address; `CONCORD_FILE_FAILED` for a token file.
    */
-  constructor(url: string, options: ConnectionOptions = {}) {
+  constructor(url: string, options: ConnectionOptions = {}, tokens = tokenSourceOf(options.credentials)) {
+    this.#tokens = tokens;
     this.url = baseUrl(url, hasTls(options.tls));
     this.#timeoutMs = options.timeoutMs ?? REQUEST_TIMEOUT_MS;
     const { protocol, hostname, port } = new URL(this.url);
@@ -94,7 +111,7 @@ export class HttpConnection {
       if (answer.statusCode >= 400) throw errorOf(answer.statusCode, body, call, this.url);
       return { body, headers: answer.headers };
     } catch (error) {
-      throw this.#translate(deadline.signal.aborted ? deadline.signal.reason : error, call, options.signal);
+      throw this.#translate(reasonOf(error, deadline.signal), call, options.signal);
     } finally {
       deadline.clear();
     }
@@ -108,7 +125,7 @@ export class HttpConnection {
       if (answer.statusCode >= 400) throw errorOf(answer.statusCode, await collect(answer.body), call, this.url);
       return answer.body;
     } catch (error) {
-      throw this.#translate(deadline.signal.aborted ? deadline.signal.reason : error, call, options.signal);
+      throw this.#translate(reasonOf(error, deadline.signal), call, options.signal);
     } finally {
       deadline.clear();
     }
@@ -121,8 +138,71 @@ export class HttpConnection {
     return Promise.resolve();
   }
 
-  /** An answer of any status, as it comes. Rejects with whatever the connection fails with. */
+  /**
+   * An answer as it comes. Rejects with whatever the connection fails with. A connection with credentials rejects with a
+   * ConcordError for 401 and 403; every other status is an answer.
+   */
   send(call: Call, signal: AbortSignal): Promise<Answer> {
+    if (this.#tokens === undefined || call.path === LOGIN_PATH) return this.#send(call, signal);
+    const attempt = async (token: string | undefined): Promise<Answer> => {
+      const answer = await this.#send({ ...call, headers: { ...call.headers, ...bearerHeader(token) } }, signal);
+      if (answer.statusCode !== 401 && answer.statusCode !== 403) return answer;
+      throw errorOf(answer.statusCode, await collect(answer.body), call, this.url);
+    };
+    return this.withToken(attempt, signal, isStream(call.body) ? 1 : TOKENS_MAX);
+  }
+
+  /**
+   * Calls `attempt` with the current token, and again if the member refuses it and there is another.
+   *
+   * @param signal - ends the wait for a login
+   * @internal
+   */
+  async withToken<T>(
+    attempt: (token: string | undefined) => Promise<T>,
+    signal?: AbortSignal,
+    tokensMax = TOKENS_MAX,
+  ): Promise<T> {
+    const tokens = this.#tokens;
+    if (tokens === undefined) return attempt(undefined);
+    let token = await this.#token(tokens, signal);
+    for (let tried = 1; ; tried += 1) {
+      try {
+        return await attempt(token);
+      } catch (error) {
+        if (!needsAnotherToken(error, token)) throw error;
+        tokens.refused(token);
+        const next = tried < tokensMax ? await this.#token(tokens, signal) : token;
+        if (next === token) throw error;
+        token = next;
+      }
+    }
+  }
+
+  /** Whatever becomes of a login, the request that waits for it was not carried out. */
+  async #token(tokens: TokenSource, signal: AbortSignal | undefined): Promise<string | undefined> {
+    using wait = new Deadline(Infinity, signal);
+    try {
+      return await wait.race(tokens.token(this.#logIn));
+    } catch (cause) {
+      const isLate = signal?.reason instanceof DOMException && signal.reason.name === "TimeoutError";
+      if (ConcordError.is(cause) && cause.outcome === "failed" && !isLate) throw cause;
+      throw new ConcordError("CONCORD_UNREACHABLE", `${this.url} does not answer the login`, { cause });
+    }
+  }
+
+  readonly #logIn: LogIn = async (name, password) => {
+    try {
+      return (await restCall<{ readonly token: string }>(this, "POST", LOGIN_PATH, { json: { name, password } })).token;
+    } catch (error) {
+      const code = ConcordError.is(error) ? error.code : undefined;
+      // A member of a release without users does not know the route.
+      if (code === "CONCORD_AUTH_NOT_ENABLED" || code === "CONCORD_NOT_FOUND") return undefined;
+      throw error;
+    }
+  };
+
+  #send(call: Call, signal: AbortSignal): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const request = this.#begin(call, signal);
       this.#requests.add(request);
@@ -135,7 +215,7 @@ export class HttpConnection {
         resolve({ statusCode, headers, body: message });
       });
       const { body } = call;
-      if (body === undefined || typeof body === "string" || body instanceof Uint8Array) request.end(body);
+      if (!isStream(body)) request.end(body);
       // What it fails with, the request fails with.
       else pipeline(body, request, () => undefined);
     });
@@ -169,6 +249,21 @@ export class HttpConnection {
       details,
     });
   }
+}
+
+function isStream(body: Call["body"]): body is Readable {
+  return typeof body === "object" && !(body instanceof Uint8Array);
+}
+
+/** Without a token, the member has judged the client certificate, and denies permission if that names no user. */
+function needsAnotherToken(error: unknown, token: string | undefined): boolean {
+  if (!ConcordError.is(error)) return false;
+  return token === undefined ? isRefusal(error.code) : error.code === "CONCORD_TOKEN_INVALID";
+}
+
+/** An aborted request does not say why it was aborted. */
+function reasonOf(error: unknown, deadline: AbortSignal): unknown {
+  return deadline.aborted && !ConcordError.is(error) ? deadline.reason : error;
 }
 
 /** A server that is not there may leave a connection without any answer. */

@@ -2,7 +2,9 @@ import type { ServerResponse } from "node:http";
 import type { WatchChange, WatchCompacted, WatchProgress } from "../../contract/rest.ts";
 import { keyJson, rowJson } from "../../contract/rest-row.ts";
 import type { Watch, WatchBatch, WatchedEvent } from "../../runtime/node-api.ts";
+import { isAuthRefusal } from "../../service/access/denials.ts";
 import { WatchDelivery } from "../watch-delivery.ts";
+import { problemOf } from "./problem.ts";
 
 export interface EventStreamOptions {
   /** First revision wanted; 0 = from the next change on. */
@@ -35,7 +37,7 @@ export class EventStream {
       changes: (batches: readonly WatchBatch[]) => batches.forEach((batch) => this.#changes(batch)),
       progress: (revision: number) => this.#progress(revision),
       ended: (end: NonNullable<Watch["end"]>) => this.#ended(end),
-      failed: (error: unknown) => this.#fail(error),
+      failed: (error: unknown) => (isAuthRefusal(error) ? this.#refused(error) : this.#fail(error)),
     };
     this.#delivery = new WatchDelivery(open, writer, { ...options, inParts: true });
   }
@@ -85,6 +87,11 @@ export class EventStream {
     // Without an id: to continue after the compaction by itself would be a gap.
     if (reason === "compacted" && this.#openRevision === 0)
       this.#response.write(messageOf("compacted", { compactRevision } satisfies WatchCompacted));
+    this.#settle();
+  }
+
+  #refused(refusal: Error): void {
+    if (this.#openRevision === 0) this.#response.write(messageOf("refused", problemOf(refusal)));
     this.#settle();
   }
 

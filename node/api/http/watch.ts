@@ -4,6 +4,7 @@ import type { Watch } from "../../runtime/node-api.ts";
 import { EventStream } from "./event-stream.ts";
 import { endpoint, type EndpointGroup, REQUEST_HEADERS } from "./endpoint.ts";
 import { choice, flag, wholeNumber } from "./parameters.ts";
+import { Problem } from "./problem.ts";
 import { queriedRange, RANGE_QUERY } from "./range-query.ts";
 
 /** What stands between closes connections that are silent for long, often after a minute. */
@@ -26,6 +27,7 @@ const watch = endpoint({
     "- `progress` (WatchProgress): no other changes up to this revision; the first one reports where the watch starts.",
     "- `compacted` (WatchCompacted): the final message, if history that the watch has not seen was discarded. List",
     "  again, and watch from the revision after the list's.",
+    "- `refused` (Problem): the final message, if the permission or the credential was revoked.",
     "",
     "A client that reconnects with the id of the last message it received resumes after that message, with no gaps",
     "and no duplicates.",
@@ -41,7 +43,7 @@ const watch = endpoint({
     {
       description: "The event stream, until either side closes it",
       content: { "text/event-stream": Type.String() },
-      messages: { change: WatchChanges, progress: WatchProgress, compacted: WatchCompacted },
+      messages: { change: WatchChanges, progress: WatchProgress, compacted: WatchCompacted, refused: Problem },
     },
   ],
   problems: ["CONCORD_PERMISSION_DENIED", "CONCORD_WAITING", "CONCORD_STOPPED", "CONCORD_TOO_MANY_REQUESTS"],
@@ -59,7 +61,9 @@ const watch = endpoint({
       filterPut: query.filter === "noput",
       filterDelete: query.filter === "nodelete",
     };
-    const open = (onWake: () => void): Watch => exchange.services.watch.open(exchange.principal(), wanted, onWake);
+    const principal = exchange.principal();
+    await exchange.services.watch.admit(principal, wanted);
+    const open = (onWake: () => void): Watch => exchange.services.watch.open(principal, wanted, onWake);
     const stream = new EventStream(exchange.response, open, {
       startRevision,
       progressIntervalMs: Math.min(context.configuration.watchProgressNotifyIntervalMs, PROGRESS_INTERVAL_MAX_MS),

@@ -5,6 +5,7 @@ import { SESSION_PATH, SUBPROTOCOL } from "../../contract/wire/requests.ts";
 import type { Configuration } from "../../config/configuration.ts";
 import type { Exchange } from "../http/exchange.ts";
 import { requestFacts } from "../http/own-page.ts";
+import { presentedToken } from "../presented-token.ts";
 import { until } from "../until.ts";
 import { Session, SESSION_LIMITS, type SessionLimit, type SessionOptions } from "./session.ts";
 
@@ -78,9 +79,10 @@ export class SessionDoor {
       this.#limitHits.sessions += 1;
       throw new ConcordError("CONCORD_TOO_MANY_REQUESTS", `There are ${maxSessions} sessions already`);
     }
+    const token = presentedToken(headers);
     this.#server.options.maxPayload = maxSessionFrameBytes;
     exchange.response.detachSocket(exchange.request.socket);
-    this.#server.handleUpgrade(exchange.request, socket, head, (webSocket) => this.#begin(exchange, webSocket));
+    this.#server.handleUpgrade(exchange.request, socket, head, (webSocket) => this.#begin(exchange, webSocket, token));
   }
 
   numbers(): SessionNumbers {
@@ -108,9 +110,11 @@ export class SessionDoor {
     for (const session of this.#sessions) session.close();
   }
 
-  #begin({ request, services }: Exchange, socket: WebSocket): void {
+  #begin({ request, services }: Exchange, socket: WebSocket, ofHandshake: string | undefined): void {
     const facts = requestFacts(request);
-    const principal = (): ReturnType<typeof services.principalOf> => services.principalOf(facts);
+    const sinceMs = Date.now();
+    const principal = (token = ofHandshake): ReturnType<typeof services.principalOf> =>
+      services.principalOf(facts, { token, sinceMs });
     const onLimit = (limit: SessionLimit): void => void (this.#limitHits[limit] += 1);
     const { configuration, ...options } = this.#options;
     const session = new Session(socket, services, principal, {

@@ -9,6 +9,7 @@ export interface SessionWatchOptions extends WatchDeliveryOptions {
   readonly id: number;
   /** Undefined: with its session. */
   readonly onEnded: (reason: WatchEnd | undefined) => void;
+  /** The watch is over; `onEnded` is not called. */
   readonly onFailed: (error: unknown) => void;
 }
 
@@ -39,7 +40,10 @@ export class SessionWatch {
         progress: (revision) => outbox.push({ type: "progress", id, revision }),
         ended: ({ reason, compactRevision }) =>
           this.#end(reason, reason === "compacted" ? compactRevision : this.#nextRevision),
-        failed: options.onFailed,
+        failed: (error) => {
+          this.#ended = true;
+          options.onFailed(error);
+        },
       },
       options,
     );

@@ -6,10 +6,15 @@ import { PROTOCOL_VERSION, readClientMessage, readFrame, type WireRecord } from 
 import type { ClientMessage, SessionLimits, WatchEnd } from "../../contract/wire/types.ts";
 import type { Logger } from "../../observability/log.ts";
 import type { Watch } from "../../runtime/node-api.ts";
+import { isAuthRefusal } from "../../service/access/denials.ts";
+import type { Guard } from "../../service/access/guards.ts";
 import type { Principal } from "../../service/principal.ts";
 import type { Services } from "../../service/services.ts";
+import { cutText } from "../../text/cut-text.ts";
 import type { OpenRequest, RequestEvents } from "../request-events.ts";
 import { carryOut, checkLength } from "../calls.ts";
+import { presentedToken } from "../presented-token.ts";
+import { Inbox } from "./inbox.ts";
 import { Outbox } from "./outbox.ts";
 import { SessionWatch } from "./session-watch.ts";
 
@@ -41,6 +46,7 @@ const GOOD = 200;
 /** Longest reason that a close frame takes. */
 const REASON_BYTES_MAX = 123;
 
+type HelloMessage = Extract<ClientMessage, { readonly type: "hello" }>;
 type RequestMessage = Extract<ClientMessage, { readonly type: "request" }>;
 type WatchMessage = Extract<ClientMessage, { readonly type: "watch" }>;
 
@@ -48,28 +54,39 @@ type WatchMessage = Extract<ClientMessage, { readonly type: "watch" }>;
 export class Session {
   readonly #socket: WebSocket;
   readonly #services: Services;
-  readonly #principal: () => Principal;
+  readonly #principal: (token?: string) => Principal;
   readonly #options: SessionOptions;
+  readonly #inbox: Inbox;
   readonly #outbox: Outbox;
   readonly #watches = new Map<number, SessionWatch>();
   /** Requests without an answer; those that wait for a lock can be cancelled. */
   readonly #requests = new Map<number, AbortController | undefined>();
   readonly #timers: readonly NodeJS.Timeout[];
+  /** From the hello; it takes precedence over that of the handshake. */
+  #token: string | undefined;
+  #guard: Guard | undefined;
   #greeted = false;
   #heard = true;
   #checkedAt = performance.now();
-  #ending = false;
+  /** Why the session takes no more requests. */
+  #ending: Error | undefined;
   #closed = false;
 
-  constructor(socket: WebSocket, services: Services, principal: () => Principal, options: SessionOptions) {
+  constructor(
+    socket: WebSocket,
+    services: Services,
+    principal: (token?: string) => Principal,
+    options: SessionOptions,
+  ) {
     this.#socket = socket;
     this.#services = services;
     this.#principal = principal;
     this.#options = options;
+    this.#inbox = new Inbox(socket);
     this.#outbox = new Outbox(socket, {
       bufferBytesMax: options.limits.bufferBytesMax,
       slowMs: options.slowMs,
-      onFull: (full) => this.#regulate(full),
+      onFull: (full) => this.#inbox.regulate(full),
       onProgress: () => (this.#heard = true),
     });
     this.#timers = [
@@ -78,7 +95,7 @@ export class Session {
         for (const watch of this.#watches.values()) watch.tick();
       }, options.progressIntervalMs).unref(),
     ];
-    socket.on("message", (data, isBinary) => this.#receive(data as Buffer, isBinary));
+    socket.on("message", (data, isBinary) => this.#inbox.run(() => this.#receive(data as Buffer, isBinary)));
     socket.on("pong", () => (this.#heard = true));
     socket.on("ping", (data) => this.#pong(data));
     socket.on("error", (error: Error & { code?: string }) => this.#onError(error));
@@ -104,7 +121,7 @@ export class Session {
 
   /** The server stops: what is in flight is still answered, then the session ends. */
   end(): void {
-    this.#ending = true;
+    this.#ending = new ConcordError("CONCORD_STOPPED");
     for (const controller of this.#requests.values()) controller?.abort();
     this.#endIfDone();
   }
@@ -115,7 +132,6 @@ export class Session {
   }
 
   #receive(frame: Buffer, isBinary: boolean): void {
-    if (this.#closed) return;
     this.#heard = true;
     if (!isBinary) {
       this.#refuse(CLOSE.notBinary, "The frame is text, expected binary");
@@ -138,8 +154,10 @@ export class Session {
       return;
     }
     for (const { id, message } of messages) {
-      if (message instanceof ConcordError) this.#pushError(id, message);
-      else this.#carryOut(message);
+      this.#inbox.run(() => {
+        if (message instanceof ConcordError) this.#pushError(id, message);
+        else this.#carryOut(message);
+      });
     }
   }
 
@@ -168,7 +186,7 @@ export class Session {
   #carryOut(message: ClientMessage): void {
     switch (message.type) {
       case "hello":
-        this.#greet(message.version);
+        this.#greet(message);
         return;
       case "watch":
         this.#watch(message);
@@ -187,20 +205,34 @@ export class Session {
     }
   }
 
-  #greet(version: number): void {
+  #greet({ version, token }: HelloMessage): void {
     if (version < PROTOCOL_VERSION) {
       this.#refuse(CLOSE.policy, `The hello has version ${version}, expected at least ${PROTOCOL_VERSION}`);
       return;
     }
     this.#greeted = true;
+    const admit = (): unknown => {
+      this.#token = presentedToken({ token });
+      return this.#services.authority.authorize(this.#principal(this.#token), []);
+    };
+    const refuse = (error: unknown): void =>
+      ConcordError.is(error) ? this.#closeWith(CLOSE.policy, error) : this.#fail(error);
+    this.#inbox.admit(admit, () => this.#welcome(), refuse).catch((error: unknown) => this.#fail(error));
+  }
+
+  #welcome(): void {
+    this.#guard = this.#services.guards.add(this.#principal(this.#token), [], (refusal) => {
+      this.#dismiss(refusal);
+      this.#endIfDone();
+    });
     const { clusterId, memberId, revision } = this.#services.header();
     const { limits } = this.#options;
     this.#outbox.push({ type: "welcome", id: 0, version: PROTOCOL_VERSION, clusterId, memberId, revision, limits });
   }
 
   async #answer({ id, request, settings }: RequestMessage): Promise<void> {
-    if (this.#ending) {
-      this.#pushError(id, new ConcordError("CONCORD_STOPPED"));
+    if (this.#ending !== undefined) {
+      this.#pushError(id, this.#ending);
       return;
     }
     const { limits, onLimit, version, events } = this.#options;
@@ -224,7 +256,7 @@ export class Session {
         const message = `timeoutMs is ${timeoutMs}, expected 1 to ${TIMEOUT_MAX_MS}`;
         throw new ConcordError("CONCORD_INVALID_ARGUMENT", message);
       }
-      const context = { services: this.#services, principal: this.#principal(), version, signal };
+      const context = { services: this.#services, principal: this.#principal(this.#token), version, signal };
       const {
         revision,
         reply,
@@ -249,25 +281,35 @@ export class Session {
       return;
     }
     const open = events.begin("session", "watch", { kind: "serverStream" });
-    try {
-      if (this.#ending) throw new ConcordError("CONCORD_STOPPED");
+    const { fragment, ...wanted } = request;
+    const principal = this.#principal(this.#token);
+    const refuse = (error: unknown): void => {
+      this.#watches.delete(id);
+      open.end(this.#pushError(id, error));
+    };
+    const admit = (): unknown => {
+      if (this.#ending !== undefined) throw this.#ending;
       if (request.key.length === 0) throw new ConcordError("CONCORD_KEY_EMPTY");
       checkLength("key", request.key, KEY_BYTES_MAX + 1);
       checkLength("rangeEnd", request.rangeEnd, KEY_BYTES_MAX + 1);
-      const { fragment, ...wanted } = request;
-      const begin = (onWake: () => void): Watch => this.#services.watch.open(this.#principal(), wanted, onWake);
+      return this.#services.watch.admit(principal, wanted);
+    };
+    const start = (): void => {
+      const begin = (onWake: () => void): Watch => this.#services.watch.open(principal, wanted, onWake);
       const watch = new SessionWatch(begin, this.#outbox, {
         id,
         inParts: fragment,
         startRevision: request.startRevision,
         revision: () => this.#services.header().revision,
         onEnded: (reason) => this.#watchEnded(id, reason, open),
-        onFailed: (error) => this.#fail(error),
+        onFailed: (error) => {
+          if (!isAuthRefusal(error)) this.#fail(error);
+          refuse(error);
+        },
       });
       this.#watches.set(id, watch);
-    } catch (error) {
-      open.end(this.#pushError(id, error));
-    }
+    };
+    this.#inbox.admit(admit, start, refuse).catch((error: unknown) => this.#fail(error));
   }
 
   #watchEnded(id: number, reason: WatchEnd | undefined, open: OpenRequest): void {
@@ -276,8 +318,26 @@ export class Session {
     if (reason === "slow") this.#options.onLimit("buffer");
   }
 
+  /** The credential is gone. Requests under way still get their answers, so that no write is left with an unknown outcome. */
+  #dismiss(refusal: Error): void {
+    if (this.#ending !== undefined) return;
+    this.#ending = refusal;
+    this.drain();
+  }
+
+  /** A client that is asked to leave before it gets a refusal knows that another credential may help. */
+  #checkCredential(): void {
+    try {
+      this.#guard?.check();
+    } catch (error) {
+      if (!isAuthRefusal(error)) throw error;
+      this.#dismiss(error);
+    }
+  }
+
   /** @returns the HTTP status of the error. */
   #pushError(id: number, error: unknown): number {
+    if (isAuthRefusal(error)) this.#checkCredential();
     if (!ConcordError.is(error)) this.#options.logger.error("Request failed by a bug", { door: "session", error });
     const known = ConcordError.is(error) ? error : new ConcordError("CONCORD_INTERNAL");
     // A store that was never compacted says −1.
@@ -295,18 +355,12 @@ export class Session {
     else this.#socket.terminate();
   }
 
-  /** While the client does not read, it is not listened to either. */
-  #regulate(full: boolean): void {
-    if (full) this.#socket.pause();
-    else this.#socket.resume();
-  }
-
   #checkAlive(): void {
     const now = performance.now();
     // What the client said while this process stood still is yet to be read.
     const stoodStill = now - this.#checkedAt > 2 * this.#options.pingIntervalMs;
     this.#checkedAt = now;
-    if (!stoodStill && !(this.#heard && this.#greeted)) {
+    if (!stoodStill && !this.#inbox.isHeld && !(this.#heard && this.#greeted)) {
       this.#socket.terminate();
       return;
     }
@@ -315,7 +369,9 @@ export class Session {
   }
 
   #endIfDone(): void {
-    if (this.#ending && this.#requests.size === 0) this.close();
+    if (this.#ending === undefined || this.#requests.size > 0) return;
+    if (isAuthRefusal(this.#ending)) this.#closeWith(CLOSE.policy, this.#ending);
+    else this.close();
   }
 
   #onError(error: Error & { code?: string }): void {
@@ -338,7 +394,7 @@ export class Session {
     if (this.#closed) return;
     this.#pushError(0, error);
     this.#outbox.flush();
-    this.#socket.close(closeCode, error.message.slice(0, REASON_BYTES_MAX));
+    this.#socket.close(closeCode, cutText(error.message, REASON_BYTES_MAX));
     this.#release();
   }
 
@@ -346,6 +402,8 @@ export class Session {
     if (this.#closed) return;
     this.#closed = true;
     for (const timer of this.#timers) clearInterval(timer);
+    this.#guard?.release();
+    this.#inbox.close();
     this.#outbox.close();
     for (const watch of this.#watches.values()) watch.abandon();
     for (const controller of this.#requests.values()) controller?.abort();

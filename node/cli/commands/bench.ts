@@ -61,8 +61,8 @@ async function measure(operation: "put" | "get", options: BenchFlags, io: Comman
   const requests = bounded("--total", options.total, TOTAL_MAX);
   const size = wholeNumber("--size", options.size, 0);
   const keys = wholeNumber("--keys", options.keys, 1);
-  const connection = connectionOptions(options);
   const endpoints = endpointsOf(options);
+  const connection = connectionOptions(options, endpoints);
   const { connect } = await import("../../client/connect.ts");
   const value = Buffer.alloc(size, "v");
   const latencies = new Float64Array(requests);

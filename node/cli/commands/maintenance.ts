@@ -112,7 +112,7 @@ async function ask<T>(
   const Client = await load();
   try {
     if (member.endpoint === "") throw new ConcordError("CONCORD_UNREACHABLE", "It has not told its client URL yet");
-    await using admin = new Client(member.endpoint, connectionOptions(options));
+    await using admin = new Client(member.endpoint, connectionOptions(options, [member.endpoint]));
     return { ...member, answer: await use(admin) };
   } catch (error) {
     if (!ConcordError.is(error)) throw error;

@@ -5,7 +5,7 @@ import type { Comparison } from "../../migration/compare.ts";
 import type { EtcdSource } from "../../migration/etcd-source.ts";
 import type { Migrated } from "../../migration/migrate.ts";
 import {
-  addClientOptions,
+  addEndpointOptions,
   type ClientOptions,
   type CommandIo,
   connectionOptions,
@@ -53,7 +53,7 @@ export function registerMigrate(program: Command, io: CommandIo, setStatus: (sta
 
 /** Those of etcdctl. */
 function addEtcdOptions(command: Command, io: CommandIo): Command {
-  return addClientOptions(command, io)
+  return addEndpointOptions(command, io)
     .option("--user <name[:password]>", "user of etcd, if it has users (ETCDCTL_USER)")
     .option("--password <password>", "password of that user (ETCDCTL_PASSWORD)");
 }
@@ -106,7 +106,7 @@ async function withSource<T>(
   use: (source: EtcdSource) => Promise<T>,
 ): Promise<T> {
   const { EtcdSource } = await import("../../migration/etcd-source.ts");
-  const { tls, timeoutMs } = connectionOptions(options);
+  const { tls, timeoutMs } = connectionOptions(options, []);
   const source = new EtcdSource({ endpoints: endpointsOf(options), tls, timeoutMs, signal, user: userOf(options, io) });
   try {
     return await use(source);

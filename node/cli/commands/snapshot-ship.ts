@@ -40,13 +40,13 @@ async function ship(prefix: string, flags: ShipFlags, io: CommandIo): Promise<vo
   ]);
   const logger = jsonLogger({ level: "info", stream: { write: (line) => io.stdout(line) } });
   // Said now, where something is wrong with it, and read again for every connection: certificates are renewed.
-  connectionOptions(flags);
+  connectionOptions(flags, []);
   const seal = await sealOf(flags);
   const shipper = new Shipper({
     folder: await folderOf(prefix, io.env, seal),
     keyFile: seal?.file,
     endpoints: () => followersFirst({ ...flags, timeout: LOOK_TIMEOUT_MS }),
-    open: (url) => new AdminClient(url, connectionOptions(flags)),
+    open: (url) => new AdminClient(url, connectionOptions(flags, [url])),
     wholeEveryMs: await duration("--whole-every", flags.wholeEvery),
     keepMs: flags.keep === undefined ? Infinity : await duration("--keep", flags.keep),
     logger,

@@ -192,7 +192,7 @@ const isMember = (name: string): boolean => /^https?:\/\//.test(name);
 /** A member of a cluster that lost its majority; reached as the new one is. */
 async function survivorAt(url: string, options: ClientOptions): Promise<Source> {
   const [{ survivor }, AdminClient] = await Promise.all([import("../../backup/survivor.ts"), loadAdminClient()]);
-  return survivor(new AdminClient(url, connectionOptions(options)));
+  return survivor(new AdminClient(url, connectionOptions(options, [url])));
 }
 
 /** A stopped member, when the name is that of its data directory. */

@@ -87,7 +87,7 @@ async function askOther(
 
 async function ask(url: string, options: ClientOptions): Promise<Asked> {
   const { AdminClient } = await import("../../client/admin-client.ts");
-  await using admin = new AdminClient(url, connectionOptions(options));
+  await using admin = new AdminClient(url, connectionOptions(options, [url]));
   const { url: endpoint } = admin;
   const askedAt = Date.now();
   const viewOf = (memberId: string, clusterId: string, health: Health): View => {

@@ -1,5 +1,6 @@
 import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
 import type { Operation, RequestSettings, SessionRequest } from "../../contract/wire/types.ts";
+import { isRefusal } from "../credentials.ts";
 import type { Deadline } from "./deadline.ts";
 import type { WriteSession } from "./write-session.ts";
 
@@ -11,6 +12,7 @@ export const AGAIN: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "CONCORD_FOUNDING",
   "CONCORD_UNHEALTHY",
   "CONCORD_TOO_MANY_REQUESTS",
+  "CONCORD_TOO_MANY_LOGINS",
   // The member gave up before the client does.
   "CONCORD_TIMEOUT",
 ]);
@@ -95,7 +97,8 @@ export class Attempts implements Disposable {
     // One attempt may have been carried out, whatever the last one says; or the last one was sent, and has no answer.
     if (error.outcome === "unknown" || (this.#uncertain === undefined && !this.#open)) return error;
     const unknown = `No answer to a ${this.#request.type}; it may have been done`;
-    const message = error.code === "CONCORD_NO_LEADER" ? `${error.message}. ${unknown}` : unknown;
+    const message =
+      error.code === "CONCORD_NO_LEADER" || isRefusal(error.code) ? `${error.message}. ${unknown}` : unknown;
     return new ConcordError("CONCORD_OUTCOME_UNKNOWN", message, { cause: error });
   }
 

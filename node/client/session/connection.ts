@@ -1,6 +1,7 @@
 import type * as ws from "ws";
 import { clientMaterial } from "../client-tls.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import { bearerHeader } from "../credentials.ts";
 import { socketPathOf } from "../endpoint.ts";
 import { problemError } from "../http-connection.ts";
 import { PatientTimeout } from "../patient-timeout.ts";
@@ -74,7 +75,7 @@ export class SessionConnection implements MemberConnection {
    * @param url - `http(s)://host:port` of a member's client address.
    * @throws ConcordError `CONCORD_UNREACHABLE`, or what the member refuses the session with.
    */
-  static async open(url: string, settings: ConnectionSettings): Promise<SessionConnection> {
+  static async open(url: string, settings: ConnectionSettings, token?: string): Promise<SessionConnection> {
     // Loaded when it is first needed: a member that serves never is a client.
     const { WebSocket } = await import("ws");
     const tls = url.startsWith("https:") ? clientMaterial(settings.tls) : {};
@@ -85,6 +86,7 @@ export class SessionConnection implements MemberConnection {
       ...(socketPath === undefined
         ? {}
         : { createConnection: () => process.getBuiltinModule("node:net").connect(socketPath) }),
+      headers: bearerHeader(token),
       perMessageDeflate: false,
       maxPayload: FRAME_BYTES_MAX,
       ...tls,

@@ -38,7 +38,10 @@ export async function* eventMessages(body: AsyncIterable<Uint8Array>): AsyncGene
     length = rest.length;
     for (const block of blocks) {
       const data = /^data: (.*)$/m.exec(block)?.[1];
-      if (data !== undefined) yield messageOf(/^event: (.*)$/m.exec(block)?.[1] ?? "", JSON.parse(data));
+      const event = /^event: (.*)$/m.exec(block)?.[1] ?? "";
+      // The watch is resumed as after any other end: with a new token, or to get the refusal as the answer.
+      if (event === "refused") return undefined;
+      if (data !== undefined) yield messageOf(event, JSON.parse(data));
     }
   }
   return undefined;

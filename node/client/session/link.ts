@@ -1,4 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
+import { isRefusal, provesNobody } from "../credentials.ts";
 import type { BackendOptions } from "../store/backend.ts";
 import type { AnswerMessage, SessionRequest } from "../../contract/wire/types.ts";
 import { AGAIN, Attempts, ELSEWHERE } from "./attempts.ts";
@@ -91,6 +92,8 @@ export class SessionLink {
       last = error;
       attempts.refused(error);
       if (error.outcome === "unknown" && attempts.repeatable) continue;
+      // The member ends a session whose credential is gone. Opening the next one shows whether the client has another.
+      if (isRefusal(error.code) && !connection.open) continue;
       // It waited for the founding itself, and would answer too late another time: whom it waits for is worth more.
       if (error.code === "CONCORD_FOUNDING" && deadline.leftMs < performance.now() - sentAt)
         throw attempts.failure(error);
@@ -180,7 +183,7 @@ export class SessionLink {
           this.#lastFailure = undefined;
           return connection;
         } catch (error) {
-          if (!ConcordError.is(error)) throw error;
+          if (!ConcordError.is(error) || provesNobody(error.code)) throw error;
           this.#lastFailure = error;
           // The first round asks each member once, without a pause between; a refusal that would stay ends it.
           const isLastOfRound = attempt + 1 >= endpoints.length;

@@ -1,5 +1,6 @@
 import { type ClientTls, connectionFailure } from "../client-tls.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import type { TokenSource } from "../credentials.ts";
 import type {
   AnswerMessage,
   ErrorMessage,
@@ -14,6 +15,7 @@ export type Transport = "session" | "rest";
 
 export interface ConnectionSettings {
   readonly tls: ClientTls | undefined;
+  readonly tokens?: TokenSource | undefined;
   /** For the member to answer at all. */
   readonly connectTimeoutMs: number;
   /** A connection on which nothing comes for as long is given up; members say something every 15 s. */

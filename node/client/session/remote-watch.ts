@@ -1,4 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
+import { isRefusal } from "../credentials.ts";
 import type { BackendWatch } from "../store/backend.ts";
 import type { Change, WatchRequest } from "../../contract/wire/types.ts";
 import { Deadline } from "./deadline.ts";
@@ -130,8 +131,10 @@ export class RemoteWatch implements BackendWatch {
         return;
       case "error": {
         const error = errorOf(message);
+        // If the session has lost its credential, the next one may have another.
+        const mayPass = error.retryable || (isRefusal(error.code) && !connection.open);
         if (error.code === "CONCORD_STOPPED" || error.code === "CONCORD_WAITING") this.#link.leave(connection, error);
-        else if (!error.retryable || error.code === "CONCORD_TOO_MANY_REQUESTS") {
+        else if (!mayPass || error.code === "CONCORD_TOO_MANY_REQUESTS") {
           this.#end(error);
           return;
         }

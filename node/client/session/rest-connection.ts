@@ -1,4 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
+import { isRefusal } from "../credentials.ts";
 import { type Call, collect, HttpConnection, neverSent, problemError } from "../http-connection.ts";
 import type { StoreStatus } from "../../contract/rest.ts";
 import { jsonBytesMax, requestTooLarge } from "../../contract/rest-limits.ts";
@@ -30,6 +31,7 @@ export class RestConnection implements MemberConnection {
   readonly #valueBytesMax: number;
   readonly #silenceMs: number;
   readonly #tls: ConnectionSettings["tls"];
+  readonly #tokens: ConnectionSettings["tokens"];
   readonly #http: HttpConnection;
   /** For what takes long: watches, and waits for a lock or a lead, have a connection of their own. */
   #long: HttpConnection | undefined;
@@ -47,6 +49,7 @@ export class RestConnection implements MemberConnection {
     this.#silenceMs = settings.silenceMs;
     this.#http = http;
     this.#tls = settings.tls;
+    this.#tokens = settings.tokens;
   }
 
   /**
@@ -54,7 +57,7 @@ export class RestConnection implements MemberConnection {
    * @throws ConcordError `CONCORD_UNREACHABLE`, or what the member refuses.
    */
   static async open(url: string, settings: ConnectionSettings): Promise<RestConnection> {
-    const http = new HttpConnection(url, { tls: settings.tls, connectionsMax: REQUESTS_MAX });
+    const http = new HttpConnection(url, { tls: settings.tls, connectionsMax: REQUESTS_MAX }, settings.tokens);
     try {
       const signal = AbortSignal.timeout(settings.connectTimeoutMs);
       const answer = await http.send({ method: "GET", path: "/api/v1/status" }, signal);
@@ -74,7 +77,7 @@ export class RestConnection implements MemberConnection {
   }
 
   get #unlimited(): HttpConnection {
-    return (this.#long ??= new HttpConnection(this.url, { tls: this.#tls, connectionsMax: Infinity }));
+    return (this.#long ??= new HttpConnection(this.url, { tls: this.#tls, connectionsMax: Infinity }, this.#tokens));
   }
 
   request(
@@ -95,7 +98,8 @@ export class RestConnection implements MemberConnection {
     void begun.then(() => this.#beginnings.delete(begun));
     this.#follow(id, watch, signal, onBegun)
       .catch((error: unknown) => {
-        if (!signal.aborted) this.#end(unreachable(this.url, error));
+        if (ConcordError.is(error) && isRefusal(error.code)) this.#tellEnd(id, refusal(id, error));
+        else if (!signal.aborted) this.#end(unreachable(this.url, error));
       })
       .finally(() => {
         onBegun();
@@ -196,8 +200,7 @@ export class RestConnection implements MemberConnection {
         const body = (await collect(answer.body)).toString("utf8");
         const error = problemError(answer.statusCode, body, this.url);
         if (error === undefined) throw new Error(`HTTP status ${answer.statusCode} instead of a watch`);
-        tell(refusal(id, error));
-        this.#listeners.delete(id);
+        this.#tellEnd(id, refusal(id, error));
         return;
       }
       async function* heard(): AsyncGenerator<Uint8Array> {
@@ -224,10 +227,10 @@ export class RestConnection implements MemberConnection {
     }
   }
 
-  #tellEnd(id: number): void {
+  #tellEnd(id: number, error?: ErrorMessage): void {
     const listener = this.#listeners.get(id);
     this.#listeners.delete(id);
-    listener?.(undefined);
+    listener?.(error);
   }
 
   #end(reason: ConcordError): void {

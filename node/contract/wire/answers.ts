@@ -56,9 +56,12 @@ export function writeServerMessage(writer: WireWriter, message: ServerMessage): 
         return;
       case "error": {
         const { retryable, outcome } = ERROR_TABLE[message.code];
-        fields.text(1, message.code).text(2, message.message);
+        // Clients of 0.1.0 take a code that they do not know for a bug of the server, and they will meet this one.
+        const general = message.code === "CONCORD_CREDENTIALS_MISSING" ? "CONCORD_UNAUTHENTICATED" : message.code;
+        fields.text(1, general).text(2, message.message);
         fields.number(3, message.revision).number(4, message.compactRevision);
         fields.flag(5, retryable).flag(6, outcome === "unknown");
+        if (general !== message.code) fields.text(7, message.code);
         return;
       }
       case "welcome":
@@ -222,7 +225,7 @@ function readWelcome(fields: WireReader, id: number): ServerMessage {
 }
 
 function readError(fields: WireReader, id: number): ServerMessage {
-  let [code, message, revision, compactRevision] = ["", "", 0, 0];
+  let [code, exact, message, revision, compactRevision] = ["", "", "", 0, 0];
   let unknown = false;
   while (fields.next()) {
     if (fields.tag === 1) code = fields.text();
@@ -231,10 +234,11 @@ function readError(fields: WireReader, id: number): ServerMessage {
     else if (fields.tag === 4) compactRevision = fields.number();
     else if (fields.tag === 5) fields.flag();
     else if (fields.tag === 6) unknown = fields.flag();
+    else if (fields.tag === 7) exact = fields.text();
     else fields.unknown();
   }
   // A newer server may have codes that are not known here; what it says of the outcome counts all the same.
-  const known = isErrorCode(code) ? code : unknown ? "CONCORD_OUTCOME_UNKNOWN" : "CONCORD_INTERNAL";
+  const known = [exact, code].find(isErrorCode) ?? (unknown ? "CONCORD_OUTCOME_UNKNOWN" : "CONCORD_INTERNAL");
   return { type: "error", id, code: known, message, revision, compactRevision };
 }
 

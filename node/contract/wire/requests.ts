@@ -37,6 +37,9 @@ export const REQUEST_KIND = {
   progress: 0x22,
 } as const;
 
+/** In a hello. Members of a release without users skip it, like every tag from 128 on. */
+const TOKEN_TAG = 128;
+
 /** A record: what it is, whose it is, and its fields. */
 export interface WireRecord {
   readonly kind: number;
@@ -71,8 +74,10 @@ export function writeClientMessage(writer: WireWriter, message: ClientMessage): 
   const kind = REQUEST_KIND[type === "request" ? message.request.type : type];
   writer.u8(kind).varint(id);
   writer.sized((fields) => {
-    if (message.type === "hello") fields.number(1, message.version);
-    else if (message.type === "watch") writeWatch(fields, message.watch);
+    if (message.type === "hello") {
+      fields.number(1, message.version);
+      if (message.token !== undefined) fields.text(TOKEN_TAG, message.token);
+    } else if (message.type === "watch") writeWatch(fields, message.watch);
     else if (message.type === "request") {
       writeRequest(fields, message.request);
       writeSettings(fields, message.settings);
@@ -143,10 +148,12 @@ export function readClientMessage({ kind, id, fields }: WireRecord): ClientMessa
   switch (kind) {
     case REQUEST_KIND.hello: {
       let version = 0;
+      let token = "";
       while (fields.next())
         if (fields.tag === 1) version = fields.number();
+        else if (fields.tag === TOKEN_TAG) token = fields.text();
         else fields.unknown();
-      return { type: "hello", id, version };
+      return { type: "hello", id, version, ...(token === "" ? {} : { token }) };
     }
     case REQUEST_KIND.watch:
       return { type: "watch", id, watch: readWatch(fields) };

@@ -200,7 +200,7 @@ export interface WatchRequest extends KeyRange {
 
 /** From a client. `id` names the request or the watch; hello has 0. */
 export type ClientMessage =
-  | { readonly type: "hello"; readonly id: number; readonly version: number }
+  | { readonly type: "hello"; readonly id: number; readonly version: number; readonly token?: string }
   | {
       readonly type: "request";
       readonly id: number;

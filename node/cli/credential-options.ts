@@ -1,0 +1,52 @@
+import type { Command } from "commander";
+import type { Credentials } from "../client/credentials.ts";
+import { ConcordError } from "../contract/errors.ts";
+import { variable } from "../text/file-text.ts";
+
+export interface CredentialFlags {
+  readonly user?: string | undefined;
+  readonly tokenFile?: string | undefined;
+}
+
+type Env = Readonly<Record<string, string | undefined>>;
+
+/** Their variables are not the defaults of the flags, because `--help` would show the password. */
+export function addCredentialOptions(command: Command): Command {
+  return command
+    .option("--user <name[:password]>", "user to log in as (CONCORD_USER, CONCORD_PASSWORD)")
+    .option("--token-file <path>", "file that contains a token (CONCORD_TOKEN_FILE)");
+}
+
+/**
+ * What the flags say or, without them, the variables.
+ *
+ * @param ask - for a password that neither has
+ * @throws ConcordError `CONCORD_USAGE`
+ */
+export async function credentialsOf(
+  flags: CredentialFlags,
+  env: Env,
+  ask: (prompt: string) => Promise<string>,
+): Promise<Credentials | undefined> {
+  const own = { user: variable(env, "CONCORD_USER"), tokenFile: variable(env, "CONCORD_TOKEN_FILE") };
+  const { user = "", tokenFile = "" } = [flags, own, ofEtcdctl(env)].find(isGiven) ?? {};
+  if (user === "") return tokenFile === "" ? undefined : { tokenFile };
+  if (tokenFile !== "") throw new ConcordError("CONCORD_USAGE", "Give either a user or a token file, not both");
+  const [name = "", ...rest] = user.split(":");
+  const password =
+    rest.length > 0
+      ? rest.join(":")
+      : (variable(env, "CONCORD_PASSWORD", "ETCDCTL_PASSWORD") ?? (await ask(`Password of ${name}: `)));
+  if (name !== "" && password !== "") return { user: name, password };
+  throw new ConcordError("CONCORD_USAGE", "--user has an empty name or password, expected name or name:password");
+}
+
+function isGiven({ user = "", tokenFile = "" }: CredentialFlags): boolean {
+  return user !== "" || tokenFile !== "";
+}
+
+/** A variable that was set for another program must not make a script stop for a password. */
+function ofEtcdctl(env: Env): CredentialFlags {
+  const user = variable(env, "ETCDCTL_USER");
+  return user?.includes(":") === true || variable(env, "ETCDCTL_PASSWORD") !== undefined ? { user } : {};
+}

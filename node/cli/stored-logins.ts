@@ -1,0 +1,66 @@
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { isAbsolute, join } from "node:path";
+import { readTokenFile } from "../client/credentials.ts";
+import { ConcordError } from "../contract/errors.ts";
+import { variable } from "../text/file-text.ts";
+
+/** The tokens of `concord login`: one file for each endpoint, named after its URL, so no other address ever gets them. */
+export class StoredLogins {
+  readonly folder: string;
+
+  private constructor(folder: string) {
+    this.folder = folder;
+  }
+
+  /** Undefined where there is no home directory, as in many containers. */
+  static of(env: Readonly<Record<string, string | undefined>>): StoredLogins | undefined {
+    const home = variable(env, "HOME", "USERPROFILE") ?? "";
+    const base = [env["XDG_CONFIG_HOME"] ?? "", join(home, ".config")].find((path) => isAbsolute(path));
+    return base === undefined ? undefined : new StoredLogins(join(base, "concord", "logins"));
+  }
+
+  /** The token that was stored for all of these endpoints. @throws ConcordError `CONCORD_FILE_FAILED` */
+  tokenFor(endpoints: readonly string[]): string | undefined {
+    const files = endpoints.map((url) => this.#fileOf(url));
+    if (!files.every((file) => existsSync(file))) return undefined;
+    const [first, ...others] = files.map(readTokenFile);
+    return others.every((token) => token === first) ? first : undefined;
+  }
+
+  /** @throws ConcordError `CONCORD_FILE_FAILED` */
+  store(endpoints: readonly string[], token: string): void {
+    this.#change(() => {
+      mkdirSync(this.folder, { recursive: true, mode: 0o700 });
+      // A command that starts meanwhile reads the old token or the new one, never a part.
+      const draft = join(this.folder, `.${crypto.randomUUID()}`);
+      try {
+        for (const url of endpoints) {
+          writeFileSync(draft, `${token}\n`, { mode: 0o600, flag: "wx", flush: true });
+          renameSync(draft, this.#fileOf(url));
+        }
+      } finally {
+        rmSync(draft, { force: true });
+      }
+    });
+  }
+
+  /** @returns the endpoints that had a token. @throws ConcordError `CONCORD_FILE_FAILED` */
+  remove(endpoints: readonly string[]): readonly string[] {
+    const found = endpoints.filter((url) => existsSync(this.#fileOf(url)));
+    this.#change(() => found.forEach((url) => rmSync(this.#fileOf(url), { force: true })));
+    return found;
+  }
+
+  #fileOf(url: string): string {
+    return join(this.folder, encodeURIComponent(url));
+  }
+
+  #change(change: () => void): void {
+    try {
+      change();
+    } catch (cause) {
+      const message = `Cannot write to "${this.folder}"; XDG_CONFIG_HOME chooses another place`;
+      throw new ConcordError("CONCORD_FILE_FAILED", message, { cause });
+    }
+  }
+}

@@ -1,0 +1,157 @@
+import { readFileSync } from "node:fs";
+import { ConcordError, type ErrorCode } from "../contract/errors.ts";
+import { decodeText } from "../text/file-text.ts";
+
+/** Proves a user. While auth is off the cluster does not need them, so they can be rolled out before it is switched on. */
+export type Credentials =
+  | { readonly token: string }
+  /** Path of a file that contains a token. It may be replaced while the client runs. */
+  | { readonly tokenFile: string }
+  | { readonly user: string; readonly password: string };
+
+/** Logs in at one member. Resolves with undefined if the member asks for no token. */
+export type LogIn = (name: string, password: string) => Promise<string | undefined>;
+
+/** Supplies the token for all connections of one client. */
+export interface TokenSource {
+  /** @throws ConcordError if the login fails. */
+  token(logIn: LogIn): Promise<string | undefined>;
+  /** A member has refused this token: the next call of `token` looks for another. */
+  refused(token: string | undefined): void;
+}
+
+/** How long the content of a token file is used before it is read again. */
+const FILE_FRESH_MS = 1000;
+/** After a wrong password, requests fail without another login for this long. It doubles up to the maximum. */
+const LOGIN_PAUSE_MS = 1000;
+const LOGIN_PAUSE_MAX_MS = 30_000;
+
+/** @throws ConcordError `CONCORD_INVALID_ARGUMENT`, which never shows what was given; `CONCORD_FILE_FAILED` */
+export function tokenSourceOf(credentials: Credentials | undefined): TokenSource | undefined {
+  if (credentials === undefined) return undefined;
+  // JavaScript callers can pass values of any type.
+  const given: Readonly<Record<string, unknown>> = { ...credentials };
+  const count = Object.values(given).filter((value) => value !== undefined).length;
+  const { token, tokenFile, user, password } = given;
+  if (count === 2 && isText(user) && isText(password)) return new PasswordLogin(user, password);
+  if (count === 1 && isText(tokenFile)) return new TokenFile(tokenFile);
+  if (count === 1 && isText(token)) {
+    const fixed = Promise.resolve(tokenIn(token, "credentials.token", "CONCORD_INVALID_ARGUMENT"));
+    return { token: () => fixed, refused: () => undefined };
+  }
+  const expected = "{ token }, { tokenFile } or { user, password }, with strings that are not empty";
+  throw new ConcordError("CONCORD_INVALID_ARGUMENT", `credentials must be one of ${expected}`);
+}
+
+/** Whether a request was refused for who sent it. */
+export function isRefusal(code: ErrorCode): boolean {
+  return code === "CONCORD_PERMISSION_DENIED" || provesNobody(code);
+}
+
+/** Whether the credentials are missing or wrong. Every member would say the same. */
+export function provesNobody(code: ErrorCode): boolean {
+  return code === "CONCORD_CREDENTIALS_MISSING" || code === "CONCORD_TOKEN_INVALID" || code === "CONCORD_LOGIN_FAILED";
+}
+
+export function bearerHeader(token: string | undefined): Readonly<Record<string, string>> {
+  return token === undefined ? {} : { authorization: `Bearer ${token}` };
+}
+
+/** @throws ConcordError `CONCORD_FILE_FAILED` */
+export function readTokenFile(path: string): string {
+  const name = `The token file "${path}"`;
+  let bytes: Uint8Array;
+  try {
+    bytes = readFileSync(path);
+  } catch (cause) {
+    // The usual message would put a token that was mistaken for a path into somebody's log.
+    if (path.startsWith("cnc_"))
+      throw new ConcordError("CONCORD_FILE_FAILED", "A token was given in place of the path of a token file");
+    const reason = (cause as NodeJS.ErrnoException).code ?? "unknown reason";
+    throw new ConcordError("CONCORD_FILE_FAILED", `${name} cannot be read (${reason})`, { cause });
+  }
+  return tokenIn(decodeText(bytes, name), name, "CONCORD_FILE_FAILED");
+}
+
+function tokenIn(text: string, name: string, code: ErrorCode): string {
+  const token = text.trim();
+  if (/^[!-~]+$/.test(token)) return token;
+  const found = token === "" ? "is empty" : "has spaces, several lines or characters outside ASCII";
+  throw new ConcordError(code, `${name} ${found}, expected one token and nothing else`);
+}
+
+function isText(value: unknown): value is string {
+  return typeof value === "string" && value !== "";
+}
+
+class TokenFile implements TokenSource {
+  readonly #path: string;
+  #token: string;
+  #readAt = performance.now();
+
+  constructor(path: string) {
+    this.#path = path;
+    this.#token = readTokenFile(path);
+  }
+
+  token(): Promise<string> {
+    if (performance.now() - this.#readAt >= FILE_FRESH_MS) this.#read();
+    return Promise.resolve(this.#token);
+  }
+
+  refused(): void {
+    this.#read();
+  }
+
+  #read(): void {
+    this.#readAt = performance.now();
+    try {
+      this.#token = readTokenFile(this.#path);
+    } catch {
+      // A file that is being replaced may be empty or missing for a moment, and a pipe can be read only once.
+    }
+  }
+}
+
+class PasswordLogin implements TokenSource {
+  readonly #user: string;
+  readonly #password: string;
+  /** The requests of a connection share a login. Other connections do not wait for it: its member may hang. */
+  readonly #pending = new Map<LogIn, Promise<string | undefined>>();
+  #login: { readonly token: string | undefined } | undefined;
+  #failure: { readonly error: ConcordError; readonly at: number; readonly pauseMs: number } | undefined;
+
+  constructor(user: string, password: string) {
+    this.#user = user;
+    this.#password = password;
+  }
+
+  async token(logIn: LogIn): Promise<string | undefined> {
+    if (this.#login !== undefined) return this.#login.token;
+    const failure = this.#failure;
+    if (failure !== undefined && performance.now() - failure.at < failure.pauseMs) throw failure.error;
+    const pending = this.#pending.get(logIn) ?? this.#logIn(logIn).finally(() => this.#pending.delete(logIn));
+    this.#pending.set(logIn, pending);
+    return pending;
+  }
+
+  refused(token: string | undefined): void {
+    if (this.#login?.token === token) this.#login = undefined;
+  }
+
+  async #logIn(logIn: LogIn): Promise<string | undefined> {
+    try {
+      this.#login = { token: await logIn(this.#user, this.#password) };
+      this.#failure = undefined;
+      return this.#login.token;
+    } catch (cause) {
+      const earlier = this.#failure;
+      // A member that has had enough of a wrong password no longer says that it is wrong.
+      const error = ConcordError.is(cause) && cause.code === "CONCORD_TOO_MANY_LOGINS" ? earlier?.error : cause;
+      if (!ConcordError.is(error) || error.code !== "CONCORD_LOGIN_FAILED") throw cause;
+      const pauseMs = earlier === undefined ? LOGIN_PAUSE_MS : Math.min(2 * earlier.pauseMs, LOGIN_PAUSE_MAX_MS);
+      this.#failure = { error, at: performance.now(), pauseMs };
+      throw error;
+    }
+  }
+}
