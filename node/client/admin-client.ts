@@ -1,6 +1,5 @@
 import { Readable } from "node:stream";
-import type { Static, TSchema } from "typebox";
-import { Value } from "typebox/value";
+import { MachineVersionAnswer } from "../contract/access.ts";
 import {
   AlarmsAnswer,
   HashAnswer,
@@ -13,10 +12,10 @@ import {
 } from "../contract/admin.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { StoreStatus } from "../contract/rest.ts";
+import { AccessClient } from "./access-client.ts";
+import { change, type JsonCaller, jsonCaller, post } from "./admin-call.ts";
 import { HttpConnection, type Call, type CallOptions, type ConnectionOptions } from "./http-connection.ts";
 
-/** Leaves room for the server's own limit of a transfer (10 s) and of a membership change. */
-const CHANGE_TIMEOUT_MS = 15_000;
 /** For the largest store over a slow line. */
 const RESTORE_TIMEOUT_MS = 3_600_000;
 
@@ -35,10 +34,15 @@ const RESTORE_TIMEOUT_MS = 3_600_000;
  * ```
  */
 export class AdminClient {
+  /** Users, roles, tokens, and whether auth is on. */
+  readonly access: AccessClient;
   readonly #connection: HttpConnection;
+  readonly #json: JsonCaller;
 
   constructor(url: string, options: ConnectionOptions = {}) {
     this.#connection = new HttpConnection(url, options);
+    this.#json = jsonCaller(this.#connection);
+    this.access = new AccessClient(this.#json);
   }
 
   get url(): string {
@@ -97,6 +101,11 @@ export class AdminClient {
   /** Hands leadership over. @param to - Raft id; empty: the voter that is furthest. */
   transfer(to = "", options?: CallOptions): Promise<TransferAnswer> {
     return this.#json(TransferAnswer, post("/admin/v1/transfer", { to }), change(options));
+  }
+
+  /** Ends the way back to older releases. `CONCORD_MEMBERS_TOO_OLD` names a member that has to be upgraded first. */
+  raiseVersion(options?: CallOptions): Promise<MachineVersionAnswer> {
+    return this.#json(MachineVersionAnswer, post("/admin/v1/raise-version"), change(options));
   }
 
   alarms(options?: CallOptions): Promise<AlarmsAnswer> {
@@ -168,24 +177,4 @@ export class AdminClient {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
-
-  async #json<T extends TSchema>(schema: T, call: Call, options?: CallOptions): Promise<Static<T>> {
-    const { body } = await this.#connection.call(call, options);
-    let answer: unknown;
-    try {
-      answer = JSON.parse(body.toString("utf8"));
-    } catch {
-      answer = undefined;
-    }
-    if (Value.Check(schema, answer)) return answer;
-    throw new ConcordError("CONCORD_INTERNAL", `${this.url}${call.path} did not answer in the form of the admin door`);
-  }
-}
-
-function post(path: string, body: object = {}): Call {
-  return { method: "POST", path, headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
-}
-
-function change(options: CallOptions | undefined): CallOptions {
-  return { timeoutMs: CHANGE_TIMEOUT_MS, ...options };
 }

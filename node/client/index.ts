@@ -1,7 +1,9 @@
+export type * from "../contract/access.ts";
 export * from "../contract/admin.ts";
 export { type ClientTls, clientTlsFromFiles } from "./client-tls.ts";
 export { connect, Client, type ConnectOptions } from "./connect.ts";
 export * from "./store/index.ts";
+export type { AccessClient, AccessQuestion, ChangeOptions, TokenClient } from "./access-client.ts";
 export { AdminClient } from "./admin-client.ts";
 export { HttpConnection, type Call, type CallOptions, type ConnectionOptions } from "./http-connection.ts";
 export {

@@ -1,6 +1,7 @@
 import { pipeline } from "node:stream/promises";
 import { Readable } from "node:stream";
 import { Type } from "typebox";
+import { MachineVersionAnswer } from "../../contract/access.ts";
 import {
   AddLearnerRequest,
   AlarmsAnswer,
@@ -177,6 +178,19 @@ const transfer = endpoint({
   },
 });
 
+const raiseVersion = endpoint({
+  id: "raiseMachineVersion",
+  method: "POST",
+  path: "/admin/v1/raise-version",
+  summary: "Raises the machine version to the newest one; older releases cannot run the cluster afterwards",
+  answers: [json("The machine version", MachineVersionAnswer)],
+  problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_FOUNDING", "CONCORD_OUTCOME_UNKNOWN", "CONCORD_MEMBERS_TOO_OLD"],
+  async handle(exchange) {
+    const machineVersion = await exchange.services.cluster.raiseVersion(exchange.principal(), TIMEOUT);
+    exchange.send({ machineVersion } satisfies MachineVersionAnswer);
+  },
+});
+
 const alarms = endpoint({
   id: "listAlarms",
   method: "GET",
@@ -252,11 +266,27 @@ const log = endpoint({
   },
 });
 
-/** What an operator needs of a member: for a certificate of the admin role, or, without TLS, this machine. */
+/** What an operator needs of a member. */
 export const ADMIN: EndpointGroup = {
   name: "admin",
-  description: "Cluster administration. Requires a certificate with the admin role or, without TLS, a local connection",
-  endpoints: [status, grant, restore, add, promote, remove, transfer, alarms, disarm, hash, snapshot, log],
+  description:
+    "Cluster administration. Requires the capability `monitor`, `backup` or `operate`. While auth is not on: " +
+    "a certificate with the admin role or, without TLS, a local connection",
+  endpoints: [
+    status,
+    grant,
+    restore,
+    add,
+    promote,
+    remove,
+    transfer,
+    raiseVersion,
+    alarms,
+    disarm,
+    hash,
+    snapshot,
+    log,
+  ],
 };
 
 function memberId(segment: Buffer): string {

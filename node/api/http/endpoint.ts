@@ -1,11 +1,12 @@
 import { type Static, type TSchema, Type } from "typebox";
 import type { MemberStatus } from "../../contract/admin.ts";
-import type { ErrorCode } from "../../contract/errors.ts";
+import type { ConcordError, ErrorCode } from "../../contract/errors.ts";
 import type { Health } from "../../contract/health/health.ts";
 import { jsonBytesMax, requestTooLarge } from "../../contract/rest-limits.ts";
 import type { Configuration } from "../../config/configuration.ts";
 import type { NodeInfo } from "../../runtime/node-api.ts";
 import type { Exchange } from "./exchange.ts";
+import { readJson, readSecretJson } from "./json-body.ts";
 
 /**
  * One thing that can be done over HTTP: where it is, what it takes and gives, and who does it. The router knows endpoints
@@ -23,6 +24,8 @@ export interface Endpoint {
   readonly description?: string;
   /** The response stays open until either side closes it. */
   readonly isStream?: boolean;
+  /** While auth is on. @default true, unless its group is public */
+  readonly needsCredentials?: boolean;
   readonly parameters: Readonly<Record<string, PathParameter>>;
   readonly query: Query;
   /** Names of what it looks at among REQUEST_HEADERS. */
@@ -121,6 +124,7 @@ interface Definition<P extends string, Q extends Query, Body> {
   readonly summary: string;
   readonly description?: string;
   readonly isStream?: boolean;
+  readonly needsCredentials?: boolean;
   readonly parameters?: Readonly<Record<PathNames<P>, PathParameter>>;
   readonly query?: Q;
   readonly headers?: readonly RequestHeader[];
@@ -153,13 +157,18 @@ export function jsonBody<S extends TSchema>(schema: S, size: "small" | "value" =
   return {
     contentType: "application/json",
     schema,
-    read: (exchange, { configuration: { maxRequestBytes } }) =>
-      size === "small"
-        ? exchange.json(schema)
-        : exchange.json(schema, jsonBytesMax(maxRequestBytes), () =>
-            requestTooLarge("What the request holds", maxRequestBytes),
-          ),
+    async read(exchange, { configuration: { maxRequestBytes } }) {
+      const tooLarge = (): ConcordError => requestTooLarge("What the request holds", maxRequestBytes);
+      const body =
+        size === "small" ? exchange.jsonBytes() : exchange.jsonBytes(jsonBytesMax(maxRequestBytes), tooLarge);
+      return readJson(schema, await body);
+    },
   };
+}
+
+/** Of small JSON with a password in it. */
+export function secretBody<S extends TSchema>(schema: S): BodyForm<Static<S>> {
+  return { ...jsonBody(schema), read: async (exchange) => readSecretJson(schema, await exchange.jsonBytes()) };
 }
 
 export const BYTES: TSchema = Type.Unsafe<Uint8Array>({ description: "Raw bytes" });
@@ -192,11 +201,11 @@ export const REQUEST_HEADERS: Readonly<Record<RequestHeader, HeaderDescription>>
     schema: Type.String({ minLength: 1, maxLength: 255 }),
   },
   "If-Match": {
-    description: "Applies the write only if the key has this mod revision; `*`: only if the key exists",
+    description: "Applies the write only if the key or object has this ETag; `*`: only if it exists",
     schema: Type.String({ pattern: '^("[1-9][0-9]{0,14}"|\\*)$' }),
   },
   "If-None-Match": {
-    description: "`*`: applies the write only if the key does not exist",
+    description: "`*`: applies the write only if the key or object does not exist",
     schema: Type.Literal("*"),
   },
   "Last-Event-ID": {
@@ -208,7 +217,10 @@ export const REQUEST_HEADERS: Readonly<Record<RequestHeader, HeaderDescription>>
 export type AnswerHeader = keyof typeof ANSWER_HEADERS;
 
 export const ANSWER_HEADERS = {
-  ETag: { description: "The row's mod revision in quotes", schema: Type.String({ pattern: '^"[0-9]+"$' }) },
+  ETag: {
+    description: "In quotes: the mod revision of a row, or the epoch of a user, role or token",
+    schema: Type.String({ pattern: '^"[0-9]+"$' }),
+  },
   "Concord-Revision": {
     description: "Revision of the store after the write, or at the time of the read",
     schema: Type.Integer({ minimum: 0 }),
@@ -258,6 +270,13 @@ export const PROBLEMS_OF_CLUSTER = [
   "CONCORD_STOPPED",
   "CONCORD_UNHEALTHY",
   "CONCORD_TIMEOUT",
+] as const satisfies readonly ErrorCode[];
+
+/** Of an endpoint that needs credentials. A member asks the cluster before it refuses any. */
+export const PROBLEMS_OF_CREDENTIALS = [
+  ...PROBLEMS_OF_CLUSTER,
+  "CONCORD_CREDENTIALS_MISSING",
+  "CONCORD_TOKEN_INVALID",
 ] as const satisfies readonly ErrorCode[];
 
 /** Of reads of keys. */

@@ -1,3 +1,5 @@
+import { ACCOUNT } from "./access/account.ts";
+import { ACCESS } from "./access/auth.ts";
 import { ADMIN } from "./admin.ts";
 import { BULK } from "./bulk.ts";
 import { ELECTION } from "./election.ts";
@@ -27,7 +29,9 @@ export const ENDPOINT_GROUPS: readonly EndpointGroup[] = [
   WATCH,
   SESSION,
   STATUS,
+  ACCOUNT,
   ADMIN,
+  ACCESS,
   PROBES,
   DOCUMENTS,
 ];

@@ -1,5 +1,4 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Static, TSchema } from "typebox";
 import { ConcordError } from "../../contract/errors.ts";
 import type { SessionReply, SessionWrite } from "../../contract/wire/types.ts";
 import type { Freshness } from "../../runtime/node-api.ts";
@@ -9,7 +8,6 @@ import type { Services } from "../../service/services.ts";
 import type { Reply } from "../../machine/commands.ts";
 import { checkSize } from "../calls.ts";
 import { presentedToken } from "../presented-token.ts";
-import { readJson } from "./json-body.ts";
 import { requestFacts } from "./own-page.ts";
 
 export const URL_BYTES_MAX = 8192;
@@ -178,16 +176,11 @@ export class Exchange {
     return Buffer.concat(chunks, length);
   }
 
-  /** A JSON body of the given form. Other content types are refused, so that no web page can send one unasked. */
-  async json<T extends TSchema>(
-    schema: T,
-    bytesMax = JSON_BODY_BYTES_MAX,
-    tooLarge?: () => ConcordError,
-  ): Promise<Static<T>> {
+  /** The bytes of a JSON body. Other content types are refused, so that no web page can send one unasked. */
+  async jsonBytes(bytesMax = JSON_BODY_BYTES_MAX, tooLarge?: () => ConcordError): Promise<Buffer> {
     const type = (this.request.headers["content-type"] ?? "").split(";", 1)[0]?.trim().toLowerCase();
     if (type !== "application/json") throw unsupported("The content type must be application/json");
-    const body = await this.body(bytesMax, tooLarge);
-    return readJson(schema, body);
+    return this.body(bytesMax, tooLarge);
   }
 
   send(body: object, headers: Readonly<Record<string, string>> = {}): void {

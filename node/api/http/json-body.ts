@@ -16,13 +16,31 @@ const UTF8_MARK = Buffer.from("\ufeff");
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` that names the place, what stands there, and what was expected.
  */
 export function readJson<T extends TSchema>(schema: T, body: Buffer): Static<T> {
+  return checked(schema, parseJson(textOf(body), "The body", "CONCORD_INVALID_ARGUMENT"), shown);
+}
+
+/** The same for a body with a password. It may stand in the wrong place, so a failure repeats no value at all. */
+export function readSecretJson<T extends TSchema>(schema: T, body: Buffer): Static<T> {
+  const text = textOf(body);
+  let parsed: unknown;
+  try {
+    parsed = JSON.parse(text);
+  } catch {
+    throw badRequest("The body is not JSON");
+  }
+  return checked(schema, parsed, (value) => (typeof value === "object" ? shown(value) : `a ${typeof value}`));
+}
+
+function textOf(body: Buffer): string {
   const text = utf8Of(body);
-  if (isNestedDeeper(text, JSON_NESTING_MAX))
-    throw badRequest(`The body is nested too deep, at most ${JSON_NESTING_MAX} levels are allowed`);
-  const parsed = parseJson(text, "The body", "CONCORD_INVALID_ARGUMENT");
+  if (!isNestedDeeper(text, JSON_NESTING_MAX)) return text;
+  throw badRequest(`The body is nested too deep, at most ${JSON_NESTING_MAX} levels are allowed`);
+}
+
+function checked<T extends TSchema>(schema: T, parsed: unknown, show: typeof shown): Static<T> {
   if (Value.Check(schema, parsed)) return parsed;
   const [first] = Value.Errors(schema, parsed);
-  throw badRequest(`The body is not as expected${first === undefined ? "" : `: ${sentenceOf(first, parsed)}`}`);
+  throw badRequest(`The body is not as expected${first === undefined ? "" : `: ${sentenceOf(first, parsed, show)}`}`);
 }
 
 /** JSON between programs is UTF-8 without a mark (RFC 8259): whatever reads it on the way is to see the same. */
@@ -39,14 +57,14 @@ function utf8Of(body: Buffer): string {
 
 type Mismatch = ReturnType<typeof Value.Errors>[number];
 
-function sentenceOf(error: Mismatch, body: unknown): string {
+function sentenceOf(error: Mismatch, body: unknown, show: typeof shown): string {
   const { instancePath: path, message } = error;
   const value = path
     .split("/")
     .slice(1)
     .map((part) => part.replaceAll("~1", "/").replaceAll("~0", "~"))
     .reduce((parent, name) => (parent as Readonly<Record<string, unknown>> | undefined)?.[name], body);
-  const is = `${path === "" ? "it" : path} is ${shown(value)}`;
+  const is = `${path === "" ? "it" : path} is ${show(value)}`;
   switch (error.keyword) {
     case "boolean":
       return `there is no ${path}`;

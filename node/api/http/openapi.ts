@@ -1,5 +1,6 @@
 import { STATUS_CODES } from "node:http";
 import type { TSchema } from "typebox";
+import * as access from "../../contract/access.ts";
 import * as admin from "../../contract/admin.ts";
 import { ERROR_TABLE, type ErrorCode } from "../../contract/errors.ts";
 import * as rest from "../../contract/rest.ts";
@@ -11,6 +12,7 @@ import {
   type EndpointGroup,
   PROBLEMS_OF_ALL,
   PROBLEMS_OF_BODIES,
+  PROBLEMS_OF_CREDENTIALS,
   REQUEST_HEADERS,
 } from "./endpoint.ts";
 import { Problem } from "./problem.ts";
@@ -46,8 +48,8 @@ export function openApiDocument(groups: readonly EndpointGroup[], version: strin
       license: { name: "Apache-2.0", identifier: "Apache-2.0" },
     },
     servers: [{ url: "/", description: "The member that serves this request" }],
-    // A certificate where the client address asks for one.
-    security: [{ certificate: [] }, {}],
+    // The empty one: while auth is not on.
+    security: [{ bearer: [] }, { apiKey: [] }, { certificate: [] }, {}],
     tags: groups.map(({ name, description }) => ({ name, description })),
     paths,
     components: {
@@ -55,6 +57,8 @@ export function openApiDocument(groups: readonly EndpointGroup[], version: strin
       responses: components.responses(),
       headers: Object.fromEntries(Object.entries(ANSWER_HEADERS).map(([name, header]) => [name, headerObject(header)])),
       securitySchemes: {
+        bearer: { type: "http", scheme: "bearer", description: "An API token, or the token of a login" },
+        apiKey: { type: "apiKey", in: "header", name: "X-API-Key", description: "The same tokens as with bearer" },
         certificate: { type: "mutualTLS", description: "A certificate signed by the client certificate authority" },
       },
     },
@@ -81,12 +85,13 @@ function operationObject(endpoint: Endpoint, group: EndpointGroup, components: C
     schema: components.refer(schema),
   }));
   const headers = endpoint.headers.map((name) => ({ name, in: "header", ...headerObject(REQUEST_HEADERS[name]) }));
-  const { body } = endpoint;
+  const { body, needsCredentials = group.isPublic !== true } = endpoint;
   return {
     operationId: endpoint.id,
     tags: [group.name],
     summary: endpoint.summary,
     ...(endpoint.description === undefined ? {} : { description: endpoint.description }),
+    ...(needsCredentials ? {} : { security: [{ certificate: [] }, {}] }),
     ...(query.length + headers.length === 0 ? {} : { parameters: [...query, ...headers] }),
     ...(body === undefined
       ? {}
@@ -97,7 +102,7 @@ function operationObject(endpoint: Endpoint, group: EndpointGroup, components: C
       ...Object.fromEntries(
         endpoint.answers.map((answer) => [String(answer.status ?? 200), answerObject(answer, components)]),
       ),
-      ...problemResponses(endpoint, components),
+      ...problemResponses(endpoint, needsCredentials, components),
     },
   };
 }
@@ -126,10 +131,15 @@ function answerObject({ description, content, headers = [], messages }: Answer, 
 }
 
 /** One response for each status, with the codes that it may have here. */
-function problemResponses({ body, problems }: Endpoint, components: Components): Record<string, Json> {
+function problemResponses(
+  { body, problems }: Endpoint,
+  needsCredentials: boolean,
+  components: Components,
+): Record<string, Json> {
   const codes = new Set<ErrorCode>([
     ...PROBLEMS_OF_ALL,
     ...(body === undefined ? [] : PROBLEMS_OF_BODIES),
+    ...(needsCredentials ? PROBLEMS_OF_CREDENTIALS : []),
     ...problems,
   ]);
   const byStatus = new Map<number, ErrorCode[]>();
@@ -154,7 +164,7 @@ class Components {
   readonly #responses = new Map<string, Json>();
 
   constructor() {
-    for (const [name, value] of Object.entries({ ...rest, ...admin, Problem })) {
+    for (const [name, value] of Object.entries({ ...rest, ...admin, ...access, Problem })) {
       // A schema with definitions of its own brings the names along.
       if (typeof value === "object" && !("$defs" in value)) this.#names.set(JSON.stringify(value), name);
     }

@@ -60,8 +60,19 @@ export function sendProblem(response: ServerResponse, error: unknown): void {
     "content-length": Buffer.byteLength(body),
     "cache-control": "no-store",
     "x-content-type-options": "nosniff",
-    ...(problem.retryable ? { "retry-after": "1" } : {}),
-    ...(problem.status === 401 ? { "www-authenticate": 'mTLS realm="concord"' } : {}),
+    ...(problem.retryable ? { "retry-after": String(retryAfterSeconds(error)) } : {}),
+    ...(problem.status === 401 ? { "www-authenticate": challengeOf(problem.code) } : {}),
   });
   response.end(body);
+}
+
+function retryAfterSeconds(error: unknown): number {
+  const seconds = ConcordError.is(error) ? error.details["retryAfterSeconds"] : undefined;
+  return typeof seconds === "number" ? seconds : 1;
+}
+
+/** RFC 6750, section 3. No token helps where the listener demands a certificate. */
+function challengeOf(code: ErrorCode): string {
+  if (code === "CONCORD_UNAUTHENTICATED") return 'mTLS realm="concord"';
+  return `Bearer realm="concord"${code === "CONCORD_TOKEN_INVALID" ? ', error="invalid_token"' : ""}`;
 }

@@ -1,0 +1,73 @@
+import { Type } from "typebox";
+import { Caller, LoginAnswer, LoginRequest, PasswordRequest } from "../../../contract/access.ts";
+import { CAPABILITIES, type Capability } from "../../../machine/access/objects.ts";
+import { limitedRoleOf, refusalWithoutUsers } from "../../../service/access/without-users.ts";
+import { endpoint, type EndpointGroup, json, PROBLEMS_OF_CLUSTER, secretBody } from "../endpoint.ts";
+import { CHANGE_TIMEOUT, expiry, PROBLEMS_OF_CHANGES } from "./objects.ts";
+import { permissionsJson } from "./roles.ts";
+import { OWN_TOKEN_ENDPOINTS } from "./tokens.ts";
+
+const PROBLEMS_OF_PASSWORDS = ["CONCORD_LOGIN_FAILED", "CONCORD_TOO_MANY_LOGINS"] as const;
+
+const login = endpoint({
+  id: "logIn",
+  method: "POST",
+  path: "/api/v1/login",
+  needsCredentials: false,
+  summary: "Exchanges a name and a password for a token that is valid for 12 hours",
+  description: "An API token is accepted as the password of its user, and is returned as it is.",
+  body: secretBody(LoginRequest),
+  answers: [json("The token", LoginAnswer)],
+  problems: [...PROBLEMS_OF_CLUSTER, ...PROBLEMS_OF_PASSWORDS, "CONCORD_AUTH_NOT_ENABLED"],
+  async handle(exchange, { body }) {
+    const { name, password } = await body();
+    const issued = await exchange.services.logins.login(exchange.principal(), name, password);
+    exchange.send({ token: issued.token, ...expiry(issued) } satisfies LoginAnswer);
+  },
+});
+
+const me = endpoint({
+  id: "getCaller",
+  method: "GET",
+  path: "/api/v1/me",
+  summary: "Returns the caller's user, and the rights that its credential gives while auth is on",
+  answers: [json("The caller", Caller)],
+  async handle(exchange) {
+    const principal = exchange.principal();
+    const { actor, user, rights } = await exchange.services.access.self(principal);
+    const { access } = exchange.services.authority;
+    const roles = rights?.roles.map(({ name }) => name) ?? [];
+    const isByCertificate = (type: Capability): boolean =>
+      limitedRoleOf(principal) !== undefined && refusalWithoutUsers(principal, [{ type }]) === undefined;
+    exchange.send({
+      auth: access.mode,
+      ...(user === undefined ? {} : { user: user.name }),
+      ...(actor?.kind === "token" ? { tokenId: actor.id } : {}),
+      roles,
+      permissions: roles.flatMap((name) => permissionsJson(name, access.get("role", name)?.permissions)),
+      capabilities: CAPABILITIES.filter((capability) => rights?.has(capability) ?? isByCertificate(capability)),
+    } satisfies Caller);
+  },
+});
+
+const changePassword = endpoint({
+  id: "changeOwnPassword",
+  method: "PUT",
+  path: "/api/v1/me/password",
+  summary: "Changes the caller's password, which ends all of its logins",
+  body: secretBody(PasswordRequest),
+  answers: [json("Changed", Type.Object({}))],
+  problems: [...PROBLEMS_OF_CHANGES, ...PROBLEMS_OF_PASSWORDS],
+  async handle(exchange, { body }) {
+    const { currentPassword, password } = await body();
+    await exchange.services.access.changeOwnPassword(exchange.principal(), currentPassword, password, CHANGE_TIMEOUT);
+    exchange.send({});
+  },
+});
+
+export const ACCOUNT: EndpointGroup = {
+  name: "account",
+  description:
+    "Logging in, and the caller's own user. Changes require a login with a password; an API token may only revoke itself",
+  endpoints: [login, me, changePassword, ...OWN_TOKEN_ENDPOINTS],
+};

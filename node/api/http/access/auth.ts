@@ -1,0 +1,134 @@
+import { AuthRequest, AuthStatus, CanAnswer, ObservationsAnswer } from "../../../contract/access.ts";
+import { ConcordError } from "../../../contract/errors.ts";
+import { CAPABILITIES, type Capability, ROOT, type Verb, VERBS } from "../../../machine/access/objects.ts";
+import type { Rights, RoleRights } from "../../../machine/access/rights.ts";
+import { type AccessView, isExpired } from "../../../machine/access/table.ts";
+import type { KeyRange } from "../../../machine/commands.ts";
+import { compareBytes, isOpenEnd, isSingleKey } from "../../../machine/key-range.ts";
+import { authSetting, existing, putting } from "../../../service/access/changes.ts";
+import type { Plan } from "../../../service/access/service.ts";
+import type { Principal } from "../../../service/principal.ts";
+import { endpoint, type EndpointGroup, json, jsonBody, PROBLEMS_OF_CLUSTER, type QueryValues } from "../endpoint.ts";
+import { badRequest } from "../exchange.ts";
+import { choice } from "../parameters.ts";
+import { queriedRange, RANGE_QUERY } from "../range-query.ts";
+import { CHANGE_TIMEOUT, nameQuery, PROBLEMS_OF_CHANGES, timeText } from "./objects.ts";
+import { ROLE_ENDPOINTS } from "./roles.ts";
+import { TOKEN_ENDPOINTS } from "./tokens.ts";
+import { orSelf, USER_ENDPOINTS } from "./users.ts";
+
+const status = endpoint({
+  id: "getAuth",
+  method: "GET",
+  path: "/admin/v1/auth",
+  needsCredentials: false,
+  summary: "Returns whether auth is off, observed or on; requires no credentials",
+  answers: [json("The mode", AuthStatus)],
+  problems: PROBLEMS_OF_CLUSTER,
+  async handle(exchange) {
+    const { mode } = await exchange.services.access.status();
+    exchange.send({ mode } satisfies AuthStatus);
+  },
+});
+
+const set = endpoint({
+  id: "setAuth",
+  method: "PUT",
+  path: "/admin/v1/auth",
+  summary: "Turns auth on or off, or observes what it would refuse; requires the role root",
+  body: jsonBody(AuthRequest),
+  answers: [json("The mode", AuthStatus)],
+  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ROOT_USER_MISSING", "CONCORD_ROOT_ROLE_MISSING", "CONCORD_ROOT_REQUIRED"],
+  async handle(exchange, { body }) {
+    const { mode, force = false } = await body();
+    const principal = exchange.principal();
+    const plan: Plan = (access) => {
+      if (access.mode === mode) return undefined;
+      if (mode === "on" && !force && wouldLockOut(access, principal))
+        throw new ConcordError("CONCORD_ROOT_REQUIRED", LOCKOUT);
+      return putting(authSetting(mode));
+    };
+    await exchange.services.access.change(principal, plan, CHANGE_TIMEOUT);
+    exchange.send({ mode } satisfies AuthStatus);
+  },
+});
+
+const observations = endpoint({
+  id: "listObservations",
+  method: "GET",
+  path: "/admin/v1/auth/observations",
+  summary: "Lists what this member would have refused while auth was observed, the most recent first",
+  description: "Each member remembers its own requests, until it restarts.",
+  answers: [json("The observations", ObservationsAnswer)],
+  async handle(exchange) {
+    const seen = await exchange.services.access.observations(exchange.principal());
+    exchange.send({ observations: seen.map(({ lastMs, ...kind }) => ({ ...kind, lastAt: timeText(lastMs) })) });
+  },
+});
+
+const can = endpoint({
+  id: "checkAccess",
+  method: "GET",
+  path: "/admin/v1/can",
+  summary:
+    "Tells whether a user may do something while auth is on, and by which roles; every user may ask about itself",
+  query: {
+    user: { ...nameQuery("Name of the user"), required: true },
+    action: {
+      ...choice<Verb | Capability>("A verb, which needs keys, or a capability", [...VERBS, ...CAPABILITIES]),
+      required: true,
+    },
+    ...RANGE_QUERY,
+  },
+  answers: [json("The decision", CanAnswer)],
+  problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_USER_NOT_FOUND"],
+  async handle(exchange, { query: { user, action, ...keys } }) {
+    if (user === undefined || action === undefined) throw badRequest("Expected a user and an action");
+    const allowing = rolesAllowing(action, keys);
+    const decide = (access: AccessView): CanAnswer => {
+      const { disabled } = existing(access, "user", user);
+      // A certificate has all the roles of its user.
+      const rights = access.rightsOf({ kind: "certificate", user }, Date.now());
+      const roles = rights === undefined ? [] : allowing(rights).map(({ name }) => name);
+      return { allowed: roles.length > 0, roles, disabled };
+    };
+    exchange.send(await exchange.services.access.read(exchange.principal(), decide, orSelf(user)));
+  },
+});
+
+export const ACCESS: EndpointGroup = {
+  name: "access",
+  description: "Users, roles and API tokens. Requires the capability `access`, and every right that a change concerns",
+  endpoints: [...USER_ENDPOINTS, ...ROLE_ENDPOINTS, ...TOKEN_ENDPOINTS, status, set, observations, can],
+};
+
+const LOCKOUT =
+  "Root has neither a password nor a token, so turning auth on would lock it out. Give it one (concord user passwd root), " +
+  "or use force if it has a client certificate";
+
+/** Of certificates only the caller's is known. A root that does not exist is refused by `apply`. */
+function wouldLockOut(access: AccessView, principal: Principal): boolean {
+  if (principal.kind === "admin" || (principal.kind === "client" && principal.name === ROOT)) return false;
+  if (access.get("user", ROOT)?.passwordHash !== "") return false;
+  return !access.tokensOf(ROOT).some((token) => !isExpired(token, Date.now()) && (token.roles?.includes(ROOT) ?? true));
+}
+
+function rolesAllowing(
+  action: Verb | Capability,
+  keys: QueryValues<typeof RANGE_QUERY>,
+): (rights: Rights) => readonly RoleRights[] {
+  if (action === "read" || action === "write" || action === "delete") {
+    const range = queriedRange(keys);
+    if (!reaches(range, range.key)) throw badRequest("The range ends before it begins");
+    const overlaps = (other: KeyRange): boolean => reaches(range, other.key) && reaches(other, range.key);
+    return (rights) => (rights.covers(action, range) ? rights.roles.filter((role) => role[action].some(overlaps)) : []);
+  }
+  if (Object.keys(keys).length > 0) throw badRequest(`The capability ${action} concerns no keys`);
+  return ({ roles }) => roles.filter(({ capabilities }) => capabilities.includes(action));
+}
+
+/** Whether the range does not end before the key. */
+function reaches(range: KeyRange, key: Uint8Array): boolean {
+  if (isSingleKey(range)) return compareBytes(key, range.key) <= 0;
+  return isOpenEnd(range.rangeEnd) || compareBytes(key, range.rangeEnd) < 0;
+}

@@ -1,0 +1,131 @@
+import { permittedKeys } from "../../../client/permitted-keys.ts";
+import { prefixRange } from "../../../client/store/prefix-range.ts";
+import { type Permission as PermissionJson, RoleInfo, RolePage, RoleRequest } from "../../../contract/access.ts";
+import {
+  CAPABILITIES,
+  type Permission,
+  type Role,
+  ROOT,
+  type StoredOf,
+  VERBS,
+} from "../../../machine/access/objects.ts";
+import { ALL_KEYS } from "../../../machine/access/rights.ts";
+import { deleting, existing, putting } from "../../../service/access/changes.ts";
+import { type Endpoint, endpoint, json, jsonBody, PROBLEMS_OF_CLUSTER } from "../endpoint.ts";
+import { badRequest } from "../exchange.ts";
+import { bytesOf, NO_BYTES } from "../row.ts";
+import {
+  asStored,
+  changed,
+  checkConditions,
+  NAME_PARAMETER,
+  nameOf,
+  PAGE_QUERY,
+  pageOf,
+  PROBLEMS_OF_CHANGES,
+  sendObject,
+} from "./objects.ts";
+
+const AT_NAME = { path: "/admin/v1/roles/{name}", parameters: { name: NAME_PARAMETER } } as const;
+
+const list = endpoint({
+  id: "listRoles",
+  method: "GET",
+  path: "/admin/v1/roles",
+  summary: "Lists roles by name",
+  query: PAGE_QUERY,
+  answers: [json("A page of roles", RolePage)],
+  problems: PROBLEMS_OF_CLUSTER,
+  async handle(exchange, { query }) {
+    const roles = await exchange.services.access.read(exchange.principal(), (access) => access.all("role"));
+    exchange.send(pageOf(roles, query, roleInfo));
+  },
+});
+
+const get = endpoint({
+  id: "getRole",
+  method: "GET",
+  ...AT_NAME,
+  summary: "Returns a role; every user may read its own roles",
+  answers: [json("The role", RoleInfo, ["ETag"])],
+  problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_ROLE_NOT_FOUND"],
+  async handle(exchange, { path }) {
+    const name = nameOf(path.name);
+    const role = await exchange.services.access.read(exchange.principal(), (access) => existing(access, "role", name), {
+      isOwn: (self) => self?.roles.includes(name) === true,
+    });
+    sendObject(exchange, roleInfo(role));
+  },
+});
+
+const put = endpoint({
+  id: "putRole",
+  method: "PUT",
+  ...AT_NAME,
+  summary: "Creates or replaces a role",
+  description: "The role `root` has all rights, whatever is stored for it.",
+  headers: ["If-Match", "If-None-Match"],
+  body: jsonBody(RoleRequest, "value"),
+  answers: [json("The role", RoleInfo, ["ETag"])],
+  problems: PROBLEMS_OF_CHANGES,
+  async handle(exchange, { path, body }) {
+    const { permissions = [], capabilities = [] } = await body();
+    const role: Role = {
+      kind: "role",
+      name: nameOf(path.name),
+      permissions: permissions.map((permission, at) => permissionOf(`/permissions/${at}`, permission)),
+      capabilities: CAPABILITIES.filter((capability) => capabilities.includes(capability)),
+    };
+    const stored = await changed(exchange, (access) => {
+      checkConditions(exchange, "role", access.get("role", role.name));
+      return { change: putting(role), answer: asStored(access, role) };
+    });
+    sendObject(exchange, roleInfo(stored));
+  },
+});
+
+const remove = endpoint({
+  id: "deleteRole",
+  method: "DELETE",
+  ...AT_NAME,
+  summary: "Deletes a role, and takes it from its users",
+  headers: ["If-Match"],
+  answers: [json("The role as it was", RoleInfo)],
+  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ROLE_NOT_FOUND", "CONCORD_ROOT_REQUIRED"],
+  async handle(exchange, { path }) {
+    const deleted = await changed(exchange, (access) => {
+      const role = existing(access, "role", nameOf(path.name));
+      checkConditions(exchange, "role", role);
+      return { change: deleting(role), answer: role };
+    });
+    exchange.send(roleInfo(deleted));
+  },
+});
+
+export const ROLE_ENDPOINTS: readonly Endpoint[] = [list, get, put, remove];
+
+/** What a role allows: for root that is everything, stored or not. */
+export function permissionsJson(name: string, stored: readonly Permission[] = []): PermissionJson[] {
+  const permissions = name === ROOT ? [{ verbs: VERBS, ...ALL_KEYS }] : stored;
+  return permissions.map(({ verbs, ...range }) => ({ verbs: [...verbs], ...permittedKeys(range) }));
+}
+
+function roleInfo({ name, permissions, capabilities, epoch }: StoredOf<"role">): RoleInfo {
+  return {
+    name,
+    permissions: permissionsJson(name, permissions),
+    capabilities: [...(name === ROOT ? CAPABILITIES : capabilities)],
+    epoch,
+  };
+}
+
+/** Unlike in a read, a forgotten key never means all keys, and keys may be as long as etcd's clients make them. */
+function permissionOf(where: string, given: PermissionJson): Permission {
+  const verbs = VERBS.filter((verb) => given.verbs.includes(verb));
+  const key = bytesOf(where, "key", given);
+  const rangeEnd = bytesOf(where, "rangeEnd", given);
+  if (key === undefined) throw badRequest(`${where}: expected key or keyText`);
+  if (given.prefix !== true) return { verbs, key, rangeEnd: rangeEnd ?? NO_BYTES };
+  if (rangeEnd !== undefined) throw badRequest(`${where}: prefix and rangeEnd exclude each other`);
+  return { verbs, ...prefixRange(key) };
+}

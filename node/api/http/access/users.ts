@@ -1,0 +1,133 @@
+import { UserInfo, UserPage, UserRequest } from "../../../contract/access.ts";
+import type { StoredOf } from "../../../machine/access/objects.ts";
+import { deleting, existing, loggedOut, newUser, putting } from "../../../service/access/changes.ts";
+import type { AccessOptions } from "../../../service/access/service.ts";
+import { type Endpoint, endpoint, json, PROBLEMS_OF_CLUSTER, secretBody } from "../endpoint.ts";
+import {
+  asStored,
+  changed,
+  checkConditions,
+  NAME_PARAMETER,
+  nameOf,
+  PAGE_QUERY,
+  pageOf,
+  PROBLEMS_OF_CHANGES,
+  sendObject,
+} from "./objects.ts";
+
+const AT_NAME = { path: "/admin/v1/users/{name}", parameters: { name: NAME_PARAMETER } } as const;
+
+const list = endpoint({
+  id: "listUsers",
+  method: "GET",
+  path: "/admin/v1/users",
+  summary: "Lists users by name",
+  query: PAGE_QUERY,
+  answers: [json("A page of users", UserPage)],
+  problems: PROBLEMS_OF_CLUSTER,
+  async handle(exchange, { query }) {
+    const users = await exchange.services.access.read(exchange.principal(), (access) => access.all("user"));
+    exchange.send(pageOf(users, query, userInfo));
+  },
+});
+
+const get = endpoint({
+  id: "getUser",
+  method: "GET",
+  ...AT_NAME,
+  summary: "Returns a user; every user may read itself",
+  answers: [json("The user", UserInfo, ["ETag"])],
+  problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_USER_NOT_FOUND"],
+  async handle(exchange, { path }) {
+    const name = nameOf(path.name);
+    const user = await exchange.services.access.read(
+      exchange.principal(),
+      (access) => existing(access, "user", name),
+      orSelf(name),
+    );
+    sendObject(exchange, userInfo(user));
+  },
+});
+
+const put = endpoint({
+  id: "putUser",
+  method: "PUT",
+  ...AT_NAME,
+  summary: "Creates or replaces a user",
+  description: "A new password, and disabling the user, end all of its logins.",
+  headers: ["If-Match", "If-None-Match"],
+  body: secretBody(UserRequest),
+  answers: [json("The user", UserInfo, ["ETag"])],
+  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ROLE_NOT_FOUND", "CONCORD_ROOT_REQUIRED", "CONCORD_TOO_MANY_LOGINS"],
+  async handle(exchange, { path, body }) {
+    const name = nameOf(path.name);
+    const { roles, password, disabled = false, requestsPerSecond = 0 } = await body();
+    const passwordHash =
+      typeof password === "string" ? await exchange.services.access.hashPassword(exchange.principal(), password) : "";
+    const given = {
+      roles: [...new Set(roles)].sort(),
+      disabled,
+      requestsPerSecond,
+      ...(password === undefined ? {} : { passwordHash }),
+    };
+    const stored = await changed(exchange, (access) => {
+      const old = access.get("user", name);
+      checkConditions(exchange, "user", old);
+      const user = { ...(old ?? newUser(name)), ...given };
+      return { change: putting(user), answer: asStored(access, user) };
+    });
+    sendObject(exchange, userInfo(stored));
+  },
+});
+
+const remove = endpoint({
+  id: "deleteUser",
+  method: "DELETE",
+  ...AT_NAME,
+  summary: "Deletes a user and its tokens",
+  headers: ["If-Match"],
+  answers: [json("The user as it was", UserInfo)],
+  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_USER_NOT_FOUND", "CONCORD_ROOT_REQUIRED"],
+  async handle(exchange, { path }) {
+    const deleted = await changed(exchange, (access) => {
+      const user = existing(access, "user", nameOf(path.name));
+      checkConditions(exchange, "user", user);
+      return { change: deleting(user), answer: user };
+    });
+    exchange.send(userInfo(deleted));
+  },
+});
+
+const logout = endpoint({
+  id: "logOutUser",
+  method: "POST",
+  path: "/admin/v1/users/{name}/logout",
+  parameters: { name: NAME_PARAMETER },
+  summary: "Ends all logins of a user; its API tokens stay valid",
+  description: "Users who logged in with their password may do this for themselves.",
+  answers: [json("The user", UserInfo, ["ETag"])],
+  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_USER_NOT_FOUND"],
+  async handle(exchange, { path }) {
+    const name = nameOf(path.name);
+    const stored = await changed(
+      exchange,
+      (access) => {
+        const user = loggedOut(existing(access, "user", name));
+        return { change: putting(user), answer: asStored(access, user) };
+      },
+      orSelf(name),
+    );
+    sendObject(exchange, userInfo(stored));
+  },
+});
+
+export const USER_ENDPOINTS: readonly Endpoint[] = [list, get, put, remove, logout];
+
+/** The user of this name needs no capability for the request. */
+export function orSelf(name: string): AccessOptions {
+  return { isOwn: (self) => self?.name === name };
+}
+
+function userInfo({ name, roles, passwordHash, disabled, requestsPerSecond, epoch }: StoredOf<"user">): UserInfo {
+  return { name, roles: [...roles], hasPassword: passwordHash !== "", disabled, requestsPerSecond, epoch };
+}

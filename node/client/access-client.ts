@@ -1,0 +1,201 @@
+import { Type } from "typebox";
+import {
+  type AuthRequest,
+  AuthStatus,
+  Caller,
+  CanAnswer,
+  type Capability,
+  CreatedToken,
+  type Observation,
+  ObservationsAnswer,
+  type PasswordRequest,
+  RoleInfo,
+  RolePage,
+  type RoleRequest,
+  type RotateRequest,
+  TokenInfo,
+  TokenPage,
+  type TokenRequest,
+  UserInfo,
+  UserPage,
+  type UserRequest,
+  type Verb,
+} from "../contract/access.ts";
+import { ConcordError } from "../contract/errors.ts";
+import { LIST_LIMIT_MAX } from "../contract/rest-limits.ts";
+import { change, type JsonCaller, post, put } from "./admin-call.ts";
+import type { Call, CallOptions } from "./http-connection.ts";
+
+export interface ChangeOptions extends CallOptions {
+  /** Fails with `CONCORD_CONDITION_FAILED` unless the object has this `epoch`; 0: unless it does not exist. */
+  readonly ifEpoch?: number | undefined;
+}
+
+/** A verb needs `key`, `key` and `rangeEnd`, or `prefix`. */
+export interface AccessQuestion {
+  readonly user: string;
+  readonly action: Verb | Capability;
+  readonly key?: string | Uint8Array | undefined;
+  readonly rangeEnd?: string | Uint8Array | undefined;
+  readonly prefix?: string | Uint8Array | undefined;
+}
+
+const USERS = "/admin/v1/users";
+const ROLES = "/admin/v1/roles";
+const AUTH = "/admin/v1/auth";
+
+/** Users, roles, tokens, and whether auth is on: `AdminClient.access`. */
+export class AccessClient {
+  /** Of all users; needs the capability `access`. */
+  readonly tokens: TokenClient;
+  readonly ownTokens: TokenClient;
+  readonly #json: JsonCaller;
+
+  constructor(json: JsonCaller) {
+    this.#json = json;
+    this.tokens = new TokenClient(json, "/admin/v1/tokens");
+    this.ownTokens = new TokenClient(json, "/api/v1/me/tokens");
+  }
+
+  me(options?: CallOptions): Promise<Caller> {
+    return this.#json(Caller, get("/api/v1/me"), options);
+  }
+
+  /** Ends all logins of the caller, this client's too. */
+  async changeOwnPassword(request: PasswordRequest, options?: CallOptions): Promise<void> {
+    await this.#json(Type.Object({}), put("/api/v1/me/password", request), change(options));
+  }
+
+  users(options?: CallOptions): Promise<UserInfo[]> {
+    return allPages((page) => this.#json(UserPage, get(USERS, page), options));
+  }
+
+  user(name: string, options?: CallOptions): Promise<UserInfo> {
+    return this.#json(UserInfo, get(named(USERS, name)), options);
+  }
+
+  /** Creates the user, or replaces all of it but a password that is left out. */
+  putUser(name: string, user: UserRequest, options?: ChangeOptions): Promise<UserInfo> {
+    return this.#json(UserInfo, conditional(put(named(USERS, name), user), options), change(options));
+  }
+
+  /** Deletes its tokens too. */
+  deleteUser(name: string, options?: ChangeOptions): Promise<UserInfo> {
+    return this.#json(UserInfo, conditional({ method: "DELETE", path: named(USERS, name) }, options), change(options));
+  }
+
+  /** Ends all of its logins. Its API tokens stay valid. */
+  logOutUser(name: string, options?: CallOptions): Promise<UserInfo> {
+    return this.#json(UserInfo, post(`${named(USERS, name)}/logout`), change(options));
+  }
+
+  roles(options?: CallOptions): Promise<RoleInfo[]> {
+    return allPages((page) => this.#json(RolePage, get(ROLES, page), options));
+  }
+
+  role(name: string, options?: CallOptions): Promise<RoleInfo> {
+    return this.#json(RoleInfo, get(named(ROLES, name)), options);
+  }
+
+  putRole(name: string, role: RoleRequest, options?: ChangeOptions): Promise<RoleInfo> {
+    return this.#json(RoleInfo, conditional(put(named(ROLES, name), role), options), change(options));
+  }
+
+  /** Takes it from its users too. */
+  deleteRole(name: string, options?: ChangeOptions): Promise<RoleInfo> {
+    return this.#json(RoleInfo, conditional({ method: "DELETE", path: named(ROLES, name) }, options), change(options));
+  }
+
+  /** Needs no credentials. */
+  auth(options?: CallOptions): Promise<AuthStatus> {
+    return this.#json(AuthStatus, get(AUTH), options);
+  }
+
+  setAuth(request: AuthRequest, options?: CallOptions): Promise<AuthStatus> {
+    return this.#json(AuthStatus, put(AUTH, request), change(options));
+  }
+
+  /** What this one member would have refused while auth was observed. */
+  async observations(options?: CallOptions): Promise<Observation[]> {
+    return (await this.#json(ObservationsAnswer, get(`${AUTH}/observations`), options)).observations;
+  }
+
+  can(question: AccessQuestion, options?: CallOptions): Promise<CanAnswer> {
+    return this.#json(CanAnswer, get("/admin/v1/can", { ...question }), options);
+  }
+}
+
+/** API tokens. Only `create` and `rotate` return a secret. */
+export class TokenClient {
+  readonly #json: JsonCaller;
+  readonly #path: string;
+
+  constructor(json: JsonCaller, path: string) {
+    this.#json = json;
+    this.#path = path;
+  }
+
+  list(user?: string, options?: CallOptions): Promise<TokenInfo[]> {
+    return allPages((page) => this.#json(TokenPage, get(this.#path, { user, ...page }), options));
+  }
+
+  create(request: TokenRequest, options?: CallOptions): Promise<CreatedToken> {
+    return this.#json(CreatedToken, post(this.#path, request), change(options));
+  }
+
+  async get(id: string, options?: CallOptions): Promise<TokenInfo> {
+    return this.#json(TokenInfo, get(this.#pathOf(id)), options);
+  }
+
+  async revoke(id: string, options?: ChangeOptions): Promise<TokenInfo> {
+    return this.#json(TokenInfo, conditional({ method: "DELETE", path: this.#pathOf(id) }, options), change(options));
+  }
+
+  async rotate(id: string, request: RotateRequest, options?: ChangeOptions): Promise<CreatedToken> {
+    return this.#json(CreatedToken, conditional(post(`${this.#pathOf(id)}/rotate`, request), options), change(options));
+  }
+
+  /** A whole token that is given by mistake must get neither into a URL nor into the message. */
+  #pathOf(id: string): string {
+    if (/^[0-9a-f]{12}$/.test(id)) return named(this.#path, id);
+    throw new ConcordError("CONCORD_INVALID_ARGUMENT", "Expected the id of a token: the 12 hex digits behind cnc_");
+  }
+}
+
+type Query = Readonly<Record<string, string | Uint8Array | undefined>>;
+
+function get(path: string, query: Query = {}): Call {
+  const pairs = Object.entries(query).flatMap(([name, value]) =>
+    value === undefined ? [] : `${name}=${escaped(value)}`,
+  );
+  return { method: "GET", path: pairs.length === 0 ? path : `${path}?${pairs.join("&")}` };
+}
+
+function named(path: string, name: string): string {
+  return `${path}/${escaped(name)}`;
+}
+
+function escaped(value: string | Uint8Array): string {
+  return Buffer.from(value)
+    .toString("latin1")
+    .replace(/[^\w-]/g, (byte) => `%${Buffer.from(byte, "latin1").toString("hex")}`);
+}
+
+function conditional(call: Call, { ifEpoch }: ChangeOptions = {}): Call {
+  if (ifEpoch === undefined) return call;
+  return {
+    ...call,
+    headers: { ...call.headers, ...(ifEpoch === 0 ? { "if-none-match": "*" } : { "if-match": `"${ifEpoch}"` }) },
+  };
+}
+
+async function allPages<T>(read: (page: Query) => Promise<{ items: T[]; cursor?: string }>): Promise<T[]> {
+  const all: T[] = [];
+  let cursor: string | undefined;
+  do {
+    const page = await read({ limit: String(LIST_LIMIT_MAX), cursor });
+    all.push(...page.items);
+    cursor = page.cursor;
+  } while (cursor !== undefined);
+  return all;
+}

@@ -1,0 +1,39 @@
+/** JSON requests to the admin door, and their checked answers. */
+import type { Static, TSchema } from "typebox";
+import { Value } from "typebox/value";
+import { ConcordError } from "../contract/errors.ts";
+import type { Call, CallOptions, HttpConnection } from "./http-connection.ts";
+
+/** Leaves room for the server's own limit of a transfer (10 s) and of other changes. */
+const CHANGE_TIMEOUT_MS = 15_000;
+
+export type JsonCaller = <T extends TSchema>(schema: T, call: Call, options?: CallOptions) => Promise<Static<T>>;
+
+export function jsonCaller(connection: HttpConnection): JsonCaller {
+  return async (schema, call, options) => {
+    const { body } = await connection.call(call, options);
+    let answer: unknown;
+    try {
+      answer = JSON.parse(body.toString("utf8"));
+    } catch {
+      answer = undefined;
+    }
+    if (Value.Check(schema, answer)) return answer;
+    throw new ConcordError(
+      "CONCORD_INTERNAL",
+      `${connection.url}${call.path} did not answer in the form of the admin door`,
+    );
+  };
+}
+
+export function post(path: string, body: object = {}): Call {
+  return { method: "POST", path, headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
+}
+
+export function put(path: string, body: object): Call {
+  return { ...post(path, body), method: "PUT" };
+}
+
+export function change(options: CallOptions | undefined): CallOptions {
+  return { timeoutMs: CHANGE_TIMEOUT_MS, ...options };
+}

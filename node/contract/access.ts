@@ -1,0 +1,151 @@
+/** Users, roles and tokens in JSON; `api/http/openapi.json` says at which paths. No answer contains a hash. */
+import { Type, type Static, type TProperties } from "typebox";
+import { TTL_SECONDS_MAX } from "./rest-limits.ts";
+
+const request = <P extends TProperties>(properties: P) => Type.Object(properties, { additionalProperties: false });
+const time = (description: string) => Type.String({ description: `${description}; RFC 3339` });
+
+const Names = Type.Array(Type.String());
+const Password = Type.String({ minLength: 1, writeOnly: true });
+const Epoch = Type.Integer({ minimum: 0, description: "Number of the object's last change, and its ETag" });
+const Cursor = Type.Optional(Type.String({ description: "Cursor for the next page; absent on the last page" }));
+const ExpiresAt = Type.Optional(time("Absent if it never expires"));
+
+export const Verb = Type.Enum(["read", "write", "delete"]);
+export type Verb = Static<typeof Verb>;
+export const Capability = Type.Enum(["monitor", "compact", "backup", "operate", "access", "audit"]);
+export type Capability = Static<typeof Capability>;
+export const AuthMode = Type.Enum(["off", "observe", "on"]);
+export type AuthMode = Static<typeof AuthMode>;
+
+/** Unlike a row, an answer has either the text or base64, so a permission can be sent back as it was read. */
+export const Permission = request({
+  verbs: Type.Array(Verb, { minItems: 1 }),
+  key: Type.Optional(Type.String({ contentEncoding: "base64", description: "The key as base64; this or keyText" })),
+  keyText: Type.Optional(Type.String({ description: "The key as text; this or key" })),
+  rangeEnd: Type.Optional(
+    Type.String({ contentEncoding: "base64", description: "End of the range, exclusive; a single zero byte: no end" }),
+  ),
+  rangeEndText: Type.Optional(Type.String({ description: "rangeEnd as text" })),
+  prefix: Type.Optional(Type.Boolean({ description: "Treats the key as a prefix; an empty one means all keys" })),
+});
+export type Permission = Static<typeof Permission>;
+
+export const LoginRequest = request({ name: Type.String(), password: Type.String({ writeOnly: true }) });
+export type LoginRequest = Static<typeof LoginRequest>;
+export const LoginAnswer = Type.Object({ token: Type.String(), expiresAt: ExpiresAt });
+export type LoginAnswer = Static<typeof LoginAnswer>;
+
+export const PasswordRequest = request({ currentPassword: Password, password: Password });
+export type PasswordRequest = Static<typeof PasswordRequest>;
+
+/** The rights are those that the credential gives while auth is on. */
+export const Caller = Type.Object({
+  auth: AuthMode,
+  user: Type.Optional(Type.String({ description: "Absent if the request proves no stored user" })),
+  tokenId: Type.Optional(Type.String({ description: "Id of the API token that was sent" })),
+  roles: Names,
+  permissions: Type.Array(Permission),
+  capabilities: Type.Array(Capability),
+});
+export type Caller = Static<typeof Caller>;
+
+export const UserRequest = request({
+  roles: Names,
+  password: Type.Optional(Type.Union([Password, Type.Null()], { description: "Absent: unchanged; null: none" })),
+  disabled: Type.Optional(Type.Boolean({ default: false })),
+  requestsPerSecond: Type.Optional(
+    Type.Integer({ minimum: 0, default: 0, description: "At each member; 0: no limit" }),
+  ),
+});
+export type UserRequest = Static<typeof UserRequest>;
+export const UserInfo = Type.Object({
+  name: Type.String(),
+  roles: Names,
+  hasPassword: Type.Boolean(),
+  disabled: Type.Boolean(),
+  requestsPerSecond: Type.Integer(),
+  epoch: Epoch,
+});
+export type UserInfo = Static<typeof UserInfo>;
+export const UserPage = Type.Object({ items: Type.Array(UserInfo), cursor: Cursor });
+
+export const RoleRequest = request({
+  permissions: Type.Optional(Type.Array(Permission)),
+  capabilities: Type.Optional(Type.Array(Capability)),
+});
+export type RoleRequest = Static<typeof RoleRequest>;
+export const RoleInfo = Type.Object({
+  name: Type.String(),
+  permissions: Type.Array(Permission),
+  capabilities: Type.Array(Capability),
+  epoch: Epoch,
+});
+export type RoleInfo = Static<typeof RoleInfo>;
+export const RolePage = Type.Object({ items: Type.Array(RoleInfo), cursor: Cursor });
+
+const seconds = (minimum: number, description: string) =>
+  Type.Integer({ minimum, maximum: TTL_SECONDS_MAX, description });
+const TokenRoles = Type.Optional(
+  Type.Array(Type.String(), { description: "Only these of the user's roles count; absent: all of them" }),
+);
+
+export const TokenRequest = request({
+  user: Type.Optional(Type.String({ description: "Default: the caller" })),
+  roles: TokenRoles,
+  description: Type.Optional(Type.String()),
+  ttlSeconds: Type.Optional(seconds(1, "Default: it never expires")),
+});
+export type TokenRequest = Static<typeof TokenRequest>;
+export const RotateRequest = request({
+  overlapSeconds: seconds(0, "How long the old token stays valid at most; 0 revokes it now"),
+  ttlSeconds: Type.Optional(seconds(1, "Of the new token; default: the lifetime of the old one")),
+});
+export type RotateRequest = Static<typeof RotateRequest>;
+export const TokenInfo = Type.Object({
+  id: Type.String({ description: "The part of the token behind cnc_; it is no secret" }),
+  user: Type.String(),
+  roles: TokenRoles,
+  description: Type.String(),
+  initial: Type.Boolean({ description: "Root's first token, which ends when root gets another credential" }),
+  createdAt: time("When it was created"),
+  expiresAt: ExpiresAt,
+  lastUsedOn: Type.Optional(Type.String({ description: "The day in UTC, YYYY-MM-DD; absent if it was never used" })),
+  epoch: Epoch,
+});
+export type TokenInfo = Static<typeof TokenInfo>;
+export const TokenPage = Type.Object({ items: Type.Array(TokenInfo), cursor: Cursor });
+export const CreatedToken = Type.Object({
+  token: Type.String({ description: "The secret. It is shown only this once" }),
+  ...TokenInfo.properties,
+});
+export type CreatedToken = Static<typeof CreatedToken>;
+
+export const AuthRequest = request({
+  mode: AuthMode,
+  force: Type.Optional(Type.Boolean({ description: "Turns auth on although root has neither a password nor a token" })),
+});
+export type AuthRequest = Static<typeof AuthRequest>;
+export const AuthStatus = Type.Object({ mode: AuthMode });
+export type AuthStatus = Static<typeof AuthStatus>;
+
+/** Requests of one kind that worked, but would be refused with auth on. */
+export const Observation = Type.Object({
+  user: Type.String({ description: "Empty without a valid credential" }),
+  address: Type.String(),
+  operation: Type.String(),
+  count: Type.Integer(),
+  lastAt: time("When the last one came"),
+});
+export type Observation = Static<typeof Observation>;
+export const ObservationsAnswer = Type.Object({ observations: Type.Array(Observation) });
+
+export const CanAnswer = Type.Object({
+  allowed: Type.Boolean(),
+  roles: Type.Array(Type.String(), { description: "The roles that allow it, alone or together; empty if refused" }),
+  disabled: Type.Boolean({ description: "The user is disabled, and may do nothing" }),
+});
+export type CanAnswer = Static<typeof CanAnswer>;
+
+export const MachineVersionAnswer = Type.Object({ machineVersion: Type.Integer() });
+export type MachineVersionAnswer = Static<typeof MachineVersionAnswer>;
