@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import fc from "fast-check";
+import { type AccessObject, CAPABILITIES, VERBS } from "../machine/access/objects.ts";
 import type { Command, Compare, Operation, Outcome, Reply } from "../machine/commands.ts";
 import { ByteWriter, CodecError } from "./bytes.ts";
 import {
@@ -85,17 +86,65 @@ const member = fc.record({
   learner: fc.boolean(),
   joined: fc.boolean(),
 });
+const text = fc.string({ unit: fc.constantFrom("a", ":", " ", "ö", "😀") });
+const accessObjects = fc.array<AccessObject>(
+  fc.oneof(
+    fc.record({
+      kind: fc.constant("role" as const),
+      name: text,
+      capabilities: fc.subarray([...CAPABILITIES]),
+      permissions: fc.array(fc.record({ verbs: fc.subarray([...VERBS]), key: bytes, rangeEnd: bytes }), {
+        maxLength: 3,
+      }),
+    }),
+    fc.record({
+      kind: fc.constant("user" as const),
+      name: text,
+      roles: strings,
+      passwordHash: text,
+      loginId: text,
+      disabled: fc.boolean(),
+      requestsPerSecond: fc.nat(),
+    }),
+    fc.record({
+      kind: fc.constant("token" as const),
+      name: text,
+      user: text,
+      roles: fc.option(strings, { nil: undefined }),
+      hash: text,
+      description: text,
+      initial: fc.boolean(),
+      createdMs: natural,
+      expiresMs: natural,
+      lastUsedMs: natural,
+    }),
+    fc.record({ kind: fc.constant("setting" as const), name: text, value: text }),
+  ),
+  { maxLength: 8 },
+);
 const command: fc.Arbitrary<Command> = fc.oneof(
   operation,
   fc.record({ type: fc.constant("compact" as const), revision: integer }),
+  fc.record(
+    {
+      type: fc.constant("found" as const),
+      clusterId: id,
+      clusterUid: fc.string(),
+      size: fc.nat(),
+      founder: member,
+      awaited: fc.array(fc.record({ name: fc.string(), peerUrls: strings }), { maxLength: 4 }),
+      initial: fc.record({ version: fc.nat(), access: accessObjects }),
+    },
+    { requiredKeys: ["type", "clusterId", "clusterUid", "size", "founder", "awaited"] },
+  ),
   fc.record({
-    type: fc.constant("found" as const),
-    clusterId: id,
-    clusterUid: fc.string(),
-    size: fc.nat(),
-    founder: member,
-    awaited: fc.array(fc.record({ name: fc.string(), peerUrls: strings }), { maxLength: 4 }),
+    type: fc.constant("access" as const),
+    epoch: natural,
+    puts: accessObjects,
+    deletes: accessObjects.map((objects) => objects.map(({ kind, name }) => ({ kind, name }))),
   }),
+  fc.record({ type: fc.constant("loginKey" as const), member: id, publicKey: text }),
+  fc.record({ type: fc.constant("tokensUsed" as const), ids: strings }),
   fc.record({
     type: fc.constant("publish" as const),
     member: id,
@@ -169,7 +218,12 @@ const outcome: fc.Arbitrary<Outcome> = fc.oneof(
   fc.record({
     ok: fc.constant(false as const),
     revision: natural,
-    reason: fc.constantFrom("keyEmpty" as const, "compacted" as const, "tooManyLeases" as const),
+    reason: fc.constantFrom(
+      "keyEmpty" as const,
+      "compacted" as const,
+      "tooManyLeases" as const,
+      "rootRequired" as const,
+    ),
     compactRevision: fc.oneof(fc.constant(-1), natural),
   }),
 );
@@ -209,7 +263,7 @@ describe("command codec", () => {
 
   it("throws nothing but CodecError at arbitrary bytes", () => {
     fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 200 }), fc.integer({ min: 0, max: 10 }), (garbage, type) => {
+      fc.property(fc.uint8Array({ maxLength: 200 }), fc.integer({ min: 0, max: 21 }), (garbage, type) => {
         for (const decode of [decodeCommand, decodeOutcome, (bytes: Uint8Array) => decodeAddition(bytes, "")])
           try {
             decode(new Uint8Array([type, ...garbage]));
@@ -247,7 +301,8 @@ describe("command codec", () => {
   });
 
   it.each([
-    ["an unknown command", [77], "Command has type 77, this member knows 1 to 17"],
+    ["an unknown command", [77], "Command has type 77, this member knows 1 to 21"],
+    ["a change of login keys", [19, ...new Uint8Array(12), 1, 0, 0, 0, 4, 0, 0, 0, 0], "A change deletes login keys"],
     ["an unknown flag", [1, 64], "Flags 64 at byte 1, known are 63"],
     ["an unknown code", [2, 0, 9], "Code 9 at byte 2, known are 0 to 4"],
     ["a list longer than its bytes", [4, 255, 255, 255, 255], "List of 4294967295 elements, 0 bytes are left"],

@@ -10,11 +10,13 @@ import { decodeOutcome, encodeOutcome } from "../../node/codec/outcome.ts";
 import { decodeProposal, encodeProposal } from "../../node/codec/proposal.ts";
 import { SnapshotDecoder, SnapshotEncoder } from "../../node/codec/snapshot.ts";
 import { compressedValue, COMPRESSION, decompressValue } from "../../node/codec/value.ts";
+import { type Actor, MEMBER } from "../../node/machine/access/objects.ts";
 import type { Command } from "../../node/machine/commands.ts";
 import { PLAIN_LENGTH_BYTES, plainLength } from "../../node/machine/compressed-value.ts";
 import type { Idempotency } from "../../node/machine/machine.ts";
 import { FrameDecoder, frameHeader } from "../../node/transport/tcp/frame.ts";
-import { bytes, Fixture, memberOf, put, range, remove, txn } from "../model/machine-fixture.ts";
+import { AccessFixture, allow, AUTH_ON, login, role, token, user } from "../model/access/fixture.ts";
+import { bytes, Fixture, FOUND, memberOf, put, range, remove, txn } from "../model/machine-fixture.ts";
 import { type FuzzTarget, refusing } from "./target.ts";
 
 // What members say to each other, and what their logs hold.
@@ -60,6 +62,29 @@ export const COMMANDS: readonly Command[] = [
   { type: "expireRows", rows: [{ key: bytes("a"), endMs: 5000 }] },
   { type: "advanceTime" },
   { type: "found", clusterId: A, clusterUid: "u", size: 1, founder: memberOf(1), awaited: [memberOf(2)] },
+];
+
+const USERS = [
+  ...AUTH_ON,
+  role("app", [allow("a", "c"), allow("d", "", ["read"])], ["access"]),
+  user("ann", ["app"]),
+  token("t", "ann", { roles: ["app"], expiresMs: 9 }),
+];
+const ACTORS: readonly Actor[] = [
+  login("ann"),
+  { kind: "token", id: "t" },
+  { kind: "certificate", user: "ann" },
+  MEMBER,
+];
+
+export const ACCESS_COMMANDS: readonly Command[] = [
+  { type: "raiseVersion", version: 2 },
+  { type: "loginKey", member: memberOf(1).id, publicKey: "key" },
+  { type: "access", epoch: 0, puts: USERS, deletes: [] },
+  { type: "access", epoch: 1, puts: USERS.slice(AUTH_ON.length), deletes: [] },
+  { type: "access", epoch: 1, puts: [], deletes: [role("app"), user("ann")] },
+  { type: "tokensUsed", ids: ["t"] },
+  { ...FOUND, initial: { version: 2, access: USERS } },
 ];
 
 const MESSAGES: readonly PeerMessage[] = [
@@ -166,6 +191,19 @@ export const CODEC_TARGETS: readonly FuzzTarget[] = [
     },
   },
   {
+    name: "commands of users",
+    seeds: [...ACCESS_COMMANDS, ...COMMANDS].map(encodeCommand),
+    run: (input) => {
+      const command = refusing(() => decodeCommand(input));
+      if (command === undefined) return;
+      const fixture = new AccessFixture(USERS);
+      if (fixture.machine.check(command) !== undefined) return;
+      for (const actor of ACTORS) fixture.applyAs(actor, command);
+      // A change that was accepted must not keep a member from starting.
+      if (command.type === "access") fixture.reload();
+    },
+  },
+  {
     name: "proposals and entries",
     seeds: [
       ...COMMANDS.map((command) => encodeProposal({ command, idempotency: IDEMPOTENCY })),
@@ -176,6 +214,10 @@ export const CODEC_TARGETS: readonly FuzzTarget[] = [
           command,
         ),
       ),
+      ...ACTORS.flatMap((actor) => [
+        encodeProposal({ command: remove("a"), actor }),
+        encodeEntry({ groupId: 0, machineVersion: 2, clusterTimeMs: 5, wallTimeMs: 6, actor }, remove("a")),
+      ]),
       ...entrySeeds,
     ],
     run: (input) => {

@@ -6,7 +6,7 @@ import { decodeGroupHeader, decodePayload, GroupEncoder } from "../../node/stora
 import { type LogRecord, readRecords, writeRecord } from "../../node/storage/wal/record.ts";
 import { scanSegment } from "../../node/storage/wal/scan.ts";
 import { Fixture, load, named, pagesOf, remove } from "../model/machine-fixture.ts";
-import { COMMANDS } from "./codec-targets.ts";
+import { ACCESS_COMMANDS, COMMANDS } from "./codec-targets.ts";
 import { type FuzzTarget, refusing } from "./target.ts";
 
 // What stands on a disk that may have changed it.
@@ -52,6 +52,7 @@ const { pages, meta } = ((): { pages: ReturnType<typeof pagesOf>; meta: Uint8Arr
   fixture.once(remove("b"), named(1));
   for (const sequence of [1, 3, 2])
     fixture.once(remove("b"), named(2, 0, { inSession: { sequence, acknowledgedBelow: 1 } }));
+  for (const command of ACCESS_COMMANDS) fixture.apply(command);
   const frozen = fixture.machine.freeze({ onlyDirty: false });
   try {
     return { pages: pagesOf(frozen), meta: frozen.meta };

@@ -3,6 +3,7 @@ import { decompressValue } from "../../node/codec/value.ts";
 import type {
   Command,
   DeleteOperation,
+  FoundCommand,
   KeyRange,
   Member,
   Operation,
@@ -66,7 +67,7 @@ export function memberOf(n: number, more: Partial<Member> = {}): Member {
   return { id, name: `m${n}`, peerUrls: [`http://m${n}:2380`], clientUrls: [], learner: false, joined: false, ...more };
 }
 
-export const FOUND: Command = {
+export const FOUND: FoundCommand = {
   type: "found",
   clusterId: "00000000000000c1",
   clusterUid: "uid",

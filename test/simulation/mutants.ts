@@ -252,6 +252,15 @@ export const MUTANTS: readonly Mutant[] = [
     seed: undefined,
   },
   {
+    name: "rights-judged-at-the-door-only",
+    file: "node/machine/access/permits.ts",
+    find: `return "permissionDenied";`,
+    replace: "return undefined;",
+    why: "A write that was on its way when the right was revoked is applied",
+    scenario: "changing-rights",
+    seed: 1,
+  },
+  {
     name: "renewed-lease-expires",
     file: "node/machine/lease-commands.ts",
     find: "if (lease?.deadlineMs !== command.deadlineMs || lease.deadlineMs > nowMs) return",

@@ -6,8 +6,10 @@ import { fileURLToPath } from "node:url";
 import type { Mutant } from "./mutants.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const COPIED = ["node", "test/support", "test/simulation", "package.json"];
+const COPIED = ["node", "test/support", "test/simulation", "test/model", "package.json"];
 const SIMULATED_TIMEOUT_MS = 300_000;
+
+export type SourceChange = Pick<Mutant, "name" | "file" | "find" | "replace">;
 
 export interface Verdict {
   /** The seed that found it, or undefined. */
@@ -18,22 +20,34 @@ export interface Verdict {
 
 /** Runs seeds from `first` on against a copy of the product that the mutant broke, until one finds it. */
 export async function hunt(mutant: Mutant, first: number, count: number): Promise<Verdict> {
+  const options = ["--seeds", String(count), "--seed", String(first), "--workers", "1", "--first-violation"];
+  options.push("--settings", JSON.stringify(mutant.settings ?? {}));
+  if (mutant.scenario !== undefined) options.push("--scenario", mutant.scenario);
+  const output = await runMutant(mutant, COPIED, ["test/simulation/simulate.ts", ...options]);
+  const found = /^VIOLATION .*seed (\d+), (.*)$/m.exec(output);
+  if (found === null && !/^\d+ seeds, 0 violations/m.test(output))
+    throw new Error(`The simulator did not come to its end:\n${output}`);
+  return { seed: found === null ? undefined : Number(found[1]), violation: found?.[2] ?? "" };
+}
+
+/** Runs Node.js in a changed copy of some paths of the repository. @returns what it printed */
+export async function runMutant(
+  change: SourceChange,
+  copied: readonly string[],
+  args: readonly string[],
+): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), "concord-mutant-"));
   try {
-    for (const path of COPIED) cpSync(join(ROOT, path), join(directory, path), { recursive: true });
+    for (const path of copied) cpSync(join(ROOT, path), join(directory, path), { recursive: true });
     symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
-    applyMutant(directory, mutant);
-    const output = await simulate(directory, first, count, mutant);
-    const found = /^VIOLATION .*seed (\d+), (.*)$/m.exec(output);
-    if (found === null && !/^\d+ seeds, 0 violations/m.test(output))
-      throw new Error(`The simulator did not come to its end:\n${output}`);
-    return { seed: found === null ? undefined : Number(found[1]), violation: found?.[2] ?? "" };
+    applyMutant(directory, change);
+    return await run(directory, args);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
-function applyMutant(directory: string, { name, file, find, replace }: Mutant): void {
+function applyMutant(directory: string, { name, file, find, replace }: SourceChange): void {
   const path = join(directory, file);
   const source = readFileSync(path, "utf8");
   const places = source.split(find).length - 1;
@@ -44,14 +58,8 @@ function applyMutant(directory: string, { name, file, find, replace }: Mutant): 
   );
 }
 
-async function simulate(directory: string, first: number, count: number, mutant: Mutant): Promise<string> {
-  const options = ["--seeds", String(count), "--seed", String(first), "--workers", "1", "--first-violation"];
-  options.push("--settings", JSON.stringify(mutant.settings ?? {}));
-  if (mutant.scenario !== undefined) options.push("--scenario", mutant.scenario);
-  const child = spawn(process.execPath, ["test/simulation/simulate.ts", ...options], {
-    cwd: directory,
-    timeout: SIMULATED_TIMEOUT_MS,
-  });
+async function run(directory: string, args: readonly string[]): Promise<string> {
+  const child = spawn(process.execPath, args, { cwd: directory, timeout: SIMULATED_TIMEOUT_MS });
   let output = "";
   child.stdout.on("data", (chunk: Buffer) => (output += chunk.toString()));
   child.stderr.on("data", (chunk: Buffer) => (output += chunk.toString()));

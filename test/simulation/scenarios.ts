@@ -1,3 +1,4 @@
+import { changingRights } from "./changing-rights.ts";
 import { holds, lastIndexOf, type Scenario, type Script, termOf } from "./stage.ts";
 
 /** Long enough for an answer that is under way, too short for an election. */
@@ -124,4 +125,4 @@ const lag: Scenario = {
   },
 };
 
-export const SCENARIOS: readonly Scenario[] = [figure8, changeBeforeCommit, lag];
+export const SCENARIOS: readonly Scenario[] = [figure8, changeBeforeCommit, lag, changingRights];

@@ -89,6 +89,7 @@ export class Simulation {
   readonly #faults: Faults;
   readonly #verbose: boolean;
   readonly #scenario: Scenario | undefined;
+  #stage: Stage | undefined;
   #played = false;
   #lastRevision = 1;
   #traceHash = 0x811c9dc5;
@@ -189,7 +190,8 @@ export class Simulation {
 
   /** Nothing but the scenario, until it came to its point once. */
   #play(scenario: Scenario): void {
-    const stage = new Stage(this.nodes, this.clock, this.network);
+    const stage = new Stage(this.nodes, this.clock, this.network, this.random.fork("stage"));
+    this.#stage = stage;
     const end = this.clock.now + this.settings.durationMs;
     while (!this.#played && this.clock.now < end) {
       const script = scenario.play(stage);
@@ -313,6 +315,7 @@ export class Simulation {
     this.#mix(this.clock.events);
     this.#guard(() => {
       const first = this.#invariants.applied(node, entry, this.nodes);
+      this.#stage?.onApplied?.(entry, machine);
       if (first) for (const holder of this.#holders) holder.check(machine);
       if (machine.revision <= this.#lastRevision) return;
       const { changes } = machine;

@@ -1,5 +1,7 @@
 import type { Command } from "../../node/machine/commands.ts";
-import type { ConfigurationChange, Index, Term } from "../../node/raft/types.ts";
+import type { Machine } from "../../node/machine/machine.ts";
+import type { ConfigurationChange, Entry, Index, Term } from "../../node/raft/types.ts";
+import type { Prng } from "../support/prng.ts";
 import type { SimClock } from "../support/sim-clock.ts";
 import type { SimNetwork } from "../support/sim-network.ts";
 import type { SimNode } from "./node.ts";
@@ -14,10 +16,14 @@ const REQUEST_MS = 2_000;
 /** What a scenario can see and do. All of it happens between two events, so nothing is in between unseen. */
 export class Stage {
   readonly nodes: readonly SimNode[];
+  readonly random: Prng;
+  /** Told of every entry that any member applies. What it throws ends the run. */
+  onApplied: ((entry: Entry, machine: Machine) => void) | undefined;
   readonly #clock: SimClock;
   readonly #network: SimNetwork;
 
-  constructor(nodes: readonly SimNode[], clock: SimClock, network: SimNetwork) {
+  constructor(nodes: readonly SimNode[], clock: SimClock, network: SimNetwork, random: Prng) {
+    this.random = random;
     this.nodes = nodes;
     this.#clock = clock;
     this.#network = network;

@@ -1,0 +1,61 @@
+import { createHash } from "node:crypto";
+import { expect, it } from "vitest";
+import { AccessFixture, allow, AUTH_ON, role, token, user } from "../../../test/model/access/fixture.ts";
+import { Fixture, FOUND, load, memberOf, named, OPTIONS, pagesOf, put } from "../../../test/model/machine-fixture.ts";
+import { encodeCommand } from "../../codec/command.ts";
+import { MEMBER } from "../access/objects.ts";
+import { CorruptPageError } from "../machine.ts";
+import { isAccessPage } from "./access-pages.ts";
+import { machineRestorer } from "./restoration.ts";
+
+function filled(): AccessFixture {
+  const at = new AccessFixture([...AUTH_ON, role("app", [allow("a")]), user("ann", ["app"]), token("t", "ann")]);
+  expect(at.verdict(MEMBER, { type: "loginKey", member: memberOf(1).id, publicKey: "key" })).toBe("ok");
+  return at;
+}
+
+it("a founding and a state of machine version 1 have the bytes that release 088451d writes", () => {
+  const at = new Fixture();
+  at.apply({ type: "leaseGrant", id: 7n, ttlSeconds: 60 });
+  at.apply(put("a", "1", { lease: 7n }));
+  at.once(put("b", "2", { ttlMs: 5000 }), named(1));
+  at.once(put("c", "3"), named(2, 0, { inSession: { sequence: 1, acknowledgedBelow: 1 } }));
+  const frozen = at.machine.freeze({ onlyDirty: false });
+  const hash = createHash("sha256").update(encodeCommand(FOUND)).update(frozen.meta);
+  for (const { number, bytes } of pagesOf(frozen)) hash.update(String(number)).update(bytes);
+  expect(hash.digest("hex")).toBe("bcab8d59f7309463875b0c26dd627cc5be69c19f47f06ba3eb06b8181b9319f9");
+});
+
+it("a state is not loaded if any page of users is missing or misplaced [A17]", () => {
+  const frozen = filled().machine.freeze({ onlyDirty: false });
+  const pages = pagesOf(frozen);
+  const ofUsers = pages.filter(({ number }) => isAccessPage(number));
+  expect(ofUsers).toHaveLength(6);
+  for (const page of ofUsers) {
+    const others = pages.filter((each) => each !== page);
+    expect(() => load(others, frozen.meta)).toThrow(CorruptPageError);
+    expect(() => load([...others, { ...page, number: page.number + 1 }], frozen.meta)).toThrow("of another page");
+  }
+});
+
+it("what changes while a checkpoint is written is in the next one, and nothing else is", () => {
+  const at = filled();
+  const frozen = at.machine.freeze({ onlyDirty: true });
+  at.change({ deletes: [token("t", "ann")] });
+  expect(load(pagesOf(frozen), frozen.meta).access.count("token")).toBe(1);
+  at.machine.checkpointed(frozen);
+  expect(pagesOf(at.machine.freeze({ onlyDirty: true }))).toHaveLength(1);
+});
+
+it.each([1, 2])("a restoration for member %i keeps users, roles and tokens, and no login key", (member) => {
+  const at = filled();
+  const frozen = at.machine.freeze({ onlyDirty: false });
+  const restoration = { revisionBump: 0, clusterId: "00000000000000c2", clusterUid: "", members: [memberOf(member)] };
+  const restorer = machineRestorer(OPTIONS, frozen.meta, restoration);
+  for (const { number, bytes } of pagesOf(frozen)) restorer.page(number, bytes);
+  at.machine = restorer.finish();
+  at.reload();
+  expect(at.machine.access.all("loginKeys")).toEqual([]);
+  expect(at.verdict({ kind: "token", id: "t" }, put("a", ""))).toBe("ok");
+  expect(at.verdict({ kind: "token", id: "t" }, put("b", ""))).toBe("permissionDenied");
+});

@@ -1,0 +1,23 @@
+import { expect, test } from "vitest";
+import { runMutant } from "../../simulation/mutation.ts";
+import { IS_DEEP, sized } from "../../support/depth.ts";
+import { MUTANTS } from "./mutants.ts";
+import { check, PROPERTIES } from "./properties.ts";
+
+const SEEDS = { decisions: sized(30, 1000), delegation: sized(50, 2000), reloading: sized(4, 100) };
+const COPIED = ["node/machine", "node/codec", "test/model", "test/support/prng.ts", "package.json"];
+
+for (const name of ["decisions", "delegation", "reloading"] as const) {
+  const property = PROPERTIES[name];
+
+  test(property.name, () => {
+    expect([...check(property, SEEDS[name])]).toEqual(expect.arrayContaining([...property.reaches]));
+  });
+
+  test.each(IS_DEEP ? MUTANTS[name] : [])(`${name} finds the mutant in which $name`, async (mutant) => {
+    const program = `import { check, PROPERTIES } from "./test/model/access/properties.ts";
+      check(PROPERTIES.${name}, ${SEEDS[name]});`;
+    const output = await runMutant(mutant, COPIED, ["--input-type=module", "--eval", program]);
+    expect(output).toMatch(/Violation with seed \d+: (AssertionError|CorruptPageError)/);
+  });
+}

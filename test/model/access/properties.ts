@@ -1,0 +1,196 @@
+/** What must hold for users and roles, whatever the seed. Free of the test runner, so that mutants are tried quickly. */
+import assert from "node:assert/strict";
+import { accessesOf } from "../../../node/machine/access/accesses.ts";
+import { KINDS } from "../../../node/machine/access/object-fields.ts";
+import { type AccessChange, type Actor, MEMBER, ROOT } from "../../../node/machine/access/objects.ts";
+import type { Command } from "../../../node/machine/commands.ts";
+import type { Machine, PageBytes } from "../../../node/machine/machine.ts";
+import { isAccessPage } from "../../../node/machine/pages/access-pages.ts";
+import { load, named, pagesOf, range } from "../machine-fixture.ts";
+import { Draw, LEASES, USERS } from "./draw.ts";
+import { AccessFixture, login, type Verdict, verdictOf } from "./fixture.ts";
+import { needsOf, Oracle } from "./oracle.ts";
+
+const STEPS = 100;
+
+export interface Property {
+  readonly name: string;
+  /** Runs that never come to these verdicts prove nothing. */
+  readonly reaches: readonly Verdict[];
+  /** Yields the verdict of each step. @throws AssertionError */
+  run(draw: Draw): Iterable<Verdict>;
+}
+
+const decisions: Property = {
+  name: "doors and apply decide as an oracle that tries every key, and a refusal changes nothing [C31] [C32] [C33] [C39] [C40] [C41] [C52]",
+  reaches: ["ok", "permissionDenied", "unauthenticated"],
+  *run(draw) {
+    const world = draw.world();
+    const [at, oracle] = [new AccessFixture(world), new Oracle(world)];
+    for (const id of LEASES) at.applyAs(MEMBER, { type: "leaseGrant", id, ttlSeconds: 60 });
+    // Only leases with several keys remember where they lie, and deletes keep them from growing.
+    const leasesOnly = draw.chance(0.3);
+    for (let step = 0; step < STEPS; step += 1) {
+      const [actor, command] = [draw.actor(), leasesOnly ? draw.leaseCommand() : draw.command()];
+      const needs = needsOf(command, (id) => keysOfLease(at, id));
+      const expected = (): Verdict => {
+        const rights = oracle.rightsOf(actor, at.nowMs);
+        if (rights === undefined) return "unauthenticated";
+        return needs.every((need) => rights.has(need)) ? "ok" : "permissionDenied";
+      };
+      assert.equal(atDoor(at, actor, command), expected(), "The door decides otherwise");
+
+      const change = draw.chance(0.25) ? draw.change() : undefined;
+      if (change !== undefined && !hasSetting(change) && at.change(change) === "ok") oracle.follow(change);
+      if (draw.chance(0.1)) at.nowMs += 1;
+      assert(oracle.rightsOf({ kind: "certificate", user: ROOT }, at.nowMs)?.has(ROOT), "Root is locked out");
+
+      const wanted = expected();
+      const before = wanted === "ok" ? undefined : contentOf(at);
+      const verdict = at.verdict(actor, command);
+      const isDenied = verdict === "unauthenticated" || verdict === "permissionDenied";
+      assert.equal(isDenied ? verdict : "ok", wanted, "Apply decides otherwise");
+      if (isDenied) assert.deepEqual(contentOf(at), before, "A refused command has changed something");
+      yield verdict;
+    }
+  },
+};
+
+const delegation: Property = {
+  name: "no sequence of changes gives anybody a right that the one who makes them did not have [C48]",
+  reaches: ["ok", "beyondOwnRights"],
+  *run(draw) {
+    const world = draw.world();
+    const [at, oracle] = [new AccessFixture(world), new Oracle(world)];
+    const controlled = [draw.credential()];
+    const had = oracle.rightsOf(controlled[0], at.nowMs);
+    if (had === undefined || had.has(ROOT)) return;
+    const beyond = (rights: Iterable<string> = []): string[] => [...rights].filter((right) => !had.has(right)).sort();
+    /** For each user who has more: what that is, and the credentials that prove it. */
+    const outOfReach = (): unknown =>
+      [ROOT, ...USERS].map((name) => {
+        const user = oracle.users.get(name);
+        const more = beyond(oracle.rightsOfRoles(user?.roles ?? []));
+        const tokens = [...oracle.tokens.values()].filter(
+          (token) =>
+            token.user === name && !controlled.some((actor) => actor.kind === "token" && actor.id === token.name),
+        );
+        return more.length === 0 ? [] : [more, user?.loginId, user?.disabled, tokens];
+      });
+    const untouched = outOfReach();
+    for (let step = 0; step < STEPS; step += 1) {
+      const [actor, change] = [draw.pick(controlled), draw.change()];
+      const administers = oracle.rightsOf(actor, at.nowMs)?.has("access") === true;
+      const verdict = at.change(change, actor);
+      yield verdict;
+      if (verdict !== "ok") continue;
+      oracle.follow(change);
+      assert(!hasSetting(change), "Only root changes settings");
+      // Whoever writes a user or a token knows its secret.
+      for (const object of change.puts) {
+        assert(administers || (actor.kind === "login" && object.kind !== "role"), "It needed the capability");
+        if (object.kind === "user") controlled.push(login(object.name, object.loginId));
+        if (object.kind === "token") controlled.push({ kind: "token", id: object.name });
+      }
+      for (const each of controlled)
+        assert.deepEqual(beyond(oracle.rightsOf(each, at.nowMs)), [], "Rights were gained");
+      assert.deepEqual(outOfReach(), untouched, "Rights were given away, or a user who has more was changed");
+    }
+  },
+};
+
+const reloading: Property = {
+  name: "a machine that is reloaded before every entry has the same outcomes and pages as one that never is",
+  reaches: ["ok", "permissionDenied", "beyondOwnRights", "accessChanged"],
+  *run(draw) {
+    const world = draw.world();
+    const [steady, restless] = [new AccessFixture(world), new AccessFixture(world)];
+    const [seldom, always] = [new Checkpoint(), new Checkpoint()];
+    for (const at of [steady, restless])
+      for (const id of LEASES) at.applyAs(MEMBER, { type: "leaseGrant", id, ttlSeconds: 60 });
+    for (let step = 0; step < STEPS / 2; step += 1) {
+      restless.machine = always.update(restless.machine, { onlyDirty: draw.chance(0.8) });
+      const epoch = steady.machine.access.epoch - Number(draw.chance(0.1));
+      const command = draw.pick<Command>([
+        { type: "access", epoch, ...draw.change() },
+        draw.command(),
+        draw.leaseCommand(),
+      ]);
+      const actor = draw.chance(0.3) ? MEMBER : draw.actor();
+      const idempotency = draw.chance(0.2) ? named(step) : undefined;
+      // A door's questions reach one member only.
+      atDoor(steady, draw.actor(), draw.leaseCommand());
+      const outcome = steady.applyAs(actor, command, idempotency);
+      assert.deepEqual(restless.applyAs(actor, command, idempotency), outcome, "The outcomes differ");
+      const state = accessStateOf(steady.machine);
+      assert.deepEqual(accessStateOf(restless.machine), state, "The pages differ");
+      assert.equal(restless.hash(), steady.hash(), "The rows differ");
+      if (draw.chance(0.1))
+        assert.deepEqual(
+          accessStateOf(seldom.update(steady.machine, { onlyDirty: true })),
+          state,
+          "A checkpoint is stale",
+        );
+      yield verdictOf(outcome);
+    }
+  },
+};
+
+export const PROPERTIES = { decisions, delegation, reloading };
+
+/** Runs the seeds from 1 on. @returns the verdicts that occurred */
+export function check(property: Property, seeds: number): Set<Verdict> {
+  const verdicts = new Set<Verdict>();
+  for (let seed = 1; seed <= seeds; seed += 1)
+    try {
+      for (const verdict of property.run(new Draw(seed))) verdicts.add(verdict);
+    } catch (cause) {
+      throw new Error(`Violation with seed ${seed}: ${String(cause)}`, { cause });
+    }
+  return verdicts;
+}
+
+function atDoor({ machine, nowMs }: AccessFixture, actor: Actor | undefined, command: Command): Verdict {
+  const rights = actor === undefined ? undefined : machine.access.rightsOf(actor, nowMs);
+  if (rights === undefined) return "unauthenticated";
+  return accessesOf(command).every((access) => machine.permits(rights, access)) ? "ok" : "permissionDenied";
+}
+
+function hasSetting({ puts, deletes }: AccessChange): boolean {
+  return [...puts, ...deletes].some(({ kind }) => kind === "setting");
+}
+
+/** From the rows, and not from what the leases know. */
+function keysOfLease(at: AccessFixture, id: bigint): string[] {
+  const { rows } = at.read(range("\0", "\0")) as { rows: { key: string; lease: bigint }[] };
+  return rows.filter(({ lease }) => lease === id).map(({ key }) => key);
+}
+
+function contentOf(at: AccessFixture): unknown {
+  const { revision, compactRevision, leases, access } = at.machine;
+  const ends = new Set(at.machine.endedRows(Number.MAX_SAFE_INTEGER, 100));
+  return [at.hash(), revision, compactRevision, ends, LEASES.map((id) => leases.get(id)), access.writes];
+}
+
+function accessStateOf(machine: Machine): unknown {
+  const frozen = machine.freeze({ onlyDirty: false });
+  const pages = pagesOf(frozen).filter(({ number }) => isAccessPage(number));
+  frozen.close();
+  const { access } = machine;
+  return [pages, access.mode, access.epoch, access.authRevision, KINDS.map((kind) => access.count(kind))];
+}
+
+class Checkpoint {
+  readonly #pages = new Map<number, PageBytes>();
+
+  /** @returns the machine that a restart would find */
+  update(machine: Machine, options: { readonly onlyDirty: boolean }): Machine {
+    const frozen = machine.freeze(options);
+    if (!options.onlyDirty) this.#pages.clear();
+    for (const number of frozen.removedPages) this.#pages.delete(number);
+    for (const page of pagesOf(frozen)) this.#pages.set(page.number, page);
+    machine.checkpointed(frozen);
+    frozen.close();
+    return load(this.#pages.values(), frozen.meta);
+  }
+}
