@@ -7,6 +7,12 @@ import { mayChange } from "./delegation.ts";
 import type { Verb } from "./objects.ts";
 import { ALL_KEYS, hullOf, type Rights } from "./rights.ts";
 
+/**
+ * Only doors judge whether a token has expired. The wall time of the log never goes back: after one leader whose clock was
+ * a year ahead, it would end every token for a year.
+ */
+const BEFORE_ANY_EXPIRY = 0;
+
 /** The one function that decides what a user may do. Doors ask it to refuse early, and `apply` asks it again. */
 export function permits(store: Store, rights: Rights, access: Access): boolean {
   switch (access.type) {
@@ -30,9 +36,9 @@ export function permits(store: Store, rights: Rights, access: Access): boolean {
 }
 
 /** Why the actor of an entry may not do what it says. An entry without one is refused, so a forgotten check fails closed. */
-export function denial(store: Store, command: Command, { actor, wallTimeMs }: EntryContext): RefusedReason | undefined {
+export function denial(store: Store, command: Command, { actor }: EntryContext): RefusedReason | undefined {
   if (store.access.mode !== "on") return undefined;
-  const rights = actor === undefined ? undefined : store.access.rightsOf(actor, wallTimeMs);
+  const rights = actor === undefined ? undefined : store.access.rightsOf(actor, BEFORE_ANY_EXPIRY);
   if (actor === undefined || rights === undefined) return "unauthenticated";
   if (!accessesOf(command).every((access) => permits(store, rights, access))) return "permissionDenied";
   if (command.type !== "access" || command.epoch !== store.access.epoch) return undefined;

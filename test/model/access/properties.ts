@@ -33,19 +33,20 @@ const decisions: Property = {
     for (let step = 0; step < STEPS; step += 1) {
       const [actor, command] = [draw.actor(), leasesOnly ? draw.leaseCommand() : draw.command()];
       const needs = needsOf(command, (id) => keysOfLease(at, id));
-      const expected = (): Verdict => {
-        const rights = oracle.rightsOf(actor, at.nowMs);
+      const expected = (nowMs: number): Verdict => {
+        const rights = oracle.rightsOf(actor, nowMs);
         if (rights === undefined) return "unauthenticated";
         return needs.every((need) => rights.has(need)) ? "ok" : "permissionDenied";
       };
-      assert.equal(atDoor(at, actor, command), expected(), "The door decides otherwise");
+      assert.equal(atDoor(at, actor, command), expected(at.nowMs), "The door decides otherwise");
 
       const change = draw.chance(0.25) ? draw.change() : undefined;
       if (change !== undefined && !hasSetting(change) && at.change(change) === "ok") oracle.follow(change);
       if (draw.chance(0.1)) at.nowMs += 1;
       assert(oracle.rightsOf({ kind: "certificate", user: ROOT }, at.nowMs)?.has(ROOT), "Root is locked out");
 
-      const wanted = expected();
+      // Tokens expire at the door only.
+      const wanted = expected(0);
       const before = wanted === "ok" ? undefined : contentOf(at);
       const verdict = at.verdict(actor, command);
       const isDenied = verdict === "unauthenticated" || verdict === "permissionDenied";
