@@ -1,9 +1,10 @@
 import { setTimeout as delay } from "node:timers/promises";
-import protobuf from "protobufjs/light.js";
 import { loadEtcdServices } from "../api/etcd/definition.ts";
-import { serviceDefinition } from "../api/etcd/method-definition.ts";
+import type { PermissionMessage } from "../api/etcd/messages.ts";
+import { permissionOf } from "../api/etcd/permissions.ts";
 import { STATUS } from "../api/grpc/status.ts";
 import { ConcordError } from "../contract/errors.ts";
+import type { Role, User } from "../machine/access/objects.ts";
 import type { ImportedChange, ImportedLease, ImportedRow } from "../machine/pages/imported-store.ts";
 import { KeyWalk } from "./key-walk.ts";
 import { type ChannelOptions, GrpcChannel, type Method, refusal } from "./grpc-channel.ts";
@@ -60,25 +61,11 @@ const RANGE = method("KV", "Range");
 const WATCH = method("Watch", "Watch");
 const LEASES = method("Lease", "LeaseLeases");
 const TIME_TO_LIVE = method("Lease", "LeaseTimeToLive");
-
-/** Not among the methods that Concord serves: it has no passwords. */
-const AUTHENTICATE = serviceDefinition(
-  protobuf.Root.fromJSON({
-    nested: {
-      etcdserverpb: {
-        nested: {
-          AuthenticateRequest: { fields: { name: { type: "string", id: 1 }, password: { type: "string", id: 2 } } },
-          AuthenticateResponse: { fields: { token: { type: "string", id: 2 } } },
-          Auth: {
-            methods: {
-              Authenticate: { requestType: "AuthenticateRequest", responseType: "AuthenticateResponse", comment: "" },
-            },
-          },
-        },
-      },
-    },
-  }).lookupService("etcdserverpb.Auth"),
-)["Authenticate"] as Method;
+const AUTHENTICATE = method("Auth", "Authenticate");
+const USERS = method("Auth", "UserList");
+const USER = method("Auth", "UserGet");
+const ROLES = method("Auth", "RoleList");
+const ROLE = method("Auth", "RoleGet");
 
 /** A cluster that speaks etcd's API, as it is read: nothing here changes it. */
 export class EtcdSource {
@@ -196,6 +183,22 @@ export class EtcdSource {
     }
   }
 
+  async *roles(): AsyncGenerator<Pick<Role, "name" | "permissions">> {
+    const { roles } = await this.#ask<{ readonly roles: readonly string[] }>(ROLES, {});
+    for (const name of roles) {
+      const { perm } = await this.#ask<{ readonly perm: readonly PermissionMessage[] }>(ROLE, { role: name });
+      yield { name, permissions: perm.map(permissionOf) };
+    }
+  }
+
+  async *users(): AsyncGenerator<Pick<User, "name" | "roles">> {
+    const { users } = await this.#ask<{ readonly users: readonly string[] }>(USERS, {});
+    for (const name of users) {
+      const { roles } = await this.#ask<Pick<User, "roles">>(USER, { name });
+      yield { name, roles };
+    }
+  }
+
   async #lease(id: string): Promise<ImportedLease | undefined> {
     type Answer = { readonly TTL: string; readonly grantedTTL: string };
     const { TTL: left, grantedTTL: granted } = await this.#ask<Answer>(TIME_TO_LIVE, { ID: id });
@@ -225,7 +228,7 @@ export class EtcdSource {
   /** Nothing that is asked here changes anything, so it may be asked again: of the next member, or with a new token. */
   async #recover(error: unknown, used: GrpcChannel, attempt: number): Promise<void> {
     if (!ConcordError.is(error) || attempt >= ATTEMPTS) throw error;
-    if (error.code === "CONCORD_UNAUTHENTICATED" && this.#token !== "") {
+    if ((error.code === "CONCORD_TOKEN_INVALID" || error.code === "CONCORD_UNAUTHENTICATED") && this.#token !== "") {
       this.#token = "";
       return;
     }
@@ -244,7 +247,7 @@ export class EtcdSource {
       const { token } = await channel.unary<{ readonly token: string }>(AUTHENTICATE, this.#user, "");
       this.#token = token;
     } catch (error) {
-      // As with etcdctl, a name does no harm where there are no users; Concord never has any.
+      // As with etcdctl, a name does no harm where there are no users.
       if (!ConcordError.is(error)) throw error;
       if (error.code !== "CONCORD_UNIMPLEMENTED" && !error.message.endsWith("authentication is not enabled"))
         throw error;

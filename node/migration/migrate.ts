@@ -12,6 +12,7 @@ import { LIMIT_CEILINGS } from "../machine/limits.ts";
 import type { FrozenState } from "../machine/machine-types.ts";
 import { frozenChunks } from "../runtime/replica/snapshot-chunks.ts";
 import type { EtcdSource } from "./etcd-source.ts";
+import { type CopiedUsers, copyUsers } from "./users.ts";
 
 export interface MigrationOptions {
   /** What is written meanwhile is followed until this aborts; then the file is written. */
@@ -25,7 +26,7 @@ export interface MigrationOptions {
 }
 
 /** Its cluster is the one that it came from. */
-export interface Migrated extends SavedBackup {
+export interface Migrated extends SavedBackup, CopiedUsers {
   readonly keys: number;
   readonly leases: number;
   /** Of all rows in a member's memory. */
@@ -42,7 +43,7 @@ const FIRST_TERM = 1;
 
 /**
  * Makes a backup of Concord from a running etcd: every row with its revisions, version and lease, the leases with the time
- * that they have left, and the newest revision. Nothing is written before all of it is here.
+ * that they have left, users and roles, and the newest revision. Nothing is written before all of it is here.
  *
  * @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` and `CONCORD_TOO_MANY_LEASES` for what Concord cannot keep,
  * `CONCORD_COMPACTED` when etcd compacts faster than it can be read, `CONCORD_CANCELLED`; those of the cluster and the place
@@ -52,10 +53,11 @@ export async function migrate(source: EtcdSource, place: Place, options: Migrati
   let facts: Omit<Migrated, "file" | "bytes" | "sha256"> | undefined;
   async function* backup(): AsyncGenerator<Uint8Array> {
     const { clusterId, store, longestBytes } = await imported(source, options);
+    const copied = await copyUsers(source, store);
     const frozen = store.freeze(await leasesOf(source, store), { clusterId, wallTimeMs: Date.now() });
     yield* snapshotOf(frozen, clusterId, options);
     const { revision, keys, leases, bytes: databaseBytes } = store.stats;
-    facts = { clusterId, revision, keys, leases, databaseBytes, longestBytes };
+    facts = { clusterId, revision, keys, leases, databaseBytes, longestBytes, ...copied };
   }
   // The place is opened first: what was followed for hours must not end at one that cannot be written.
   const stored = new Measured(packed(place, backup()));

@@ -218,10 +218,43 @@ test("TLS with a client certificate, and a user with a password", async () => {
     err: expect.stringContaining("permission denied"),
   });
   expect(await save(url, ...tls, "--user=root", "--password=wrong")).toMatchObject({
-    status: 64,
+    status: 77,
     err: expect.stringContaining("invalid user ID or password"),
   });
   const saved = await save(url, ...tls, "--user=root:se:cret");
   expect(JSON.parse(saved.out)).toMatchObject({ revision: 2, keys: 1 });
   expect((await save(url, "--timeout=500")).err).toMatch(/^\{"code":"CONCORD_UNREACHABLE"/);
+});
+
+test("users and roles come along without passwords, and what is left out is named", async () => {
+  const { url } = await etcd();
+  for (const words of [
+    "put app/1 one",
+    "user add root:secret",
+    "user add web:old",
+    "role add app",
+    "role add a\tb",
+    "role grant-permission app readwrite app/ --prefix",
+    "role grant-permission app read  --prefix",
+    "user grant-role web app",
+    "user grant-role root a\tb",
+    "auth enable",
+  ])
+    await etcdctl(url, words);
+  expect(JSON.parse((await save(url, "--user=web:old")).out)).toMatchObject({
+    keys: 1,
+    users: 0,
+    leftOut: ["all users and roles: The cluster refuses: permission denied"],
+  });
+  const { out } = await runCommand(["migrate", "save", file, "--user=root:secret"], { endpoints: url });
+  expect(out).toContain("Saved 2 users and 2 roles, without passwords");
+  expect(out).toContain('Left out the role "a\\tb"');
+
+  const concord = await restored(1);
+  const details = "user get web --detail";
+  expect(await etcdctl(concord, details)).toBe(await etcdctl(url, `${details} --user=root:secret`));
+  await etcdctl(concord, "user passwd web --interactive=false", "new\n");
+  await etcdctl(concord, "auth enable");
+  await etcdctl(concord, "put app/2 two --user=web:new");
+  await expect(etcdctl(concord, "put other 1 --user=web:new")).rejects.toThrow("permission denied");
 });

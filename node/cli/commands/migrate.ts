@@ -128,8 +128,13 @@ function userOf(
   throw new ConcordError("CONCORD_USAGE", `--user is "${user}": its password is missing`);
 }
 
-function migratedText({ file, revision, keys, leases, longestBytes }: Migrated): string {
+function migratedText({ file, revision, keys, leases, users, roles, leftOut, longestBytes }: Migrated): string {
   const lines = [`Saved ${keys} keys and ${leases} leases at revision ${revision} to "${file}"`];
+  if (users + roles > 0)
+    lines.push(`Saved ${users} users and ${roles} roles, without passwords: etcd does not reveal them`);
+  for (const each of leftOut) lines.push(`Left out ${each}`);
+  if (users + roles + leftOut.length > 0)
+    lines.push(`Auth is off after the restore. Set the passwords, then run "concord auth enable"`);
   if (longestBytes > REQUEST_BYTES_DEFAULT)
     lines.push(
       `The longest value has ${longestBytes} bytes: start the members with --max-request-bytes=${longestBytes}`,

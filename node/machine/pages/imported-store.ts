@@ -1,3 +1,6 @@
+import { applyChange } from "../access/apply.ts";
+import { ACCESS_VERSION, type Role, type User } from "../access/objects.ts";
+import { flawOf } from "../access/shape.ts";
 import { invariant } from "../assert.ts";
 import type { KeyValue } from "../commands.ts";
 import type { Decompress } from "../compressed-value.ts";
@@ -125,6 +128,16 @@ export class ImportedStore {
     return true;
   }
 
+  /** Takes a role, or a user whose roles it has. @returns why it cannot, or undefined */
+  addAccess(object: Role | User): string | undefined {
+    const change = { puts: [object], deletes: [] };
+    const flaw = flawOf(change);
+    if (flaw !== undefined) return flaw;
+    const refused = applyChange(this.#store.access, change);
+    invariant(refused === undefined || refused === "accessFull", "A user comes before one of its roles");
+    return refused === undefined ? undefined : "There is no room for more users and roles";
+  }
+
   /**
    * The state, with the leases that are there now; keys of others go as soon as there is a leader to end them. Nothing can
    * be added any more.
@@ -145,7 +158,7 @@ export class ImportedStore {
       appliedIndex: 1,
       clusterTimeMs: 0,
       wallTimeMs,
-      machineVersion: MACHINE_VERSION,
+      machineVersion: store.access.meta.objects === 0 ? MACHINE_VERSION : ACCESS_VERSION,
       cluster: { ...new Members().state, clusterId },
     };
     return new FrozenStore(store, meta, NOTHING_CLEAN);

@@ -1,0 +1,46 @@
+import { ConcordError } from "../contract/errors.ts";
+import { type Permission, ROOT } from "../machine/access/objects.ts";
+import { flawOfPermission } from "../machine/access/shape.ts";
+import type { ImportedStore } from "../machine/pages/imported-store.ts";
+import { newUser } from "../service/access/changes.ts";
+import type { EtcdSource } from "./etcd-source.ts";
+
+export interface CopiedUsers {
+  readonly users: number;
+  readonly roles: number;
+  /** Users and roles that were not copied, each with the reason. */
+  readonly leftOut: readonly string[];
+}
+
+/**
+ * Copies users and roles. etcd does not reveal passwords, so auth stays off. What cannot be copied is reported and does
+ * not fail the migration: somebody who may read all keys may still move them.
+ */
+export async function copyUsers(source: EtcdSource, store: ImportedStore): Promise<CopiedUsers> {
+  const copied = { role: new Set<string>(), user: new Set<string>() };
+  const leftOut: string[] = [];
+  const add = (object: Parameters<ImportedStore["addAccess"]>[0]): void => {
+    const flaw = store.addAccess(object);
+    if (flaw === undefined) copied[object.kind].add(object.name);
+    else leftOut.push(`the ${object.kind} ${JSON.stringify(object.name)}: ${flaw}`);
+  };
+  const exists = (role: string): boolean => role === ROOT || copied.role.has(role);
+  try {
+    for await (const { name, permissions } of source.roles())
+      add({ kind: "role", name, permissions: name === ROOT ? [] : effective(permissions), capabilities: [] });
+    for await (const { name, roles } of source.users()) add(newUser(name, roles.filter(exists)));
+  } catch (error) {
+    if (!ConcordError.is(error) || error.code === "CONCORD_CANCELLED") throw error;
+    leftOut.push(
+      `${copied.role.size + copied.user.size === 0 ? "all" : "the other"} users and roles: ${error.message}`,
+    );
+  }
+  return { users: copied.user.size, roles: copied.role.size, leftOut };
+}
+
+/** Older releases of etcd stored ranges unchecked: some begin with the empty key, and some contain no key at all. */
+function effective(permissions: readonly Permission[]): readonly Permission[] {
+  return permissions
+    .map((each) => (each.key.length === 0 && each.rangeEnd.length > 0 ? { ...each, key: Uint8Array.of(0) } : each))
+    .filter((each) => flawOfPermission(each) === undefined);
+}
