@@ -13,6 +13,8 @@ export interface CommandOptions {
   readonly reply?: { readonly to: RegExp; readonly text: string };
   /** Ends the program, as control-C does. */
   readonly signal?: AbortSignal;
+  /** Gets all output so far, whenever there is more. */
+  readonly onOutput?: (text: string) => void;
 }
 
 export interface CommandResult {
@@ -40,6 +42,7 @@ export async function runCommand(
   child.stdout.on("data", (chunk: Buffer) => {
     stdout.push(chunk);
     const text = Buffer.concat(stdout).toString();
+    options.onOutput?.(text);
     if (reply?.to.test(text) === true) {
       child.stdin.write(reply.text);
       reply = undefined;

@@ -6,7 +6,8 @@ import { startConcord, startEtcd } from "../bench/subjects.ts";
 import { etcdBinary } from "./binaries.ts";
 import { runCommand } from "./command.ts";
 import { compare, type Compared, Side } from "./comparison.ts";
-import { ENDPOINTS, LEADERSHIP, MAINTENANCE, MEMBERS, USERS } from "./scripts/cluster.ts";
+import { USERS } from "./scripts/auth.ts";
+import { ENDPOINTS, LEADERSHIP, MAINTENANCE, MEMBERS } from "./scripts/cluster.ts";
 import { LEASES, LOCKS, WATCH } from "./scripts/coordination.ts";
 import { COMPACTION, DELETE, LARGE, PUT_AND_GET, TXN } from "./scripts/kv.ts";
 

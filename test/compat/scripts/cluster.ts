@@ -46,23 +46,6 @@ export const MAINTENANCE: readonly (Step | string)[] = [
   "auth status -w json",
 ];
 
-const NO_USERS = { because: "there are no users and roles", says: /clients have certificates instead/ };
-
-export const USERS: readonly (Step | string)[] = [
-  "user list",
-  "role list",
-  "auth disable",
-  "endpoint health --user=root:secret",
-  "put u/1 one --user=root --password=secret",
-  ...[
-    "auth enable",
-    "user get alice",
-    "user delete alice",
-    "role get reader",
-    "user add alice --new-user-password=x",
-  ].map((line) => ({ line, differs: NO_USERS })),
-];
-
 export const MEMBERS: readonly (Step | string)[] = [
   { line: "member list", sorted: true },
   { line: "member list -w table", sorted: true },

@@ -1,0 +1,54 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { startConcord } from "../bench/subjects.ts";
+import { Side } from "./comparison.ts";
+
+const WAIT = { timeout: 30_000, interval: 20 };
+
+test("clientv3 resumes a watch and a keep-alive when auth is enabled and when its login ends, and only then", async () => {
+  const concord = new Side(await startConcord(1));
+  const end = new AbortController();
+  onTestFinished(async () => {
+    end.abort();
+    await concord.subject.stop();
+  });
+  const root = async (line: string, stdin = ""): Promise<string> => {
+    const result = await concord.etcdctl(`${line} --user=root:secret --command-timeout=30s`, { stdin });
+    expect(result.status, result.stderr).toBe(0);
+    return result.stdout.toString();
+  };
+  const start = (line: string) => {
+    let output = "";
+    const ended = concord.etcdctl(line, { signal: end.signal, onOutput: (text) => (output = text) });
+    return { ended, output: () => output };
+  };
+  for (const line of ["user add root:secret", "user add web:secret", "role add web", "user grant-role web web"])
+    await root(line);
+  await root("role grant-permission web read k");
+  const [, lease] = (await root("lease grant 18")).split(" ");
+  const renewals = start(`lease keep-alive ${lease} --user=web:secret`);
+  const watch = start("watch k --rev=1 --user=web:secret");
+  const stranger = start("watch k --rev=1");
+  let events = "";
+  const goesOn = async (value: string): Promise<void> => {
+    const renewed = renewals.output();
+    await root(`put k ${value}`);
+    events += `PUT\nk\n${value}\n`;
+    await vi.waitFor(() => expect(watch.output()).toBe(events), WAIT);
+    if (value !== "open")
+      await vi.waitFor(() => expect(renewals.output().slice(renewed.length)).toContain("keepalived"), WAIT);
+  };
+  await goesOn("open");
+  for (const each of [stranger, renewals]) await vi.waitFor(() => expect(each.output()).not.toBe(""), WAIT);
+
+  await root("auth enable");
+  await goesOn("enabled");
+  expect((await stranger.ended).stderr).toContain("user name is empty");
+  expect(stranger.output()).not.toContain("enabled");
+
+  // Setting a password ends all logins, even if it is the same one.
+  await root("user passwd web --interactive=false", "secret\n");
+  await goesOn("logged-out");
+
+  await root("user revoke-role web web");
+  expect((await watch.ended).stderr).toContain("watch is canceled by the server");
+});
