@@ -32,6 +32,7 @@ const CLIENT_GROUPS: readonly CommandGroup[] = [
   { names: ["lease"], load: async () => (await import("./commands/lease.ts")).registerLease },
   { names: ["lock"], load: async () => (await import("./commands/lock.ts")).registerLock },
   { names: ["elect"], load: async () => (await import("./commands/elect.ts")).registerElect },
+  { names: ["login", "logout"], load: async () => (await import("./commands/login.ts")).registerLogin },
   { names: ["status"], load: async () => (await import("./commands/status.ts")).registerStatus },
   { names: ["members"], load: async () => (await import("./commands/cluster.ts")).registerCluster },
   {

@@ -32,6 +32,7 @@ export async function runCommand(argv: readonly string[], options: CommandOption
       },
       stderr: (text) => void (err += text),
       progress: () => undefined,
+      terminal: () => undefined,
       readStdin: () => Promise.resolve(stdin),
       interrupted: () => interrupted,
     },

@@ -1,0 +1,64 @@
+import type { Command } from "commander";
+import { bearerHeader, type Credentials, readTokenFile } from "../../client/credentials.ts";
+import { HttpConnection } from "../../client/http-connection.ts";
+import { restCall } from "../../client/rest-call.ts";
+import type { Caller, LoginAnswer } from "../../contract/access.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import { addEndpointOptions, atAnyEndpoint, type ClientOptions, type CommandIo, endpointsOf } from "../context.ts";
+import { addCredentialOptions, type CredentialFlags, credentialsOf } from "../credential-options.ts";
+import { print } from "../output.ts";
+import { readPassword } from "../password-input.ts";
+import { StoredLogins } from "../stored-logins.ts";
+
+/** `concord login`, `logout`. */
+export function registerLogin(program: Command, io: CommandIo): void {
+  addCredentialOptions(addEndpointOptions(program.command("login"), io))
+    .description("check a password or a token, and store a token for later commands to the same endpoints")
+    .action((options: ClientOptions & CredentialFlags) => logIn(options, io));
+
+  addEndpointOptions(program.command("logout"), io)
+    .description("delete the token that login has stored for these endpoints; the token itself stays valid")
+    .action((options: ClientOptions) => {
+      const named = endpointsOf(options);
+      const endpoints = StoredLogins.of(io.env)?.remove(named) ?? [];
+      print(io, options.output, { endpoints }, () =>
+        endpoints.length > 0 ? `Logged out of ${endpoints.join(", ")}\n` : `Not logged in at ${named.join(", ")}\n`,
+      );
+    });
+}
+
+async function logIn(options: ClientOptions & CredentialFlags, io: CommandIo): Promise<void> {
+  const endpoints = endpointsOf(options);
+  const logins = StoredLogins.of(io.env);
+  if (logins === undefined)
+    throw new ConcordError("CONCORD_USAGE", "There is no place for the token: set HOME or XDG_CONFIG_HOME");
+  const credentials = await credentialsOf(options, io.env, (prompt) => readPassword(io, prompt));
+  if (credentials === undefined) throw new ConcordError("CONCORD_USAGE", "login needs --user or --token-file");
+  // Read once for all endpoints: the file may be a pipe.
+  const given = "tokenFile" in credentials ? { token: readTokenFile(credentials.tokenFile) } : credentials;
+  const { token, user, expiresAt } = await atAnyEndpoint(
+    options,
+    () => Promise.resolve(HttpConnection),
+    (member) => verified(member, given),
+    { repeatable: true },
+  );
+  logins.store(endpoints, token);
+  const until = expiresAt === undefined ? "" : ` until ${expiresAt}`;
+  const text = `Logged in as ${user} at ${endpoints.join(", ")}${until}\nThe token is in ${logins.folder}\n`;
+  print(io, options.output, { user, endpoints, expiresAt }, () => text);
+}
+
+async function verified(
+  member: HttpConnection,
+  given: Exclude<Credentials, { readonly tokenFile: string }>,
+): Promise<LoginAnswer & { readonly user: string }> {
+  if ("password" in given) {
+    const json = { name: given.user, password: given.password };
+    return { ...(await restCall<LoginAnswer>(member, "POST", "/api/v1/login", { json })), user: given.user };
+  }
+  const { token } = given;
+  const { user } = await restCall<Caller>(member, "GET", "/api/v1/me", { headers: bearerHeader(token) });
+  if (user !== undefined) return { token, user };
+  // While auth is not on, a member ignores a wrong token.
+  throw new ConcordError("CONCORD_TOKEN_INVALID", `The token proves no user at ${member.url}`);
+}
