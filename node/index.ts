@@ -5,15 +5,13 @@
  */
 import { Store } from "./api/embed/store.ts";
 import { type Assembled, openMember } from "./assembly.ts";
-import { optionsOf, textOf, unexpected } from "./client/store/checks.ts";
 import { ConcordError } from "./contract/errors.ts";
-import type { SavedBackup } from "./contract/saved-backup.ts";
 import { checkShape } from "./api/embed/check-options.ts";
 import { checkOptions, type CheckedOptions, LOGGER_OFF, type OpenOptions } from "./api/embed/options.ts";
 import { foundingList } from "./founding-list.ts";
 import { Services } from "./service/services.ts";
 
-export { Store } from "./api/embed/store.ts";
+export { type BackupOptions, Store } from "./api/embed/store.ts";
 export type { SavedBackup } from "./contract/saved-backup.ts";
 export * from "./client/store/index.ts";
 export type { ClusterOptions, FoundingMember, MemberDiscovery, OpenOptions } from "./api/embed/options.ts";
@@ -48,17 +46,10 @@ export type {
 } from "./observability/events.ts";
 export { ConcordError, ERROR_TABLE, type ErrorCode } from "./contract/errors.ts";
 
-/** Options of `Concord.backup`. */
-export interface BackupOptions {
-  /** Path of a file with keys, as `--seal-key-file` takes it. The first one encrypts the backup. */
-  readonly sealKeyFile?: string | undefined;
-}
-
 /** An embedded store. See `Concord.open`. */
 export class Concord extends Store {
   /** Resolves with the reason when this member has to stop: a damaged or failed disk, its removal, or a bug. */
   readonly failed: Promise<Error>;
-  readonly #node: Assembled["node"];
 
   private constructor(
     assembled: Assembled,
@@ -76,23 +67,6 @@ export class Concord extends Store {
       },
     });
     this.failed = failed;
-    this.#node = assembled.node;
-  }
-
-  /**
-   * Backs up the whole store while it is in use, to a file or to a bucket, as {@link Store.backup} describes it. With
-   * `sealKeyFile`, the backup is encrypted.
-   *
-   * @throws ConcordError `CONCORD_FILE_FAILED`
-   */
-  override async backup(path: string, options?: BackupOptions): Promise<SavedBackup> {
-    const { sealKeyFile } = optionsOf("backup", options, { sealKeyFile: true });
-    if (sealKeyFile === undefined) return super.backup(path);
-    if (textOf("path", path) === "") throw unexpected("path", path, "the name of a file");
-    // What was given is not shown: it may be the key itself.
-    if (typeof sealKeyFile !== "string")
-      throw new ConcordError("CONCORD_INVALID_ARGUMENT", "sealKeyFile is no text, expected the name of a file");
-    return (await import("./backup/save-sealed.ts")).saveSealed(this.#node, path, sealKeyFile);
   }
 
   /**

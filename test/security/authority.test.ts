@@ -14,11 +14,11 @@ import { LocalNode } from "../support/local-node.ts";
 // The services in front of a leader, and of a follower that lags as far as Raft allows.
 
 class Leader extends LocalNode {
-  readonly log: [Command, ProposeOptions | undefined][] = [];
+  readonly entries: [Command, ProposeOptions | undefined][] = [];
 
   override async propose(command: Command, options?: ProposeOptions): Promise<Outcome> {
     const outcome = await super.propose(command, options);
-    this.log.push([command, options]);
+    this.entries.push([command, options]);
     return outcome;
   }
 }
@@ -43,7 +43,7 @@ class Follower extends LocalNode {
   override async barrier(): Promise<void> {
     await super.barrier();
     this.rounds += 1;
-    for (const [command, options] of this.#leader.log.slice(this.#applied)) {
+    for (const [command, options] of this.#leader.entries.slice(this.#applied)) {
       const index = this.machine.appliedIndex + 1;
       this.machine.apply({ index, clusterTimeMs: index, wallTimeMs: index, actor: options?.actor }, command);
       this.#applied += 1;
@@ -208,7 +208,7 @@ describe("tokens", () => {
       pass(hours * HOUR_MS);
       await get(as);
     }
-    await expect.poll(() => leader.log.filter(([{ type }]) => type === "tokensUsed")).toHaveLength(2);
+    await expect.poll(() => leader.entries.filter(([{ type }]) => type === "tokensUsed")).toHaveLength(2);
   });
 
   test("root's first token goes once another one can do as much", async () => {
@@ -247,6 +247,7 @@ describe("a long request", () => {
   test("a backup ends with its token", async () => {
     const { first, issue } = await cluster();
     const { as, revoke } = await issue();
+    for (const key of "abc") await first.kv.put(ADMIN, { ...PUT, key: Buffer.from(key), value: Buffer.alloc(1 << 20) });
     const pieces = first.maintenance.snapshot(as)[Symbol.asyncIterator]();
     await pieces.next();
     await revoke();
@@ -278,7 +279,7 @@ describe("changes", () => {
     expect(await codeOf(first.access.changeOwnPassword(as, "guess", "battery staple"))).toBe("CONCORD_LOGIN_FAILED");
     await first.access.changeOwnPassword(as, PASSWORD, "battery staple");
     expect([await get(as), await codeOf(login())]).toEqual(["CONCORD_TOKEN_INVALID", "CONCORD_LOGIN_FAILED"]);
-    const log = Buffer.concat(leader.log.map(([command]) => encodeCommand(command)));
+    const log = Buffer.concat(leader.entries.map(([command]) => encodeCommand(command)));
     expect([HASH, "battery", text.slice(-16)].map((each) => log.includes(each))).toEqual([true, false, false]);
   });
 });

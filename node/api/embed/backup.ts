@@ -1,12 +1,14 @@
 import { refuseToReplace } from "../../backup/owner.ts";
 import { placeOf } from "../../backup/places.ts";
 import { saveSnapshot } from "../../backup/save.ts";
+import { KeyFile } from "../../backup/seal-keys.ts";
 import type { SavedBackup } from "../../contract/saved-backup.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
 
 /** Saves all that this member has, as `concord snapshot save` does. */
-export async function saveBackup(node: Pick<NodeApi, "snapshot">, name: string): Promise<SavedBackup> {
-  const place = await placeOf(name, process.env);
+export async function saveBackup(node: Pick<NodeApi, "snapshot">, name: string, sealKeyFile?: string): Promise<SavedBackup> {
+  const sealing = sealKeyFile === undefined ? undefined : { file: await KeyFile.open(sealKeyFile) };
+  const place = await placeOf(name, process.env, sealing);
   return saveSnapshot({ snapshot: () => Promise.resolve(node.snapshot()) }, async ({ clusterId }) => {
     await refuseToReplace(place, clusterId);
     return place;

@@ -36,6 +36,12 @@ import { type OpenRequest, RequestEvents } from "../request-events.ts";
 
 /** The program that holds the store may do everything: it could read the disk too. */
 const OWNER: Principal = { kind: "admin", name: "embedding program" };
+
+/** Options of `Store.backup`. */
+export interface BackupOptions {
+  /** Path of a file with keys, as `--seal-key-file` takes it. The first one encrypts the backup. */
+  readonly sealKeyFile?: string | undefined;
+}
 /** HTTP status of what went well, as that of an error is in the error table. */
 const GOOD = 200;
 
@@ -114,10 +120,14 @@ export class Store extends KeyValueStore {
    * }
    * ```
    */
-  async backup(path: string): Promise<SavedBackup> {
+  async backup(path: string, options?: BackupOptions): Promise<SavedBackup> {
+    const { sealKeyFile } = optionsOf("backup", options, { sealKeyFile: true });
     const name = textOf("path", path);
     if (name === "") throw unexpected("path", name, "the name of a file");
-    return (await import("./backup.ts")).saveBackup(this.#node, name);
+    // What was given is not shown: it may be the key itself.
+    if (sealKeyFile !== undefined && typeof sealKeyFile !== "string")
+      throw new ConcordError("CONCORD_INVALID_ARGUMENT", "sealKeyFile is no text, expected the name of a file");
+    return (await import("./backup.ts")).saveBackup(this.#node, name, sealKeyFile);
   }
 
   /**
