@@ -215,6 +215,7 @@ describe("tokens", () => {
     const { issue, get } = await cluster();
     const { as } = await issue({ initial: true }, "root");
     await issue({ roles: [] }, "root");
+    await issue({ expiresMs: Date.now() + HOUR_MS }, "root");
     expect(await get(as)).toBe("ok");
     await issue({}, "root");
     expect(await get(as)).toBe("CONCORD_TOKEN_INVALID");

@@ -5,6 +5,8 @@ import { format } from "prettier";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { GATEWAY_PATHS, gatewayRoute } from "../../node/api/gateway/routes.ts";
 import { ENDPOINT_GROUPS } from "../../node/api/http/endpoints.ts";
+import { ERROR_TABLE, isErrorCode } from "../../node/contract/errors.ts";
+import type { ServerMessage } from "../../node/contract/wire/types.ts";
 import { etcdClient, etcdMethods } from "../support/open-doors.ts";
 import { SessionTester, watchOf } from "../support/session-tester.ts";
 import { code, item, paragraph, section } from "../tools/gen/markdown.ts";
@@ -27,10 +29,16 @@ beforeAll(async () => {
 });
 afterAll(() => callers.close());
 
-/** Asks as each of them. The administrator's request shows that the sample itself is right. */
-async function ask(operation: string, once: (caller: Caller) => Promise<string>, refusedAs = ""): Promise<Row> {
+/** Asks as each of them, in turn. */
+async function ask(
+  all: readonly Caller[],
+  operation: string,
+  once: (caller: Caller) => Promise<string>,
+  refusedAs = "",
+): Promise<Row> {
   const verdicts: Verdict[] = [];
-  for (const caller of callers.all) {
+  for (const caller of all) {
+    await callers.reset();
     let code = await once(caller);
     // After a pause of the machine, a member ends connections that were silent for too long.
     for (let tries = 0; LOST.includes(code) && tries < TRIES_MAX; tries++) code = await once(caller);
@@ -43,17 +51,35 @@ async function ask(operation: string, once: (caller: Caller) => Promise<string>,
 
 /** Of gRPC. A watch that is refused is made and cancelled in one message, as etcd does it. */
 const DENIED_STATUS = 7;
-const DENIED = ["CONCORD_PERMISSION_DENIED", String(DENIED_STATUS)];
+const DENIED = [
+  "CONCORD_PERMISSION_DENIED",
+  "CONCORD_TOKEN_INVALID",
+  "CONCORD_CREDENTIALS_MISSING",
+  String(DENIED_STATUS),
+];
+
+/** etcd reports failed authentication as an invalid argument: only the text tells them apart. */
+function codeOf({ code, details }: { readonly code: string | number; readonly details?: string | undefined }): string {
+  const known = [...DENIED, "CONCORD_LOGIN_FAILED"].filter(isErrorCode);
+  return known.find((each) => details?.endsWith(ERROR_TABLE[each].message)) ?? String(code);
+}
+
 /** No answer at all. */
 const LOST = ["ECONNRESET", "14"];
 const TRIES_MAX = 5;
 const INVALID = ["CONCORD_INVALID_ARGUMENT", "CONCORD_UNSUPPORTED_MEDIA_TYPE", "CONCORD_NOT_FOUND_ROUTE", "3", "404"];
 
 /** @returns the code of the problem, or the status where there is none */
-function http({ url, tls }: Caller, method: string, path: string, sample: RestSample): Promise<string> {
+function http({ url, tls, headers }: Caller, method: string, path: string, sample: RestSample): Promise<string> {
   return new Promise((resolve, reject) => {
     const send = url.startsWith("https:") ? secureRequest : plainRequest;
-    const request = send(`${url}${path}`, { ...tls, servername: "", method, headers: sample.headers, agent: false });
+    const request = send(`${url}${path}`, {
+      ...tls,
+      servername: "",
+      method,
+      headers: { ...headers, ...sample.headers },
+      agent: false,
+    });
     request.on("error", (error: NodeJS.ErrnoException) =>
       error.code === "ECONNRESET" ? resolve(error.code) : reject(error),
     );
@@ -66,7 +92,9 @@ function http({ url, tls }: Caller, method: string, path: string, sample: RestSa
       // What goes on for ever has been allowed once it begins.
       if (!isProblem && (response.statusCode ?? 0) < 400) {
         response.once("data", (chunk: Buffer) => {
-          resolve(chunk.includes('"canceled":true') ? String(DENIED_STATUS) : String(response.statusCode));
+          resolve(
+            /"canceled":true|^\{"error"/.test(chunk.toString()) ? String(DENIED_STATUS) : String(response.statusCode),
+          );
           response.destroy();
         });
         response.once("end", () => resolve(String(response.statusCode)));
@@ -75,8 +103,11 @@ function http({ url, tls }: Caller, method: string, path: string, sample: RestSa
       const chunks: Buffer[] = [];
       response.on("data", (chunk: Buffer) => chunks.push(chunk));
       response.on("end", () => {
-        const body = JSON.parse(Buffer.concat(chunks).toString()) as { readonly code: string | number };
-        resolve(String(body.code));
+        const body = JSON.parse(Buffer.concat(chunks).toString()) as {
+          readonly code: string | number;
+          readonly message?: string;
+        };
+        resolve(codeOf({ code: body.code, details: body.message }));
       });
     });
     request.end(sample.body);
@@ -86,7 +117,7 @@ function http({ url, tls }: Caller, method: string, path: string, sample: RestSa
 const pathOf = (path: string, { path: names = {}, query }: RestSample): string =>
   path.replace(/\{(\w+)\}/g, (_, name: string) => names[name] ?? "") + (query === undefined ? "" : `?${query}`);
 
-async function restRows(): Promise<readonly Row[]> {
+async function restRows(all: readonly Caller[]): Promise<readonly Row[]> {
   const rows: Row[] = [];
   for (const { endpoints } of ENDPOINT_GROUPS)
     for (const { id, method, path } of endpoints) {
@@ -94,6 +125,7 @@ async function restRows(): Promise<readonly Row[]> {
       if (sample === undefined) throw new Error(`${id} has no sample`);
       rows.push(
         await ask(
+          all,
           `${method} ${path}`,
           (caller) => http(caller, method, pathOf(path, sample), sample),
           sample.refusedAs,
@@ -103,27 +135,33 @@ async function restRows(): Promise<readonly Row[]> {
   return rows;
 }
 
-async function sessionRows(): Promise<readonly Row[]> {
-  const sessions = new Map<Caller, SessionTester>();
-  for (const caller of callers.all) sessions.set(caller, await SessionTester.connect(caller.url, caller.tls));
+async function sessionRows(all: readonly Caller[]): Promise<readonly Row[]> {
+  // A caller who proves no user gets a refusal in place of a session.
+  const sessions = new Map<Caller, SessionTester | string>();
+  for (const caller of all) {
+    const session = await SessionTester.connect(caller.url, { ...caller.tls, headers: caller.headers, hello: false });
+    session.send({ type: "hello", id: 0, version: 1 });
+    const answer = await session.take(0, "welcome", "error");
+    sessions.set(caller, answer.type === "error" ? answer.code : session);
+  }
+  const askSessions = async (operation: string, send: (session: SessionTester) => Promise<ServerMessage>) =>
+    ask(all, operation, async (caller) => {
+      const session = sessions.get(caller)!;
+      if (typeof session === "string") return session;
+      const answer = await send(session);
+      return answer.type === "error" ? answer.code : answer.type;
+    });
   const rows: Row[] = [];
   for (const sample of Object.values(SESSION_SAMPLES))
-    rows.push(
-      await ask(sample.type, async (caller) => {
-        const answer = await sessions.get(caller)!.request(sample);
-        return answer.type === "error" ? answer.code : "answer";
-      }),
-    );
+    rows.push(await askSessions(sample.type, async (session) => session.request(sample)));
   rows.push(
-    await ask("watch", async (caller) => {
-      const session = sessions.get(caller)!;
+    await askSessions("watch", async (session) => {
       const id = session.id();
       session.send({ type: "watch", id, watch: watchOf("k") });
-      const answer = await session.take(id, "watching", "error");
-      return answer.type === "error" ? answer.code : "watching";
+      return session.take(id, "watching", "error");
     }),
   );
-  await Promise.all([...sessions.values()].map((session) => session.close()));
+  for (const session of sessions.values()) if (typeof session !== "string") await session.close();
   return rows;
 }
 
@@ -136,10 +174,10 @@ const etcdRequests = () =>
   });
 
 /** Over gRPC, and over the JSON gateway where it has the method: both have to agree. */
-async function etcdRows(): Promise<readonly Row[]> {
+async function etcdRows(all: readonly Caller[]): Promise<readonly Row[]> {
   const buffer = (pem?: string): Buffer | null => (pem === undefined ? null : Buffer.from(pem));
   const clients = new Map(
-    callers.all.map((caller) => {
+    all.map((caller) => {
       const { url, tls } = caller;
       const channel =
         tls === undefined
@@ -149,25 +187,26 @@ async function etcdRows(): Promise<readonly Row[]> {
     }),
   );
   // One leader for each member: another candidate would wait for its turn.
-  for (const client of new Map([...clients].map(([{ url }, each]) => [url, each])).values()) {
-    const lease = (await client.call("Lease", "LeaseGrant", { TTL: 600 })).ID;
-    await client.call("Election", "Campaign", { name: ELECTION, lease, value: ELECTION });
+  for (const caller of new Map(all.toReversed().map((each) => [each.url, each])).values()) {
+    const client = clients.get(caller)!;
+    const lease = (await client.call("Lease", "LeaseGrant", { TTL: 600 }, caller.headers)).ID;
+    await client.call("Election", "Campaign", { name: ELECTION, lease, value: ELECTION }, caller.headers);
   }
   const rows: Row[] = [];
   for (const { service, method, isStream, takesStream, detail, sample } of etcdRequests()) {
-    const row = await ask(`${service}.${method}${detail}`, async (caller) => {
+    const row = await ask(all, `${service}.${method}${detail}`, async (caller) => {
       const client = clients.get(caller)!;
       if (!isStream)
-        return client.call(service, method, sample as Record<string, unknown>).then(
+        return client.call(service, method, sample as Record<string, unknown>, caller.headers).then(
           () => "0",
-          (error: unknown) => String((error as ServiceError).code),
+          (error: unknown) => codeOf(error as ServiceError),
         );
       const stream = takesStream
-        ? client.stream(service, method)
-        : client.serverStream(service, method, sample as Record<string, unknown>);
+        ? client.stream(service, method, caller.headers)
+        : client.serverStream(service, method, sample as Record<string, unknown>, caller.headers);
       if (takesStream) stream.send(sample as Record<string, unknown>);
       const first = stream.next().then(({ canceled }) => (canceled ? DENIED_STATUS : 0));
-      const code = await Promise.race([first, stream.ended.then(({ code: ended }) => ended)]);
+      const code = await Promise.race([first, stream.ended.then(codeOf)]);
       stream.cancel();
       return String(code);
     });
@@ -179,39 +218,46 @@ async function etcdRows(): Promise<readonly Row[]> {
         ? Buffer.from((value as { data: number[] }).data).toString("base64")
         : value,
     );
-    const asJson = await ask(path, (caller) => http(caller, "POST", path, { body }));
+    const asJson = await ask(all, path, (caller) => http(caller, "POST", path, { body }));
     expect(asJson.verdicts, `${path} and ${row.operation}`).toEqual(row.verdicts);
   }
   for (const client of clients.values()) client.close();
   return rows;
 }
 
-/** Operations that everybody may use share a paragraph. */
+/** Operations that the same callers may use share an item. */
 function part(title: string, rows: readonly Row[]): string {
-  const isOpen = ({ verdicts }: Row): boolean => verdicts.every((verdict) => verdict === "allowed");
-  const names = rows.filter(isOpen).map(({ operation }) => code(operation));
-  const others = rows
-    .filter((row) => !isOpen(row))
-    .map(({ operation, verdicts }) => [code(operation), ...verdicts.map((each) => (each === "allowed" ? "yes" : "–"))]);
-  const head = ["Operation", ...callers.all.map((_, at) => letter(at))];
-  const table = [head, head.map(() => "---"), ...others].map((cells) => `| ${cells.join(" | ")} |\n`).join("");
-  return section(
-    2,
-    title,
-    `${paragraph(`Everybody who can connect: ${names.join(", ")}.`)}${others.length === 0 ? "" : `\n${table}`}`,
+  const groups = Map.groupBy(rows, ({ verdicts }) => {
+    const allowed = verdicts.flatMap((verdict, at) => (verdict === "allowed" ? letter(at) : []));
+    return allowed.length === verdicts.length ? "Everybody who can connect" : allowed.join(" ") || "None of them";
+  });
+  const items = [...groups].map(([who, some]) =>
+    item([`**${who}**: ${some.map(({ operation }) => code(operation)).join(", ")}`]),
   );
+  return section(3, title, items.join(""));
 }
 
 const letter = (at: number): string => String.fromCharCode(65 + at);
 
+async function chapter(title: string, all: readonly Caller[]): Promise<string> {
+  const parts = [
+    all.map(({ role }, at) => item([`**${letter(at)}**: ${role}`])).join(""),
+    part("REST and administration", await restRows(all)),
+    part("Sessions", await sessionRows(all)),
+    part("etcd's API, over gRPC and as JSON", await etcdRows(all)),
+  ];
+  return section(2, title, parts.join("\n"));
+}
+
 test("ACCESS.md says who may do what at every door", async () => {
   const text = [
     "# Who may do what\n",
-    paragraph("Found out by sending every request as everybody who can connect (`test/security/matrix.test.ts`)."),
-    callers.all.map(({ role }, at) => item([`**${letter(at)}**: ${role}`])).join(""),
-    part("REST and administration", await restRows()),
-    part("Sessions", await sessionRows()),
-    part("etcd's API, over gRPC and as JSON", await etcdRows()),
+    paragraph(
+      "Found out by sending every request as every caller (`test/security/matrix.test.ts`). Each line names the callers " +
+        "that get past the check of rights; all others are refused. Transactions in the samples only read, and their lease has a key.",
+    ),
+    await chapter("With auth on", callers.on),
+    await chapter("With auth off", callers.off),
   ].join("\n");
   const page = await format(text, { parser: "markdown", printWidth: 120 });
   await expect(page).toMatchFileSnapshot("../../node/api/ACCESS.md");

@@ -7,6 +7,7 @@ import { roleUri } from "../../node/security/identity.ts";
 import { TlsSource } from "../../node/security/tls.ts";
 import { LocalNode } from "../support/local-node.ts";
 import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { keepUsers, TOKENS } from "./users.ts";
 
 /** How somebody reaches a member: its address, and what the connection shows. */
 export interface Caller {
@@ -15,12 +16,15 @@ export interface Caller {
   /** An http or https URL. */
   readonly url: string;
   readonly tls?: { readonly ca: string; readonly cert?: string; readonly key?: string } | undefined;
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 export interface Callers {
-  readonly all: readonly Caller[];
-  /** The role that nothing is refused to for want of a right. */
-  readonly administrator: Caller;
+  /** Of members with auth off, and with auth on. */
+  readonly off: readonly Caller[];
+  readonly on: readonly Caller[];
+  /** Before each request. */
+  reset(): Promise<unknown>;
   close(): Promise<void>;
 }
 
@@ -30,9 +34,9 @@ const UID = "test-uid";
 export async function openCallers(): Promise<Callers> {
   const directory = mkdtempSync(join(tmpdir(), "concord-roles-"));
   const authority = await createAuthority({ commonName: "clients", days: 1 });
-  const leaf = (uris: readonly string[]): Promise<KeyPair> =>
+  const leaf = (uris: readonly string[], commonName = "test"): Promise<KeyPair> =>
     issueCertificate(authority, {
-      commonName: "test",
+      commonName,
       days: 1,
       ipAddresses: ["127.0.0.1"],
       uris,
@@ -50,27 +54,40 @@ export async function openCallers(): Promise<Callers> {
   tls.open();
 
   const opened: OpenDoors[] = [];
-  const open = async (clusterUid: string, isSecure: boolean): Promise<string> => {
+  const resets: (() => Promise<void>)[] = [];
+  const open = async (clusterUid: string, isSecure: boolean, mode: "off" | "on" = "off"): Promise<string> => {
     const node = new LocalNode({ clusterUid });
     const doors = await openDoors({ node, clusterUid, clientCertOptional: true, ...(isSecure ? { tls } : {}) });
+    resets.push(await keepUsers(node, mode));
     opened.push(doors);
     return doors.url;
   };
   const ca = authority.certificate;
-  const shown = async (uris: readonly string[]): Promise<Caller["tls"]> => {
-    const { certificate: cert, privateKey: key } = await leaf(uris);
+  const shown = async (uris: readonly string[], name?: string): Promise<Caller["tls"]> => {
+    const { certificate: cert, privateKey: key } = await leaf(uris, name);
     return { ca, cert, key };
   };
   const secure = await open(UID, true);
-  const administrator = { role: "administrator's certificate", url: secure, tls: await shown([roleUri(UID, "admin")]) };
+  const guarded = { secure: await open(UID, true, "on"), plain: await open(UID, false, "on") };
+  const bearing = (token: string) => ({ url: guarded.plain, headers: { authorization: `Bearer ${token}` } });
+  const certificates = [
+    { role: "administrator's certificate", url: secure, tls: await shown([roleUri(UID, "admin")]) },
+    { role: "certificate for backups", url: secure, tls: await shown([roleUri(UID, "backup")]) },
+    { role: "certificate for monitoring", url: secure, tls: await shown([roleUri(UID, "monitor")]) },
+    { role: "any other certificate", url: secure, tls: await shown([]) },
+    { role: "administrator of another cluster", url: secure, tls: await shown([roleUri("another", "admin")]) },
+  ];
   return {
-    administrator,
-    all: [
-      administrator,
-      { role: "certificate for backups", url: secure, tls: await shown([roleUri(UID, "backup")]) },
-      { role: "certificate for monitoring", url: secure, tls: await shown([roleUri(UID, "monitor")]) },
-      { role: "any other certificate", url: secure, tls: await shown([]) },
-      { role: "administrator of another cluster", url: secure, tls: await shown([roleUri("another", "admin")]) },
+    reset: async () => Promise.all(resets.map(async (reset) => reset())),
+    on: [
+      ...TOKENS.map(({ text, token }) => ({ role: `token with ${token.user}`, ...bearing(text) })),
+      ...certificates.map((caller) => ({ ...caller, url: guarded.secure })),
+      { role: "certificate with the name of a user who may read", url: guarded.secure, tls: await shown([], "read") },
+      { role: "wrong token", ...bearing("wrong") },
+      { role: "no credentials, same machine", url: guarded.plain },
+    ],
+    off: [
+      ...certificates,
       { role: "no certificate", url: secure, tls: { ca } },
       { role: "same machine, no TLS", url: await open(UID, false) },
       { role: "no cluster uid, TLS", url: await open("", true), tls: { ca } },

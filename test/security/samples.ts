@@ -1,5 +1,6 @@
 import type { SessionRequest } from "../../node/contract/wire/types.ts";
 import { rangeOf } from "../../node/machine/operations.ts";
+import { SAMPLE_TOKEN } from "./users.ts";
 
 /** A request that the door takes as it is, so that only rights can be in its way. */
 export interface RestSample {
@@ -19,6 +20,11 @@ const json = (body: object): RestSample => ({
 const KEY: RestSample = { path: { key: "k" } };
 const LEASE = "00000000000000a7";
 const MEMBER = "00000000000000b1";
+const USER: RestSample = { path: { name: "ann" } };
+const ROLE: RestSample = { path: { name: "empty" } };
+const TOKEN: RestSample = { path: { id: SAMPLE_TOKEN.name } };
+/** Wrong by its length alone, which spares the hash. */
+const WRONG_PASSWORD = "x".repeat(2000);
 
 /** By the id of the endpoint. */
 export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
@@ -75,6 +81,33 @@ export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
   getHash: {},
   getSnapshot: {},
   getLog: {},
+  raiseMachineVersion: {},
+  logIn: json({ name: "ann", password: WRONG_PASSWORD }),
+  getCaller: {},
+  changeOwnPassword: json({ currentPassword: WRONG_PASSWORD, password: "x" }),
+  listOwnTokens: {},
+  createOwnToken: json({}),
+  getOwnToken: TOKEN,
+  revokeOwnToken: TOKEN,
+  rotateOwnToken: { ...TOKEN, ...json({ overlapSeconds: 0 }) },
+  listUsers: {},
+  getUser: USER,
+  putUser: { ...USER, ...json({ roles: [] }) },
+  deleteUser: USER,
+  logOutUser: USER,
+  listRoles: {},
+  getRole: ROLE,
+  putRole: { ...ROLE, ...json({}) },
+  deleteRole: ROLE,
+  listTokens: {},
+  createToken: json({ user: "ann" }),
+  getToken: TOKEN,
+  revokeToken: TOKEN,
+  rotateToken: { ...TOKEN, ...json({ overlapSeconds: 0 }) },
+  getAuth: {},
+  setAuth: json({ mode: "observe" }),
+  listObservations: {},
+  checkAccess: { query: "user=ann&action=compact" },
   livez: {},
   startupz: {},
   readyz: {},
@@ -125,7 +158,7 @@ export const SESSION_SAMPLES: { readonly [T in SessionRequest["type"]]: Extract<
 };
 
 const key = Buffer.from("k");
-const user = { name: "ann", user: "ann", role: "reader" };
+const user = { name: "ann", user: "ann", role: "empty" };
 
 /** One that has a leader: who observes another gets no answer until there is one. */
 export const ELECTION = Buffer.from("decided");
@@ -156,21 +189,22 @@ export const ETCD_SAMPLES: Readonly<Record<string, object>> = {
   "Election.Leader": { name: key },
   "Election.Observe": { name: ELECTION },
   "Election.Resign": { leader: { name: key, key, rev: 1, lease: 0xa7 } },
-  "Auth.Authenticate": { ...user, password: "x" },
-  "Auth.UserAdd": { ...user, password: "x" },
+  "Auth.Authenticate": { ...user, password: WRONG_PASSWORD },
+  "Auth.UserAdd": user,
   "Auth.UserGet": user,
   "Auth.UserDelete": user,
-  "Auth.UserChangePassword": { ...user, password: "x" },
+  "Auth.UserChangePassword": user,
   "Auth.UserGrantRole": user,
   "Auth.UserRevokeRole": user,
   "Auth.RoleAdd": user,
   "Auth.RoleGet": user,
   "Auth.RoleDelete": user,
-  "Auth.RoleGrantPermission": { ...user, perm: { key } },
+  "Auth.RoleGrantPermission": { name: "empty", perm: { key } },
   "Auth.RoleRevokePermission": { ...user, key },
 };
 
 /** Requests of one method that need more than its others. */
 export const ETCD_VARIANTS: Readonly<Record<string, Readonly<Record<string, object>>>> = {
+  "Lease.LeaseTimeToLive": { " (keys)": { ID: 0xa7, keys: true } },
   "Maintenance.Alarm": { " (disarm)": { action: "DEACTIVATE", alarm: "NOSPACE", memberID: 0xb1 } },
 };

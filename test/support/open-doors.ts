@@ -143,7 +143,7 @@ type UnaryMethod = (
   done: (error: ServiceError | null, response: EtcdMessage) => void,
 ) => void;
 type StreamMethod = (metadata: Metadata) => ClientDuplexStream<Request, EtcdMessage>;
-type ServerStreamMethod = (request: Request) => ClientDuplexStream<Request, EtcdMessage>;
+type ServerStreamMethod = (request: Request, metadata: Metadata) => ClientDuplexStream<Request, EtcdMessage>;
 interface RawClient {
   readonly close: () => void;
   readonly [method: string]: UnaryMethod | StreamMethod | ServerStreamMethod | (() => void);
@@ -174,7 +174,7 @@ export interface EtcdTestClient {
   watch(metadata?: Record<string, string>): StreamClient;
   stream(service: string, method: string, metadata?: Record<string, string>): StreamClient;
   /** One request, many responses. */
-  serverStream(service: string, method: string, request: Request): StreamClient;
+  serverStream(service: string, method: string, request: Request, metadata?: Record<string, string>): StreamClient;
   close(): void;
 }
 
@@ -244,9 +244,9 @@ export function etcdClient(
       }),
     watch: (metadata = {}) => streamOf("Watch", "Watch", metadata),
     stream: (service, method, metadata = {}) => streamOf(service, method, metadata),
-    serverStream: (service, method, request) => {
+    serverStream: (service, method, request, metadata = {}) => {
       const target = client(service);
-      return streamClient((target[method] as ServerStreamMethod).call(target, request));
+      return streamClient((target[method] as ServerStreamMethod).call(target, request, metadataOf(metadata)));
     },
     close: () => {
       for (const each of clients.values()) each.close();

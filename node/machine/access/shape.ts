@@ -6,7 +6,7 @@ import { type AccessChange, type AccessObject, AUTH_MODES, AUTH_SETTING, type Pe
 export const ACCESS_LIMITS = {
   objects: { user: 100_000, role: 10_000, token: 100_000, setting: 1_000 },
   permissionsOfRole: 1_000,
-  rolesOfUser: 1_000,
+  rolesOfUser: 100,
   /** Users create their own tokens. These two keep one of them from using up the room of all. */
   tokensOfUser: 100,
   bytesOfToken: 8 * 1024,

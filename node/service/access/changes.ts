@@ -63,7 +63,7 @@ export function newToken(
 
 /**
  * Adds what follows from a change, whichever door it came through. A new password, and disabling a user, end its logins.
- * A new token clears away the expired ones of its user. Root's first token goes once root has another way in.
+ * A new token clears away the expired ones of its user. Root's first token goes once root has another lasting way in.
  */
 export function withConsequences(access: AccessView, change: AccessChange): AccessChange {
   const obsolete = new Set<string>();
@@ -72,7 +72,7 @@ export function withConsequences(access: AccessView, change: AccessChange): Acce
   };
   const puts = change.puts.map((object) => {
     if (object.kind === "token" && access.get("token", object.name) === undefined) {
-      const replaces = object.roles?.includes(ROOT) ?? true;
+      const replaces = object.expiresMs === 0 && (object.roles?.includes(ROOT) ?? true);
       drop(object.user, (token) => isExpired(token, object.createdMs) || (token.initial && replaces));
     }
     if (object.kind !== "user") return object;

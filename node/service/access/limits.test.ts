@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { hashPassword } from "../../security/password.ts";
 import { newUser } from "./changes.ts";
+import { FairQueue } from "./fair-queue.ts";
 import { type Attempt, PasswordChecks } from "./password-checks.ts";
 import { RequestRates } from "./usage.ts";
 
@@ -44,6 +45,14 @@ describe("passwords", () => {
     expect((await guess(6)).at(-1)).toBe(PAUSED);
     expect(await attempt()).toBe(true);
   });
+});
+
+test("an address with many passwords to check delays another by one of them", async () => {
+  const queue = new FairQueue(2);
+  const order: string[] = [];
+  const lanes = ["a", "a", "a", "a", "a", "b", "b"];
+  await Promise.all(lanes.map(async (lane) => queue.run(lane, async () => Promise.resolve(order.push(lane)))));
+  expect([order.join(""), queue.waiting]).toEqual(["aaababa", 0]);
 });
 
 test("a user's requests are limited to its rate, and idle time saves up one second's worth", () => {

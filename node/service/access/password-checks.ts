@@ -2,11 +2,13 @@ import { createHmac, randomBytes } from "node:crypto";
 import { ConcordError } from "../../contract/errors.ts";
 import { hashPassword, verifyPassword } from "../../security/password.ts";
 import { BoundedMap } from "./bounded-map.ts";
+import { FairQueue } from "./fair-queue.ts";
 
 export const LOGIN_LIMITS = {
   /** Half of Node's thread pool: the log needs the rest. */
   running: 2,
   waiting: 1_000,
+  waitingOfAddress: 100,
   /** Wrong passwords for one user from one address before the pauses begin. */
   freeGuesses: 5,
   firstPauseMs: 1_000,
@@ -15,6 +17,8 @@ export const LOGIN_LIMITS = {
   passwordLength: 1_024,
 } as const;
 const REMEMBERED_MAX = 50_000;
+/** The lane of new passwords. The other lanes are addresses. */
+const AUTHORISED = "authorised";
 
 export interface Attempt {
   readonly name: string;
@@ -39,8 +43,7 @@ export class PasswordChecks {
   /** By origin, which is a user and an address. */
   readonly #guesses = new BoundedMap<string, Guesses>(REMEMBERED_MAX);
   readonly #provenOrigins = new BoundedMap<string, true>(REMEMBERED_MAX);
-  readonly #waiting: (() => void)[] = [];
-  #running = 0;
+  readonly #queue = new FairQueue(LOGIN_LIMITS.running);
 
   /** @param now - monotonic ms */
   constructor(now = (): number => performance.now()) {
@@ -54,7 +57,7 @@ export class PasswordChecks {
         "CONCORD_INVALID_ARGUMENT",
         `The password is longer than ${LOGIN_LIMITS.passwordLength} characters`,
       );
-    return this.#inTurn(async () => hashPassword(password));
+    return this.#inTurn(AUTHORISED, async () => hashPassword(password));
   }
 
   /**
@@ -77,13 +80,13 @@ export class PasswordChecks {
   }
 
   /** A guess counts as wrong until it is known to be right, or a thousand could be sent at once. Equal ones count once. */
-  async #check(origin: string, secret: string, { password, hash }: Attempt): Promise<boolean> {
+  async #check(origin: string, secret: string, { password, hash, address }: Attempt): Promise<boolean> {
     const known = this.#underWay.get(secret);
     if (known !== undefined) return known;
+    const check = this.#inTurn(address, async () => verifyPassword(password, hash));
     const before = this.#guessesOf(origin);
     const counted = { count: before.count + 1, lastAt: this.#now() };
     this.#guesses.set(origin, counted);
-    const check = this.#inTurn(async () => verifyPassword(password, hash));
     this.#underWay.set(secret, check);
     if (!(await check.finally(() => this.#underWay.delete(secret)))) return false;
     this.#right.set(secret, true);
@@ -105,18 +108,12 @@ export class PasswordChecks {
     return Math.max(0, lastAt + Math.min(longestPauseMs, firstPauseMs * 2 ** (count - freeGuesses)) - this.#now());
   }
 
-  async #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#waiting.length >= LOGIN_LIMITS.waiting)
+  /** Throws at once, so that an attempt that finds no room is not counted as a guess. */
+  #inTurn<T>(lane: string, job: () => Promise<T>): Promise<T> {
+    const isFull = lane !== AUTHORISED && this.#queue.waiting >= LOGIN_LIMITS.waiting;
+    if (isFull || this.#queue.waitingIn(lane) >= LOGIN_LIMITS.waitingOfAddress)
       throw new ConcordError("CONCORD_TOO_MANY_LOGINS", "Too many passwords are waiting to be checked");
-    if (this.#running < LOGIN_LIMITS.running) this.#running += 1;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    try {
-      return await work();
-    } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#running -= 1;
-      else next();
-    }
+    return this.#queue.run(lane, job);
   }
 
   #digest(...parts: readonly string[]): string {

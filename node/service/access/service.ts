@@ -94,7 +94,7 @@ export class AccessService {
     return this.#passwords.hash(password);
   }
 
-  /** The current password is asked for, so that a stolen login cannot take the user over. */
+  /** The current password is asked for, so that a stolen login cannot lock its user out. */
   async changeOwnPassword(
     principal: Principal,
     current: string,

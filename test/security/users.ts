@@ -1,0 +1,53 @@
+import { type AccessObject, CAPABILITIES, MEMBER, type Role, VERBS } from "../../node/machine/access/objects.ts";
+import { ALL_KEYS } from "../../node/machine/access/rights.ts";
+import { putOf } from "../../node/machine/operations.ts";
+import { authSetting, newToken, newUser } from "../../node/service/access/changes.ts";
+import type { LocalNode } from "../support/local-node.ts";
+
+const ELSEWHERE = { key: Buffer.from("~/"), rangeEnd: Buffer.from("~0") };
+
+/** Each becomes a role, a user and a token of that name. */
+const RIGHTS: Readonly<Record<string, Partial<Role>>> = {
+  root: {},
+  "read, write and delete": { permissions: [{ ...ALL_KEYS, verbs: VERBS }] },
+  read: { permissions: [{ ...ALL_KEYS, verbs: ["read"] }] },
+  write: { permissions: [{ ...ALL_KEYS, verbs: ["write"] }] },
+  "all verbs, on other keys": { permissions: [{ ...ELSEWHERE, verbs: VERBS }] },
+  ...Object.fromEntries(CAPABILITIES.map((each) => [`the capability ${each}`, { capabilities: [each] }])),
+};
+
+export const TOKENS = Object.keys(RIGHTS).map((name) => newToken(name));
+/** Of the user that the samples change. */
+export const SAMPLE_TOKEN = newToken("ann").token;
+export const SAMPLE_LEASE = 0xa7n;
+
+const role = (name: string, rights: Partial<Role> = {}): Role => ({
+  ...{ kind: "role", name, permissions: [], capabilities: [] },
+  ...rights,
+});
+
+const OBJECTS: readonly AccessObject[] = [
+  ...Object.entries(RIGHTS).flatMap(([name, rights]) => [role(name, rights), newUser(name, [name])]),
+  ...TOKENS.map(({ token }) => token),
+  role("empty"),
+  newUser("ann", ["empty"]),
+  SAMPLE_TOKEN,
+];
+
+/** @returns what undoes the last request's changes to users and to the lease, so that every caller finds the same state. */
+export async function keepUsers(node: LocalNode, mode: "off" | "on"): Promise<() => Promise<void>> {
+  await node.raiseVersion();
+  const { access, leases } = node.machine;
+  const asMember = { actor: MEMBER };
+  let epoch = -1;
+  return async () => {
+    if (access.epoch !== epoch) {
+      const puts = [...OBJECTS, authSetting(mode)];
+      await node.propose({ type: "access", epoch: access.epoch, puts, deletes: [] }, asMember);
+      epoch = access.epoch;
+    }
+    if (leases.get(SAMPLE_LEASE) !== undefined) return;
+    await node.grantLease(SAMPLE_LEASE, 600, asMember);
+    await node.propose(putOf({ key: Buffer.from("leased"), value: Buffer.alloc(0), lease: SAMPLE_LEASE }), asMember);
+  };
+}
