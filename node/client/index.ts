@@ -2,6 +2,7 @@ export type * from "../contract/access.ts";
 export * from "../contract/admin.ts";
 export { type ClientTls, clientTlsFromFiles } from "./client-tls.ts";
 export { connect, Client, type ConnectOptions } from "./connect.ts";
+export type { Credentials } from "./credentials.ts";
 export * from "./store/index.ts";
 export type { AccessClient, AccessQuestion, ChangeOptions, TokenClient } from "./access-client.ts";
 export { AdminClient } from "./admin-client.ts";

@@ -268,6 +268,6 @@ describe("commands", () => {
     for (const endpoints of [cluster.urls[1]!, cluster.urls.join()])
       expect((await run("list", "--endpoints", endpoints)).err).toContain("CONCORD_CREDENTIALS_MISSING");
     expect((await run("logout")).out).toBe(`Logged out of ${url}\n`);
-    expect((await run("list")).status).toBe(77);
+    expect((await run("status")).status).toBe(77);
   });
 });

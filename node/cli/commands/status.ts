@@ -1,6 +1,7 @@
 import type { Command } from "commander";
+import { provesNobody } from "../../client/credentials.ts";
 import type { MemberStatus } from "../../contract/admin.ts";
-import { ConcordError, exitStatus } from "../../contract/errors.ts";
+import { ConcordError, type ErrorCode, exitStatus } from "../../contract/errors.ts";
 import { assess } from "../../contract/health/assess.ts";
 import type { Finding, Health, MemberHealth } from "../../contract/health/health.ts";
 import { mergeViews, type View } from "../../contract/health/merge.ts";
@@ -36,7 +37,7 @@ interface Asked {
   readonly endpoint: string;
   /** Undefined also for one that tells this to administrators alone. */
   readonly status?: MemberStatus;
-  readonly error?: { readonly code: string; readonly message: string };
+  readonly error?: { readonly code: ErrorCode; readonly message: string };
   readonly view?: View;
 }
 
@@ -52,6 +53,10 @@ interface Found {
 export async function clusterHealth(options: ClientOptions): Promise<Found> {
   const named = await Promise.all(endpointsOf(options).map(async (endpoint) => ask(endpoint, options)));
   const heard = (): readonly View[] => [...named, ...others].flatMap(({ view }) => view ?? []);
+  // A member that refuses the credentials is not down.
+  const refusal = named.flatMap(({ error }) => error ?? []).find(({ code }) => provesNobody(code));
+  if (refusal !== undefined && named.every(({ view }) => view === undefined))
+    throw new ConcordError(refusal.code, refusal.message);
   const others: Asked[] = [];
   const known = new Set(heard().map(({ memberId }) => memberId));
   const urls = new Set(named.map(({ endpoint }) => endpoint));
