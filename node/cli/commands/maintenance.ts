@@ -22,7 +22,7 @@ const NOT_EQUAL = 1;
 /** Of `alarm disarm`: it is set again at once. */
 const STILL_FULL = 1;
 
-/** `concord compact`, `hash`, `alarm list`, `alarm disarm`. */
+/** `concord compact`, `hash`, `alarm list`, `alarm disarm`, `raise-version`. */
 export function registerMaintenance(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   addClientOptions(program.command("compact <revision>"), io)
     .description("discard the history before a revision")
@@ -40,6 +40,13 @@ export function registerMaintenance(program: Command, io: CommandIo, setStatus: 
       const compared = await compare(options);
       print(io, options.output, compared, () => comparedText(compared));
       if (!compared.equal) setStatus(NOT_EQUAL);
+    });
+
+  addClientOptions(program.command("raise-version"), io)
+    .description("after an upgrade of all members, use the newest machine version; older releases cannot run it")
+    .action(async (options: ClientOptions) => {
+      const answer = await atAnyEndpoint(options, load, (admin) => admin.raiseVersion(), { repeatable: true });
+      print(io, options.output, answer, () => `OK, the machine version is ${answer.machineVersion}\n`);
     });
 }
 

@@ -1,0 +1,166 @@
+import type { Command } from "commander";
+import type { UserInfo, UserRequest } from "../../contract/access.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import { ROOT } from "../../machine/access/objects.ts";
+import { changeAccess, commaList, creating, isOrdinaryUser, listText, updating, withAdmin } from "../access.ts";
+import { addClientOptions, type ClientOptions, type CommandIo, wholeNumber } from "../context.ts";
+import { print, table } from "../output.ts";
+import { readPassword } from "../password-input.ts";
+
+interface PasswordOptions extends ClientOptions {
+  /** False with `--no-password`. */
+  readonly password: boolean;
+}
+
+interface AddOptions extends PasswordOptions {
+  readonly roles?: string;
+  readonly requestsPerSecond: string;
+}
+
+/** `concord user`. */
+export function registerUser(program: Command, io: CommandIo): void {
+  const user = program.command("user").description("manage users");
+
+  addClientOptions(user.command("add <name>"), io)
+    .description("add a user; its password is asked for, or read from standard input")
+    .option("--no-password", "for a user that has only tokens or a certificate")
+    .option("--roles <role,...>", "its roles; the user root gets the role root by default")
+    .option("--requests-per-second <number>", "its limit at each member; 0: none", "0")
+    .action((name: string, options: AddOptions) => add(io, options, name));
+
+  addClientOptions(user.command("get <name>"), io)
+    .description("show a user")
+    .action(async (name: string, options: ClientOptions) => {
+      const found = await withAdmin(options, ({ access }) => access.user(name));
+      print(io, options.output, found, () => usersText([found]));
+    });
+
+  addClientOptions(user.command("list"), io)
+    .description("list all users")
+    .action(async (options: ClientOptions) => {
+      const users = await withAdmin(options, ({ access }) => access.users());
+      print(io, options.output, { users }, () => usersText(users));
+    });
+
+  addClientOptions(user.command("delete <name>"), io)
+    .description("delete a user and its tokens")
+    .action((name: string, options: ClientOptions) =>
+      changeAccess(io, options, async (access) => {
+        print(io, options.output, await access.deleteUser(name), () => `OK, deleted the user ${name}\n`);
+      }),
+    );
+
+  addClientOptions(user.command("logout <name>"), io)
+    .description("end all logins of a user; its API tokens stay valid")
+    .action((name: string, options: ClientOptions) =>
+      changeAccess(io, options, async (access) => {
+        print(io, options.output, await access.logOutUser(name), () => `OK, all logins of ${name} have ended\n`);
+      }),
+    );
+
+  registerUpdates(user, io);
+}
+
+function registerUpdates(user: Command, io: CommandIo): void {
+  addClientOptions(user.command("passwd <name>"), io)
+    .description(
+      "set a password, and end the user's logins; without the capability access: your own, after the current one",
+    )
+    .option("--no-password", "remove the password")
+    .action((name: string, options: PasswordOptions) => setPassword(io, options, name));
+
+  addClientOptions(user.command("grant-role <name> <role>"), io)
+    .description("give a role to a user")
+    .action((name: string, role: string, options: ClientOptions) =>
+      update(io, options, name, ({ roles }) => ({ roles: [...roles, role] })),
+    );
+
+  addClientOptions(user.command("revoke-role <name> <role>"), io)
+    .description("take a role from a user")
+    .action((name: string, role: string, options: ClientOptions) =>
+      update(io, options, name, ({ roles }) => {
+        if (!roles.includes(role)) throw new ConcordError("CONCORD_ROLE_NOT_GRANTED");
+        return { roles: roles.filter((each) => each !== role) };
+      }),
+    );
+
+  addClientOptions(user.command("disable <name>"), io)
+    .description("refuse all credentials of a user, and end its logins")
+    .action((name: string, options: ClientOptions) => update(io, options, name, () => ({ disabled: true })));
+
+  addClientOptions(user.command("enable <name>"), io)
+    .description("accept the password, API tokens and certificates of a disabled user again")
+    .action((name: string, options: ClientOptions) => update(io, options, name, () => ({ disabled: false })));
+
+  addClientOptions(user.command("limit <name> <requests-per-second>"), io)
+    .description("limit the requests of a user at each member; 0: no limit")
+    .action((name: string, text: string, options: ClientOptions) => {
+      const requestsPerSecond = wholeNumber("<requests-per-second>", text, 0);
+      return update(io, options, name, () => ({ requestsPerSecond }));
+    });
+}
+
+async function add(io: CommandIo, options: AddOptions, name: string): Promise<void> {
+  // etcdctl takes name:password here, and a password must not end up in a name.
+  if (name.includes(":"))
+    throw new ConcordError(
+      "CONCORD_USAGE",
+      "The name has a colon: give the password at the prompt or on standard input",
+    );
+  const user = {
+    roles: commaList(options.roles ?? (name === ROOT ? ROOT : "")),
+    requestsPerSecond: wholeNumber("--requests-per-second", options.requestsPerSecond, 0),
+    password: options.password ? await newPassword(io, name) : null,
+  };
+  await changeAccess(io, options, async (access) => {
+    const added = await creating(access.putUser(name, user, { ifEpoch: 0 }), "CONCORD_USER_EXISTS");
+    print(io, options.output, added, () => `OK, added the user ${name}\n`);
+  });
+}
+
+async function setPassword(io: CommandIo, options: PasswordOptions, name: string): Promise<void> {
+  if (!options.password) return update(io, options, name, () => ({ password: null }));
+  const caller = await withAdmin(options, ({ access }) => access.me());
+  const isOwn = caller.user === name && isOrdinaryUser(caller);
+  const currentPassword = isOwn ? await readPassword(io, `Current password of ${name}: `) : undefined;
+  const password = await newPassword(io, name);
+  if (currentPassword === undefined) return update(io, options, name, () => ({ password }));
+  return changeAccess(io, options, async (access) => {
+    await access.changeOwnPassword({ currentPassword, password });
+    print(io, options.output, { name }, () => `OK, changed the password of ${name}\n`);
+  });
+}
+
+/** A person cannot see what they type, so they type it twice. */
+async function newPassword(io: CommandIo, name: string): Promise<string> {
+  const password = await readPassword(io, `New password of ${name}: `);
+  if (io.terminal?.() === undefined || (await readPassword(io, "Type it again: ")) === password) return password;
+  throw new ConcordError("CONCORD_USAGE", "The two passwords differ; nothing was changed");
+}
+
+function update(
+  io: CommandIo,
+  options: ClientOptions,
+  name: string,
+  edit: (user: UserInfo) => Partial<UserRequest>,
+): Promise<void> {
+  return changeAccess(io, options, async (access) => {
+    const updated = await updating(async () => {
+      const old = await access.user(name);
+      const { roles, disabled, requestsPerSecond, epoch } = old;
+      return access.putUser(name, { roles, disabled, requestsPerSecond, ...edit(old) }, { ifEpoch: epoch });
+    });
+    print(io, options.output, updated, () => `OK\n${usersText([updated])}`);
+  });
+}
+
+function usersText(users: readonly UserInfo[]): string {
+  const rows = users.map(({ name, roles, hasPassword, disabled, requestsPerSecond }) => [
+    name,
+    disabled ? "disabled" : "enabled",
+    hasPassword ? "yes" : "no",
+    requestsPerSecond === 0 ? "-" : `${requestsPerSecond}/s`,
+    listText(roles),
+  ]);
+  return table([["NAME", "STATE", "PASSWORD", "LIMIT", "ROLES"], ...rows]);
+}
