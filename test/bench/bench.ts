@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { etcdBinary } from "./etcd-binary.ts";
 import { fill, measure, measureWatches, type Median, median, type Measurement } from "./measurement.ts";
-import { startConcord, startEtcd, type Subject } from "./subjects.ts";
+import { startConcord, startConcordWithAuth, startEtcd, type Subject } from "./subjects.ts";
 import { fdatasyncMs } from "./system.ts";
 
 // Measures Concord, and beside it etcd when there is one: three members each, same machine, same disk, fsync on, the same
@@ -24,6 +24,8 @@ const { values } = parseArgs({
   options: {
     /** Path of an etcd binary. Default: the one on the PATH, if any; "none" measures Concord alone. */
     etcd: { type: "string" },
+    /** Also measures Concord with auth on: each call has the API token of a user whose role has the prefix of the keys. */
+    auth: { type: "boolean", default: false },
     rounds: { type: "string" },
     seconds: { type: "string" },
     small: { type: "boolean", default: false },
@@ -38,6 +40,7 @@ const { values } = parseArgs({
 interface Row {
   readonly load: string;
   readonly concord: Median;
+  readonly auth: Median | undefined;
   readonly etcd: Median | undefined;
 }
 
@@ -55,6 +58,7 @@ async function main(): Promise<void> {
   try {
     if (values.profile !== undefined) process.env["NODE_OPTIONS"] = `--cpu-prof --cpu-prof-dir=${values.profile}`;
     subjects.push(await startConcord(MEMBERS));
+    if (values.auth) subjects.push(await startConcordWithAuth(MEMBERS));
     delete process.env["NODE_OPTIONS"];
     if (etcd !== undefined) subjects.push(await startEtcd(etcd, MEMBERS));
     const shared = { ...size, valueBytes: VALUE_BYTES, measureMs };
@@ -69,7 +73,7 @@ async function main(): Promise<void> {
         );
         const concord = found.get("concord");
         if (concord === undefined) continue;
-        rows.push({ load: `${kind} ${inFlight}`, concord, etcd: found.get("etcd") });
+        rows.push({ load: `${kind} ${inFlight}`, concord, auth: found.get("auth"), etcd: found.get("etcd") });
         printRow(rows.at(-1), rows.length === 1);
       }
     }
@@ -102,7 +106,7 @@ function printRow(row: Row | undefined, first: boolean): void {
       .join("");
     print(`${"load".padEnd(9)}${"".padEnd(8)}${heads}\n`);
   }
-  for (const name of ["concord", "etcd"] as const) {
+  for (const name of ["concord", "auth", "etcd"] as const) {
     const found = row[name];
     if (found === undefined) continue;
     const figures = [
@@ -115,15 +119,18 @@ function printRow(row: Row | undefined, first: boolean): void {
     ];
     print(`${row.load.padEnd(9)}${name.padEnd(8)}${figures.map((figure) => figure.padStart(10)).join("")}\n`);
   }
-  if (row.etcd === undefined) return;
+  if (row.auth !== undefined) print(`${row.load.padEnd(9)}auth on / off: ${compared(row.auth, row.concord)}\n`);
+  if (row.etcd !== undefined) print(`${row.load.padEnd(9)}Concord / etcd: ${compared(row.concord, row.etcd)}\n`);
+}
+
+function compared(one: Median, other: Median): string {
   const ratios: [string, number][] = [
-    ["throughput", row.concord.perSecond / row.etcd.perSecond],
-    ["p50", row.concord.p50Ms / row.etcd.p50Ms],
-    ["p99", row.concord.p99Ms / row.etcd.p99Ms],
-    ["server CPU", row.concord.serverUs / row.etcd.serverUs],
+    ["throughput", one.perSecond / other.perSecond],
+    ["p50", one.p50Ms / other.p50Ms],
+    ["p99", one.p99Ms / other.p99Ms],
+    ["server CPU", one.serverUs / other.serverUs],
   ];
-  const texts = ratios.map(([what, ratio]) => `${what} ${ratio.toFixed(2)}x`);
-  print(`${row.load.padEnd(9)}Concord / etcd: ${texts.join(", ")}\n`);
+  return ratios.map(([what, ratio]) => `${what} ${ratio.toFixed(2)}x`).join(", ");
 }
 
 function record(found: object): void {

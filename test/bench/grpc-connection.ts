@@ -51,9 +51,9 @@ export class GrpcConnection {
   #consumed = 0;
   #flushing = false;
 
-  private constructor(socket: Socket, host: string, path: string) {
+  private constructor(socket: Socket, head: Buffer) {
     this.#socket = socket;
-    this.#head = requestHeaders(host, path);
+    this.#head = head;
     socket.on("data", (chunk) => this.#receive(chunk));
     socket.on("error", () => undefined);
     socket.on("close", () => this.#failAll());
@@ -62,13 +62,13 @@ export class GrpcConnection {
   }
 
   /** @param path - of the method that this connection calls. */
-  static async open(host: string, path: string): Promise<GrpcConnection> {
+  static async open(host: string, path: string, token?: string): Promise<GrpcConnection> {
     const url = new URL(`http://${host}`);
     const socket = connect({ host: url.hostname, port: Number(url.port), noDelay: true });
     await new Promise<void>((resolve, reject) => {
       socket.once("connect", resolve).once("error", reject);
     });
-    return new GrpcConnection(socket, host, path);
+    return new GrpcConnection(socket, requestHeaders(host, path, token));
   }
 
   /** @param message - encoded; at most a frame of 16 KiB. A connection that is closed answers at once. */
@@ -194,7 +194,7 @@ export function greeting(): Buffer {
 }
 
 /** The same for every call: indexed fields and literals that enter no table (RFC 7541, section 6). */
-export function requestHeaders(host: string, path: string): Buffer {
+export function requestHeaders(host: string, path: string, token?: string): Buffer {
   const text = (value: string): Buffer => Buffer.concat([Buffer.of(value.length), Buffer.from(value, "latin1")]);
   const block = Buffer.concat([
     Buffer.of(0x83, 0x86), // :method POST, :scheme http
@@ -207,6 +207,7 @@ export function requestHeaders(host: string, path: string): Buffer {
     Buffer.of(0x00),
     text("te"),
     text("trailers"),
+    ...(token === undefined ? [] : [Buffer.of(0x00), text("token"), text(token)]),
   ]);
   return frame(HEADERS, FLAG_END_HEADERS, 0, block);
 }

@@ -8,6 +8,8 @@ export interface Load {
   readonly kind: LoadKind;
   /** host:port of the member that is asked. */
   readonly host: string;
+  /** Sent with every call. */
+  readonly token?: string | undefined;
   readonly connections: number;
   readonly inFlight: number;
   readonly keys: number;
@@ -38,7 +40,9 @@ const PATHS = { fill: "/etcdserverpb.KV/Put", put: "/etcdserverpb.KV/Put", get: 
 
 /** Keeps `inFlight` calls under way, spread evenly over the connections. */
 export async function runLoad(load: Load, onBorder: (border: Border) => void): Promise<LoadResult> {
-  const opened = Array.from({ length: load.connections }, async () => GrpcConnection.open(load.host, PATHS[load.kind]));
+  const opened = Array.from({ length: load.connections }, async () =>
+    GrpcConnection.open(load.host, PATHS[load.kind], load.token),
+  );
   const connections = await Promise.all(opened);
   const run = new Run(load);
   const workers: Promise<void>[] = [];

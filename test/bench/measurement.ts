@@ -18,7 +18,12 @@ export interface Measurement {
 
 /** Puts every key once, so that gets find them. */
 export async function fill(subject: Subject, load: Omit<Load, "kind" | "host">): Promise<void> {
-  const { operations, failed } = await generate({ ...load, kind: "fill", host: await subject.leader() });
+  const { operations, failed } = await generate({
+    ...load,
+    kind: "fill",
+    token: subject.token,
+    host: await subject.leader(),
+  });
   if (operations !== load.keys)
     throw new Error(`${operations} of ${load.keys} keys are filled in, ${failed} puts failed`);
 }
@@ -32,13 +37,16 @@ export async function measure(
 ): Promise<Measurement> {
   let servers = 0;
   let foreign = 0;
-  const result = await generate({ ...load, host: await subject.leader() }, ({ type }, generatorPid) => {
-    onBorder();
-    const sign = type === "end" ? 1 : -1;
-    const ours = [...own, generatorPid, process.pid].reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
-    servers += sign * subject.pids.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
-    foreign += sign * (machineCpuSeconds() - ours);
-  });
+  const result = await generate(
+    { ...load, token: subject.token, host: await subject.leader() },
+    ({ type }, generatorPid) => {
+      onBorder();
+      const sign = type === "end" ? 1 : -1;
+      const ours = [...own, generatorPid, process.pid].reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
+      servers += sign * subject.pids.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
+      foreign += sign * (machineCpuSeconds() - ours);
+    },
+  );
   requireWhole(result);
   return {
     perSecond: result.operations / result.seconds,
@@ -60,7 +68,7 @@ export async function measureWatches(
   own: readonly number[],
 ): Promise<Measurement> {
   const host = await subject.leader();
-  const watchers = await Watchers.start(host, load.watchers);
+  const watchers = await Watchers.start(host, load.watchers, subject.token);
   try {
     const counts: Promise<number>[] = [];
     const puts = await measure(subject, { ...load, kind: "put" }, [...own, watchers.pid], () => {

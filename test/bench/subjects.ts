@@ -5,12 +5,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { LocalMember } from "../../node/cli/local-cluster.ts";
+import { AdminClient } from "../../node/client/index.ts";
 import { freeMembers, ProcessCluster } from "../chaos/cluster.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
 
 /** A running cluster to measure. Both kinds speak etcd's API and sync every write to the same disk. */
 export interface Subject {
-  readonly name: "concord" | "etcd";
+  readonly name: "concord" | "auth" | "etcd";
+  /** What its clients have to send. */
+  readonly token?: string;
   readonly members: readonly LocalMember[];
   readonly pids: readonly number[];
   /** Kills all members at once, and starts them again on what they have on disk. */
@@ -20,7 +23,7 @@ export interface Subject {
   stop(): Promise<void>;
 }
 
-export async function startConcord(size: number): Promise<Subject> {
+export async function startConcord(size: number, name: Subject["name"] = "concord"): Promise<Subject> {
   const cluster = await ProcessCluster.start(size);
   try {
     await cluster.healthy();
@@ -29,7 +32,7 @@ export async function startConcord(size: number): Promise<Subject> {
     throw error;
   }
   return {
-    name: "concord",
+    name,
     members: cluster.members,
     get pids() {
       return cluster.members.map((member) => cluster.processOf(member).pid ?? 0);
@@ -47,7 +50,36 @@ export async function startConcord(size: number): Promise<Subject> {
   };
 }
 
-const ETCD_TIMEOUT_MS = 180_000;
+/** Its token is that of a user with one role, for the prefix of the load's keys. */
+export async function startConcordWithAuth(size: number): Promise<Subject> {
+  const subject = await startConcord(size, "auth");
+  try {
+    const token = await enableAuth(`http://${await subject.leader()}`);
+    // A copy would keep the pids of now.
+    return Object.assign(subject, { token, leader: async () => leaderOf(subject.members, { token }) });
+  } catch (error) {
+    await subject.stop();
+    throw error;
+  }
+}
+
+async function enableAuth(url: string): Promise<string> {
+  const admin = new AdminClient(url);
+  try {
+    const { access } = admin;
+    await access.putRole("bench", { permissions: [{ keyText: "bench/", prefix: true, verbs: ["read", "write"] }] });
+    await access.putUser("bench", { roles: ["bench"] });
+    await access.putUser("root", { roles: ["root"] });
+    await access.tokens.create({ user: "root" });
+    const { token } = await access.tokens.create({ user: "bench" });
+    await access.setAuth({ mode: "on" });
+    return token;
+  } finally {
+    await admin.close();
+  }
+}
+
+const LEADER_TIMEOUT_MS = 180_000;
 const LOOK_PERIOD_MS = 50;
 
 /** @param binary - path of an etcd 3.7; everything but names and addresses stays at its defaults. */
@@ -70,7 +102,7 @@ export async function startEtcd(binary: string, size: number): Promise<Subject> 
     await kill();
     rmSync(directory, { recursive: true, force: true });
   };
-  const leader = async (): Promise<string> => etcdLeader(members);
+  const leader = async (): Promise<string> => leaderOf(members);
   try {
     await leader();
   } catch (error) {
@@ -110,20 +142,23 @@ function spawnEtcd(binary: string, member: LocalMember, all: readonly LocalMembe
   return child;
 }
 
-async function etcdLeader(members: readonly LocalMember[]): Promise<string> {
+async function leaderOf(
+  members: readonly LocalMember[],
+  metadata: Readonly<Record<string, string>> = {},
+): Promise<string> {
   const clients = members.map(({ clientUrl }) => ({
     host: new URL(clientUrl).host,
     client: new EtcdClient(clientUrl),
   }));
   try {
-    for (const deadline = performance.now() + ETCD_TIMEOUT_MS; performance.now() < deadline;) {
+    for (const deadline = performance.now() + LEADER_TIMEOUT_MS; performance.now() < deadline;) {
       for (const { host, client } of clients) {
-        const status = await client.status(1_000).catch(() => undefined);
+        const status = await client.status(1_000, metadata).catch(() => undefined);
         if (status !== undefined && status.leader === status.memberId) return host;
       }
       await delay(LOOK_PERIOD_MS);
     }
-    throw new Error(`etcd has no leader within ${ETCD_TIMEOUT_MS} ms`);
+    throw new Error(`No leader within ${LEADER_TIMEOUT_MS} ms`);
   } finally {
     for (const { client } of clients) client.close();
   }

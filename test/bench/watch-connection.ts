@@ -37,7 +37,7 @@ export class WatchConnection {
   }
 
   /** Resolves when the watch has begun. */
-  static async open(host: string, from: string, to: string): Promise<WatchConnection> {
+  static async open(host: string, from: string, to: string, token?: string): Promise<WatchConnection> {
     const url = new URL(`http://${host}`);
     const socket = connect({ host: url.hostname, port: Number(url.port), noDelay: true });
     return new Promise((resolve, reject) => {
@@ -47,7 +47,7 @@ export class WatchConnection {
       const message = field(0x0a, range);
       const prefix = Buffer.concat([Buffer.of(0), uint32(message.length)]);
       socket.write(greeting());
-      const head = requestHeaders(host, "/etcdserverpb.Watch/Watch");
+      const head = requestHeaders(host, "/etcdserverpb.Watch/Watch", token);
       head.writeUInt32BE(STREAM, 5);
       socket.write(Buffer.concat([head, frame(DATA, 0, STREAM, Buffer.concat([prefix, message]))]));
     });

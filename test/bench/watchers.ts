@@ -16,8 +16,10 @@ export class Watchers {
   }
 
   /** @param host - host:port of a member. Resolves when all watches have begun. */
-  static async start(host: string, count: number): Promise<Watchers> {
-    const child = fork(fileURLToPath(import.meta.url), [host, String(count)], { execArgv: [] });
+  static async start(host: string, count: number, token?: string): Promise<Watchers> {
+    const child = fork(fileURLToPath(import.meta.url), [host, String(count), ...(token === undefined ? [] : [token])], {
+      execArgv: [],
+    });
     const watchers = new Watchers(child);
     await watchers.take();
     return watchers;
@@ -38,8 +40,10 @@ export class Watchers {
 }
 
 if (import.meta.main) {
-  const [host = "", count] = process.argv.slice(2);
-  const opened = Array.from({ length: Number(count) }, async () => WatchConnection.open(host, "bench/", "bench0"));
+  const [host = "", count, token] = process.argv.slice(2);
+  const opened = Array.from({ length: Number(count) }, async () =>
+    WatchConnection.open(host, "bench/", "bench0", token),
+  );
   const connections = await Promise.all(opened);
   process.on("message", () => process.send?.(connections.map(({ events }) => events)));
   process.on("disconnect", () => process.exit());

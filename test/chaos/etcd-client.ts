@@ -181,8 +181,8 @@ export class EtcdClient {
     );
   }
 
-  async status(timeoutMs: number): Promise<EndpointStatus> {
-    const response = await this.#unary<StatusResponse>("Maintenance", "Status", {}, timeoutMs);
+  async status(timeoutMs: number, metadata: Readonly<Record<string, string>> = {}): Promise<EndpointStatus> {
+    const response = await this.#unary<StatusResponse>("Maintenance", "Status", {}, timeoutMs, metadata);
     return {
       memberId: response.header.member_id,
       leader: response.leader,
