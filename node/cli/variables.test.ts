@@ -10,7 +10,7 @@ const helpOf = (command: Command): string => [command.helpInformation(), ...comm
 test("a member starts, and is restored, in a shell that has the variables of all other commands", async () => {
   const program = await buildProgram({ version: "", io: processIo({}), groups: PROCESS_COMMANDS }, () => undefined);
   const own = new Set(["CONCORD_CONFIG_FILE", ...SETTING_NAMES.map(variableName)]);
-  const others = new Set(helpOf(program).match(/\bCONCORD_[A-Z_]+/g)).difference(own);
+  const others = [...new Set(helpOf(program).match(/\bCONCORD_[A-Z_]+/g))].filter((name) => !own.has(name));
   expect(others).toContain("CONCORD_SHIPPED_BY");
   for (const name of others) expect(() => loadConfiguration([], { [name]: "x" })).not.toThrow();
 });

@@ -6,6 +6,7 @@ import { changeAccess, oneOf, withAdmin } from "../access.ts";
 import { addClientOptions, type ClientOptions, type CommandIo } from "../context.ts";
 import { addKeyFlags, type KeyFlags, rangeOfArguments } from "../key-arguments.ts";
 import { print, table } from "../output.ts";
+import { registerAuthRecover } from "./auth-recover.ts";
 
 interface SwitchOptions extends ClientOptions {
   readonly yes?: boolean;
@@ -63,6 +64,8 @@ export function registerAuth(program: Command, io: CommandIo, setStatus: (status
     .action((options: ClientOptions) => switchTo(io, options, { mode: "off" }));
 
   registerCan(auth, io, setStatus);
+
+  registerAuthRecover(auth, io);
 }
 
 function registerCan(auth: Command, io: CommandIo, setStatus: (status: number) => void): void {
