@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
 import type { MemberStatus } from "../../node/contract/admin.ts";
 import { filesWith } from "../support/data-files.ts";
@@ -56,6 +57,11 @@ class Host {
 
   async version(): Promise<number> {
     return ((await (await fetch(`${this.url}/admin/v1/status`)).json()) as MemberStatus).machineVersion;
+  }
+
+  async raiseVersion(): Promise<void> {
+    const admin = new AdminClient(this.url);
+    await admin.raiseVersion({ timeoutMs: 60_000 }).finally(() => admin.close());
   }
 
   concord(...argv: string[]): Promise<Result> {
@@ -128,11 +134,11 @@ test(
       await install(today, [a, b]);
       for (const leader of [b, c]) {
         expect(await a.concord("members", "transfer-leadership", leader.name)).toMatchObject({ status: 0 });
-        expect((await a.concord("raise-version")).err).toContain('Member "c" runs an older release');
+        await expect(a.raiseVersion()).rejects.toThrow('Member "c" runs an older release');
       }
       await install(today, [c]);
       expect(await a.version()).toBe(1);
-      expect(await c.concord("raise-version")).toMatchObject({ status: 0 });
+      await c.raiseVersion();
       for (const host of all) {
         await until(async () => (await host.version()) === 2);
         await expectNoWayBack(host);
