@@ -1,6 +1,11 @@
+import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { Doors } from "./api/doors.ts";
 import { type Assembled, openMember } from "./assembly.ts";
+import { FileSink, fileSizes } from "./audit/file-sink.ts";
+import { AuditLog } from "./audit/log.ts";
+import type { Sink } from "./audit/sink.ts";
+import { StdoutSink } from "./audit/stdout-sink.ts";
 import { ConcordError } from "./contract/errors.ts";
 import { BULK_ITEMS_MAX } from "./contract/rest-limits.ts";
 import { localEndpoint } from "./config/addresses.ts";
@@ -15,6 +20,8 @@ import { logSlowRequests } from "./observability/slow-requests.ts";
 import { wantsTraces } from "./observability/otlp-endpoint.ts";
 import type { Tracing } from "./observability/tracing.ts";
 import { TlsSource } from "./security/tls.ts";
+import { AUDIT_NAME } from "./storage/data-directory.ts";
+import { roomAt } from "./storage/volume.ts";
 import { VERSION } from "./package.ts";
 import { RootToken } from "./root-token.ts";
 
@@ -26,6 +33,7 @@ export class NodeServer {
   readonly #rootToken: RootToken;
   #assembled: Assembled | undefined;
   #doors: Doors | undefined;
+  #audit: AuditLog | undefined;
   #tracing: Tracing | undefined;
   #endSlowLog: () => void = () => undefined;
   #authOpened: Promise<void> | undefined;
@@ -82,7 +90,9 @@ export class NodeServer {
         onFatal: (error) => this.#fail(error),
       });
       const { node, peerStatistics } = this.#assembled;
+      this.#audit = new AuditLog(configuration.name, auditSinkOf(configuration), this.#logger);
       this.#doors = new Doors(node, configuration, {
+        audit: { log: this.#audit, settings: configuration },
         logger: this.#logger,
         tls: clientTls,
         peerTls,
@@ -140,6 +150,8 @@ export class NodeServer {
     this.#rootToken.close();
     await this.#assembled?.node.handOver();
     await this.#doors?.close();
+    // While the data directory is still locked.
+    await this.#audit?.close();
     await this.#assembled?.close();
     this.#endSlowLog();
     await this.#tracing?.close();
@@ -190,6 +202,11 @@ export class NodeServer {
     this.#sources.push(source);
     return source;
   }
+}
+
+function auditSinkOf({ auditSink, startMode, dataDir }: Configuration): Sink {
+  if (auditSink === "stdout" || (auditSink === "auto" && startMode === "wait")) return new StdoutSink();
+  return new FileSink(join(dataDir, AUDIT_NAME), fileSizes(roomAt(dataDir).totalBytes));
 }
 
 /** As the configuration has them whenever they are asked for. */

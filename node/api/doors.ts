@@ -8,6 +8,7 @@ import { NodeMetrics, type NodeSnapshot } from "../observability/metrics.ts";
 import type { PeerSnapshot } from "../observability/peer-metrics.ts";
 import type { NodeApi, NodeInfo } from "../runtime/node-api.ts";
 import type { TlsSource } from "../security/tls.ts";
+import type { AuditOptions } from "../service/audit/auditor.ts";
 import { Services } from "../service/services.ts";
 import { ETCD_API_VERSION } from "./etcd/version.ts";
 import { EtcdDoor } from "./etcd/door.ts";
@@ -54,6 +55,8 @@ export interface DoorsOptions {
   readonly tls: TlsSource | undefined;
   /** Of the peer addresses, for the status. @default none */
   readonly peerTls?: TlsSource | undefined;
+  /** Its log is closed by the caller. @default none */
+  readonly audit?: AuditOptions;
   /** Version of Concord. */
   readonly version: string;
   /** Traffic with the other members, for the metrics. @default none */
@@ -104,7 +107,7 @@ export class Doors {
       CHANNELS.certificate.publish({ node: this.#handle, notAfter });
     };
     tls?.on("changed", this.#onCertificate);
-    const services = new Services(node, configuration);
+    const services = new Services(node, configuration, options.audit);
     this.#node = node;
     this.services = services;
     this.#metrics = new NodeMetrics(this.#handle, () => this.#snapshot(node, configuration, options), options.peers);
@@ -250,6 +253,7 @@ export class Doors {
     return {
       ...memberNumbers(info),
       auth: { mode: hasState ? mode : undefined, ...observations.counts },
+      audit: options.audit?.log.counts,
       activity: node.activity(),
       etcdVersion: ETCD_API_VERSION,
       quotaBytes: configuration.quotaBackendBytes,

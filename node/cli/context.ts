@@ -198,6 +198,13 @@ export function optionalNumber(flag: string, text: string | undefined, minimum: 
   return text === undefined ? undefined : wholeNumber(flag, text, minimum);
 }
 
+/** A time with its zone, as RFC 3339 has it. */
+export function completeTimeMs(text: string): number | undefined {
+  const isComplete = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i.test(text);
+  const timeMs = isComplete ? Date.parse(text) : NaN;
+  return Number.isNaN(timeMs) ? undefined : timeMs;
+}
+
 /** As `etcdctl` and this print it; leading zeros may be missing. */
 export function leaseId(flag: string, text: string): bigint {
   if (/^[0-9a-f]{1,16}$/i.test(text)) return leaseOf(text);

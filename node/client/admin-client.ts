@@ -10,6 +10,7 @@ import {
   type GrantRequest,
   type RestoreRequest,
 } from "../contract/admin.ts";
+import { AuditPage, type AuditQuery } from "../contract/audit.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { StoreStatus } from "../contract/rest.ts";
 import { AccessClient } from "./access-client.ts";
@@ -148,6 +149,12 @@ export class AdminClient {
     const { revision, ...rest } = options;
     const query = revision === undefined ? "" : `?revision=${revision}`;
     return this.#json(HashAnswer, { method: "GET", path: `/admin/v1/hash${query}` }, change(rest));
+  }
+
+  /** A page of this member's audit log. @throws ConcordError `CONCORD_NOT_FOUND` when that goes to standard output */
+  audit({ cursor, sinceMs = 0 }: AuditQuery = {}, options?: CallOptions): Promise<AuditPage> {
+    const behind = cursor === undefined ? "" : `&cursor=${encodeURIComponent(cursor)}`;
+    return this.#json(AuditPage, { method: "GET", path: `/admin/v1/audit?sinceMs=${sinceMs}${behind}` }, options);
   }
 
   /** The snapshot as it comes. Read it to the end or destroy it; the frames inside carry their own checksums. */

@@ -286,6 +286,20 @@ const LOGGING = {
   warningUnaryRequestDuration: text("Requests that take longer are logged as a warning. 0: none", "300ms", "duration"),
 };
 
+const AUDIT = {
+  audit: choice(
+    "What the audit log records. access: logins, refusals and administration. writes: also every write. all: also every read. auto: access, but nothing while auth is off",
+    ["auto", "off", "access", "writes", "all"],
+    "auto",
+  ),
+  auditSink: choice(
+    "Where the audit log goes. file: into the folder audit of the data directory. auto: stdout with --start-mode=wait, as on Kubernetes, otherwise file",
+    ["auto", "file", "stdout"],
+    "auto",
+  ),
+  auditKeys: choice("How keys appear in the audit log: as SHA-256, or as they are", ["hashed", "plain"], "hashed"),
+};
+
 const TRACING = {
   otlpEndpoint: text(
     "Receiver of OpenTelemetry traces, such as http://localhost:4318; OTEL_EXPORTER_OTLP_ENDPOINT sets it too. Default: no traces",
@@ -313,11 +327,12 @@ export const SETTING_GROUPS = [
   { title: "Storage", properties: STORAGE },
   { title: "Limits", properties: LIMITS },
   { title: "Logging", properties: LOGGING },
+  { title: "Audit", properties: AUDIT },
   { title: "Tracing", properties: TRACING },
 ] as const;
 
 export const SettingsSchema = Type.Object(
-  { ...MEMBER, ...ADDRESSES, ...SECURITY, ...CONSENSUS, ...STORAGE, ...LIMITS, ...LOGGING, ...TRACING },
+  { ...MEMBER, ...ADDRESSES, ...SECURITY, ...CONSENSUS, ...STORAGE, ...LIMITS, ...LOGGING, ...AUDIT, ...TRACING },
   { additionalProperties: false },
 );
 

@@ -1,6 +1,7 @@
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { Counter, Gauge, type Metric, Registry } from "prom-client";
 import { type Activity, addEtcdMetrics } from "./etcd-metrics.ts";
+import { addAuditMetrics, type AuditSnapshot } from "./audit-metrics.ts";
 import { addAuthMetrics, type AuthSnapshot } from "./auth-metrics.ts";
 import { CHANNELS } from "./channels.ts";
 import type { NodeHandle } from "./events.ts";
@@ -45,6 +46,7 @@ export interface NodeSnapshot {
   readonly savedBytes: number;
   readonly machineVersion: number;
   readonly auth: AuthSnapshot;
+  readonly audit?: AuditSnapshot | undefined;
   readonly voters: number;
   readonly learners: number;
   readonly alarms: number;
@@ -182,6 +184,7 @@ export class NodeMetrics {
     });
     const endRequests = addRequestMetrics(registers, node, () => now().grpcTraffic);
     addAuthMetrics(registers, () => now().auth);
+    addAuditMetrics(registers, () => now().audit);
     const endRefusals = countRefusals(registers, node);
     this.#loopDelay = monitorEventLoopDelay({ resolution: LOOP_DELAY_RESOLUTION_MS });
     this.#loopDelay.enable();

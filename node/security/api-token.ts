@@ -22,3 +22,8 @@ export function digestOf(text: string): TokenDigest | undefined {
   const id = API_TOKEN.exec(text)?.[1];
   return id === undefined ? undefined : { id, hash: hash("sha256", text) };
 }
+
+/** The text with only the id of each token in it. */
+export function withoutSecrets(text: string): string {
+  return text.replace(/(cnc_[0-9a-f]{12})_[0-9a-f]{64}/g, "$1");
+}

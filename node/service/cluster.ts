@@ -52,7 +52,8 @@ export class ClusterService {
         `The grant is for "${request.memberName}", but this member is "${this.#ownName}"`,
       );
     }
-    await this.#node.grant({ clusterId: request.clusterId, clusterUid: request.clusterUid, size: request.size });
+    const grant = { clusterId: request.clusterId, clusterUid: request.clusterUid, size: request.size };
+    await this.#authority.audit.admin(principal, "found", { cluster: grant.clusterId }, () => this.#node.grant(grant));
   }
 
   /**
@@ -69,7 +70,9 @@ export class ClusterService {
         `The backup is for "${request.memberName}" with id ${request.memberId}, but this member is "${this.#ownName}" with id ${memberId}`,
       );
     }
-    await this.#node.restore(request, snapshot);
+    await this.#authority.audit.admin(principal, "restore", { cluster: request.clusterId }, () =>
+      this.#node.restore(request, snapshot),
+    );
   }
 
   /** @throws ConcordError `CONCORD_MEMBER_URLS_INVALID`, and what the leader refuses. */
@@ -80,7 +83,8 @@ export class ClusterService {
   ): Promise<readonly Member[]> {
     await this.#authority.authorizeNow(principal, OPERATE, options);
     requirePeerUrls(request.peerUrls);
-    return this.#node.addLearner(request, options);
+    const target = { name: request.name, peerUrls: request.peerUrls, learner: true };
+    return this.#authority.audit.admin(principal, "addMember", target, () => this.#node.addLearner(request, options));
   }
 
   /**
@@ -95,7 +99,8 @@ export class ClusterService {
   ): Promise<readonly Member[]> {
     await this.#authority.authorizeNow(principal, OPERATE, options);
     requirePeerUrls(request.peerUrls);
-    return this.#node.addMember(request, options);
+    const target = { peerUrls: request.peerUrls, learner: request.learner };
+    return this.#authority.audit.admin(principal, "addMember", target, () => this.#node.addMember(request, options));
   }
 
   /**
@@ -120,7 +125,10 @@ export class ClusterService {
     if (others.some((member) => member.peerUrls.some((url) => peerUrls.includes(url)))) {
       throw new ConcordError("CONCORD_PEER_URL_EXISTS");
     }
-    if (isUnclaimed(known)) return this.#node.expectAt(id, peerUrls, options);
+    if (isUnclaimed(known))
+      return this.#authority.audit.admin(principal, "updateMember", { member: id, peerUrls }, () =>
+        this.#node.expectAt(id, peerUrls, options),
+      );
     if (!known.joined) throw new ConcordError("CONCORD_CHANGE_IN_PROGRESS", "the member is only just joining");
     const { name, clientUrls } = known;
     const command = { type: "publish", member: id, name, peerUrls, clientUrls } as const;
@@ -133,23 +141,25 @@ export class ClusterService {
 
   async promote(principal: Principal, id: string, options?: RequestOptions): Promise<readonly Member[]> {
     await this.#authority.authorizeNow(principal, OPERATE, options);
-    return this.#node.promote(id, options);
+    return this.#authority.audit.admin(principal, "promoteMember", { member: id }, () =>
+      this.#node.promote(id, options),
+    );
   }
 
   async remove(principal: Principal, id: string, options?: RequestOptions): Promise<readonly Member[]> {
     await this.#authority.authorizeNow(principal, OPERATE, options);
-    return this.#node.remove(id, options);
+    return this.#authority.audit.admin(principal, "removeMember", { member: id }, () => this.#node.remove(id, options));
   }
 
   async transfer(principal: Principal, to: string, options?: RequestOptions): Promise<string> {
     await this.#authority.authorizeNow(principal, OPERATE, options);
-    return this.#node.transfer(to, options);
+    return this.#authority.audit.admin(principal, "transfer", { member: to }, () => this.#node.transfer(to, options));
   }
 
   /** Ends the way back to older releases. @returns the machine version. @throws ConcordError `CONCORD_MEMBERS_TOO_OLD` */
   async raiseVersion(principal: Principal, options?: RequestOptions): Promise<number> {
     await this.#authority.authorizeNow(principal, OPERATE, options);
-    return this.#node.raiseVersion(options);
+    return this.#authority.audit.admin(principal, "raiseVersion", undefined, () => this.#node.raiseVersion(options));
   }
 }
 

@@ -101,7 +101,9 @@ export class KvService {
   }
 
   #read(principal: Principal, operation: ReadOperation, level: ReadLevel, options?: ReadOptions): Promise<ReadAnswer> {
-    return this.#authority.reading(principal, accessesOf(operation), () => this.#node.read(operation, level, options));
+    const accesses = accessesOf(operation);
+    const answer = this.#authority.reading(principal, accesses, () => this.#node.read(operation, level, options));
+    return this.#authority.audit.read(principal, operation.type, accesses, answer);
   }
 
   #write(principal: Principal, command: Command, options?: WriteOptions): Promise<Outcome> {

@@ -65,6 +65,7 @@ export class LeaseService {
   async list(principal: Principal, options?: RequestOptions): Promise<readonly bigint[]> {
     const accesses = [{ type: "leaseKeys", verb: "read", id: "all" }] as const;
     await this.#authority.reading(principal, accesses, () => this.#node.barrier(options));
+    this.#authority.audit.looked(principal, "listLeases", accesses);
     return this.#node.leases().map(({ id }) => id);
   }
 }

@@ -48,12 +48,12 @@ export class MaintenanceService {
 
   /** All keys and values. */
   snapshot(principal: Principal): AsyncIterable<Uint8Array> {
-    return this.#backup(principal, () => this.#node.snapshot());
+    return this.#backup(principal, "snapshot", () => this.#node.snapshot());
   }
 
   /** Everything that is written. @param after - the first entry is the one behind it */
   log(principal: Principal, after: number, options: { readonly uncommitted: boolean }): AsyncIterable<Uint8Array> {
-    return this.#backup(principal, () => {
+    return this.#backup(principal, "readLog", () => {
       const { leaderId, appliedIndex, commitIndex } = this.#node.info();
       // The whole log includes entries that are not applied yet, and one of them may have turned auth on.
       if (options.uncommitted && leaderId === "" && appliedIndex < commitIndex)
@@ -63,10 +63,18 @@ export class MaintenanceService {
   }
 
   /** A refusal comes in place of the first piece, or of the first one after the right was revoked. */
-  async *#backup(principal: Principal, open: () => AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  async *#backup(
+    principal: Principal,
+    operation: string,
+    open: () => AsyncIterable<Uint8Array>,
+  ): AsyncIterable<Uint8Array> {
     await this.#authority.authorize(principal, BACKUP);
+    let hasBegun = false;
     for await (const piece of open()) {
       this.#authority.recheck(principal, BACKUP);
+      // Not at the end: the log has none, and half a snapshot holds data too.
+      if (!hasBegun) this.#authority.audit.handedOut(principal, operation);
+      hasBegun = true;
       yield piece;
     }
   }

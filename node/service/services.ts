@@ -4,6 +4,7 @@ import { Guards } from "./access/guards.ts";
 import { LoginService } from "./access/login.ts";
 import { PasswordChecks } from "./access/password-checks.ts";
 import { AccessService } from "./access/service.ts";
+import type { AuditOptions } from "./audit/auditor.ts";
 import { ClusterService } from "./cluster.ts";
 import { ElectionService } from "./election.ts";
 import { KvService } from "./kv.ts";
@@ -41,9 +42,9 @@ export class Services {
   readonly #clusterUid: string;
   #leaving = false;
 
-  constructor(node: NodeApi, options: ServiceOptions) {
+  constructor(node: NodeApi, options: ServiceOptions, audit?: AuditOptions) {
     const keys = new IdempotencyKeys(options);
-    const authority = new Authority(node);
+    const authority = new Authority(node, audit);
     const passwords = new PasswordChecks();
     this.authority = authority;
     this.guards = new Guards(authority);

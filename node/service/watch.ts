@@ -30,11 +30,14 @@ export class WatchService {
    * @throws ConcordError when the principal may not read the whole range, or this member holds no state.
    */
   open(principal: Principal, request: WatchRequest, onWake?: () => void): Watch {
-    return new GuardedWatch(
-      (wake) => this.#guards.add(principal, [{ type: "read", range: request }], wake),
+    const accesses = [{ type: "read", range: request }] as const;
+    const watch = new GuardedWatch(
+      (wake) => this.#guards.add(principal, accesses, wake),
       (wake) => this.#node.watch(request, wake),
       onWake,
     );
+    this.#authority.audit.looked(principal, "watch", accesses);
+    return watch;
   }
 }
 

@@ -25,6 +25,8 @@ export interface RestoredDirectory extends DataDirectory {
 
 /** Where a member keeps its log; every one has it. */
 const LOG_NAME = "log";
+/** The audit log. It is no part of the state, and outlasts a repair and a restore. */
+export const AUDIT_NAME = "audit";
 const LOCK_NAME = "lock";
 const HOLDER_NAME = "lock-holder";
 /** Stands in a directory that is being restored, from before the first byte of its data until all of it is durable. */
@@ -38,6 +40,7 @@ const OF_EVERY_DIRECTORY: ReadonlySet<string> = new Set([
   `${LOCK_NAME}-journal`,
   HOLDER_NAME,
   "lost+found",
+  AUDIT_NAME,
   ROOT_TOKEN_NAME,
   ROOT_TOKEN_WANTED_NAME,
 ]);

@@ -79,6 +79,7 @@ export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
   listAlarms: {},
   disarmAlarms: {},
   getHash: {},
+  getAudit: { refusedAs: "CONCORD_NOT_FOUND" },
   getSnapshot: {},
   getLog: {},
   raiseMachineVersion: {},

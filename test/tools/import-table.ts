@@ -142,6 +142,12 @@ export const ROOMS: readonly Room[] = [
     packages: ["node:"],
   },
   {
+    folder: "node/audit/",
+    what: "The audit log: its lines and their chain, the queue and the sinks, and how a copy is verified.",
+    imports: ["node/contract/", "node/text/", "node/observability/log.ts", "node/security/api-token.ts"],
+    packages: ["node:"],
+  },
+  {
     folder: "node/service/",
     what: "Use cases: authorise, validate, then propose or read. Every door goes through them.",
     imports: [
@@ -152,6 +158,8 @@ export const ROOMS: readonly Room[] = [
       "node/client/store/",
       "node/security/",
       "node/config/",
+      "node/audit/",
+      "node/observability/channels.ts",
     ],
     packages: ["node:"],
   },

@@ -1,6 +1,7 @@
 import { ACCOUNT } from "./access/account.ts";
 import { ACCESS } from "./access/auth.ts";
 import { ADMIN } from "./admin.ts";
+import { AUDIT } from "./audit.ts";
 import { BULK } from "./bulk.ts";
 import { ELECTION } from "./election.ts";
 import { DOCUMENTS } from "./documents.ts";
@@ -32,6 +33,7 @@ export const ENDPOINT_GROUPS: readonly EndpointGroup[] = [
   ACCOUNT,
   ADMIN,
   ACCESS,
+  AUDIT,
   PROBES,
   DOCUMENTS,
 ];

@@ -14,6 +14,7 @@ import {
   atAnyEndpoint,
   type ClientOptions,
   type CommandIo,
+  completeTimeMs,
   connectionOptions,
   wholeNumber,
 } from "../context.ts";
@@ -169,9 +170,8 @@ function targetOf({ toRevision, toTime }: TargetFlags): Target | undefined {
     throw new ConcordError("CONCORD_USAGE", "--to-revision and --to-time are not given together");
   if (toRevision !== undefined) return { revision: wholeNumber("--to-revision", toRevision, 1) };
   if (toTime === undefined) return undefined;
-  const isComplete = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i.test(toTime);
-  const timeMs = isComplete ? Date.parse(toTime) : NaN;
-  if (!Number.isNaN(timeMs)) return { timeMs };
+  const timeMs = completeTimeMs(toTime);
+  if (timeMs !== undefined) return { timeMs };
   throw new ConcordError("CONCORD_USAGE", `--to-time is "${toTime}", expected a time like 2026-12-17T09:30:00Z`);
 }
 

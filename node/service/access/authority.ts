@@ -4,6 +4,7 @@ import type { Actor, AuthMode, StoredOf } from "../../machine/access/objects.ts"
 import { AccessTable, type AccessView } from "../../machine/access/table.ts";
 import type { Command, Outcome } from "../../machine/commands.ts";
 import type { AccessState, NodeApi, RequestOptions } from "../../runtime/node-api.ts";
+import { type AuditOptions, Auditor } from "../audit/auditor.ts";
 import type { Principal } from "../principal.ts";
 import { Confirmations } from "./confirmations.ts";
 import { Credentials } from "./credentials.ts";
@@ -32,14 +33,16 @@ export class Authority {
   readonly credentials: Credentials;
   readonly confirmations: Confirmations;
   readonly observations = new Observations();
+  readonly audit: Auditor;
   readonly #node: NodeApi;
   readonly #rates = new RequestRates();
   readonly #uses: TokenUses;
 
-  constructor(node: NodeApi) {
+  constructor(node: NodeApi, audit?: AuditOptions) {
     this.#node = node;
     this.credentials = new Credentials(node);
     this.confirmations = new Confirmations(node);
+    this.audit = new Auditor(this, audit);
     this.#uses = new TokenUses(node);
   }
 
@@ -61,8 +64,8 @@ export class Authority {
   authorize(principal: Principal, accesses: readonly Access[]): Identity | Promise<Identity> {
     const verdict = this.#judge(principal, accesses);
     const mayBeOutdated = this.mode === "on" || (principal.token !== undefined && this.access !== NO_USERS);
-    if (verdict.refusal === undefined || !mayBeOutdated) return this.#admit(verdict);
-    return this.confirmations.confirm().then(() => this.#admit(this.#judge(principal, accesses)));
+    if (verdict.refusal === undefined || !mayBeOutdated) return this.#admit(principal, verdict);
+    return this.confirmations.confirm().then(() => this.#admit(principal, this.#judge(principal, accesses)));
   }
 
   /** For what `apply` cannot check again, such as membership changes: decides by the cluster's current state. */
@@ -73,7 +76,7 @@ export class Authority {
 
   /** For a request that was admitted earlier. @throws ConcordError when this member would refuse it now. */
   recheck(principal: Principal, accesses: readonly Access[]): Identity {
-    return this.#require(this.#judge(principal, accesses));
+    return this.#require(principal, this.#judge(principal, accesses));
   }
 
   /** A read may bring this member up to date, so its result is handed out by the rights that hold afterwards. */
@@ -93,17 +96,18 @@ export class Authority {
   ): Promise<Outcome> {
     const accesses = accessesOf(command);
     const admitted = this.authorize(principal, accesses);
-    const outcome = await propose(admitted instanceof Promise ? await admitted : admitted);
+    const identity = admitted instanceof Promise ? await admitted : admitted;
+    const outcome = await this.audit.command(principal, command, propose(identity));
     if (outcome.ok || (outcome.reason !== "unauthenticated" && outcome.reason !== "permissionDenied")) return outcome;
     await this.confirmations.confirm();
-    return propose(this.recheck(principal, accesses));
+    return this.audit.command(principal, command, propose(this.recheck(principal, accesses)));
   }
 
   #judge(principal: Principal, accesses: readonly Access[]): Verdict {
     const state = this.#node.accessState();
     if (state?.access.mode === "on") return this.#judgeByUsers(state, principal, accesses);
     const refusal = refusalWithoutUsers(principal, accesses);
-    if (refusal !== undefined) return { ...ALLOWED, refusal };
+    if (refusal !== undefined) return { ...ALLOWED, refusal, missing: accesses[0] };
     if (state === undefined || (state.access.mode === "off" && principal.token === undefined)) return ALLOWED;
     const { actor, user, missing } = this.#judgeByUsers(state, principal, accesses);
     if (state.access.mode === "observe" && missing !== undefined) {
@@ -114,8 +118,10 @@ export class Authority {
   }
 
   #judgeByUsers(state: AccessState, principal: Principal, accesses: readonly Access[]): Verdict {
-    if (principal.token === undefined && limitedRoleOf(principal) !== undefined && isOfCluster(principal))
-      return { ...ALLOWED, refusal: refusalWithoutUsers(principal, accesses) };
+    if (principal.token === undefined && limitedRoleOf(principal) !== undefined && isOfCluster(principal)) {
+      const refusal = refusalWithoutUsers(principal, accesses);
+      return { ...ALLOWED, refusal, missing: refusal && accesses[0] };
+    }
     const { access } = state;
     const nowMs = Date.now();
     const actor = this.credentials.actorOf(principal, access, nowMs);
@@ -129,14 +135,15 @@ export class Authority {
     return { actor, user, refusal, missing };
   }
 
-  #require(verdict: Verdict): Identity {
+  #require(principal: Principal, verdict: Verdict): Identity {
     if (verdict.refusal === undefined) return verdict;
     this.observations.counts.denied += 1;
+    this.audit.refused(principal, verdict.user?.name, verdict.missing, verdict.refusal);
     throw verdict.refusal;
   }
 
-  #admit(verdict: Verdict): Identity {
-    const { actor, user } = this.#require(verdict);
+  #admit(principal: Principal, verdict: Verdict): Identity {
+    const { actor, user } = this.#require(principal, verdict);
     if (user === undefined) return verdict;
     if (user.requestsPerSecond > 0 && this.mode === "on") this.#rates.count(user, performance.now());
     const token = actor?.kind === "token" ? this.access.get("token", actor.id) : undefined;

@@ -29,7 +29,11 @@ export class LoginService {
    * @throws ConcordError `CONCORD_LOGIN_FAILED`, the same for a wrong name and a wrong password; `CONCORD_TOO_MANY_LOGINS`;
    *   `CONCORD_AUTH_NOT_ENABLED` while auth is off, and in place of both while it is observed: clients then go on without a token.
    */
-  async login({ address = "" }: Principal, name: string, password: string, options?: RequestOptions): Promise<Login> {
+  login(principal: Principal, name: string, password: string, options?: RequestOptions): Promise<Login> {
+    return this.#authority.audit.login(principal, "login", name, () => this.#login(principal, name, password, options));
+  }
+
+  async #login({ address = "" }: Principal, name: string, password: string, options?: RequestOptions): Promise<Login> {
     const authority = this.#authority;
     const isCurrent = await this.#catchUp();
     const { mode, observations } = authority;

@@ -67,7 +67,9 @@ export class AccessService {
   ): Promise<T> {
     await this.#authority.authorize(principal, isOwn === undefined ? MANAGE : ANY_USER);
     await this.#node.barrier(options);
-    return look(this.#authority.access, this.#identify(principal, isOwn).user);
+    const { user } = this.#identify(principal, isOwn);
+    this.#authority.audit.looked(principal, "readAccess", MANAGE);
+    return look(this.#authority.access, user);
   }
 
   /**
@@ -77,11 +79,17 @@ export class AccessService {
    */
   async change(principal: Principal, plan: Plan, options: AccessOptions = {}): Promise<void> {
     await this.#authority.authorize(principal, options.isOwn === undefined ? MANAGE : ANY_USER);
+    await this.#authority.audit.change(principal, (onPlanned) =>
+      this.#inTurn(() => this.#attempt(principal, plan, onPlanned, options), options),
+    );
+  }
+
+  async #inTurn(attempt: () => Promise<boolean>, options: RequestOptions): Promise<void> {
     if (this.#queued >= QUEUED_MAX) throw new ConcordError("CONCORD_TOO_MANY_REQUESTS");
     this.#queued += 1;
     // Without a majority it fails here, and does not wait behind others to be made long after its client gave up.
     const changed = Promise.all([this.#node.barrier(options), this.#previous]).then(async () => {
-      for (let tries = 0; tries < TRIES_MAX; tries += 1) if (await this.#attempt(principal, plan, options)) return;
+      for (let tries = 0; tries < TRIES_MAX; tries += 1) if (await attempt()) return;
       throw new ConcordError("CONCORD_ACCESS_CHANGED");
     });
     this.#previous = Promise.allSettled([this.#previous, changed]).then(() => (this.#queued -= 1));
@@ -103,8 +111,10 @@ export class AccessService {
   ): Promise<void> {
     const { user } = await this.#authority.authorize(principal, ANY_USER);
     const { name = "", passwordHash: hash = "" } = user ?? {};
-    if (!(await this.#passwords.verify({ name, password: current, hash, address: principal.address ?? "" })))
-      throw new ConcordError("CONCORD_LOGIN_FAILED");
+    await this.#authority.audit.login(principal, "confirmPassword", name, async () => {
+      if (!(await this.#passwords.verify({ name, password: current, hash, address: principal.address ?? "" })))
+        throw new ConcordError("CONCORD_LOGIN_FAILED");
+    });
     const passwordHash = await this.#passwords.hash(next);
     const plan: Plan = (_access, self) => {
       if (self?.passwordHash !== hash) throw new ConcordError("CONCORD_LOGIN_FAILED");
@@ -127,7 +137,12 @@ export class AccessService {
   }
 
   /** @returns false if the state has moved on, and the change has to be planned again. */
-  async #attempt(principal: Principal, plan: Plan, { isOwn, ...options }: AccessOptions): Promise<boolean> {
+  async #attempt(
+    principal: Principal,
+    plan: Plan,
+    onPlanned: (change: AccessChange) => void,
+    { isOwn, ...options }: AccessOptions,
+  ): Promise<boolean> {
     await this.#node.barrier(options);
     const { access } = this.#authority;
     const { actor, user } = this.#identify(principal, access.mode === "on" ? isOwn : undefined);
@@ -136,6 +151,7 @@ export class AccessService {
     const command = { type: "access", epoch: access.epoch, ...withConsequences(access, planned) } as const;
     const flaw = flawOf(command);
     if (flaw !== undefined) throw new ConcordError("CONCORD_INVALID_ARGUMENT", flaw);
+    onPlanned(command);
     if ((this.#node.accessState()?.version ?? 0) < ACCESS_VERSION) {
       // Raising the version cannot be undone, so a change that would be refused must not do it.
       const reason = applyChange(new AccessTable(), command);

@@ -1,0 +1,141 @@
+import { createReadStream } from "node:fs";
+import { mkdir, open, readdir, readFile, rm, stat, statfs } from "node:fs/promises";
+import { join } from "node:path";
+import type { AuditPage, AuditQuery } from "../contract/audit.ts";
+import { ConcordError } from "../contract/errors.ts";
+import { type Link, readLine } from "./line.ts";
+import type { Sink } from "./sink.ts";
+
+const MIB = 1 << 20;
+const VOLUME_SHARE = 0.05;
+const BYTES_MAX = 1024 * MIB;
+const FILE_BYTES_MAX = 4 * MIB;
+const FILES_MIN = 16;
+const RESERVE_BYTES_MAX = 64 * MIB;
+const PAGE_BYTES = MIB / 2;
+/** Some file systems round the times of files. */
+const FILE_TIME_SLACK_MS = 2_000;
+const LINE_FEED = 0x0a;
+
+export interface FileSizes {
+  /** Of all files together. */
+  readonly bytesMax: number;
+  /** Free space that is left to the store. */
+  readonly reserveBytes: number;
+}
+
+export function fileSizes(volumeBytes: number): FileSizes {
+  const bytesMax = Math.min(BYTES_MAX, VOLUME_SHARE * volumeBytes);
+  return { bytesMax, reserveBytes: Math.min(RESERVE_BYTES_MAX, bytesMax) };
+}
+
+/** Oldest first. */
+export async function auditFiles(directory: string): Promise<{ number: number; path: string }[]> {
+  const names = (await readdir(directory).catch(unlessMissing)) ?? [];
+  const own = names.filter((name) => /^\d{10}\.jsonl$/.test(name)).sort();
+  return own.map((name) => ({ number: parseInt(name, 10), path: join(directory, name) }));
+}
+
+/** Numbered files in one directory. None is kept open, so people may move or remove them at any time. */
+export class FileSink implements Sink {
+  readonly #directory: string;
+  readonly #sizes: FileSizes;
+  #full: { readonly path: string; readonly bytes: number }[] = [];
+  #number = 1;
+  /** Up to the last whole line of the current file. */
+  #bytes = 0;
+
+  constructor(directory: string, sizes: FileSizes) {
+    this.#directory = directory;
+    this.#sizes = sizes;
+  }
+
+  async open(): Promise<Link | undefined> {
+    const files = await auditFiles(this.#directory);
+    this.#number = files.at(-1)?.number ?? 1;
+    this.#full = [];
+    for (const { path } of files.slice(0, -1)) this.#full.push({ path, bytes: (await stat(path)).size });
+    for (const { number, path } of files.toReversed()) {
+      const text = await readFile(path, "latin1");
+      if (number === this.#number) this.#bytes = text.lastIndexOf("\n") + 1;
+      for (const each of text.split("\n").slice(0, -1).reverse()) {
+        const line = readLine(each);
+        if (line !== undefined) return line;
+      }
+    }
+    return undefined;
+  }
+
+  async write(lines: Buffer): Promise<void> {
+    await this.#makeRoom(lines.length);
+    const path = join(this.#directory, `${String(this.#number).padStart(10, "0")}.jsonl`);
+    await using file = await open(path, "a", 0o600);
+    const { size } = await file.stat();
+    // What a kill or a failed write has left of a line.
+    if (size > this.#bytes) await file.truncate(this.#bytes);
+    else this.#bytes = size;
+    await file.appendFile(lines);
+    const bytes = this.#bytes + lines.length;
+    if (bytes < Math.min(FILE_BYTES_MAX, this.#sizes.bytesMax / FILES_MIN)) {
+      this.#bytes = bytes;
+      return;
+    }
+    // A power failure may then cost the end of the log, but leaves no gap between its files.
+    await file.datasync();
+    this.#full.push({ path, bytes });
+    this.#number += 1;
+    this.#bytes = 0;
+  }
+
+  async read({ cursor = "0-0", sinceMs = 0 }: AuditQuery): Promise<AuditPage> {
+    if (!/^\d{1,10}-\d{1,10}$/.test(cursor))
+      throw new ConcordError("CONCORD_INVALID_ARGUMENT", 'The cursor must be the field "next" of a page');
+    const [first = 0, offset = 0] = cursor.split("-").map(Number);
+    try {
+      const files = (await auditFiles(this.#directory)).filter(({ number }) => number >= first);
+      for (const { number, path } of files) {
+        const found = await stat(path).catch(unlessMissing);
+        if (found === undefined || found.mtimeMs + FILE_TIME_SLACK_MS < sinceMs) continue;
+        const start = number === first ? offset : 0;
+        const page = await wholeLines(path, start).catch(unlessMissing);
+        if (page === undefined || page.length === 0) continue;
+        const end = start + page.length;
+        const more = end < found.size || number !== files.at(-1)?.number;
+        return { lines: page.toString().split("\n").slice(0, -1), next: `${number}-${end}`, more };
+      }
+    } catch (cause) {
+      throw new ConcordError("CONCORD_FILE_FAILED", `Cannot read the audit log in "${this.#directory}"`, { cause });
+    }
+    return { lines: [], next: cursor, more: false };
+  }
+
+  async #makeRoom(wanted: number): Promise<void> {
+    await mkdir(this.#directory, { recursive: true, mode: 0o700 });
+    let total = this.#full.reduce((sum, { bytes }) => sum + bytes, this.#bytes + wanted);
+    while (total > this.#sizes.bytesMax && this.#full[0] !== undefined) {
+      const { path, bytes } = this.#full[0];
+      await rm(path, { force: true });
+      this.#full.shift();
+      total -= bytes;
+    }
+    const { bavail, bsize } = await statfs(this.#directory);
+    if (bavail * bsize - wanted < this.#sizes.reserveBytes)
+      throw new ConcordError("CONCORD_NO_SPACE", "The disk is nearly full, and the rest is left to the store");
+  }
+}
+
+/** A page of them, or more where a single line is longer. */
+async function wholeLines(path: string, start: number): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  for await (const chunk of createReadStream(path, { start, highWaterMark: PAGE_BYTES }) as AsyncIterable<Buffer>) {
+    const end = chunk.lastIndexOf(LINE_FEED) + 1;
+    if (end > 0) return Buffer.concat([...chunks, chunk.subarray(0, end)]);
+    chunks.push(chunk);
+  }
+  return Buffer.alloc(0);
+}
+
+function unlessMissing(error: unknown): undefined {
+  if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+  return undefined;
+}

@@ -1,0 +1,138 @@
+import type { AuditPage, AuditQuery } from "../contract/audit.ts";
+import type { Logger } from "../observability/log.ts";
+import { withoutSecrets } from "../security/api-token.ts";
+import { asciiJson, type AuditEvent, chained, type Link, newChain } from "./line.ts";
+import { Repeats } from "./repeats.ts";
+import type { Sink } from "./sink.ts";
+
+const QUEUE_BYTES_MAX = 8 << 20;
+/** Reads and writes leave room, so that a flood of them cannot hide a login or a change of rights. */
+const TRAFFIC_BYTES_MAX = 6 << 20;
+/** Hashed in one turn of the event loop. */
+const BATCH_BYTES = 512 << 10;
+const GATHER_MS = 20;
+const RETRY_MS = 1_000;
+const CLOSE_MS = 1_000;
+
+/** The audit log of one member. Recording never waits and never fails: what finds no room is dropped and counted. */
+export class AuditLog {
+  readonly counts = { written: 0, dropped: 0 };
+  readonly #member: string;
+  readonly #sink: Sink;
+  readonly #logger: Logger;
+  readonly #repeats = new Repeats((event) => this.record(event));
+  /** Lines get their place in the chain when they are written, so neither a drop nor a failure breaks it. */
+  readonly #queue: string[] = [];
+  #queuedBytes = 0;
+  #untoldDrops = 0;
+  #last: Link | undefined;
+  #state: "unused" | "open" | "closed" = "unused";
+  #isFailing = false;
+  #timer: NodeJS.Timeout | undefined;
+  #writing: Promise<void> | undefined;
+
+  constructor(member: string, sink: Sink, logger: Logger) {
+    this.#member = asciiJson(member);
+    this.#sink = sink;
+    this.#logger = logger;
+  }
+
+  record(event: AuditEvent): void {
+    if (this.#state === "closed") return;
+    if (this.#state === "unused") this.#enqueue({ event: "log", operation: "start" });
+    this.#state = "open";
+    const bytesMax = event.event === "read" || event.event === "write" ? TRAFFIC_BYTES_MAX : QUEUE_BYTES_MAX;
+    if (this.#queuedBytes < bytesMax) this.#enqueue(event);
+    else this.#drop(event.count ?? 1);
+  }
+
+  /** For small events that clients can repeat at will. */
+  recordFolded(event: AuditEvent): void {
+    if (this.#state !== "closed" && !this.#repeats.add(event)) this.#drop(1);
+  }
+
+  read(query: AuditQuery): Promise<AuditPage> {
+    return this.#sink.read(query);
+  }
+
+  /** Writes what is left, unless the sink fails or takes more than `patienceMs`. */
+  async close(patienceMs = CLOSE_MS): Promise<void> {
+    this.#repeats.endWindow();
+    const wasUsed = this.#state === "open";
+    this.#state = "closed";
+    clearTimeout(this.#timer);
+    if (!wasUsed) return;
+    this.#tellDrops();
+    this.#enqueue({ event: "log", operation: "stop" });
+    const late = new Promise((resolve) => (this.#timer = setTimeout(resolve, patienceMs)));
+    await Promise.race([late, Promise.resolve(this.#writing).then(() => this.#writeWhileOver(0))]);
+    clearTimeout(this.#timer);
+    const lines = this.#queue.splice(0).length;
+    if (lines > 0) this.#logger.warn("The end of the audit log was not written", { lines });
+  }
+
+  #enqueue(event: AuditEvent): void {
+    // Somebody may have pasted a token in place of a name or a key.
+    const own = withoutSecrets(asciiJson(event)).slice(1, -1);
+    const fields = `"time":"${new Date().toISOString()}","member":${this.#member},${own}`;
+    this.#queue.push(fields);
+    this.#queuedBytes += fields.length;
+    this.#schedule();
+  }
+
+  #drop(count: number): void {
+    this.counts.dropped += count;
+    this.#untoldDrops += count;
+    this.#schedule();
+  }
+
+  #tellDrops(): void {
+    if (this.#untoldDrops > 0) this.#enqueue({ event: "log", operation: "dropped", count: this.#untoldDrops });
+    this.#untoldDrops = 0;
+  }
+
+  #schedule(): void {
+    if (this.#timer !== undefined || this.#state === "closed") return;
+    const write = async (): Promise<void> => {
+      await this.#writeWhileOver(BATCH_BYTES);
+      if (this.#state === "closed") return;
+      this.#timer = undefined;
+      if (this.#queue.length > 0 || this.#untoldDrops > 0) this.#schedule();
+    };
+    this.#timer = setTimeout(() => void (this.#writing = write()), this.#isFailing ? RETRY_MS : GATHER_MS).unref();
+  }
+
+  /** One batch, and more while over `bytes` are waiting. After a failure the lines stay in the queue. */
+  async #writeWhileOver(bytes: number): Promise<void> {
+    try {
+      this.#last ??= (await this.#sink.open()) ?? newChain();
+      do {
+        if (this.#queue.length > 0) this.#last = await this.#writeBatch(this.#last);
+        this.#tellDrops();
+      } while (this.#queue.length > 0 && this.#queuedBytes > bytes);
+      if (this.#isFailing) this.#logger.info("The audit log is written again");
+      this.#isFailing = false;
+    } catch (error) {
+      if (!this.#isFailing) this.#logger.error("The audit log cannot be written", { error });
+      this.#isFailing = true;
+    }
+  }
+
+  async #writeBatch(previous: Link): Promise<Link> {
+    const texts: string[] = [];
+    let last = previous;
+    let bytes = 0;
+    for (const fields of this.#queue) {
+      const line = chained(last, fields);
+      texts.push(line.text);
+      last = line;
+      bytes += fields.length;
+      if (bytes >= BATCH_BYTES) break;
+    }
+    await this.#sink.write(Buffer.from(`${texts.join("\n")}\n`, "latin1"));
+    this.#queue.splice(0, texts.length);
+    this.#queuedBytes -= bytes;
+    this.counts.written += texts.length;
+    return last;
+  }
+}

@@ -1,0 +1,35 @@
+import { write } from "node:fs";
+import { setTimeout } from "node:timers/promises";
+import { promisify } from "node:util";
+import { ConcordError } from "../contract/errors.ts";
+import type { Sink } from "./sink.ts";
+
+const writeSome = promisify(write);
+const FULL_PIPE_PAUSE_MS = 2;
+
+/** Writes past the stream `process.stdout`, which blocks on files and terminals, and ends the process without a reader. */
+export class StdoutSink implements Sink {
+  /** Of the current lines; a retry goes on from here. */
+  #written = 0;
+
+  open(): Promise<undefined> {
+    return Promise.resolve(undefined);
+  }
+
+  async write(lines: Buffer): Promise<void> {
+    while (this.#written < lines.length) {
+      try {
+        this.#written += (await writeSome(process.stdout.fd, lines.subarray(this.#written))).bytesWritten;
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== "EAGAIN") throw error;
+        await setTimeout(FULL_PIPE_PAUSE_MS, undefined, { ref: false });
+      }
+    }
+    this.#written = 0;
+  }
+
+  read(): Promise<never> {
+    const message = "This member writes its audit log to standard output: read it where that is collected";
+    return Promise.reject(new ConcordError("CONCORD_NOT_FOUND", message));
+  }
+}

@@ -1,0 +1,74 @@
+import type { Found } from "./copies.ts";
+import type { AuditLine } from "./line.ts";
+
+export interface Flaw {
+  readonly kind: "changed" | "moved" | "removed";
+  readonly place: string;
+  readonly message: string;
+  /** The first line that was removed. */
+  readonly missing?: Pick<AuditLine, "chain" | "seq">;
+}
+
+/** As far as it is intact. */
+export interface Chain {
+  readonly member: string;
+  readonly chain: string;
+  readonly firstSeq: number;
+  readonly lastSeq: number;
+  readonly lastHash: string;
+  readonly lastPlace: string;
+  /** Requests for which the member says that it wrote no line. */
+  readonly dropped: number;
+}
+
+export interface Verification {
+  readonly chains: readonly Chain[];
+  /** Places of lines without an end. Their chain must not go on behind them. */
+  readonly torn: readonly string[];
+  /** The first one. */
+  readonly flaw: Flaw | undefined;
+}
+
+/** Chains may be interleaved, as in an export of several members. */
+export async function verify(lines: AsyncIterable<Found>): Promise<Verification> {
+  const chains = new Map<string, Chain>();
+  const torn: string[] = [];
+  let flaw: Flaw | undefined;
+  for await (const { place, line } of lines) {
+    if (flaw !== undefined) {
+      // Only the rest can tell whether a missing line is gone or elsewhere.
+      if (typeof line === "string" || !isMissing(flaw, line)) continue;
+      flaw = { kind: "moved", place, message: `this line was moved: it belongs before ${flaw.place}` };
+    } else if (line === "torn") torn.push(place);
+    else if (line === "changed") flaw = { kind: "changed", place, message: "this line was changed" };
+    else {
+      const known = chains.get(line.chain);
+      flaw = known && flawOf(known, line, place);
+      if (flaw === undefined) chains.set(line.chain, extended(known, line, place));
+    }
+    if (flaw !== undefined && flaw.kind !== "removed") break;
+  }
+  return { chains: [...chains.values()], torn, flaw };
+}
+
+function isMissing({ missing }: Flaw, { chain, seq }: AuditLine): boolean {
+  return missing?.chain === chain && missing.seq === seq;
+}
+
+function flawOf({ chain, lastSeq, lastHash, lastPlace }: Chain, line: AuditLine, place: string): Flaw | undefined {
+  const gap = line.seq - lastSeq - 1;
+  if (gap < 0)
+    return { kind: "moved", place, message: `this line was moved or repeated: it cannot follow ${lastPlace}` };
+  if (gap > 0) {
+    const message = `${gap === 1 ? "a line was" : `${gap} lines were`} removed before this one`;
+    return { kind: "removed", place, message, missing: { chain, seq: lastSeq + 1 } };
+  }
+  if (line.previous === lastHash) return undefined;
+  return { kind: "changed", place: lastPlace, message: `this line was changed: ${place} followed another one` };
+}
+
+function extended(known: Chain | undefined, line: AuditLine, lastPlace: string): Chain {
+  const { member, chain, seq, hash, operation, count = 0 } = line;
+  const dropped = (known?.dropped ?? 0) + (operation === "dropped" ? count : 0);
+  return { member, chain, firstSeq: known?.firstSeq ?? seq, lastSeq: seq, lastHash: hash, lastPlace, dropped };
+}

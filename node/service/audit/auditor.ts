@@ -1,0 +1,197 @@
+import type { AuditEvent, KeyForm } from "../../audit/line.ts";
+import type { AuditLog } from "../../audit/log.ts";
+import type { Settings } from "../../config/schema.ts";
+import type { AuditPage, AuditQuery } from "../../contract/audit.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import { type Access, accessesOf } from "../../machine/access/accesses.ts";
+import type { AccessChange } from "../../machine/access/objects.ts";
+import type { Command, Outcome } from "../../machine/commands.ts";
+import { currentRequest } from "../../observability/channels.ts";
+import type { ReadAnswer } from "../../runtime/node-api.ts";
+import { digestOf } from "../../security/api-token.ts";
+import type { Authority } from "../access/authority.ts";
+import { isAuthRefusal } from "../access/denials.ts";
+import type { Principal } from "../principal.ts";
+import { refusalOf } from "../refusals.ts";
+import { changeTarget, keysOf, leaseTarget, targetOf } from "./subjects.ts";
+
+export interface AuditOptions {
+  readonly log: AuditLog;
+  readonly settings: Readonly<Pick<Settings, "audit" | "auditKeys">>;
+}
+
+type Result = Pick<AuditEvent, "outcome" | "code" | "revision" | "succeeded" | "replayed" | "target">;
+
+const OK: Result = { outcome: "ok" };
+const LEVELS = { off: 0, access: 1, writes: 2, all: 3 } as const;
+const LEVEL_OF_EVENT = { admin: LEVELS.access, write: LEVELS.writes, read: LEVELS.all } as const;
+
+/** Decides which requests get a line in the audit log, and what it says. */
+export class Auditor {
+  readonly #authority: Authority;
+  readonly #log: AuditLog | undefined;
+  readonly #level: Settings["audit"];
+  readonly #form: KeyForm;
+  /** Refusals that have their line, and need no second one as the outcome of their request. */
+  readonly #recorded = new WeakSet<Error>();
+
+  /** @param options - none for an embedded member, whose program is its only user */
+  constructor(authority: Authority, options: AuditOptions | undefined) {
+    this.#authority = authority;
+    this.#log = options?.log;
+    this.#level = options?.settings.audit ?? "off";
+    this.#form = options?.settings.auditKeys ?? "hashed";
+  }
+
+  /** Reading the log leaves a line too. */
+  async page(principal: Principal, query: AuditQuery): Promise<AuditPage> {
+    await this.#authority.authorize(principal, [{ type: "audit" }]);
+    if (this.#log === undefined) throw new ConcordError("CONCORD_NOT_FOUND", "This member has no audit log");
+    const page = await this.#log.read(query);
+    this.handedOut(principal, "readAudit");
+    return page;
+  }
+
+  /** Records that an administrator is given data, such as a snapshot. */
+  handedOut(principal: Principal, operation: string): void {
+    if (!this.#wants(LEVELS.access)) return;
+    this.#log?.recordFolded({ event: "admin", operation, ...this.#who(principal), ...OK });
+  }
+
+  refused(principal: Principal, user: string | undefined, missing: Access | undefined, refusal: ConcordError): void {
+    if (!this.#wants(LEVELS.access)) return;
+    this.#recorded.add(refusal);
+    this.#log?.recordFolded({
+      event: "refusal",
+      operation: missing?.type ?? "status",
+      user,
+      // Also of a token that is revoked: somebody still has it.
+      token: digestOf(principal.token ?? "")?.id,
+      ...connectionOf(principal),
+      ...(missing && keysOf([missing], this.#form)),
+      ...failureOf(refusal),
+    });
+  }
+
+  /** Records a check of the password of `name`. */
+  login<T>(principal: Principal, operation: string, name: string, check: () => Promise<T>): Promise<T> {
+    return this.#settle(check(), (result) => {
+      if (!this.#wants(LEVELS.access)) return;
+      // A name that is no user's may be a password that was typed into the wrong field.
+      const user = this.#authority.access.get("user", name)?.name;
+      this.#log?.recordFolded({ event: "login", operation, user, ...connectionOf(principal), ...result });
+    });
+  }
+
+  /** Records administration that was admitted. */
+  admin<T>(principal: Principal, operation: string, target: object | undefined, run: () => Promise<T>): Promise<T> {
+    const record = this.#beginAdmin(principal, operation);
+    return this.#settle(run(), (result) => record({ target, ...result }));
+  }
+
+  /** The same for users, roles and tokens. `run` tells each change that it plans; the last one counts. */
+  change(principal: Principal, run: (onPlanned: (change: AccessChange) => void) => Promise<void>): Promise<void> {
+    const record = this.#beginAdmin(principal, "changeAccess");
+    let target: object | undefined;
+    const running = run((change) => (target = changeTarget(change, this.#authority.access, this.#form)));
+    return this.#settle(running, (result) => record({ target, ...result }));
+  }
+
+  /** Records a command that was admitted just now. Where the level does not ask for that, `proposed` itself comes back. */
+  command(principal: Principal, command: Command, proposed: Promise<Outcome>): Promise<Outcome> {
+    const event = eventOf(command);
+    if (event === undefined || !this.#wants(LEVEL_OF_EVENT[event])) return proposed;
+    const keys = keysOf(accessesOf(command), this.#form);
+    const operation = command.type === "publish" ? "updateMember" : command.type;
+    const line = { event, operation, ...this.#who(principal), ...keys, target: targetOf(command) };
+    return this.#settle(proposed, (result) => this.#log?.record(Object.assign(line, result)), resultOf);
+  }
+
+  /** The same for a read of keys. `authorized` includes its admission, so the user is looked up afterwards. */
+  read(
+    principal: Principal,
+    operation: string,
+    accesses: readonly Access[],
+    authorized: Promise<ReadAnswer>,
+  ): Promise<ReadAnswer> {
+    if (!this.#wants(LEVELS.all)) return authorized;
+    return this.#settle(authorized, (result) => this.looked(principal, operation, accesses, result), resultOf);
+  }
+
+  /** Records a read that is over, or a watch that has begun. */
+  looked(principal: Principal, operation: string, accesses: readonly Access[], result = OK): void {
+    if (!this.#wants(LEVELS.all)) return;
+    this.#log?.record({
+      event: "read",
+      operation,
+      ...this.#who(principal),
+      ...keysOf(accesses, this.#form),
+      ...result,
+    });
+  }
+
+  #wants(level: number): boolean {
+    if (this.#level !== "auto") return LEVELS[this.#level] >= level;
+    return level === LEVELS.access && this.#authority.mode !== "off";
+  }
+
+  /** A change may end the credential that made it, and may switch auth, and with it the default level, either way. */
+  #beginAdmin(principal: Principal, operation: string): (result: Result) => void {
+    const wasWanted = this.#wants(LEVELS.access);
+    const who = this.#who(principal);
+    return (result) => {
+      if (!wasWanted && !this.#wants(LEVELS.access)) return;
+      const event = { event: "admin", operation, ...who, ...result } as const;
+      // Tools repeat what fails, such as the promotion of a learner. A list of changes may be too large to keep.
+      if (result.outcome === "failed" && !("changes" in (result.target ?? {}))) this.#log?.recordFolded(event);
+      else this.#log?.record(event);
+    };
+  }
+
+  #who(principal: Principal): Pick<AuditEvent, "user" | "token" | "certificate" | "from" | "trace"> {
+    const { access, credentials } = this.#authority;
+    const nowMs = Date.now();
+    const actor = credentials.actorOf(principal, access, nowMs);
+    const user = actor && access.userOf(actor, nowMs)?.name;
+    return { user, token: actor?.kind === "token" ? actor.id : undefined, ...connectionOf(principal) };
+  }
+
+  /** Listens beside the caller, who gets the same promise: answers keep their order whether or not they are recorded. */
+  #settle<T>(work: Promise<T>, record: (result: Result) => void, judge?: (value: T) => Result): Promise<T> {
+    work.then(
+      (value) => record(judge?.(value) ?? OK),
+      (error: unknown) => {
+        if (!(error instanceof Error && this.#recorded.has(error))) record(failureOf(error));
+      },
+    );
+    return work;
+  }
+}
+
+/** Renewals change no key, and would drown everything else. */
+function eventOf({ type }: Command): keyof typeof LEVEL_OF_EVENT | undefined {
+  if (type === "leaseKeepAlive") return undefined;
+  if (type === "compact" || type === "alarm" || type === "publish") return "admin";
+  return type === "leaseTimeToLive" ? "read" : "write";
+}
+
+function connectionOf(principal: Principal): Pick<AuditEvent, "certificate" | "from" | "trace"> {
+  const certificate = principal.kind === "anonymous" ? undefined : principal.name;
+  return { certificate, from: principal.address, trace: currentRequest.getStore()?.trace?.traceId };
+}
+
+function resultOf(answer: Outcome | ReadAnswer): Result {
+  if (!answer.ok) return failureOf(refusalOf(answer.reason));
+  const { revision, reply } = answer;
+  const succeeded = reply.type === "txn" ? reply.succeeded : undefined;
+  const result = { outcome: "ok", revision, succeeded, replayed: "replayed" in answer ? true : undefined } as const;
+  return reply.type === "leaseGrant" ? { ...result, target: leaseTarget(reply.id) } : result;
+}
+
+/** The code alone: a message may repeat what the client sent. */
+function failureOf(error: unknown): Result {
+  if (!ConcordError.is(error)) return { outcome: "unknown", code: "CONCORD_INTERNAL" };
+  const { code, outcome } = error;
+  const isDenied = code === "CONCORD_LOGIN_FAILED" || code === "CONCORD_TOO_MANY_LOGINS" || isAuthRefusal(error);
+  return { outcome: isDenied ? "denied" : outcome, code };
+}

@@ -1,0 +1,81 @@
+/** What the audit log says that a request concerned. Fields are picked one by one, so no value or hash gets in. */
+import { type AuditEvent, type KeyForm, shownKey, type ShownRange } from "../../audit/line.ts";
+import { leaseText } from "../../contract/rest-row.ts";
+import type { Access } from "../../machine/access/accesses.ts";
+import { type AccessChange, type AccessObject, AUTH_SETTING } from "../../machine/access/objects.ts";
+import type { AccessView } from "../../machine/access/table.ts";
+import type { Command, KeyRange } from "../../machine/commands.ts";
+import { isSingleKey } from "../../machine/key-range.ts";
+
+/** In each list of a line. The largest bulk request fits. */
+const KEYS_MAX = 1_000;
+
+export function keysOf(
+  accesses: readonly Access[],
+  form: KeyForm,
+): Pick<AuditEvent, "keys" | "keysRead" | "keysOmitted"> {
+  const changed = new Set<KeyRange>();
+  const read = new Set<KeyRange>();
+  for (const access of accesses) if ("range" in access) (access.type === "read" ? read : changed).add(access.range);
+  const shown = (ranges: Set<KeyRange>): ShownRange[] | undefined =>
+    ranges.size === 0 ? undefined : [...ranges].slice(0, KEYS_MAX).map((range) => shownRange(range, form));
+  const omitted = Math.max(0, changed.size - KEYS_MAX) + Math.max(0, read.size - KEYS_MAX);
+  return {
+    keys: shown(changed.size > 0 ? changed : read),
+    keysRead: changed.size > 0 ? shown(read) : undefined,
+    keysOmitted: omitted > 0 ? omitted : undefined,
+  };
+}
+
+export function targetOf(command: Command): object | undefined {
+  if (command.type === "compact") return { revision: command.revision };
+  if (command.type === "alarm") return { action: command.action, member: command.member };
+  if (command.type === "publish") return { member: command.member, peerUrls: command.peerUrls };
+  if (command.type === "put") return leaseTarget(command.lease);
+  return "id" in command ? leaseTarget(command.id) : undefined;
+}
+
+export function leaseTarget(id: bigint): object | undefined {
+  return id === 0n ? undefined : { lease: leaseText(id) };
+}
+
+/** @param before - the state from which the change was planned */
+export function changeTarget({ puts, deletes }: AccessChange, before: AccessView, form: KeyForm): object {
+  const changes = [
+    ...puts.map((object) => {
+      const { kind, name } = object;
+      const action = before.get(kind, name) === undefined ? "create" : "update";
+      return { action, kind, name, ...fieldsOf(object, before, form) };
+    }),
+    ...deletes.map(({ kind, name }) => {
+      const user = kind === "token" ? before.get(kind, name)?.user : undefined;
+      return { action: "delete", kind, name, user };
+    }),
+  ];
+  return { changes };
+}
+
+function fieldsOf(object: AccessObject, before: AccessView, form: KeyForm): object {
+  switch (object.kind) {
+    case "user": {
+      const { name, roles, disabled, requestsPerSecond, passwordHash, loginId } = object;
+      const old = before.get("user", name);
+      const passwordChanged = passwordHash !== (old?.passwordHash ?? "");
+      const loggedOut = old !== undefined && old.loginId !== loginId;
+      return { roles, disabled, requestsPerSecond, passwordChanged, loggedOut };
+    }
+    case "role": {
+      const permissions = object.permissions.map((each) => ({ verbs: each.verbs, keys: shownRange(each, form) }));
+      return { permissions, capabilities: object.capabilities };
+    }
+    case "token":
+      return { user: object.user, roles: object.roles, expiresMs: object.expiresMs };
+    case "setting":
+      return object.name === AUTH_SETTING ? { value: object.value } : {};
+  }
+}
+
+function shownRange(range: KeyRange, form: KeyForm): ShownRange {
+  const start = shownKey(range.key, form);
+  return isSingleKey(range) ? start : [start, shownKey(range.rangeEnd, form)];
+}
