@@ -150,9 +150,9 @@ export class NodeServer {
     this.#rootToken.close();
     await this.#assembled?.node.handOver();
     await this.#doors?.close();
-    // While the data directory is still locked.
-    await this.#audit?.close();
     await this.#assembled?.close();
+    // Only now has every request its outcome.
+    await this.#audit?.close();
     this.#endSlowLog();
     await this.#tracing?.close();
     for (const source of [this.#source, ...this.#sources]) source.close();

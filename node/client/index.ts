@@ -1,5 +1,6 @@
 export type * from "../contract/access.ts";
 export * from "../contract/admin.ts";
+export * from "../contract/audit.ts";
 export { type ClientTls, clientTlsFromFiles } from "./client-tls.ts";
 export { connect, Client, type ConnectOptions } from "./connect.ts";
 export type { Credentials } from "./credentials.ts";

@@ -1,0 +1,143 @@
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { SILENT_LOGGER } from "../observability/log.ts";
+import { auditLines, textLines } from "./copies.ts";
+import { auditFiles, FileSink, type FileSizes } from "./file-sink.ts";
+import { type AuditEvent, type AuditLine, chained, type Link, newChain, readLine } from "./line.ts";
+import { AuditLog } from "./log.ts";
+import { type Verification, verify } from "./verify.ts";
+
+const PATIENCE_MS = 120_000;
+const ROOMY: FileSizes = { bytesMax: 1 << 30, reserveBytes: 0 };
+const PUT: AuditEvent = { event: "write", operation: "put", outcome: "ok" };
+const REFUSAL: AuditEvent = { event: "refusal", operation: "read", outcome: "denied" };
+
+const check = (copy: string | Buffer): Promise<Verification> => verify(auditLines("f", textLines([Buffer.from(copy)])));
+const times = (length: number, event: AuditEvent): AuditEvent[] => Array.from({ length }, () => event);
+
+describe("the audit log in files", () => {
+  let directory: string;
+  beforeEach(() => void (directory = mkdtempSync(join(tmpdir(), "concord-audit-"))));
+  afterEach(() => rmSync(directory, { recursive: true, force: true }));
+
+  const paths = async (): Promise<string[]> => (await auditFiles(directory)).map(({ path }) => path);
+  const text = async (): Promise<string> => (await paths()).map((path) => readFileSync(path, "utf8")).join("");
+  const lines = async (): Promise<AuditLine[]> => (await text()).split("\n").flatMap((each) => readLine(each) ?? []);
+
+  /** One life of a member. */
+  async function run(events: readonly AuditEvent[], sizes = ROOMY): Promise<AuditLog> {
+    const log = new AuditLog("a", new FileSink(directory, sizes), SILENT_LOGGER);
+    for (const each of events) log[each.event === "refusal" ? "recordFolded" : "record"](each);
+    await log.close(PATIENCE_MS);
+    return log;
+  }
+
+  it("[C97] stays within its size, private, and one chain across files and restarts", async () => {
+    for (let life = 0; life < 12; life += 1) await run(times(8, PUT), { ...ROOMY, bytesMax: 16_000 });
+    expect((await text()).length).toBeLessThanOrEqual(16_000);
+    expect((await text()).length).toBeGreaterThan(12_000);
+    for (const path of await paths()) expect(statSync(path).mode & 0o777).toBe(0o600);
+    expect(await check(await text())).toMatchObject({ flaw: undefined, chains: [{ lastSeq: 120 }] });
+  });
+
+  it.each(["0000000001.jsonl", "0000000002.jsonl"])("goes on behind a torn line in %s", async (name) => {
+    await run([PUT]);
+    appendFileSync(join(directory, name), (await text()).slice(0, 90));
+    expect(await check(await text())).toMatchObject({ flaw: undefined, torn: ["f:4"] });
+    await run([PUT]);
+    expect(await check(await text())).toMatchObject({ flaw: undefined, torn: [], chains: [{ lastSeq: 6 }] });
+  });
+
+  it("drops and counts a flood of writes, keeps a login behind it, and is read in pages", async () => {
+    const flood = times(1_000, { ...PUT, keys: ["k".repeat(10_000)] });
+    const log = await run([...flood, { event: "login", operation: "login" }]);
+    const all = await lines();
+    const dropped = 1_000 - all.filter(({ event }) => event === "write").length;
+    expect(dropped).toBeGreaterThan(300);
+    expect(log.counts).toEqual({ dropped, written: all.length });
+    expect(all.slice(-3).map(({ operation }) => operation)).toEqual(["login", "dropped", "stop"]);
+    let page = await log.read({});
+    const pages = [page.lines];
+    while (page.more) pages.push((page = await log.read({ cursor: page.next })).lines);
+    expect(Math.max(...pages.map((each) => each.join("").length))).toBeLessThanOrEqual(512 << 10);
+    const chains = [{ dropped, firstSeq: 1, lastSeq: all.length }];
+    expect(await check(pages.flat().join("\n"))).toMatchObject({ flaw: undefined, chains });
+    expect((await log.read({ sinceMs: Date.now() + 60_000 })).lines).toEqual([]);
+    await expect(log.read({ cursor: "../x" })).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
+  });
+
+  it("[C97] leaves the last space to the store, and writes its lines when there is room again", async () => {
+    const sizes = { ...ROOMY, reserveBytes: Infinity };
+    const errors: string[] = [];
+    const logger = { ...SILENT_LOGGER, error: (message: string) => void errors.push(message) };
+    const log = new AuditLog("a", new FileSink(directory, sizes), logger);
+    log.record(PUT);
+    await expect.poll(() => errors).toEqual(["The audit log cannot be written"]);
+    expect(await text()).toBe("");
+    sizes.reserveBytes = 0;
+    await expect.poll(() => log.counts).toEqual({ written: 2, dropped: 0 });
+    await log.close(PATIENCE_MS);
+  });
+
+  it("closes although its directory cannot be used", async () => {
+    rmSync(directory, { recursive: true });
+    writeFileSync(directory, "");
+    expect((await run([PUT])).counts.written).toBe(0);
+  });
+
+  it("[C96] folds refusals, also those that all differ, and loses none", async () => {
+    const different = times(3_000, REFUSAL).map((each, at) => ({ ...each, keys: [String(at)] }));
+    await run([...times(500, { ...REFUSAL, user: "web" }), ...different]);
+    const refusals = (await lines()).filter(({ event }) => event === "refusal");
+    expect(refusals.filter(({ user }) => user === "web").map(({ count }) => count)).toEqual([undefined, 499]);
+    expect(refusals).toHaveLength(1_003);
+    expect(refusals.reduce((sum, { count = 1 }) => sum + count, 0)).toBe(3_500);
+  });
+
+  it("[C96] writes any name as printable ASCII, and no token", async () => {
+    const user = 'é\r\n\u001b[2J\u009b{"audit":1,';
+    await run([{ ...PUT, user, keys: [`cnc_0123456789ab_${"5".repeat(64)}`] }]);
+    expect(await text()).toMatch(/^([ -~]+\n){3}$/);
+    expect((await lines())[1]).toMatchObject({ user, keys: ["cnc_0123456789ab"] });
+    expect(await check(await text())).toMatchObject({ flaw: undefined, torn: [] });
+  });
+});
+
+describe("[C106] verifying a copy", () => {
+  const next = (previous: Link, user = "web"): ReturnType<typeof chained> => chained(previous, `"user":"${user}"`);
+  const a = next(newChain());
+  const b = next(a);
+  const c = next(b);
+  const d = next(c);
+  const copyOf = (lines: readonly { readonly text: string }[]): string => lines.map(({ text }) => text).join("\n");
+
+  it.each([
+    ["removed", "f:2", [a, c, d]],
+    ["moved", "f:4", [a, c, d, b]],
+    ["moved", "f:2", [b, a, c]],
+    ["moved", "f:3", [a, b, b, c]],
+    ["changed", "f:2", [a, next(a, "other"), c]],
+    ["removed", "f:3", [a, { text: b.text.slice(0, 40) }, c]],
+  ])("finds a line that was %s at %s", async (kind, place, lines) => {
+    expect((await check(copyOf(lines))).flaw).toMatchObject({ kind, place });
+  });
+
+  it("names the line of any changed byte", async () => {
+    const copy = copyOf([a, b, c]);
+    for (let at = 0; at < copy.length; at += 1) {
+      const changed = Buffer.from(copy);
+      changed[at] = copy[at] === "x" ? 0xff : 0x78;
+      const place = `f:${copy.slice(0, at).split("\n").length}`;
+      expect((await check(changed)).flaw, `byte ${at}`).toMatchObject({ kind: "changed", place });
+    }
+  });
+
+  it.each(["utf8", "utf16le"] as const)("reads %s with a mark, CRLF, other lines and a restart", async (encoding) => {
+    const restart = d.text.slice(0, 50) + next(newChain()).text;
+    const lines = [a.text, "", '{"level":"info"}', `2026-12-20T12:00:00Z stdout F ${b.text}`, c.text, restart, ""];
+    const found = await check(Buffer.from(`\ufeff${lines.join("\r\n")}`, encoding));
+    expect(found).toMatchObject({ flaw: undefined, torn: ["f:6"], chains: [{ lastSeq: 3 }, { lastSeq: 1 }] });
+  });
+});

@@ -1,0 +1,108 @@
+import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import type { AuditLine } from "../../node/audit/line.ts";
+import { type Client, connect } from "../../node/client/connect.ts";
+import { packagePath } from "../../node/package.ts";
+import { runCommand } from "../support/command.ts";
+import { freePort } from "../support/free-port.ts";
+
+describe("the audit log of a process", () => {
+  let directory: string;
+  let dataDir: string;
+  let url: string;
+  let peerUrl: string;
+  let child: ChildProcessWithoutNullStreams;
+  let store: Client;
+
+  async function start(...flags: string[]): Promise<void> {
+    const places = [`--data-dir=${dataDir}`, `--listen-client-urls=${url}`, `--listen-peer-urls=${peerUrl}`];
+    child = spawn(process.execPath, [packagePath("node/cli/concord.js"), "node", ...places, ...flags]);
+    child.stderr.resume();
+    await expect.poll(async () => (await fetch(`${url}/readyz`)).ok).toBe(true);
+    store = await connect({ endpoints: [url], timeoutMs: 60_000 });
+  }
+
+  async function end(signal: "SIGKILL" | "SIGTERM"): Promise<void> {
+    const exit = child.exitCode === null && child.signalCode === null ? once(child, "exit") : undefined;
+    child.kill(signal);
+    await store.close();
+    await exit;
+  }
+
+  async function written(): Promise<number> {
+    const metrics = await (await fetch(`${url}/metrics`)).text();
+    return Number(/^concord_audit_written_total (\d+)/m.exec(metrics)?.[1]);
+  }
+
+  beforeEach(async () => {
+    directory = mkdtempSync(join(tmpdir(), "concord-audit-"));
+    dataDir = join(directory, "data");
+    url = `http://127.0.0.1:${await freePort()}`;
+    peerUrl = `http://127.0.0.1:${await freePort()}`;
+  });
+
+  afterEach(async () => {
+    await end("SIGKILL");
+    rmSync(directory, { recursive: true, force: true });
+  });
+
+  it("[C106] is one chain after a kill under load, outlasts a restore, and shows one changed byte", async () => {
+    const folder = join(dataDir, "audit");
+    await start("--audit=writes");
+    const load = Promise.allSettled(
+      Array.from({ length: 32 }, async () => {
+        for (;;) await store.put("load", "v");
+      }),
+    );
+    await expect.poll(written).toBeGreaterThan(500);
+    await end("SIGKILL");
+    await load;
+    expect((await runCommand(["audit", "verify", folder])).status).toBe(0);
+
+    await start("--audit=all", "--audit-keys=plain");
+    const { revision } = await store.put("after", "a secret value");
+    await store.get("after");
+    const backup = join(directory, "backup");
+    expect((await runCommand(["snapshot", "save", backup, "--timeout=60000"], { endpoints: url })).status).toBe(0);
+    await expect.poll(written).toBeGreaterThanOrEqual(4);
+    await end("SIGTERM");
+    for (const name of readdirSync(dataDir)) if (name !== "audit") rmSync(join(dataDir, name), { recursive: true });
+    expect(await runCommand(["snapshot", "restore", backup, `--data-dir=${dataDir}`])).toMatchObject({ status: 0 });
+
+    const { out } = await runCommand(["audit", "query", folder, "--for-key=after", "-o", "json"]);
+    expect(out).not.toContain("secret");
+    expect((JSON.parse(out) as { lines: AuditLine[] }).lines).toMatchObject([
+      { event: "write", operation: "put", keys: ["after"], outcome: "ok", revision },
+      { event: "read", operation: "range", keys: ["after"], outcome: "ok", revision },
+    ]);
+    const verified = await runCommand(["audit", "verify", folder, "-o", "json"]);
+    expect(JSON.parse(verified.out)).toMatchObject({ intact: true, torn: [], chains: [{ firstSeq: 1 }] });
+
+    const file = join(folder, "0000000001.jsonl");
+    const lines = readFileSync(file, "utf8").split("\n");
+    writeFileSync(file, lines.with(99, lines[99]!.replace("127.0.0.1", "127.0.0.2")).join("\n"));
+    const changed = { status: 1, out: `${file}:100: this line was changed\n` };
+    expect(await runCommand(["audit", "verify", folder])).toMatchObject(changed);
+  });
+
+  it("goes to standard output, where a reader that pauses or leaves holds up no write", async () => {
+    await start("--audit=writes", "--audit-sink=stdout", "--audit-keys=plain");
+    await Promise.all(Array.from({ length: 1_000 }, async () => store.put("k".repeat(500), "v")));
+    expect(await written()).toBeLessThan(1_000);
+    let collected = "";
+    child.stdout.on("data", (chunk: Buffer) => (collected += chunk.toString()));
+    await expect.poll(() => collected.split("\n").length).toBeGreaterThan(1_001);
+    expect((await runCommand(["audit", "verify", "-"], { stdin: Buffer.from(collected) })).status).toBe(0);
+    expect((await runCommand(["audit", "query"], { endpoints: url })).err).toContain("to standard output");
+    expect(readdirSync(dataDir)).not.toContain("audit");
+
+    child.stdout.destroy();
+    await store.put("k", "v");
+    await end("SIGTERM");
+    expect(child.exitCode).toBe(0);
+  });
+});
