@@ -1,5 +1,5 @@
 import { createReadStream } from "node:fs";
-import { mkdir, open, readdir, readFile, rm, stat, statfs } from "node:fs/promises";
+import { type FileHandle, mkdir, open, readdir, readFile, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import type { AuditPage, AuditQuery } from "../contract/audit.ts";
 import { ConcordError } from "../contract/errors.ts";
@@ -67,24 +67,17 @@ export class FileSink implements Sink {
   }
 
   async write(lines: Buffer): Promise<void> {
-    await this.#makeRoom(lines.length);
-    const path = join(this.#directory, `${String(this.#number).padStart(10, "0")}.jsonl`);
-    await using file = await open(path, "a", 0o600);
-    const { size } = await file.stat();
-    // What a kill or a failed write has left of a line.
-    if (size > this.#bytes) await file.truncate(this.#bytes);
-    else this.#bytes = size;
-    await file.appendFile(lines);
-    const bytes = this.#bytes + lines.length;
-    if (bytes < Math.min(FILE_BYTES_MAX, this.#sizes.bytesMax / FILES_MIN)) {
-      this.#bytes = bytes;
-      return;
+    await mkdir(this.#directory, { recursive: true, mode: 0o700 });
+    if (this.#bytes >= Math.min(FILE_BYTES_MAX, this.#sizes.bytesMax / FILES_MIN)) {
+      // A power failure may then cost the end of the log, but leaves no gap between its files.
+      await this.#atEnd((file) => file.datasync());
+      this.#full.push({ path: this.#path, bytes: this.#bytes });
+      this.#number += 1;
+      this.#bytes = 0;
     }
-    // A power failure may then cost the end of the log, but leaves no gap between its files.
-    await file.datasync();
-    this.#full.push({ path, bytes });
-    this.#number += 1;
-    this.#bytes = 0;
+    await this.#makeRoom(lines.length);
+    await this.#atEnd((file) => file.appendFile(lines));
+    this.#bytes += lines.length;
   }
 
   async read({ cursor = "0-0", sinceMs = 0 }: AuditQuery): Promise<AuditPage> {
@@ -109,8 +102,20 @@ export class FileSink implements Sink {
     return { lines: [], next: cursor, more: false };
   }
 
+  get #path(): string {
+    return join(this.#directory, `${String(this.#number).padStart(10, "0")}.jsonl`);
+  }
+
+  /** Opens the current file, and cuts off what a kill or a failed write has left at its end. */
+  async #atEnd(use: (file: FileHandle) => Promise<void>): Promise<void> {
+    await using file = await open(this.#path, "a", 0o600);
+    const { size } = await file.stat();
+    if (size > this.#bytes) await file.truncate(this.#bytes);
+    else this.#bytes = size;
+    await use(file);
+  }
+
   async #makeRoom(wanted: number): Promise<void> {
-    await mkdir(this.#directory, { recursive: true, mode: 0o700 });
     let total = this.#full.reduce((sum, { bytes }) => sum + bytes, this.#bytes + wanted);
     while (total > this.#sizes.bytesMax && this.#full[0] !== undefined) {
       const { path, bytes } = this.#full[0];
