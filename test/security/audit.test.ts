@@ -1,10 +1,18 @@
 import { hash } from "node:crypto";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { AuditLine } from "../../node/audit/line.ts";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { FileSink } from "../../node/audit/file-sink.ts";
+import { type AuditLine, readLine } from "../../node/audit/line.ts";
+import { AuditLog } from "../../node/audit/log.ts";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
+import { Authority } from "../../node/service/access/authority.ts";
 import { type CommandResult, runCommand } from "../support/command.ts";
+import { LocalNode } from "../support/local-node.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
 const PASSWORD = "correct horse battery";
@@ -106,4 +114,43 @@ describe("the audit log of a cluster with default settings", () => {
     await cluster.servers[2]!.stop();
     expect(await audit(["verify"])).toMatchObject({ status: 1, err: "c does not answer, so its lines are missing\n" });
   });
+});
+
+it("records txns, leases and watches at the level all", async () => {
+  const cluster = await ServerCluster.start(SILENT_LOGGER, ["--audit=all", "--audit-keys=plain"]);
+  onTestFinished(() => cluster.stop());
+  await using admin = new AdminClient(cluster.urls[0]!);
+  const post = async (path: string, body: object): Promise<void> => {
+    const answer = await fetch(`${admin.url}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
+    await answer.body?.cancel();
+  };
+  const [a, b] = [btoa("a"), btoa("b")];
+  await post("lease/grant", { ID: 7, TTL: 600 });
+  await post("lease/keepalive", { ID: 7 });
+  await post("kv/put", { key: a, lease: 8 });
+  await post("kv/txn", { compare: [{ key: a, version: 0 }], success: [{ request_put: { key: b } }] });
+  await post("watch", { create_request: { key: a, range_end: b } });
+  await expect
+    .poll(async () => (await admin.audit()).lines.map(readLine).filter((line) => line?.event !== "admin"))
+    .toMatchObject([
+      { operation: "start" },
+      { operation: "leaseGrant", target: { lease: "0000000000000007" } },
+      { operation: "put", keys: ["a"], outcome: "failed", code: "CONCORD_LEASE_NOT_FOUND" },
+      { operation: "txn", keys: ["b"], keysRead: ["a"], succeeded: true },
+      { operation: "watch", keys: [["a", "b"]] },
+    ]);
+});
+
+it("says of a write whose answer never came that its outcome is unknown", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "concord-audit-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const log = new AuditLog("a", new FileSink(directory, { bytesMax: 1 << 20, reserveBytes: 0 }), SILENT_LOGGER);
+  const authority = new Authority(new LocalNode(), { log, settings: { audit: "access", auditKeys: "hashed" } });
+  const lost = (): Promise<never> => Promise.reject(new ConcordError("CONCORD_OUTCOME_UNKNOWN"));
+  await expect(
+    authority.writing({ kind: "admin", name: "ops" }, { type: "compact", revision: 1 }, lost),
+  ).rejects.toThrow();
+  await log.close(120_000);
+  const [, line] = (await log.read({})).lines.map(readLine);
+  expect(line).toMatchObject({ event: "admin", operation: "compact", certificate: "ops", outcome: "unknown" });
 });
