@@ -39,8 +39,10 @@ export async function* linesOfMembers(
 ): AsyncGenerator<Found> {
   const load = (): Promise<typeof AdminClient> => Promise.resolve(AdminClient);
   // The status that every user may see: an auditor needs no other capability.
-  const { health } = await atAnyEndpoint(options, load, (admin) => admin.storeStatus());
-  const members = health?.members ?? [];
+  const { health, version } = await atAnyEndpoint(options, load, (admin) => admin.storeStatus());
+  if (health === undefined)
+    throw new ConcordError("CONCORD_UNIMPLEMENTED", `Concord ${version} has no audit log: upgrade the members`);
+  const { members } = health;
   const urls = await urlsById(endpointsOf(options), options);
   const advertised = members.flatMap(({ id, clientUrls }) => (urls.has(id) ? [] : clientUrls));
   const others = await urlsById(advertised, options);
