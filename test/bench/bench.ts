@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { etcdBinary } from "./etcd-binary.ts";
 import { fill, measure, measureWatches, type Median, median, type Measurement } from "./measurement.ts";
-import { startConcord, startConcordWithAuth, startEtcd, type Subject } from "./subjects.ts";
+import { startConcord, startConcordWithAudit, startConcordWithAuth, startEtcd, type Subject } from "./subjects.ts";
 import { fdatasyncMs } from "./system.ts";
 
 // Measures Concord, and beside it etcd when there is one: three members each, same machine, same disk, fsync on, the same
@@ -26,6 +26,8 @@ const { values } = parseArgs({
     etcd: { type: "string" },
     /** Also measures Concord with auth on: each call has the API token of a user whose role has the prefix of the keys. */
     auth: { type: "boolean", default: false },
+    /** Also measures it with auth on and `--audit=writes`. */
+    audit: { type: "boolean", default: false },
     rounds: { type: "string" },
     seconds: { type: "string" },
     small: { type: "boolean", default: false },
@@ -41,6 +43,7 @@ interface Row {
   readonly load: string;
   readonly concord: Median;
   readonly auth: Median | undefined;
+  readonly audit: Median | undefined;
   readonly etcd: Median | undefined;
 }
 
@@ -59,6 +62,7 @@ async function main(): Promise<void> {
     if (values.profile !== undefined) process.env["NODE_OPTIONS"] = `--cpu-prof --cpu-prof-dir=${values.profile}`;
     subjects.push(await startConcord(MEMBERS));
     if (values.auth) subjects.push(await startConcordWithAuth(MEMBERS));
+    if (values.audit) subjects.push(await startConcordWithAudit(MEMBERS));
     delete process.env["NODE_OPTIONS"];
     if (etcd !== undefined) subjects.push(await startEtcd(etcd, MEMBERS));
     const shared = { ...size, valueBytes: VALUE_BYTES, measureMs };
@@ -73,7 +77,13 @@ async function main(): Promise<void> {
         );
         const concord = found.get("concord");
         if (concord === undefined) continue;
-        rows.push({ load: `${kind} ${inFlight}`, concord, auth: found.get("auth"), etcd: found.get("etcd") });
+        rows.push({
+          load: `${kind} ${inFlight}`,
+          concord,
+          auth: found.get("auth"),
+          audit: found.get("audit"),
+          etcd: found.get("etcd"),
+        });
         printRow(rows.at(-1), rows.length === 1);
       }
     }
@@ -106,7 +116,7 @@ function printRow(row: Row | undefined, first: boolean): void {
       .join("");
     print(`${"load".padEnd(9)}${"".padEnd(8)}${heads}\n`);
   }
-  for (const name of ["concord", "auth", "etcd"] as const) {
+  for (const name of ["concord", "auth", "audit", "etcd"] as const) {
     const found = row[name];
     if (found === undefined) continue;
     const figures = [
@@ -120,6 +130,8 @@ function printRow(row: Row | undefined, first: boolean): void {
     print(`${row.load.padEnd(9)}${name.padEnd(8)}${figures.map((figure) => figure.padStart(10)).join("")}\n`);
   }
   if (row.auth !== undefined) print(`${row.load.padEnd(9)}auth on / off: ${compared(row.auth, row.concord)}\n`);
+  if (row.audit !== undefined)
+    print(`${row.load.padEnd(9)}auth and audit / neither: ${compared(row.audit, row.concord)}\n`);
   if (row.etcd !== undefined) print(`${row.load.padEnd(9)}Concord / etcd: ${compared(row.concord, row.etcd)}\n`);
 }
 

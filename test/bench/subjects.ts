@@ -11,7 +11,7 @@ import { EtcdClient } from "../chaos/etcd-client.ts";
 
 /** A running cluster to measure. Both kinds speak etcd's API and sync every write to the same disk. */
 export interface Subject {
-  readonly name: "concord" | "auth" | "etcd";
+  readonly name: "concord" | "auth" | "audit" | "etcd";
   /** What its clients have to send. */
   readonly token?: string;
   readonly members: readonly LocalMember[];
@@ -51,8 +51,8 @@ export async function startConcord(size: number, name: Subject["name"] = "concor
 }
 
 /** Its token is that of a user with one role, for the prefix of the load's keys. */
-export async function startConcordWithAuth(size: number): Promise<Subject> {
-  const subject = await startConcord(size, "auth");
+export async function startConcordWithAuth(size: number, name: Subject["name"] = "auth"): Promise<Subject> {
+  const subject = await startConcord(size, name);
   try {
     const token = await enableAuth(`http://${await subject.leader()}`);
     // A copy would keep the pids of now.
@@ -60,6 +60,16 @@ export async function startConcordWithAuth(size: number): Promise<Subject> {
   } catch (error) {
     await subject.stop();
     throw error;
+  }
+}
+
+/** The same, with a line in the audit log for every write. */
+export async function startConcordWithAudit(size: number): Promise<Subject> {
+  process.env["CONCORD_AUDIT"] = "writes";
+  try {
+    return await startConcordWithAuth(size, "audit");
+  } finally {
+    delete process.env["CONCORD_AUDIT"];
   }
 }
 
