@@ -6,6 +6,7 @@ import { ChangeLog } from "./tables/change-log.ts";
 import type { Decompress } from "./compressed-value.ts";
 import { contentTypeText } from "./content-type.ts";
 import { EMPTY } from "./key-range.ts";
+import { KEY_OVERHEAD_BYTES, LEASE_BYTES, ROW_END_BYTES, VERSION_OVERHEAD_BYTES } from "./sizes.ts";
 import { KeyTable } from "./tables/keys.ts";
 import { Leases } from "./tables/leases.ts";
 import { type Pin, Pins } from "./tables/pins.ts";
@@ -35,11 +36,6 @@ const WHOLE = { counted: true, changes: ALL_CHANGES, writer: false } as const;
 /** A stamp is the time rounded down: who was told of it may have been up to a whole millisecond later. */
 export const STAMP_GRAIN_MS = 1;
 
-/** Bytes that a version and a key take in tables and tree besides their content; for the quota. */
-const VERSION_OVERHEAD_BYTES = 64;
-const KEY_OVERHEAD_BYTES = 32;
-const LEASE_BYTES = 200;
-const ROW_END_BYTES = 32;
 /** Bytes of a version and of a key in a page, besides their content. */
 export const PAGE_VERSION_BYTES = 33;
 export const PAGE_KEY_BYTES = 8;

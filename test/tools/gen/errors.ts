@@ -89,10 +89,35 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
     "Permission",
     {
       CONCORD_UNAUTHENTICATED: "",
+      CONCORD_CREDENTIALS_MISSING: "Auth is on, and the request has neither a token nor a certificate.",
+      CONCORD_TOKEN_INVALID: "It is unknown, expired or revoked, or its user is disabled.",
+      CONCORD_LOGIN_FAILED: "",
+      CONCORD_TOO_MANY_LOGINS: "See [Wrong passwords](users.md#wrong-passwords).",
       CONCORD_PERMISSION_DENIED:
-        "The request needs [an administrator](security.md#what-needs-an-administrator), or comes from " +
+        "The user lacks [a right](users.md#rights), the request needs " +
+        "[an administrator](security.md#what-needs-an-administrator), or it comes from " +
         "[a web page](security.md#web-pages) that is not allowed.",
-      CONCORD_AUTH_NOT_ENABLED: "Concord has no users and passwords. Clients are known by their certificates.",
+      CONCORD_AUTH_NOT_ENABLED: "No login is needed: clients go on without a token.",
+    },
+  ],
+  [
+    "Changes of users, roles and tokens",
+    {
+      CONCORD_USER_NOT_FOUND: "",
+      CONCORD_USER_EXISTS: "",
+      CONCORD_ROLE_NOT_FOUND: "",
+      CONCORD_ROLE_EXISTS: "",
+      CONCORD_ROLE_NAME_EMPTY: "",
+      CONCORD_ROLE_NOT_GRANTED: "",
+      CONCORD_PERMISSION_NOT_GIVEN: "",
+      CONCORD_PERMISSION_NOT_GRANTED: "",
+      CONCORD_TOKEN_NOT_FOUND: "",
+      CONCORD_ROOT_USER_MISSING: "",
+      CONCORD_ROOT_ROLE_MISSING: "",
+      CONCORD_ACCESS_CHANGED: "",
+      CONCORD_ROOT_REQUIRED: "The change would lock root out.",
+      CONCORD_ACCESS_FULL: "See [Limits](limits.md#users-and-logins).",
+      CONCORD_MEMBERS_TOO_OLD: "See [Raise the machine version](upgrading.md#raise-the-machine-version).",
     },
   ],
   [

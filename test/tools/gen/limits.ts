@@ -2,10 +2,12 @@ import { ANSWER_BYTES_MAX } from "../../../node/api/calls.ts";
 import { HEADER_BYTES_MAX, HEADERS_MAX, URL_BYTES_MAX } from "../../../node/api/http/exchange.ts";
 import type { SettingName } from "../../../node/config/schema.ts";
 import { BULK_ITEMS_MAX, KEY_BYTES_MAX } from "../../../node/contract/rest-limits.ts";
+import { ACCESS_LIMITS } from "../../../node/machine/access/shape.ts";
 import { LIMIT_CEILINGS } from "../../../node/machine/limits.ts";
 import { LEASES_MAX } from "../../../node/machine/tables/leases.ts";
 import { SESSION_WINDOW } from "../../../node/machine/tables/write-sessions.ts";
 import { CORE_DEFAULTS } from "../../../node/raft/config.ts";
+import { LOGIN_LIMITS } from "../../../node/service/access/password-checks.ts";
 import { TRANSPORT_LIMITS } from "../../../node/transport/tcp/limits.ts";
 
 /** One limit of the design: what bounds it, what happens beyond it, and the metrics that show how near it is. */
@@ -20,6 +22,7 @@ export interface LimitReference {
 
 const REFUSED = "concord_writes_not_done_total";
 const SESSION_HITS = "concord_session_limit_hits_total";
+const REQUESTS = "concord_requests_total";
 const MIB = 1 << 20;
 
 /** The limits of a member, in the order in which a client may meet them. */
@@ -199,6 +202,35 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         bound: String(SESSION_WINDOW),
         beyond: "The client starts another write session.",
         metrics: ["concord_idempotency_sessions"],
+      },
+    ],
+  },
+  {
+    title: "Users and logins",
+    limits: [
+      {
+        what: "Users, roles and tokens",
+        bound: `${ACCESS_LIMITS.objects.user}, ${ACCESS_LIMITS.objects.role} and ${ACCESS_LIMITS.objects.token}, together ${ACCESS_LIMITS.bytes / MIB} MiB`,
+        beyond: `A user has at most ${ACCESS_LIMITS.tokensOfUser} tokens. Further ones are refused with \`CONCORD_ACCESS_FULL\`.`,
+        metrics: [REFUSED],
+      },
+      {
+        what: "Permissions of a role, roles of a user, and characters of a name",
+        bound: `${ACCESS_LIMITS.permissionsOfRole}, ${ACCESS_LIMITS.rolesOfUser} and ${ACCESS_LIMITS.textLength}`,
+        beyond: "The change is refused with `CONCORD_INVALID_ARGUMENT`.",
+        metrics: [REQUESTS],
+      },
+      {
+        what: "Passwords that wait to be checked",
+        bound: `${LOGIN_LIMITS.waiting}, and ${LOGIN_LIMITS.waitingOfAddress} from one address`,
+        beyond: "Further logins are refused with `CONCORD_TOO_MANY_LOGINS`.",
+        metrics: [REQUESTS],
+      },
+      {
+        what: "Requests a second of a user, at each member",
+        bound: "none, unless `concord user limit` sets one",
+        beyond: "Further ones are refused with `CONCORD_TOO_MANY_REQUESTS`. Starting a watch counts as a request.",
+        metrics: [REQUESTS],
       },
     ],
   },

@@ -1,0 +1,5 @@
+/** Bytes that a version and a key take in tables and tree besides their content; for the quota. */
+export const VERSION_OVERHEAD_BYTES = 64;
+export const KEY_OVERHEAD_BYTES = 32;
+export const LEASE_BYTES = 200;
+export const ROW_END_BYTES = 32;
