@@ -97,7 +97,7 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
         "The user lacks [a right](users.md#rights), the request needs " +
         "[an administrator](security.md#what-needs-an-administrator), or it comes from " +
         "[a web page](security.md#web-pages) that is not allowed.",
-      CONCORD_AUTH_NOT_ENABLED: "No login is needed: clients go on without a token.",
+      CONCORD_AUTH_NOT_ENABLED: "",
     },
   ],
   [

@@ -47,7 +47,11 @@ const OWN: Scope = {
   whose: "the caller",
   options: { isOwn: () => true },
   owner(self, asked) {
-    if (self === undefined) throw new ConcordError("CONCORD_USER_NOT_FOUND", "The request proves no stored user");
+    if (self === undefined)
+      throw new ConcordError(
+        "CONCORD_PERMISSION_DENIED",
+        "permission denied: only users have tokens, and the request proves none",
+      );
     if (asked !== undefined && asked !== self.name) throw denied(self.name, "may manage only its own tokens here");
     return self.name;
   },
