@@ -13,7 +13,9 @@ import { executeIssueAuthority } from "./issue-authority.ts";
 import { executeIssueLeaves } from "./issue-leaves.ts";
 import { executeLabelPod } from "./label-pod.ts";
 import { executePromote } from "./promote.ts";
+import { executeRaiseVersion } from "./raise-version.ts";
 import { executeRemoveMember } from "./remove-member.ts";
+import { executeSetAuth } from "./set-auth.ts";
 import { executeTransferLeadership } from "./transfer-leadership.ts";
 
 /**
@@ -61,6 +63,10 @@ function dispatch(context: ActionContext, action: Action): Promise<void> {
       return executeCompact(context, action);
     case "disarmAlarms":
       return executeDisarmAlarms(context, action);
+    case "setAuth":
+      return executeSetAuth(context, action);
+    case "raiseVersion":
+      return executeRaiseVersion(context, action);
     case "deletePod":
       return executeDeletePod(context, action);
     case "deleteObject":

@@ -3,6 +3,7 @@ import { API_VERSION, KIND } from "../api/v1alpha1/cluster.ts";
 import type { ConcordClusterStatus } from "../api/v1alpha1/cluster-status.ts";
 import type { Cluster } from "../observe/caches.ts";
 import { compact } from "../resources/object.ts";
+import { isMisspelt } from "../runtime/api-error.ts";
 import { RESOURCES } from "../runtime/kubernetes-object.ts";
 import { type ActionContext, expectWrite } from "./context.ts";
 
@@ -14,6 +15,16 @@ import { type ActionContext, expectWrite } from "./context.ts";
  * @throws ApiError with status 409 when somebody did
  */
 export async function writeStatus(context: ActionContext, status: ConcordClusterStatus): Promise<boolean> {
+  try {
+    return await write(context, status);
+  } catch (error) {
+    if (!isMisspelt(error)) throw error;
+    // The operator was upgraded without its CRDs. These fields are only for people.
+    return write(context, { ...status, access: undefined, machineVersion: undefined });
+  }
+}
+
+async function write(context: ActionContext, status: object): Promise<boolean> {
   const wanted = compact(status);
   if (isDeepStrictEqual(wanted, context.facts.status)) return false;
   await context.failpoint("before:writeStatus");

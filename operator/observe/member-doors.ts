@@ -152,6 +152,9 @@ export class MemberDoors {
           revision: status.revision,
           compactRevision: status.compactRevision,
           configurationHash: status.configHash ?? "",
+          machineVersion: status.machineVersion,
+          machineVersionMax: status.machineVersionMax ?? status.machineVersion,
+          auth: status.auth,
           tls: status.tls ?? {},
           lastLog: { term: status.lastLogTerm ?? 0, index: status.lastLogIndex ?? 0 },
           // As `noSpace at <id>`.

@@ -1,6 +1,6 @@
 import type { Authority } from "../resources/names.ts";
 import type { KubernetesObject } from "../resources/object.ts";
-import type { Refusal } from "./observed.ts";
+import type { AuthSettings, Refusal } from "./observed.ts";
 
 export type { Authority };
 
@@ -23,6 +23,8 @@ export type DecisiveAction =
   | TransferLeadershipAction
   | CompactAction
   | DisarmAlarmsAction
+  | SetAuthAction
+  | RaiseVersionAction
   | CreateJobAction
   | DeletePodAction
   | DeleteObjectAction;
@@ -187,6 +189,21 @@ export interface CompactAction {
 /** Lowers all alarms, at the leader. */
 export interface DisarmAlarmsAction {
   readonly type: "disarmAlarms";
+  readonly leader: MemberTarget;
+}
+
+/** PUT /admin/v1/auth at the leader. */
+export interface SetAuthAction {
+  readonly type: "setAuth";
+  readonly leader: MemberTarget;
+  /** The mode that the decision saw. */
+  readonly from: AuthSettings["mode"];
+  readonly auth: AuthSettings;
+}
+
+/** POST /admin/v1/raise-version at the leader. */
+export interface RaiseVersionAction {
+  readonly type: "raiseVersion";
   readonly leader: MemberTarget;
 }
 

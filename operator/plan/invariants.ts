@@ -199,3 +199,17 @@ const memberOf = (view: View, voter: ReportedMember): MemberView | undefined =>
 
 const keepQuorum = (why: string): BlockedStep =>
   blocked("WaitingForMembers", "KeepQuorum", `Quorum would be at risk: ${why}`, { terminal: false });
+
+/**
+ * The machine version is not raised during a change of the image, which may be the way back to an older release.
+ *
+ * @returns what has to be awaited; undefined when it may be raised
+ */
+export function mayRaiseVersion({ members, spec }: View): string | undefined {
+  const newest = Math.max(...members.map(({ report }) => report?.machineVersionMax ?? 0));
+  const isUpgraded = ({ report, statefulSet }: MemberView): boolean =>
+    report?.machineVersionMax === newest && statefulSet?.image === spec.image;
+  const others = members.filter((member) => member.configured !== undefined && !isUpgraded(member));
+  if (others.length === 0) return undefined;
+  return `Waiting for ${others.map(({ name }) => name).join(", ")} to run ${spec.image}: raising the machine version needs all members`;
+}

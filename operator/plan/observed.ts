@@ -284,6 +284,22 @@ export interface MemberReport {
   /** Raft ids of the members for which the alarm NOSPACE is set. With one, the cluster refuses writes. */
   readonly alarms: readonly string[];
   readonly members: readonly ReportedMember[];
+  readonly machineVersion: number;
+  /** The newest that its release runs. */
+  readonly machineVersionMax: number;
+  /** Undefined: its release has no users. */
+  readonly auth: AuthSettings | undefined;
+}
+
+/** As the admin API has them. */
+export interface AuthSettings {
+  readonly mode: "off" | "observe" | "on";
+  readonly certificates: {
+    /** Whom client certificates prove that have no user of their own. */
+    readonly user?: string;
+    /** While auth is on, clients need none. */
+    readonly optional: boolean;
+  };
 }
 
 export interface ReportedMember {

@@ -1,6 +1,7 @@
 import type { ConcordClusterStatus } from "../api/v1alpha1/cluster-status.ts";
 import { ANNOTATION } from "../resources/labels.ts";
 import { memberName } from "../resources/names.ts";
+import { accessStep } from "./access.ts";
 import { isDecisive, type Action } from "./actions.ts";
 import { invariant } from "./assert.ts";
 import { keyRotation } from "./certificates/authority.ts";
@@ -126,7 +127,9 @@ function nextStep(view: View, asked: Step | undefined): Step | undefined {
   const rollout = view.leader && rolloutStep(view, view.leader);
   // What new members wait for may be a rule of the old pods: one that keeps their nodes to themselves.
   if (urgent?.reason === "WaitingForPods" && rollout !== undefined && rollout.type !== "held") return rollout;
-  return urgent ?? asked ?? rollout ?? supportedVersion(view) ?? reloadStep(view) ?? spreadStep(view);
+  const access = view.founded ? view.leader && accessStep(view, view.leader, rollout !== undefined) : undefined;
+  if (access?.type === "act" && urgent?.type !== "act") return access;
+  return urgent ?? asked ?? rollout ?? supportedVersion(view) ?? access ?? reloadStep(view) ?? spreadStep(view);
 }
 
 /** What keeps a cluster whole and of the right size. */

@@ -14,6 +14,7 @@ export type StepReason =
   | "RemovingMember"
   | "RollingUpdate"
   | "ReloadingConfiguration"
+  | "ChangingAccess"
   | "WaitingForMembers"
   | "Hibernating"
   | "Fencing"

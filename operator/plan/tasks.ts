@@ -3,11 +3,11 @@ import { OPERATION_TASKS, type ConcordOperationSpec, type ConcordOperationStatus
 import { authoritySecretName } from "../resources/names.ts";
 import { givenAuthorityName, secretOf } from "./certificates/authority.ts";
 import { fullMembers, MAKE_ROOM } from "./status/alarms.ts";
-import { mayRestart } from "./invariants.ts";
+import { mayRaiseVersion, mayRestart } from "./invariants.ts";
 import { heirsOf, removeStep, transferStep } from "./members/membership.ts";
 import type { OperationFacts } from "./observed.ts";
 import { handOver, mayHandOver } from "./members/relocation.ts";
-import { restart } from "./members/rollout.ts";
+import { restart, rolloutStep } from "./members/rollout.ts";
 import { act, wait, type Step } from "./step.ts";
 import { parseTime } from "./time.ts";
 import { isLeader, isVoter, type ConfirmedLeader, type MemberView, type View } from "./view.ts";
@@ -59,6 +59,7 @@ export function planTask(view: View, { spec, status }: OperationFacts, now: numb
   if (spec.compact !== undefined) return compact(view, leader, spec.compact, status, now);
   if (spec.disarmAlarms !== undefined) return disarmAlarms(view, leader, spec.disarmAlarms, status, now);
   if (spec.checkConsistency !== undefined) return checkConsistency(view, leader, {}, status, now);
+  if (spec.raiseMachineVersion !== undefined) return raiseMachineVersion(view, leader, {}, status, now);
   return failed("UnknownTask", "This version of the operator does not know the task");
 }
 
@@ -145,6 +146,18 @@ const disarmAlarms: Task<"disarmAlarms"> = (view, leader, _wanted, { startTime }
   if (now - (parseTime(startTime) ?? now) > DISARM_MS_MAX)
     return failed("NoSpace", `${full} set the alarm again. ${MAKE_ROOM}`);
   return step(act(REASON, `Clear the alarm of ${full}`, { type: "disarmAlarms", leader: leader.target }));
+};
+
+const raiseMachineVersion: Task<"raiseMachineVersion"> = (view, leader, _wanted, { startTime }) => {
+  if (startTime === undefined) return begin({});
+  // An operation that waits holds up updates, and this one needs them to be finished.
+  const update = rolloutStep(view, leader);
+  if (update !== undefined) return step(update);
+  const obstacle = mayRaiseVersion(view);
+  if (obstacle !== undefined) return waiting(obstacle);
+  const { machineVersion: version, machineVersionMax: newest } = leader.report;
+  if (version >= newest) return done(`The machine version is ${version}, the newest that the members run`);
+  return step(act(REASON, `Raise the machine version to ${newest}`, { type: "raiseVersion", leader: leader.target }));
 };
 
 /** `authority.ts` does the work, and finishes it even if this operation is deleted in the middle. */

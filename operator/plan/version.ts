@@ -14,17 +14,20 @@ export function versionOf(image: string): Version | undefined {
  * that was begun may be taken back.
  *
  * @param running - the images of all members
+ * @param isUnraised - the members still write the machine version of an earlier release, so they may go one minor version back
  * @returns undefined when they may, or when the tags are no versions
  */
-export function versionRefusal(running: readonly string[], wanted: string): string | undefined {
-  const [oldest] = running
+export function versionRefusal(running: readonly string[], wanted: string, isUnraised = false): string | undefined {
+  const versions = running
     .map(versionOf)
     .filter((version) => version !== undefined)
     .sort(compare);
+  const [oldest] = versions;
   const next = versionOf(wanted);
   if (oldest === undefined || next === undefined) return undefined;
   const [major, minor] = oldest;
   const names = { is: oldest.join("."), next: next.join(".") };
+  if (isUnraised && versions.every((version) => version[0] === next[0] && version[1] === next[1] + 1)) return undefined;
   if (next[0] < major || (next[0] === major && next[1] < minor)) {
     return `Version ${names.next} is older than ${names.is} and may not read its data. Restore a backup to a new cluster instead`;
   }

@@ -95,8 +95,11 @@ export function buildView(observed: Observed): View {
   const leader = confirmedLeader(reports, cluster.uid, clusterId);
   const founded = status.bootstrapTime !== undefined || leader?.report.state === "running";
   const wantedSpec = effectiveSpec(cluster.spec, image);
+  const isUnraised = leader !== undefined && leader.report.machineVersion < leader.report.machineVersionMax;
   // A cluster without data may begin with any version.
-  const refusedVersion = founded ? versionRefusal(imagesOf(observed.statefulSets), wantedSpec.image) : undefined;
+  const refusedVersion = founded
+    ? versionRefusal(imagesOf(observed.statefulSets), wantedSpec.image, isUnraised)
+    : undefined;
   const spec = refusedVersion === undefined ? wantedSpec : { ...wantedSpec, image };
   const serials = knownSerials(observed, leader);
   const hibernating = spec.replicas === 0;

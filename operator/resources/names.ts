@@ -65,6 +65,8 @@ export const issuedAuthorityName = (cluster: ClusterName, authority: Authority):
   `${cluster.name}-${authority}-issued-ca`;
 export const adminSecretName = (cluster: ClusterName): string => `${cluster.name}-admin-tls`;
 export const clientSecretName = (cluster: ClusterName): string => `${cluster.name}-client-tls`;
+/** The name in the certificate of that Secret, and the user that it proves. */
+export const clientUserName = (cluster: Pick<ClusterName, "name">): string => `${cluster.name}-client`;
 export const memberSecretName = (member: string): string => `${member}-tls`;
 
 /** DNS name of a member, the same for life; the peers Service publishes it even while the pod is not ready. */

@@ -44,8 +44,8 @@ export function isRefused(error: unknown): error is ApiError {
 }
 
 /** A server-side apply with a field that the kind does not have: the API server calls that its own failure. */
-const isMisspelt = ({ status, message }: ApiError): boolean =>
-  status === 500 && message.includes("field not declared in schema");
+export const isMisspelt = (error: unknown): boolean =>
+  error instanceof ApiError && error.status === 500 && error.message.includes("field not declared in schema");
 
 /** The namespace is being deleted: nothing can be created in it any more. */
 export function isNamespaceTerminating(error: unknown): boolean {

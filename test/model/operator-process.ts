@@ -288,6 +288,9 @@ export class OperatorProcess {
         throw new Error("Nobody restores a backup here");
       case "disarmAlarms":
         throw new Error("Nobody is full here");
+      case "setAuth":
+      case "raiseVersion":
+        throw new Error("Nobody has users here");
       case "compact":
         world.leaderGroup(this.#pod(action.leader.podName, action.leader.podUid)).compacted = action.revision;
         return;
@@ -357,6 +360,8 @@ function describe(action: DecisiveAction): string {
       return `${action.type} ${action.job.metadata.name}`;
     case "compact":
       return `${action.type} ${action.revision}`;
+    case "setAuth":
+    case "raiseVersion":
     case "disarmAlarms":
       return action.type;
     case "deletePod":

@@ -1,4 +1,5 @@
 import { Type, type Static } from "typebox";
+import { AccessStatus } from "./access.ts";
 import { BackupDestination } from "./backup.ts";
 import { choice, conditionList, time } from "./parts.ts";
 
@@ -105,6 +106,8 @@ export const ConcordClusterStatus = Type.Object({
   selector: Type.Optional(Type.String({ description: "Label selector of the pods, for the scale sub-resource." })),
   image: Type.Optional(Type.String({ description: "Image that the members should run." })),
   leader: Type.Optional(Type.String({ description: "Name of the leading member." })),
+  access: Type.Optional(AccessStatus),
+  machineVersion: Type.Optional(Type.Integer({ description: "What the data may contain. Users need version 2." })),
   quorum: Type.Optional(
     Type.Object({
       voters: Type.Integer(),

@@ -1,4 +1,5 @@
 import { Type, type Static } from "typebox";
+import { AccessSpec } from "./access.ts";
 import { ContinuousBackup, RestoreSource } from "./backup.ts";
 import { choice, cronSchedule, DAY_SECONDS, intOrString, written } from "./parts.ts";
 import { TlsSpec } from "./tls.ts";
@@ -382,6 +383,7 @@ export const ConcordClusterSpec = Type.Object(
     resources: Type.Optional(ResourcesSpec),
     scheduling: Type.Optional(SchedulingSpec),
     tls: Type.Optional(TlsSpec),
+    access: Type.Optional(AccessSpec),
     config: Type.Optional(ConfigSpec),
     services: Type.Optional(Type.Object({ client: Type.Optional(ClientServiceSpec) })),
     podTemplate: Type.Optional(PodTemplateSpec),

@@ -100,6 +100,7 @@ const CLUSTER: Kind = {
     column("Age", "date", ".metadata.creationTimestamp"),
     column("Tolerates", "integer", ".status.quorum.faultTolerance", 1),
     column("Image", "string", ".status.image", 1),
+    column("Auth", "string", ".status.access.mode", 1),
     column("ClusterID", "string", ".status.clusterID", 1),
     column("Restorable", "date", ".status.continuousBackup.firstTime", 1),
     column("Path", "string", ".status.continuousBackup.path", 1),

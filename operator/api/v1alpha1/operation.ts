@@ -73,6 +73,13 @@ const TASKS = {
     },
   ),
   checkConsistency: Type.Object({}, { description: "Compares the data of all members at one revision." }),
+  raiseMachineVersion: Type.Object(
+    {},
+    {
+      description:
+        "Raises the machine version to the newest that the members run. Afterwards they cannot go back to an older release.",
+    },
+  ),
   recoverQuorum: Type.Object(
     {
       confirmClusterID,
@@ -113,6 +120,7 @@ export const ConcordOperationSpec = Type.Object(
     compact: Type.Optional(TASKS.compact),
     disarmAlarms: Type.Optional(TASKS.disarmAlarms),
     checkConsistency: Type.Optional(TASKS.checkConsistency),
+    raiseMachineVersion: Type.Optional(TASKS.raiseMachineVersion),
     recoverQuorum: Type.Optional(TASKS.recoverQuorum),
     restore: Type.Optional(TASKS.restore),
   },

@@ -87,7 +87,7 @@ export const TlsClientSpec = Type.Object(
     clientAuthentication: Type.Optional(
       choice(
         ["Required", "Optional"],
-        "Whether clients must present a certificate of the authority. With Optional, everyone who can reach the members can read and write all keys. Default Required.",
+        "Whether clients must present a certificate of the authority. With Optional, everyone who can reach the members can read and write all keys, unless auth is on. Default: they must, but while auth is on a token is enough.",
       ),
     ),
     extraSubjectAltNames: Type.Optional(
@@ -113,7 +113,8 @@ export const TlsClientSpec = Type.Object(
 export const TlsSpec = Type.Object(
   { client: Type.Optional(TlsClientSpec), peer: Type.Optional(TlsPeerSpec) },
   {
-    description: "TLS is always on. By default the operator issues all certificates, and clients must present one too.",
+    description:
+      "TLS is always on. By default the operator issues all certificates, and clients must present one too, or a token.",
   },
 );
 export type TlsSpec = Static<typeof TlsSpec>;

@@ -4,6 +4,7 @@ import {
   anyServiceName,
   clientSecretName,
   clientServiceName,
+  clientUserName,
   memberHost,
   memberSecretName,
   memberUri,
@@ -73,7 +74,7 @@ export function memberHolder(view: View, member: string, serverSecret: string | 
 }
 
 export const clientHolder = (view: View): Holder =>
-  identityHolder(view, clientSecretName(view.observed.cluster), `${view.observed.cluster.name}-client`, []);
+  identityHolder(view, clientSecretName(view.observed.cluster), clientUserName(view.observed.cluster), []);
 
 export const adminHolder = (view: View): Holder =>
   identityHolder(view, adminSecretName(view.observed.cluster), "concord-operator", [adminUri(view.observed.cluster)]);

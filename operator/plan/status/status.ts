@@ -5,6 +5,7 @@ import type { Condition } from "../../api/v1alpha1/parts.ts";
 import { selectorLabels } from "../../resources/labels.ts";
 import { memberName, volumeClaimName } from "../../resources/names.ts";
 import { compact } from "../../resources/object.ts";
+import { accessStatus } from "../access.ts";
 import { planConditions, type Situation } from "./conditions.ts";
 import { continuousBackupStatus } from "../backups/continuous-backup.ts";
 import { isRemoved } from "../members/present-members.ts";
@@ -77,6 +78,8 @@ export function planStatus(view: View, options: StatusOptions, now: number): Con
       .join(","),
     image: view.spec.image,
     leader: isHibernated(view) ? undefined : members.find((member) => member.role === "Leader")?.name,
+    access: view.leader === undefined ? previous.access : accessStatus(view.leader.report),
+    machineVersion: view.leader?.report.machineVersion ?? previous.machineVersion,
     quorum: { ...quorum, required: majority(quorum.voters), ...toleranceOf(view, members, quorum.voters) },
     members: [...members],
     continuousBackup: continuousBackupStatus(view),

@@ -1,0 +1,12 @@
+import type { SetAuthAction } from "../plan/actions.ts";
+import { StaleObservationError } from "../runtime/errors.ts";
+import { type ActionContext, openLeader, readLiveCluster } from "./context.ts";
+
+export async function executeSetAuth(context: ActionContext, { leader, from, auth }: SetAuthAction): Promise<void> {
+  const { signal } = context;
+  await readLiveCluster(context);
+  const { access } = await openLeader(context, leader);
+  const { mode } = await access.auth({ signal });
+  if (mode !== from) throw new StaleObservationError(`Somebody has set auth to ${mode}`);
+  await access.setAuth(auth, { signal });
+}

@@ -1,0 +1,49 @@
+import type { ConcordClusterSpec } from "../api/v1alpha1/cluster.ts";
+import type { AccessStatus } from "../api/v1alpha1/access.ts";
+import { clientUserName } from "../resources/names.ts";
+import { mayRaiseVersion } from "./invariants.ts";
+import type { AuthSettings, MemberReport } from "./observed.ts";
+import { act, blocked, wait, type Step } from "./step.ts";
+import type { ConfirmedLeader, View } from "./view.ts";
+
+/** The first machine version that has users. */
+export const ACCESS_VERSION = 2;
+
+const OF_SPEC = { Off: "off", Observe: "observe", On: "on" } as const;
+const OF_MEMBER = { off: "Off", observe: "Observe", on: "On" } as const;
+const REASON = "ChangingAccess";
+const TOO_OLD = "The members run a release without users. Upgrade them with spec.image, or remove spec.access.mode";
+
+export const accessStatus = ({ auth }: MemberReport): AccessStatus => ({ mode: OF_MEMBER[auth?.mode ?? "off"] });
+
+/**
+ * Without `spec.access.mode` a cluster keeps the mode that it has, whoever set it.
+ *
+ * @param isUpdating - some members run an older pod template
+ */
+export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: boolean): Step | undefined {
+  const { cluster } = view.observed;
+  const { auth: present, machineVersion } = leader.report;
+  const from = present?.mode ?? "off";
+  const mode = cluster.spec.access?.mode === undefined ? from : OF_SPEC[cluster.spec.access.mode];
+  const optional = isTokenEnough(cluster.spec);
+  if (mode === from && (mode !== "on" || present?.certificates.optional === optional)) return undefined;
+  // Older pods may let in clients without a certificate, and only auth keeps those from the keys.
+  if (isUpdating && from === "on" && mode !== "on") return undefined;
+  if (present === undefined) return blocked(REASON, "SupportedVersion", TOO_OLD, { terminal: true });
+  const obstacle = machineVersion < ACCESS_VERSION ? mayRaiseVersion(view) : undefined;
+  if (obstacle !== undefined) return wait(REASON, obstacle);
+  // Certificates keep the rights that they have without auth. Only once: who deletes their user wants them to have none.
+  const isFirstTime = from !== "on" && mode !== "off" && present.certificates.user === undefined;
+  const auth: AuthSettings = {
+    mode,
+    certificates: { optional, ...(isFirstTime && { user: clientUserName(cluster) }) },
+  };
+  const message =
+    mode === from
+      ? `${optional ? "Accept" : "Refuse"} clients that have only a token`
+      : `Set auth to ${OF_MEMBER[mode]}`;
+  return act(REASON, message, { type: "setAuth", leader: leader.target, from, auth });
+}
+
+const isTokenEnough = ({ tls }: ConcordClusterSpec): boolean => tls?.client?.clientAuthentication !== "Required";
