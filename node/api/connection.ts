@@ -23,17 +23,21 @@ export interface Inspection {
  * Looks at the client certificate of a connection whose handshake is done, before any request on it.
  *
  * @param judge - says why a verified certificate is not accepted all the same
+ * @param isWaived - a required certificate may be missing; one that is shown must still be valid
  */
 export function inspectConnection(
   socket: TLSSocket,
   certificates: "required" | "optional" | "none",
   judge: (certificate: X509Certificate) => string | undefined,
+  isWaived = false,
 ): Inspection {
   if (certificates === "none") return {};
   const certificate = socket.getPeerX509Certificate();
   // A resumed session without a certificate counts as authorized, so that this comes first.
   if (certificate === undefined)
-    return certificates === "required" ? { refused: "a client certificate is required, and none was shown" } : {};
+    return certificates === "required" && !isWaived
+      ? { refused: "a client certificate is required, and none was shown" }
+      : {};
   if (!socket.authorized) {
     const whose = `the client certificate "${certificate.subject.replaceAll("\n", ", ")}"`;
     // The types promise an Error; it is the text of its code.

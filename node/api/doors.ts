@@ -164,6 +164,7 @@ export class Doors {
         plainToo: configuration.listenClientUrls.includes(url.replace("s://", "://")),
         tls,
         certificates,
+        waivesCertificates: () => services.authority.waivesCertificates,
         maxConnections: configuration.maxConnections,
         logger,
         http1: (socket) => door.accept(socket),

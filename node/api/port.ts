@@ -19,6 +19,8 @@ export interface PortOptions {
   readonly tls: TlsSource | undefined;
   /** Clients without a certificate of the trusted CA are refused in the handshake; or they may come without. */
   readonly certificates: "required" | "optional" | "none";
+  /** Whether a client may come without a required certificate now. @default never */
+  readonly waivesCertificates?: () => boolean;
   readonly maxConnections: number;
   readonly logger: Logger;
   /** Takes connections that speak HTTP/2. Undefined: this port has none. */
@@ -152,8 +154,13 @@ export class Port {
   #acceptSecure(socket: TLSSocket, tls: TlsSource): void {
     socket.on("error", () => undefined);
     socket.setNoDelay(true);
-    const { certificates } = this.#options;
-    const { refused, ignored } = inspectConnection(socket, certificates, (each) => tls.judgeClient(each));
+    const { certificates, waivesCertificates } = this.#options;
+    const { refused, ignored } = inspectConnection(
+      socket,
+      certificates,
+      (each) => tls.judgeClient(each),
+      waivesCertificates?.(),
+    );
     const reason = refused ?? ignored;
     if (reason !== undefined) this.#refusals.refused(socket, reason);
     if (refused !== undefined) refuseConnection(socket, new ConcordError("CONCORD_UNAUTHENTICATED", refused));

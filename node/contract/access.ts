@@ -95,6 +95,13 @@ export const TokenRequest = request({
   roles: TokenRoles,
   description: Type.Optional(Type.String()),
   ttlSeconds: Type.Optional(seconds(1, "Default: it never expires")),
+  token: Type.Optional(
+    Type.String({
+      writeOnly: true,
+      description:
+        "An earlier token to make valid again, as after a restore; needs the capability `access`. Default: a new one",
+    }),
+  ),
 });
 export type TokenRequest = Static<typeof TokenRequest>;
 export const RotateRequest = request({
@@ -121,8 +128,23 @@ export const CreatedToken = Type.Object({
 });
 export type CreatedToken = Static<typeof CreatedToken>;
 
+export const CertificateRules = Type.Object({
+  user: Type.Optional(
+    Type.String({
+      pattern: "^[\\w.@:-]{1,256}$",
+      description:
+        "The user of client certificates that have none of their own. If it is missing, it is created with all keys and `compact`; a missing root is created too. Absent: unchanged",
+    }),
+  ),
+  optional: Type.Boolean({
+    description: "While auth is on, members with --cluster-uid accept clients without a certificate",
+  }),
+});
+export type CertificateRules = Static<typeof CertificateRules>;
+
 export const AuthRequest = request({
   mode: AuthMode,
+  certificates: Type.Optional(request(CertificateRules.properties)),
   force: Type.Optional(Type.Boolean({ description: "Turns auth on although root has neither a password nor a token" })),
 });
 export type AuthRequest = Static<typeof AuthRequest>;

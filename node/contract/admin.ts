@@ -1,4 +1,5 @@
 import { Type, type Static } from "typebox";
+import { AuthMode, CertificateRules } from "./access.ts";
 import { Health } from "./health/health.ts";
 
 /**
@@ -85,6 +86,8 @@ export const MemberStatus = Type.Object({
   ),
   quotaBytes: Type.Optional(Type.Integer({ description: "Size in bytes above which writes are rejected" })),
   health: Type.Optional(Health),
+  machineVersionMax: Type.Optional(Type.Integer({ description: "The newest machine version that this member runs" })),
+  auth: Type.Optional(Type.Object({ mode: AuthMode, certificates: CertificateRules })),
 });
 export type MemberStatus = Static<typeof MemberStatus>;
 
@@ -96,13 +99,20 @@ export const GrantRequest = Type.Object(
     size: Type.Integer({ minimum: 1, maximum: 9 }),
     /** The pod's own view of itself must agree, or the grant is refused. */
     memberName: Type.String(),
+    /** The cluster has it from its first entry on. Only for members whose status has `auth`. */
+    auth: Type.Optional(
+      Type.Object(
+        { mode: AuthMode, certificates: Type.Required(CertificateRules, { additionalProperties: false }) },
+        { additionalProperties: false },
+      ),
+    ),
   },
   { additionalProperties: false },
 );
 export type GrantRequest = Static<typeof GrantRequest>;
 
 /** Founds a cluster at a waiting member with the data of a backup, which is the body; these are the query. */
-export interface RestoreRequest extends GrantRequest {
+export interface RestoreRequest extends Omit<GrantRequest, "auth"> {
   /** Raft id that the member shows, drawn with its data directory: an emptied one is another member. */
   readonly memberId: string;
   /** Added to every revision, and history is dropped; 0 keeps both. */

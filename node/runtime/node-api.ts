@@ -2,7 +2,7 @@
  * What the services (and through them every door) see of a running member. `ConcordNode` implements it; nothing above the
  * runtime reaches further down.
  */
-import type { Actor } from "../machine/access/objects.ts";
+import type { AccessObject, Actor } from "../machine/access/objects.ts";
 import type { Command, Member, Outcome, ChangeEvent, KeyRange, ReadOperation } from "../machine/commands.ts";
 import type { Idempotency, Lease, Machine, ReadResult } from "../machine/machine.ts";
 import type { NodeHandle } from "../observability/events.ts";
@@ -198,7 +198,13 @@ export interface NodeApi {
    * so that clients resume at another member.
    */
   endWatches(): void;
-  grant(request: { readonly clusterId: string; readonly clusterUid: string; readonly size: number }): Promise<void>;
+  grant(request: {
+    readonly clusterId: string;
+    readonly clusterUid: string;
+    readonly size: number;
+    /** The first users and settings. */
+    readonly access?: readonly AccessObject[];
+  }): Promise<void>;
   /** The same with the data of a backup. */
   restore(
     request: {

@@ -187,11 +187,7 @@ export class ConcordNode implements NodeApi {
     this.#member.replica?.watches.stop();
   }
 
-  async grant(request: {
-    readonly clusterId: string;
-    readonly clusterUid: string;
-    readonly size: number;
-  }): Promise<void> {
+  async grant(request: Parameters<NodeApi["grant"]>[0]): Promise<void> {
     await founded((done) => this.#member.found({ ...request, awaited: [] }, done));
   }
 

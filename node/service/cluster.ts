@@ -4,6 +4,7 @@ import type { Access } from "../machine/access/accesses.ts";
 import { isUnclaimed, type Member } from "../machine/commands.ts";
 import type { NodeApi, NodeInfo, RequestOptions } from "../runtime/node-api.ts";
 import type { Authority } from "./access/authority.ts";
+import { authObjects } from "./access/certificates.ts";
 import type { Principal } from "./principal.ts";
 import { answerOf } from "./refusals.ts";
 
@@ -52,8 +53,9 @@ export class ClusterService {
         `The grant is for "${request.memberName}", but this member is "${this.#ownName}"`,
       );
     }
-    const grant = { clusterId: request.clusterId, clusterUid: request.clusterUid, size: request.size };
-    await this.#authority.audit.admin(principal, "found", { cluster: grant.clusterId }, () => this.#node.grant(grant));
+    const { clusterId, clusterUid, size, auth } = request;
+    const grant = { clusterId, clusterUid, size, ...(auth && { access: authObjects(this.#authority.access, auth) }) };
+    await this.#authority.audit.admin(principal, "found", { cluster: clusterId }, () => this.#node.grant(grant));
   }
 
   /**

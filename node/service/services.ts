@@ -23,6 +23,8 @@ export interface ServiceOptions {
   readonly idempotency: IdempotencyLimits;
   /** Of a value; for the message when one is longer. */
   readonly maxRequestBytes: number;
+  readonly clientCertAuth?: boolean;
+  readonly clientCertOptional?: boolean;
 }
 
 /** Everything the doors may ask for, with authorisation inside. */
@@ -44,7 +46,9 @@ export class Services {
 
   constructor(node: NodeApi, options: ServiceOptions, audit?: AuditOptions) {
     const keys = new IdempotencyKeys(options);
-    const authority = new Authority(node, audit);
+    const requiresCertificates = options.clientCertAuth === true && options.clientCertOptional !== true;
+    // Without an operator the flags decide alone, also for data that was restored from an operator's cluster.
+    const authority = new Authority(node, requiresCertificates && options.clusterUid !== "", audit);
     const passwords = new PasswordChecks();
     this.authority = authority;
     this.guards = new Guards(authority);

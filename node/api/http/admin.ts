@@ -14,8 +14,10 @@ import {
   type MemberInfo,
 } from "../../contract/admin.ts";
 import type { Member } from "../../machine/commands.ts";
+import { Machine } from "../../machine/machine.ts";
 import type { NodeInfo } from "../../runtime/node-api.ts";
 import { REVISION_BUMP_MAX } from "../../machine/pages/restoration.ts";
+import { certificateRules } from "../../service/access/certificates.ts";
 import { badRequest, type Exchange } from "./exchange.ts";
 import {
   type BodyForm,
@@ -51,7 +53,7 @@ const status = endpoint({
   answers: [json("The status", MemberStatus)],
   problems: ["CONCORD_PERMISSION_DENIED"],
   handle: async (exchange, _input, context) =>
-    exchange.send(memberStatus(await exchange.services.cluster.details(exchange.principal()), context)),
+    exchange.send(memberStatus(exchange, await exchange.services.cluster.details(exchange.principal()), context)),
 });
 
 const grant = endpoint({
@@ -64,7 +66,7 @@ const grant = endpoint({
   problems: ["CONCORD_PERMISSION_DENIED", "CONCORD_ALREADY_FOUNDED", "CONCORD_STOPPED"],
   async handle(exchange, { body }, context) {
     await exchange.services.cluster.grant(exchange.principal(), await body());
-    exchange.send(memberStatus(exchange.services.info(), context));
+    exchange.send(memberStatus(exchange, exchange.services.info(), context));
   },
 });
 
@@ -107,7 +109,7 @@ const restore = endpoint({
     const { memberId = "", memberName = "", clusterId = "", clusterUid = "", size = 1, revisionBump = 0 } = query;
     const request = { memberId, memberName, clusterId, clusterUid, size, revisionBump };
     await exchange.services.cluster.restore(exchange.principal(), request, await body());
-    exchange.send(memberStatus(exchange.services.info(), context));
+    exchange.send(memberStatus(exchange, exchange.services.info(), context));
   },
 });
 
@@ -307,7 +309,8 @@ function sendMembers(exchange: Exchange, members: readonly Member[]): void {
   exchange.send({ members: members.map(memberInfo) } satisfies MembersAnswer);
 }
 
-function memberStatus(info: NodeInfo, options: DoorContext): MemberStatus {
+function memberStatus({ services }: Exchange, info: NodeInfo, options: DoorContext): MemberStatus {
+  const { access } = services.authority;
   return {
     state: info.state,
     id: info.memberId,
@@ -331,6 +334,8 @@ function memberStatus(info: NodeInfo, options: DoorContext): MemberStatus {
       caughtUp: member.caughtUp,
     })),
     machineVersion: info.machineVersion,
+    machineVersionMax: Machine.versionMax,
+    auth: { mode: access.mode, certificates: certificateRules(access) },
     databaseBytes: info.databaseBytes,
     alarms: info.alarms.map(({ member, alarm }) => `${alarm} at ${member}`),
     quotaBytes: info.quotaBytes,

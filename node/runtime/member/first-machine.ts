@@ -1,3 +1,4 @@
+import type { AccessObject } from "../../machine/access/objects.ts";
 import type { FoundCommand, Member } from "../../machine/commands.ts";
 import { Machine } from "../../machine/machine.ts";
 import type { MemberOptions } from "./member-options.ts";
@@ -8,18 +9,20 @@ export const FOUNDING_INDEX = 1;
 export interface NewCluster extends Omit<FoundCommand, "type" | "founder" | "initial"> {
   /** Of the machine. @default the newest */
   readonly version?: number;
+  /** @default the `firstUsers` of the founder */
+  readonly access?: readonly AccessObject[];
 }
 
 /** The state that a new cluster begins with. */
 export function firstMachine(
   options: MemberOptions,
   founder: Member,
-  { version = Machine.versionMax, ...cluster }: NewCluster,
+  { version = Machine.versionMax, access = options.firstUsers?.() ?? [], ...cluster }: NewCluster,
 ): Machine {
   const machine = new Machine(options.machine);
   machine.apply(
     { index: FOUNDING_INDEX, clusterTimeMs: 0, wallTimeMs: Math.floor(options.environment.wallTime()) },
-    { type: "found", founder, ...cluster, initial: { version, access: options.firstUsers?.() ?? [] } },
+    { type: "found", founder, ...cluster, initial: { version, access } },
   );
   return machine;
 }

@@ -1,4 +1,4 @@
-import type { ConcordError } from "../../contract/errors.ts";
+import { ConcordError } from "../../contract/errors.ts";
 import { type Access, accessesOf } from "../../machine/access/accesses.ts";
 import type { Actor, AuthMode, StoredOf } from "../../machine/access/objects.ts";
 import { AccessTable, type AccessView } from "../../machine/access/table.ts";
@@ -6,6 +6,7 @@ import type { Command, Outcome } from "../../machine/commands.ts";
 import type { AccessState, NodeApi, RequestOptions } from "../../runtime/node-api.ts";
 import { type AuditOptions, Auditor } from "../audit/auditor.ts";
 import type { Principal } from "../principal.ts";
+import { areCertificatesOptional } from "./certificates.ts";
 import { Confirmations } from "./confirmations.ts";
 import { Credentials } from "./credentials.ts";
 import { lacking, unproven } from "./denials.ts";
@@ -37,8 +38,11 @@ export class Authority {
   readonly #node: NodeApi;
   readonly #rates = new RequestRates();
   readonly #uses: TokenUses;
+  readonly #mayWaiveCertificates: boolean;
 
-  constructor(node: NodeApi, audit?: AuditOptions) {
+  /** @param mayWaiveCertificates - this member requires client certificates, unless the cluster says otherwise */
+  constructor(node: NodeApi, mayWaiveCertificates: boolean, audit?: AuditOptions) {
+    this.#mayWaiveCertificates = mayWaiveCertificates;
     this.#node = node;
     this.credentials = new Credentials(node);
     this.confirmations = new Confirmations(node);
@@ -53,6 +57,11 @@ export class Authority {
 
   get mode(): AuthMode {
     return this.access.mode;
+  }
+
+  /** Whether clients may connect without the certificate that this member requires otherwise. */
+  get waivesCertificates(): boolean {
+    return this.#mayWaiveCertificates && this.mode === "on" && areCertificatesOptional(this.access);
   }
 
   /**
@@ -104,6 +113,12 @@ export class Authority {
   }
 
   #judge(principal: Principal, accesses: readonly Access[]): Verdict {
+    // Its connection is from a time when a token was enough. With auth off it would have all keys.
+    if (this.#mayWaiveCertificates && principal.kind === "anonymous" && principal.secure && !this.waivesCertificates)
+      return {
+        ...ALLOWED,
+        refusal: new ConcordError("CONCORD_CREDENTIALS_MISSING", "A client certificate is required now"),
+      };
     const state = this.#node.accessState();
     if (state?.access.mode === "on") return this.#judgeByUsers(state, principal, accesses);
     const refusal = refusalWithoutUsers(principal, accesses);

@@ -5,6 +5,7 @@ import { digestOf, type TokenDigest } from "../../security/api-token.ts";
 import { type LoginClaims, LoginSigner, readLoginToken } from "../../security/login-token.ts";
 import type { Principal } from "../principal.ts";
 import { BoundedMap } from "./bounded-map.ts";
+import { userOfCertificate } from "./certificates.ts";
 import { limitedRoleOf } from "./without-users.ts";
 
 const LOGIN_MS = 12 * 3_600_000;
@@ -28,7 +29,7 @@ export class Credentials {
     if (principal.token !== undefined) return this.actorOfToken(principal.token, access, principal.sinceMs ?? nowMs);
     if (principal.kind === "admin") return MEMBER;
     if (principal.kind === "anonymous" || limitedRoleOf(principal) !== undefined) return undefined;
-    return { kind: "certificate", user: principal.name };
+    return { kind: "certificate", user: userOfCertificate(access, principal.name) };
   }
 
   /** @param sinceMs - when the request began: a long one outlives its login */

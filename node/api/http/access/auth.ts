@@ -1,11 +1,19 @@
 import { AuthRequest, AuthStatus, CanAnswer, ObservationsAnswer } from "../../../contract/access.ts";
 import { ConcordError } from "../../../contract/errors.ts";
-import { CAPABILITIES, type Capability, ROOT, type Verb, VERBS } from "../../../machine/access/objects.ts";
+import {
+  type AccessObject,
+  CAPABILITIES,
+  type Capability,
+  ROOT,
+  type Verb,
+  VERBS,
+} from "../../../machine/access/objects.ts";
 import type { Rights, RoleRights } from "../../../machine/access/rights.ts";
 import { type AccessView, isExpired } from "../../../machine/access/table.ts";
 import type { KeyRange } from "../../../machine/commands.ts";
 import { compareBytes, isOpenEnd, isSingleKey } from "../../../machine/key-range.ts";
-import { authSetting, existing, putting } from "../../../service/access/changes.ts";
+import { authObjects } from "../../../service/access/certificates.ts";
+import { existing, putting } from "../../../service/access/changes.ts";
 import type { Plan } from "../../../service/access/service.ts";
 import type { Principal } from "../../../service/principal.ts";
 import { endpoint, type EndpointGroup, json, jsonBody, PROBLEMS_OF_CLUSTER, type QueryValues } from "../endpoint.ts";
@@ -40,13 +48,15 @@ const set = endpoint({
   answers: [json("The mode", AuthStatus)],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ROOT_USER_MISSING", "CONCORD_ROOT_ROLE_MISSING", "CONCORD_ROOT_REQUIRED"],
   async handle(exchange, { body }) {
-    const { mode, force = false } = await body();
+    const request = await body();
+    const { mode, force = false } = request;
     const principal = exchange.principal();
     const plan: Plan = (access) => {
-      if (access.mode === mode) return undefined;
-      if (mode === "on" && !force && wouldLockOut(access, principal))
+      const objects = authObjects(access, request);
+      if (objects.length === 0) return undefined;
+      if (mode === "on" && access.mode !== "on" && !force && wouldLockOut(access, principal, objects))
         throw new ConcordError("CONCORD_ROOT_REQUIRED", LOCKOUT);
-      return putting(authSetting(mode));
+      return putting(...objects);
     };
     await exchange.services.access.change(principal, plan, CHANGE_TIMEOUT);
     exchange.send({ mode } satisfies AuthStatus);
@@ -107,8 +117,9 @@ const LOCKOUT =
   "or use force if it has a client certificate";
 
 /** Of certificates only the caller's is known. A root that does not exist is refused by `apply`. */
-function wouldLockOut(access: AccessView, principal: Principal): boolean {
+function wouldLockOut(access: AccessView, principal: Principal, puts: readonly AccessObject[]): boolean {
   if (principal.kind === "admin" || (principal.kind === "client" && principal.name === ROOT)) return false;
+  if (puts.some(({ kind, name }) => kind === "user" && name === ROOT)) return true;
   if (access.get("user", ROOT)?.passwordHash !== "") return false;
   return !access.tokensOf(ROOT).some((token) => !isExpired(token, Date.now()) && (token.roles?.includes(ROOT) ?? true));
 }

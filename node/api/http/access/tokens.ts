@@ -4,10 +4,11 @@ import { CreatedToken, RotateRequest, TokenInfo, TokenPage, TokenRequest } from 
 import { ConcordError } from "../../../contract/errors.ts";
 import type { StoredOf, Token, User } from "../../../machine/access/objects.ts";
 import type { AccessView } from "../../../machine/access/table.ts";
+import { digestOf } from "../../../security/api-token.ts";
 import { deleting, existing, newToken, putting } from "../../../service/access/changes.ts";
 import { denied } from "../../../service/access/denials.ts";
 import type { AccessOptions } from "../../../service/access/service.ts";
-import { type Endpoint, endpoint, json, jsonBody, PROBLEMS_OF_CLUSTER } from "../endpoint.ts";
+import { type Endpoint, endpoint, json, jsonBody, PROBLEMS_OF_CLUSTER, secretBody } from "../endpoint.ts";
 import { badRequest, printable } from "../exchange.ts";
 import {
   asStored,
@@ -90,11 +91,11 @@ const create = (scope: Scope): Endpoint =>
     method: "POST",
     path: scope.path,
     summary: `Creates an API token for ${scope.whose}`,
-    body: jsonBody(TokenRequest),
+    body: secretBody(TokenRequest),
     answers: [json("The token, with its secret", CreatedToken, ["ETag"])],
     problems: [...PROBLEMS_OF_CHANGES, "CONCORD_USER_NOT_FOUND", "CONCORD_ROLE_NOT_GRANTED"],
     async handle(exchange, { body }) {
-      const { user, roles, description = "", ttlSeconds = 0 } = await body();
+      const { user, roles, description = "", ttlSeconds = 0, token: given } = await body();
       const created = await changed(
         exchange,
         (access, self) => {
@@ -107,10 +108,10 @@ const create = (scope: Scope): Endpoint =>
               "CONCORD_ROLE_NOT_GRANTED",
               `The user does not have the role "${printable(missing)}"`,
             );
-          const { token, answer } = issue(access, { user: owner, roles, description }, 1000 * ttlSeconds);
+          const { token, answer } = issue(access, { user: owner, roles, description }, 1000 * ttlSeconds, given);
           return { change: putting(token), answer };
         },
-        scope.options,
+        given === undefined ? scope.options : ALL.options,
       );
       sendObject(exchange, created);
     },
@@ -210,8 +211,15 @@ function issue(
   access: AccessView,
   { user, roles, description }: Pick<Token, "user" | "roles" | "description">,
   lifetimeMs: number,
+  given?: string,
 ): { readonly token: Token; readonly answer: CreatedToken } {
-  const { text, token: lasting } = newToken(user, { roles, description });
+  const fresh = newToken(user, { roles, description });
+  const text = given ?? fresh.text;
+  const digest = digestOf(text);
+  if (digest === undefined) throw badRequest("Expected an API token as a cluster has issued it: cnc_<id>_<secret>");
+  if (access.get("token", digest.id) !== undefined)
+    throw new ConcordError("CONCORD_CONDITION_FAILED", "A token with this id exists already");
+  const lasting = { ...fresh.token, name: digest.id, hash: digest.hash };
   const token = lifetimeMs === 0 ? lasting : { ...lasting, expiresMs: lasting.createdMs + lifetimeMs };
   return { token, answer: { token: text, ...tokenInfo(asStored(access, token)) } };
 }

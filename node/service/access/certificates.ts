@@ -1,0 +1,48 @@
+/**
+ * What client certificates count for. These are settings of the cluster and no flags, so that they change together with the
+ * mode, and without a restart.
+ */
+import type { AuthRequest, CertificateRules } from "../../contract/access.ts";
+import { type AccessObject, type Role, ROOT, type Setting, VERBS } from "../../machine/access/objects.ts";
+import { ALL_KEYS } from "../../machine/access/rights.ts";
+import type { AccessView } from "../../machine/access/table.ts";
+import { authSetting, newUser } from "./changes.ts";
+
+const USER_SETTING = "certificateUser";
+const OPTIONAL_SETTING = "certificatesOptional";
+
+/** @param name - the common name of a client certificate */
+export function userOfCertificate(access: AccessView, name: string): string {
+  return access.get("user", name)?.name ?? access.get("setting", USER_SETTING)?.value ?? name;
+}
+
+export function areCertificatesOptional(access: AccessView): boolean {
+  return access.get("setting", OPTIONAL_SETTING)?.value === "true";
+}
+
+export function certificateRules(access: AccessView): CertificateRules {
+  const user = access.get("setting", USER_SETTING)?.value;
+  return { ...(user === undefined ? {} : { user }), optional: areCertificatesOptional(access) };
+}
+
+/** What has to be put for the cluster to be as requested; empty if it is. Existing users and roles stay as they are. */
+export function authObjects(access: AccessView, { mode, certificates }: AuthRequest): AccessObject[] {
+  const objects: AccessObject[] = access.mode === mode ? [] : [authSetting(mode)];
+  if (certificates === undefined) return objects;
+  const { user, optional } = certificates;
+  const present = certificateRules(access);
+  if (optional !== present.optional) objects.push(setting(OPTIONAL_SETTING, String(optional)));
+  if (user === undefined) return objects;
+  if (user !== present.user) objects.push(setting(USER_SETTING, user));
+  const needed = [newUser(ROOT, [ROOT]), ...(user === ROOT ? [] : [clientRole(user), newUser(user, [user])])];
+  return [...objects, ...needed.filter(({ kind, name }) => access.get(kind, name) === undefined)];
+}
+
+function setting(name: string, value: string): Setting {
+  return { kind: "setting", name, value };
+}
+
+/** What every client may do while auth is off. */
+function clientRole(name: string): Role {
+  return { kind: "role", name, permissions: [{ ...ALL_KEYS, verbs: VERBS }], capabilities: ["compact"] };
+}
