@@ -19,6 +19,7 @@ import type { Logger } from "./runtime/logger.ts";
 import { Manager } from "./runtime/manager.ts";
 import { OperatorMetrics } from "./runtime/metrics.ts";
 import { RestClient, type RestClientOptions } from "./runtime/rest-client.ts";
+import { UserReconciler } from "./user-reconciler.ts";
 
 export interface OperatorOptions {
   readonly settings: OperatorSettings;
@@ -79,13 +80,14 @@ export class Operator {
     this.#events = new EventRecorder(client, log, { controller: REPORTING_CONTROLLER, instance: options.instance });
     const memory = { expectations: new Expectations(), lastApplied: new LastAppliedMemory(options.conflictWindowMs) };
     const shared = { client, caches, secrets, doors: this.#doors, ...memory };
+    const failpoint = options.failpoint ?? (() => undefined);
     const reconciler = new ClusterReconciler({
       ...shared,
       observer: new Observer({ ...shared, settings: options.settings }),
       events: this.#events,
       metrics: this.metrics,
       log,
-      failpoint: options.failpoint ?? (() => undefined),
+      failpoint,
     });
     const control = (name: string, kind: "clusters" | "backups" | "schedules", reconcile: Reconcile): Controller =>
       new Controller(reconcile, this.metrics, log, {
@@ -109,12 +111,15 @@ export class Operator {
       (key) => backup.queue.add(key),
       (key) => schedule.queue.add(key),
     );
+    const users = new UserReconciler({ ...shared, events: this.#events, failpoint });
+    const user = control("concorduser", "clusters", (key, signal) => users.reconcile(key, signal));
+    caches.onUserChange((key) => user.queue.add(key));
     this.health = openHealth(options.healthAddress, caches, this.metrics);
     const leader = { name: options.leaderElection?.name ?? REPORTING_CONTROLLER };
     this.metrics.leader.set(leader, 0);
     this.#manager = new Manager({
       source: caches,
-      controllers: [controller, backup, schedule],
+      controllers: [controller, backup, schedule, user],
       elector,
       health: this.health,
       log,

@@ -7,6 +7,7 @@ import type {
 import type { ConcordClusterSpec } from "../api/v1alpha1/cluster.ts";
 import type { ConcordClusterStatus } from "../api/v1alpha1/cluster-status.ts";
 import type { ConcordOperationSpec, ConcordOperationStatus } from "../api/v1alpha1/operation.ts";
+import type { ConcordUserSpec, ConcordUserStatus } from "../api/v1alpha1/user.ts";
 import { LABEL, MANAGED_BY } from "../resources/labels.ts";
 import { keyOf, type KubernetesObject, objectKey, type ResourceType, RESOURCES } from "../runtime/kubernetes-object.ts";
 import type { Logger } from "../runtime/logger.ts";
@@ -20,6 +21,7 @@ export type Backup = ClusterObject<ConcordBackupSpec, ConcordBackupStatus> & { r
 export type Operation = ClusterObject<ConcordOperationSpec, ConcordOperationStatus> & {
   readonly spec: ConcordOperationSpec;
 };
+export type User = ClusterObject<ConcordUserSpec, ConcordUserStatus> & { readonly spec: ConcordUserSpec };
 export type Schedule = ClusterObject<ConcordBackupScheduleSpec, ConcordBackupScheduleStatus>;
 
 /** Index of all child stores: value of the label `concord.io/cluster-uid`. */
@@ -38,6 +40,7 @@ export interface CacheSet {
   readonly backups: Store<Backup>;
   readonly schedules: Store<Schedule>;
   readonly operations: Store<Operation>;
+  readonly users: Store<User>;
   readonly pods: Store<PodObject>;
   readonly statefulSets: Store<StatefulSetObject>;
   readonly volumeClaims: Store<VolumeClaimObject>;
@@ -89,6 +92,7 @@ export class Caches {
         backups: open<Backup>(RESOURCES.concordBackups, undefined, true),
         schedules: open<Schedule>(RESOURCES.concordBackupSchedules, undefined, true),
         operations: open<Operation>(RESOURCES.concordOperations, undefined, true),
+        users: open<User>(RESOURCES.concordUsers, undefined, true),
         pods: open<PodObject>(RESOURCES.pods, own),
         statefulSets: open<StatefulSetObject>(RESOURCES.statefulSets, own),
         volumeClaims: open<VolumeClaimObject>(RESOURCES.persistentVolumeClaims, own),
@@ -156,6 +160,19 @@ export class Caches {
         if (maker !== undefined) schedule(objectKey(object.metadata.namespace ?? "", maker));
       });
     }
+  }
+
+  /** Calls `enqueue` with the key of the cluster whose users a change concerns. */
+  onUserChange(enqueue: (key: string) => void): void {
+    for (const { clusters, users } of this.#sets.values()) {
+      clusters.onChange(({ object }) => enqueue(keyOf(object)));
+      users.onChange(({ object }) => enqueue(objectKey(object.metadata.namespace ?? "", object.spec.clusterRef.name)));
+    }
+  }
+
+  /** False while their CRD is not installed: an empty cache then does not mean that there are none. */
+  hasListedUsers(namespace: string): boolean {
+    return this.in(namespace).users.resourceVersion !== "";
   }
 
   start(): void {

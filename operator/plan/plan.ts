@@ -14,7 +14,7 @@ import { foundingStep } from "./members/founding.ts";
 import { foreignMember, foreignObject, quorumLost, supportedVersion } from "./invariants.ts";
 import { clearRemovedStep, discardedMembers, forgottenMembers, surplusStep } from "./members/discard.ts";
 import { hibernationStep } from "./members/hibernation.ts";
-import type { Observed, Refusal } from "./observed.ts";
+import type { ClusterFacts, Observed, Refusal } from "./observed.ts";
 import { currentOperation, currentRotation, currentTasks, planOperations, type PlannedOperation } from "./operation.ts";
 import { renewedStatus, retireFormerStep } from "./members/refounding.ts";
 import { spreadStep } from "./members/relocation.ts";
@@ -71,7 +71,7 @@ export function plan(observed: Observed, now: number): Plan {
   if (cluster.deleting) return idle(observed, REQUEUE_RESTING_MS);
   if (pending.length > 0) return idle(observed, REQUEUE_PENDING_MS);
   const view = buildView(observed);
-  const paused = cluster.spec.paused === true || cluster.annotations[ANNOTATION.paused] === "true";
+  const paused = isPaused(cluster);
   const obstacle = paused ? "The cluster is paused" : view.hibernating ? "The members are stopped" : undefined;
   const tasks = obstacle === undefined ? currentTasks(view, now) : new Map<string, TaskPlan>();
   const task = tasks.get(currentOperation(observed.operations)?.uid ?? "");
@@ -111,6 +111,9 @@ export function plan(observed: Observed, now: number): Plan {
     operations: planOperations(observed.operations, tasks, { chosen: step, obstacle }, now),
   };
 }
+
+export const isPaused = ({ spec, annotations }: ClusterFacts): boolean =>
+  spec.paused === true || annotations[ANNOTATION.paused] === "true";
 
 const refusalOf = (action: Action): Refusal | undefined => (action.type === "apply" ? action.refusal : undefined);
 

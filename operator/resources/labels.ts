@@ -18,18 +18,20 @@ export const LABEL = {
   serving: "concord.io/serving",
   /** On a backup: the schedule that made it. */
   schedule: "concord.io/schedule",
+  /** On a Secret: the ConcordUser whose token it holds. */
+  user: "concord.io/user",
 } as const;
 
 export const ANNOTATION = {
   /** On the pod template: hash of what the user can change about a pod. */
   templateHash: "concord.io/template-hash",
-  /** On the peers Service: the cluster id, a second home beside status. */
+  /** On the peers Service: the cluster id, a second home beside status. On a user's Secret: where its tokens are valid. */
   clusterId: "concord.io/cluster-id",
   /** On the peers Service: how many members found the cluster. */
   foundingSize: "concord.io/founding-size",
   /** On the peers Service: the first serial of a cluster that was founded again in place. */
   firstSerial: "concord.io/first-member-serial",
-  /** On the Secret of an authority whose key is being changed: when the last step of that was. */
+  /** On the Secret of an authority whose key is being changed: when the last step of that was. On a user's: when it got its token. */
   rotatedAt: "concord.io/rotated-at",
   /** On a Secret of another namespace: the cluster, as `namespace/name`, whose client certificate it wants to hold. */
   clientOf: "concord.io/client-of",

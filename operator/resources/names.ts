@@ -68,6 +68,10 @@ export const clientSecretName = (cluster: ClusterName): string => `${cluster.nam
 /** The name in the certificate of that Secret, and the user that it proves. */
 export const clientUserName = (cluster: Pick<ClusterName, "name">): string => `${cluster.name}-client`;
 export const memberSecretName = (member: string): string => `${member}-tls`;
+export const userSecretName = (user: string): string => `${user}-concord`;
+
+/** The role of a ConcordUser. That a user has it is what makes the user the operator's, also after a restore. */
+export const userRoleName = (user: string): string => `concorduser:${user}`;
 
 /** DNS name of a member, the same for life; the peers Service publishes it even while the pod is not ready. */
 export const memberHost = (cluster: ClusterName, member: string): string =>

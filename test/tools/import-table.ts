@@ -207,7 +207,7 @@ export const ROOMS: readonly Room[] = [
   {
     folder: "operator/plan/",
     what:
-      "One file decides for each kind of object: `plan.ts` for clusters, `operation.ts`, `backup.ts` and " +
+      "One file decides for each kind of object: `plan.ts` for clusters, `operation.ts`, `user.ts`, `backup.ts` and " +
       "`backup-schedule.ts`. `invariants.ts` has the limits, and four folders the parts.",
     pure: true,
     imports: ["operator/api/", "operator/resources/", "node/contract/saved-backup.ts", "node/text/cut-text.ts"],

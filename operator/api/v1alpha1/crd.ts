@@ -21,6 +21,7 @@ import {
   OPERATION_NAME_LENGTH_MAX,
   OPERATION_PLURAL,
 } from "./operation.ts";
+import { ConcordUserSpec, ConcordUserStatus, USER_KIND, USER_NAME_LENGTH_MAX, USER_PLURAL } from "./user.ts";
 
 type Json = Record<string, unknown>;
 
@@ -45,7 +46,7 @@ interface Kind {
 
 /** The CustomResourceDefinitions, made from the schemas. */
 export function buildCrds(): readonly Json[] {
-  return [CLUSTER, BACKUP, SCHEDULE, OPERATION].map(buildCrd);
+  return [CLUSTER, BACKUP, SCHEDULE, OPERATION, USER].map(buildCrd);
 }
 
 function buildCrd(kind: Kind): Json {
@@ -178,6 +179,25 @@ const OPERATION: Kind = {
     column("Message", "string", '.status.conditions[?(@.type=="Succeeded")].message', 1),
   ],
   nameLengthMax: OPERATION_NAME_LENGTH_MAX,
+};
+
+const USER: Kind = {
+  kind: USER_KIND,
+  plural: USER_PLURAL,
+  shortNames: ["cuser"],
+  description: "A user of a Concord cluster, with its permissions and a Secret for its application.",
+  spec: ConcordUserSpec,
+  status: ConcordUserStatus,
+  columns: [
+    column("Cluster", "string", ".spec.clusterRef.name"),
+    column("Ready", "string", '.status.conditions[?(@.type=="Ready")].status'),
+    column("Reason", "string", '.status.conditions[?(@.type=="Ready")].reason'),
+    column("Secret", "string", ".status.binding.name"),
+    column("Age", "date", ".metadata.creationTimestamp"),
+    column("Rotation", "string", ".status.nextRotationTime", 1),
+    column("Message", "string", '.status.conditions[?(@.type=="Ready")].message', 1),
+  ],
+  nameLengthMax: USER_NAME_LENGTH_MAX,
 };
 
 function rootSchema({ description, spec, status, specDefault, nameLengthMax, nameBegins, rules = [] }: Kind): Json {

@@ -1,0 +1,10 @@
+# An application with permissions of its own. The operator puts its token into the Secret web-concord.
+apiVersion: concord.io/v1alpha1
+kind: ConcordUser
+metadata:
+  name: web
+spec:
+  clusterRef: { name: demo }
+  permissions:
+    - { prefix: orders/, access: [Read, Write, Delete] }
+    - { key: config/web, access: [Read] }

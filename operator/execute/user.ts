@@ -1,0 +1,89 @@
+import { secretData } from "../observe/facts.ts";
+import type { SecretObject } from "../observe/shapes.ts";
+import {
+  ifFound,
+  type OpenCluster,
+  PREVIOUS_TOKEN,
+  type SeenUser,
+  TOKEN_DESCRIPTION,
+  tokenId,
+} from "../observe/user.ts";
+import { formatTime } from "../plan/time.ts";
+import type { UserAction } from "../plan/user.ts";
+import { userRoleName } from "../resources/names.ts";
+import { buildUserSecret, connectionData } from "../resources/user-secret.ts";
+import { RESOURCES } from "../runtime/kubernetes-object.ts";
+import type { ExecutorParts } from "./context.ts";
+
+type UserContext = OpenCluster & Pick<ExecutorParts, "client" | "failpoint">;
+
+/** Carries out one action for a ConcordUser. A user or a Secret that has changed since it was seen is not overwritten. */
+export async function executeForUser(context: UserContext, seen: SeenUser, action: UserAction): Promise<unknown> {
+  const { access, signal } = context;
+  const { name } = seen.user;
+  switch (action.type) {
+    case "putRole":
+      return access.putRole(userRoleName(name), { permissions: seen.permissions }, { signal });
+    case "putUser": {
+      const { disabled = false, requestsPerSecond = 0, epoch: ifEpoch = 0 } = seen.stored ?? {};
+      return access.putUser(name, { roles: [userRoleName(name)], disabled, requestsPerSecond }, { signal, ifEpoch });
+    }
+    case "restoreToken":
+      return createToken(context, name, tokenOf(seen, action.id));
+    case "revokeToken":
+      return access.tokens.revoke(action.id, { signal });
+    case "writeSecret":
+      return writeUserSecret(context, seen, action);
+  }
+}
+
+/** Removes the users, roles and tokens of ConcordUsers that are gone. The role goes last, as it marks what is left. */
+export async function removeFormerUsers(
+  { access, signal }: OpenCluster,
+  present: ReadonlySet<string>,
+): Promise<string[]> {
+  const removed: string[] = [];
+  const prefix = userRoleName("");
+  for (const { name: role } of await access.roles({ signal })) {
+    const name = role.startsWith(prefix) ? role.slice(prefix.length) : "";
+    if (name === "" || present.has(name)) continue;
+    const user = await ifFound(access.user(name, { signal }));
+    if (user?.roles.includes(role) === true) await access.deleteUser(name, { signal, ifEpoch: user.epoch });
+    await access.deleteRole(role, { signal });
+    removed.push(name);
+  }
+  return removed;
+}
+
+async function writeUserSecret(
+  context: UserContext,
+  seen: SeenUser,
+  action: Extract<UserAction, { readonly type: "writeSecret" }>,
+): Promise<unknown> {
+  const { client, cluster, clusterId, authorities, signal } = context;
+  const { user, secretObject } = seen;
+  const token = tokenOf(seen, action.token) ?? (await createToken(context, user.name));
+  await context.failpoint("before:writeUserSecret");
+  const values = {
+    ...connectionData(cluster, user.name, authorities),
+    ...{ token, password: token, [PREVIOUS_TOKEN]: tokenOf(seen, action.previous) ?? "" },
+  };
+  const data = Object.fromEntries(
+    Object.entries(values).map(([key, value]) => [key, Buffer.from(value).toString("base64")]),
+  );
+  const secret = buildUserSecret(user, clusterId, formatTime(action.rotatedAt));
+  if (secretObject === undefined) return client.create<SecretObject>({ ...secret, data }, { signal });
+  const metadata = { ...secret.metadata, resourceVersion: secretObject.metadata.resourceVersion };
+  return client.patchMerge(RESOURCES.secrets, metadata.namespace, metadata.name, { metadata, data }, { signal });
+}
+
+async function createToken({ access, signal }: OpenCluster, user: string, token?: string): Promise<string> {
+  const request = { user, description: TOKEN_DESCRIPTION, ...(token === undefined ? {} : { token }) };
+  return (await access.tokens.create(request, { signal })).token;
+}
+
+function tokenOf({ secretObject }: SeenUser, id: string | undefined): string | undefined {
+  if (secretObject === undefined || id === undefined) return undefined;
+  const data = secretData(secretObject);
+  return [data.get("token"), data.get(PREVIOUS_TOKEN)].find((token) => tokenId(token) === id);
+}

@@ -1,0 +1,98 @@
+import { isDeepStrictEqual } from "node:util";
+import { type AccessClient, ConcordError, type Permission, type UserInfo } from "../../node/client/index.ts";
+import { permittedKeys } from "../../node/client/permitted-keys.ts";
+import { prefixRange } from "../../node/client/store/prefix-range.ts";
+import type { UserPermission } from "../api/v1alpha1/user.ts";
+import type { AuthSettings } from "../plan/observed.ts";
+import type { ObservedUser, UserFacts, UserSecretFacts } from "../plan/user.ts";
+import { ANNOTATION, LABEL } from "../resources/labels.ts";
+import { type ClusterName, userRoleName } from "../resources/names.ts";
+import { connectionData } from "../resources/user-secret.ts";
+import { controllerOf } from "../runtime/kubernetes-object.ts";
+import { secretData } from "./facts.ts";
+import type { SecretObject } from "./shapes.ts";
+
+/** Tells the operator's tokens from those that people create for the same user. */
+export const TOKEN_DESCRIPTION = "In the Secret of its ConcordUser";
+export const PREVIOUS_TOKEN = "previous-token";
+
+/** A cluster that answers and can have users, for one pass. */
+export interface OpenCluster {
+  readonly cluster: ClusterName;
+  readonly clusterId: string;
+  readonly auth: AuthSettings;
+  /** What its clients have to trust. */
+  readonly authorities: string;
+  readonly access: AccessClient;
+  readonly signal: AbortSignal;
+}
+
+/** With what the plan does not need, and its actions do. */
+export interface SeenUser extends ObservedUser {
+  readonly stored: UserInfo | undefined;
+  readonly permissions: Permission[];
+  readonly secretObject: SecretObject | undefined;
+}
+
+export async function observeUser(
+  open: OpenCluster,
+  user: UserFacts,
+  secretObject: SecretObject | undefined,
+): Promise<SeenUser> {
+  const { access, signal, clusterId, auth } = open;
+  const [role, stored, tokens = []] = await Promise.all([
+    ifFound(access.role(userRoleName(user.name), { signal })),
+    ifFound(access.user(user.name, { signal })),
+    ifFound(access.tokens.list(user.name, { signal })),
+  ]);
+  const permissions = user.spec.permissions.map(permissionOf);
+  return {
+    ...{ user, clusterId, auth, stored, permissions, secretObject },
+    isRoleAsSpecified: role?.capabilities.length === 0 && isDeepStrictEqual(role.permissions, permissions),
+    tokens: tokens.filter(({ description }) => description === TOKEN_DESCRIPTION).map(({ id }) => id),
+    secret: secretObject && secretFacts(open, user, secretObject),
+  };
+}
+
+export async function ifFound<T>(answer: Promise<T>): Promise<T | undefined> {
+  try {
+    return await answer;
+  } catch (error) {
+    if (ConcordError.is(error) && ["CONCORD_USER_NOT_FOUND", "CONCORD_ROLE_NOT_FOUND"].includes(error.code))
+      return undefined;
+    throw error;
+  }
+}
+
+export const tokenId = (token = ""): string | undefined => /^cnc_([0-9a-f]{12})_[0-9a-f]{64}$/.exec(token)?.[1];
+
+function secretFacts({ cluster, authorities }: OpenCluster, user: UserFacts, secret: SecretObject): UserSecretFacts {
+  const { labels = {}, annotations = {} } = secret.metadata;
+  const data = secretData(secret);
+  const owner = controllerOf(secret);
+  const wanted = { ...connectionData(cluster, user.name, authorities), password: data.get("token") };
+  return {
+    // Tools that back up Kubernetes objects bring them back without their owners.
+    isForeign: owner === undefined ? labels[LABEL.user] !== user.name : owner.uid !== user.uid,
+    token: tokenId(data.get("token")),
+    previous: tokenId(data.get(PREVIOUS_TOKEN)),
+    clusterId: annotations[ANNOTATION.clusterId] ?? "",
+    rotatedAt: Date.parse(annotations[ANNOTATION.rotatedAt] ?? "") || 0,
+    isCurrent: owner !== undefined && Object.entries(wanted).every(([key, value]) => data.get(key) === value),
+  };
+}
+
+const VERBS = [
+  ["Read", "read"],
+  ["Write", "write"],
+  ["Delete", "delete"],
+] as const;
+
+/** In the form in which members show it, so that the two can be compared. */
+function permissionOf({ prefix, key = "", range, access }: UserPermission): Permission {
+  const keys =
+    prefix === undefined
+      ? { key: Buffer.from(range?.start ?? key), rangeEnd: Buffer.from(range?.end ?? "") }
+      : prefixRange(Buffer.from(prefix));
+  return { verbs: VERBS.filter(([given]) => access.includes(given)).map(([, verb]) => verb), ...permittedKeys(keys) };
+}
