@@ -47,6 +47,7 @@ export async function executeGrantFounding(context: ActionContext, action: Grant
       clusterUid: action.clusterUid,
       size: action.size,
       memberName: target.memberName,
+      ...(action.auth && { auth: action.auth }),
     },
     { signal: context.signal },
   );

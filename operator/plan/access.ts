@@ -1,8 +1,9 @@
 import type { ConcordClusterSpec } from "../api/v1alpha1/cluster.ts";
 import type { AccessStatus } from "../api/v1alpha1/access.ts";
 import { clientUserName } from "../resources/names.ts";
+import type { GrantFoundingAction } from "./actions.ts";
 import { mayRaiseVersion } from "./invariants.ts";
-import type { AuthSettings, MemberReport } from "./observed.ts";
+import type { AuthSettings, ClusterFacts, MemberReport } from "./observed.ts";
 import { act, blocked, wait, type Step } from "./step.ts";
 import type { ConfirmedLeader, View } from "./view.ts";
 
@@ -15,6 +16,14 @@ const REASON = "ChangingAccess";
 const TOO_OLD = "The members run a release without users. Upgrade them with spec.image, or remove spec.access.mode";
 
 export const accessStatus = ({ auth }: MemberReport): AccessStatus => ({ mode: OF_MEMBER[auth?.mode ?? "off"] });
+
+/** What a new cluster begins with. Undefined: auth is off, as it has to be for a founder that knows no users. */
+export function foundingAuth(cluster: ClusterFacts, founder: MemberReport): GrantFoundingAction["auth"] {
+  const { access, tls } = cluster.spec;
+  const mode = OF_SPEC[access?.mode ?? (tls?.client?.clientAuthentication === "Optional" ? "Off" : "On")];
+  if (mode === "off" || founder.auth === undefined) return undefined;
+  return { mode, certificates: { user: clientUserName(cluster), optional: isTokenEnough(cluster.spec) } };
+}
 
 /**
  * Without `spec.access.mode` a cluster keeps the mode that it has, whoever set it.

@@ -135,6 +135,8 @@ export interface GrantFoundingAction {
   readonly size: number;
   readonly volumeClaimName: string;
   readonly volumeClaimUid: string;
+  /** Undefined: off. A backup brings its own. */
+  readonly auth: (AuthSettings & { readonly certificates: { readonly user: string } }) | undefined;
   /** Founds it with the data of a backup, in place of the call. */
   readonly job: KubernetesObject | undefined;
 }

@@ -1,4 +1,5 @@
 import { volumeClaimName } from "../../resources/names.ts";
+import { foundingAuth } from "../access.ts";
 import { mayGrant } from "../invariants.ts";
 import { restoring } from "../backups/restoring.ts";
 import { act, blocked, wait, type Step } from "../step.ts";
@@ -79,6 +80,7 @@ function grant(view: View, founder: MemberView, size: number): Step {
     size,
     volumeClaimName: volumeClaimName(cluster, founder.serial),
     volumeClaimUid: founder.claim.uid,
+    auth: foundingAuth(cluster, founder.report),
     job: restore?.job,
   });
 }
