@@ -51,7 +51,9 @@ function methodOf<Request extends object, Answer>(name: string): Method<Request,
 }
 const kv = { Put: methodOf<Put, PutAnswer>("Put"), Range: methodOf<object, RangeAnswer>("Range") };
 const read = (name: string): Buffer => readFileSync(`/tls/${name}`);
-const tls = { ca: read("ca.crt"), key: read("tls.key"), cert: read("tls.crt") };
+/** The Secret of a ConcordUser has a token in place of a certificate. */
+const hasToken = existsSync("/tls/token");
+const tls = { ca: read("ca.crt"), ...(hasToken ? {} : { key: read("tls.key"), cert: read("tls.crt") }) };
 
 /** google.rpc.Code */
 const DEADLINE_EXCEEDED = 4;
@@ -88,6 +90,7 @@ class Channel {
         ":path": path,
         "content-type": "application/grpc",
         te: "trailers",
+        ...(hasToken ? { token: read("token").toString() } : {}),
         "grpc-timeout": `${REQUEST_MS}m`,
       });
       const chunks: Buffer[] = [];

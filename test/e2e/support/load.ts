@@ -50,7 +50,12 @@ export class Load {
     namespace: string,
     cluster: string,
     image: string,
-    options: { readonly workers?: number; readonly channels?: number; readonly pauseMs?: number } = {},
+    options: {
+      readonly workers?: number;
+      readonly channels?: number;
+      readonly pauseMs?: number;
+      readonly secretName?: string;
+    } = {},
   ): Promise<Load> {
     serial += 1;
     const pod = `load-${serial}`;
@@ -88,7 +93,7 @@ export class Load {
           ],
           volumes: [
             { name: "scripts", configMap: { name: "load-generator" } },
-            { name: "tls", secret: { secretName: `${cluster}-client-tls` } },
+            { name: "tls", secret: { secretName: options.secretName ?? `${cluster}-client-tls` } },
             { name: "tmp", emptyDir: {} },
           ],
         },

@@ -18,6 +18,8 @@ export interface FakeClusterOptions {
   readonly log?: Logger;
   /** Of all admin doors. @default a free one */
   readonly port?: number;
+  /** What runs in the pods. @default FakeMembers */
+  readonly members?: typeof FakeMembers;
 }
 
 /** An operator that a test has started. */
@@ -44,7 +46,7 @@ export class FakeCluster {
     this.server = server;
     this.#port = port;
     this.#log = options.log ?? silentLogger;
-    this.members = new FakeMembers(port);
+    this.members = new (options.members ?? FakeMembers)(port);
     server.roles.set(OPERATOR_TOKEN, this.#role);
     // Loopback addresses differ per process, so that test files may run at the same time.
     const [a, b] = [1 + (process.pid % 250), Math.floor(process.pid / 250) % 250];

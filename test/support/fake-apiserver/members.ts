@@ -76,7 +76,7 @@ export class FakeMembers {
   readonly #clusters = new Map<string, FakeCluster>();
   /** By pod name. */
   readonly #running = new Map<string, Running>();
-  readonly #port: number;
+  readonly port: number;
   /** Everything that was changed through an admin door, as `verb subject`. */
   readonly changes: string[] = [];
   hook: DoorHook = () => undefined;
@@ -86,7 +86,7 @@ export class FakeMembers {
 
   /** @param port of all admin doors; each pod has an address of its own */
   constructor(port: number) {
-    this.#port = port;
+    this.port = port;
   }
 
   get clusters(): readonly FakeCluster[] {
@@ -114,7 +114,7 @@ export class FakeMembers {
     this.#running.set(pod, { name, data, server, files: tls });
     await new Promise<void>((resolve, reject) => {
       server.once("error", reject);
-      server.listen(this.#port, address, resolve);
+      server.listen(this.port, address, resolve);
     });
   }
 
@@ -220,7 +220,9 @@ export class FakeMembers {
 
   #grant(pod: string, running: Running, request: GrantRequest): object {
     if (running.data.clusterId !== "") throw new Refused("CONCORD_ALREADY_FOUNDED");
-    if (request.memberName !== running.name) throw new Refused("CONCORD_INVALID_ARGUMENT");
+    // Like members of the first release, these know no users.
+    if (request.memberName !== running.name || request.auth !== undefined)
+      throw new Refused("CONCORD_INVALID_ARGUMENT");
     const { data, name } = running;
     data.clusterId = request.clusterId;
     data.clusterUid = request.clusterUid;

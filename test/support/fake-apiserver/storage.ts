@@ -272,7 +272,13 @@ function checkPreconditions(current: StoredObject, given: JsonObject): void {
 
 /** Kinds whose status is a sub-resource. */
 function hasStatus(resource: string): boolean {
-  return ["concord.io/concordclusters", "apps/statefulsets", "/pods", "/persistentvolumeclaims"].includes(resource);
+  return [
+    "concord.io/concordclusters",
+    "concord.io/concordusers",
+    "apps/statefulsets",
+    "/pods",
+    "/persistentvolumeclaims",
+  ].includes(resource);
 }
 
 /** Defaults of the API server that matter here. */

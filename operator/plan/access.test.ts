@@ -1,0 +1,73 @@
+import { expect, test } from "vitest";
+import { newCluster, NOW, runningCluster, waitingReport } from "../../test/support/operator-observed.ts";
+import type { ConcordClusterSpec } from "../api/v1alpha1/cluster.ts";
+import { foundingAuth } from "./access.ts";
+import { isDecisive } from "./actions.ts";
+import type { MemberReport, Observed } from "./observed.ts";
+import { plan } from "./plan.ts";
+import { versionRefusal } from "./version.ts";
+
+const UPGRADED = { machineVersionMax: 2, auth: { mode: "off", certificates: { optional: false } } } as const;
+const withUsers = (mode: "off" | "on") =>
+  ({
+    machineVersion: 2,
+    machineVersionMax: 2,
+    auth: { mode, certificates: { user: "demo-client", optional: true } },
+  }) as const;
+const ON = { access: { mode: "On" } } as const;
+const OPTIONAL = { tls: { client: { clientAuthentication: "Optional" } } } as const;
+
+const three = (spec: ConcordClusterSpec, report: Partial<MemberReport>, third = report): Observed =>
+  runningCluster({ replicas: 3, ...spec }, [1, 2, 3], { 1: { report }, 2: { report }, 3: { report: third } });
+const decision = (observed: Observed) => plan(observed, NOW).actions.find(isDecisive);
+
+test.each([
+  [{}, UPGRADED, "on"],
+  [OPTIONAL, UPGRADED, undefined],
+  [{ ...OPTIONAL, ...ON }, UPGRADED, "on"],
+  [ON, {}, undefined],
+])("a new cluster with %j and the founder %j is granted auth %s", (spec, report, mode) => {
+  expect(foundingAuth(newCluster(spec).cluster, { ...waitingReport(1), ...report })?.mode).toBe(mode);
+});
+
+test.each([{}, UPGRADED, withUsers("off"), withUsers("on")])("an empty spec changes nothing about %j", (report) => {
+  expect(decision(three({}, report))).toBeUndefined();
+});
+
+test("certificates get their user when auth is first turned on, and never again", () => {
+  expect(decision(three(ON, UPGRADED))).toHaveProperty("auth", withUsers("on").auth);
+  expect(decision(three(ON, withUsers("off")))).toHaveProperty("auth.certificates", { optional: true });
+});
+
+test("auth waits for the upgrade of all members", () => {
+  expect(plan(three(ON, {}), NOW).blocked?.message).toContain("Upgrade them with spec.image");
+  expect(decision(three(ON, UPGRADED, {}))).toBeUndefined();
+});
+
+test("auth stays on while older pods may let in everybody", () => {
+  const before = three(OPTIONAL, withUsers("on"));
+  const spec = { replicas: 3, access: { mode: "Off" } } as const;
+  expect(decision({ ...before, cluster: { ...before.cluster, spec } })?.type).not.toBe("setAuth");
+  expect(decision(three(spec, withUsers("on")))?.type).toBe("setAuth");
+});
+
+test("an operation raises the machine version once all members can run it", () => {
+  const ordered = (observed: Observed): Observed => {
+    const spec = { clusterRef: { name: "demo" }, raiseMachineVersion: {} };
+    const operation = { ...observed.cluster, uid: "raise", spec, status: {} };
+    const status = plan({ ...observed, operations: [operation] }, NOW).operations[0]?.status ?? {};
+    return { ...observed, operations: [{ ...operation, status }] };
+  };
+  expect(decision(ordered(three({}, UPGRADED, {})))).toBeUndefined();
+  expect(decision(ordered(three({}, UPGRADED)))?.type).toBe("raiseVersion");
+  expect(JSON.stringify(plan(ordered(three({}, withUsers("off"))), NOW).operations)).toContain(
+    "The machine version is 2",
+  );
+});
+
+test("members may go one minor version back until the machine version is raised", () => {
+  expect(versionRefusal(["c:0.3.1"], "c:0.2.0", true)).toBeUndefined();
+  expect(versionRefusal(["c:0.3.1"], "c:0.2.0", false)).toContain("older");
+  expect(versionRefusal(["c:0.3.1"], "c:0.1.0", true)).toContain("older");
+  expect(versionRefusal(["c:0.3.1", "c:0.2.0"], "c:0.1.0", true)).toContain("older");
+});

@@ -1,0 +1,200 @@
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { issueCertificate } from "../../node/certificates/pki.ts";
+import { AdminClient, type ConnectionOptions } from "../../node/client/index.ts";
+import { FakeCluster } from "../support/fake-apiserver/index.ts";
+import type { JsonObject } from "../support/fake-apiserver/json.ts";
+import { RealMembers } from "../support/fake-apiserver/real-members.ts";
+import { Refusal } from "../support/fake-apiserver/storage.ts";
+
+const USERS = "concord.io/concordusers";
+const CLUSTERS = "concord.io/concordclusters";
+const LONG_AGO = "2020-01-01T00:00:00Z";
+const at = (resource: string, name: string) => ({ resource, namespace: "default", name });
+
+describe("the users of a cluster with a real member", () => {
+  let fake: FakeCluster;
+  let crashes = 0;
+  let nudges = 0;
+  const clients: AdminClient[] = [];
+
+  const value = (secret: string, key: string): string => {
+    const data = fake.get("/secrets", secret)?.["data"] as Record<string, string> | undefined;
+    return Buffer.from(data?.[key] ?? "", "base64").toString();
+  };
+  const token = () => value("web-concord", "token");
+  const reason = (name: string) =>
+    (fake.get(USERS, name)?.["status"] as { conditions?: { reason: string }[] } | undefined)?.conditions?.[0]?.reason;
+  const client = (pair: { cert?: string; key?: string }, options: ConnectionOptions = {}) => {
+    const { podIP } = fake.get("/pods", "demo-m1-0")?.["status"] as { podIP: string };
+    const tls = { ca: value("demo-client-tls", "ca.crt"), serverName: "demo.default.svc", ...pair };
+    const made = new AdminClient(`https://${podIP}:${fake.members.port}`, { tls, ...options });
+    clients.push(made);
+    return made.access;
+  };
+  const withSecret = (name: string) => client({ cert: value(name, "tls.crt"), key: value(name, "tls.key") });
+  const withToken = (text: string) => client({}, { credentials: { token: text } });
+  const admin = () => withSecret("demo-admin-tls");
+  const createUser = (name: string, permissions: JsonObject[] = []) =>
+    fake.server.storage.create(
+      at(USERS, name),
+      {
+        apiVersion: "concord.io/v1alpha1",
+        kind: "ConcordUser",
+        metadata: { name },
+        spec: { clusterRef: { name: "demo" }, permissions },
+      },
+      "test",
+    );
+  /** A change of one ConcordUser makes the operator look at all, which spares the wait for its next round. */
+  const soon = <T>(look: () => T) =>
+    expect.poll(
+      () => {
+        fake.server.storage.patch(at(USERS, "root"), { metadata: { annotations: { nudge: String((nudges += 1)) } } });
+        return look();
+      },
+      { timeout: 120_000, interval: 100 },
+    );
+  const setSpec = async (spec: JsonObject) => {
+    fake.patchCluster("demo", { spec });
+    await fake.until("it to be ready", () => fake.isReady("demo"));
+  };
+
+  beforeAll(async () => {
+    fake = await FakeCluster.open({ members: RealMembers });
+    const failpoint = (name: string): void => {
+      if (name !== "before:writeUserSecret" || crashes === 0) return;
+      crashes -= 1;
+      throw new Error("The operator ends here");
+    };
+    fake.startOperator({ secretAgeMsMax: 0, doors: { port: fake.members.port, freshMs: 0 }, failpoint });
+    createUser("root");
+    createUser("web", [
+      { prefix: "orders/", access: ["Write", "Read"] },
+      { key: "k", access: ["Delete"] },
+      { range: { start: "a", end: "b" }, access: ["Read"] },
+    ]);
+    await fake.until("the missing cluster to be named", () => reason("web") === "NoCluster");
+    fake.createCluster("demo", { replicas: 1 });
+  });
+
+  afterAll(async () => {
+    await Promise.all(clients.map((each) => each.close()));
+    await fake.close();
+  });
+
+  test("a new cluster has auth on, and every client certificate has all keys", async () => {
+    await fake.until("it to be ready", () => fake.isReady("demo"));
+    expect(fake.get(CLUSTERS, "demo")?.["status"]).toMatchObject({ access: { mode: "On" }, machineVersion: 2 });
+    const authority = {
+      certificate: value("demo-client-ca", "tls.crt"),
+      privateKey: value("demo-client-ca", "tls.key"),
+    };
+    const other = await issueCertificate(authority, { commonName: "shop", days: 1, usages: ["clientAuth"] });
+    const permissions = [{ verbs: ["read", "write", "delete"], keyText: "", prefix: true }];
+    for (const each of [withSecret("demo-client-tls"), client({ cert: other.certificate, key: other.privateKey })])
+      expect(await each.me()).toMatchObject({ user: "demo-client", permissions, capabilities: ["compact"] });
+    await expect(client({}).me()).rejects.toMatchObject({ code: "CONCORD_CREDENTIALS_MISSING" });
+  });
+
+  test("the Secret proves the user, whose permissions follow the spec", async () => {
+    await soon(() => reason("web")).toBe("AsSpecified");
+    expect(value("web-concord", "endpoints")).toBe("https://demo.default.svc:2379");
+    const web = withToken(token());
+    const mayWrite = async (key: string) => (await web.can({ user: "web", action: "write", key })).allowed;
+    expect([await mayWrite("orders/1"), await mayWrite("a")]).toEqual([true, false]);
+    fake.server.storage.patch(at(USERS, "web"), { spec: { permissions: [{ prefix: "", access: ["Read"] }] } });
+    await soon(() => mayWrite("orders/1")).toBe(false);
+    expect(JSON.stringify(fake.get(USERS, "web"))).not.toContain(token());
+  });
+
+  test("a rotation survives crashes, and the previous token works until the overlap ends", async () => {
+    const old = token();
+    crashes = 2;
+    fake.server.storage.patch(at("/secrets", "web-concord"), {
+      metadata: { annotations: { "concord.io/rotated-at": LONG_AGO } },
+    });
+    await soon(token).not.toBe(old);
+    for (const each of [old, token()]) expect((await withToken(each).me()).user).toBe("web");
+    const { tokens } = admin();
+    expect(await tokens.list("web")).toHaveLength(2);
+    fake.server.storage.patch(at(USERS, "web"), { spec: { token: { overlapSeconds: 0 } } });
+    await soon(() => tokens.list("web")).toHaveLength(1);
+    await expect(withToken(old).me()).rejects.toMatchObject({ code: "CONCORD_TOKEN_INVALID" });
+  });
+
+  test.each([
+    ["its Secret is deleted", () => Promise.resolve(fake.server.storage.delete(at("/secrets", "web-concord")))],
+    ["a person revokes it", () => admin().tokens.revoke(token().split("_")[1] ?? "")],
+  ])("a token is replaced when %s", async (_, end) => {
+    const old = token();
+    await end();
+    await soon(() => [old, ""].includes(token())).toBe(false);
+    expect((await withToken(token()).me()).user).toBe("web");
+    await expect(withToken(old).me()).rejects.toMatchObject({ code: "CONCORD_TOKEN_INVALID" });
+  });
+
+  test("users and Secrets of others are left alone, also when the objects are deleted", async () => {
+    const access = admin();
+    const ada = await access.putUser("ada", { roles: [] });
+    fake.server.storage.create(
+      at("/secrets", "bob-concord"),
+      { apiVersion: "v1", kind: "Secret", metadata: { name: "bob-concord" } },
+      "test",
+    );
+    const names = ["ada", "demo-client", "bob"];
+    for (const name of names) createUser(name);
+    await soon(() => ["root", ...names].map(reason)).toEqual(["NameTaken", "NameTaken", "NameTaken", "SecretTaken"]);
+    for (const name of names) fake.server.storage.delete(at(USERS, name));
+    await soon(async () => (await access.roles()).map(({ name }) => name)).toEqual(["concorduser:web", "demo-client"]);
+    expect((await access.users()).map(({ name }) => name)).toEqual(["ada", "demo-client", "root", "web"]);
+    expect(await access.user("ada")).toEqual(ada);
+  });
+
+  test("with auth off, a connection without a certificate gets nothing, although it was made before", async () => {
+    const web = withToken(token());
+    await web.me();
+    await setSpec({ access: { mode: "Off" } });
+    // The second code, if the connection has idled out meanwhile.
+    await expect(web.me()).rejects.toHaveProperty("code", expect.stringMatching(/CREDENTIALS_MISSING|UNAUTHENTICATED/));
+    await expect(withToken(token()).me()).rejects.toMatchObject({ code: "CONCORD_UNAUTHENTICATED" });
+    await soon(() => reason("web")).toBe("AuthNotOn");
+  });
+
+  test("the token stays valid in a cluster that has other data and another authority, and turns auth on later", async () => {
+    const [old, authority] = [token(), value("web-concord", "ca.crt")];
+    await Promise.all(clients.splice(0).map((each) => each.close()));
+    fake.server.storage.delete(at(CLUSTERS, "demo"));
+    await fake.until("the pod to go", () => fake.get("/pods", "demo-m1-0") === undefined);
+    fake.createCluster("demo", { replicas: 1, access: { mode: "Off" } });
+    await fake.until("it to be ready", () => fake.isReady("demo"));
+    await soon(() => value("web-concord", "ca.crt")).not.toBe(authority);
+    const pod = fake.get("/pods", "demo-m1-0")?.metadata.uid;
+    for (const mode of ["Observe", "On"]) await setSpec({ access: { mode } });
+    expect(await withToken(old).me()).toMatchObject({ auth: "on", user: "web" });
+    expect((await withSecret("demo-client-tls").me()).user).toBe("demo-client");
+    expect([token(), fake.get("/pods", "demo-m1-0")?.metadata.uid]).toEqual([old, pod]);
+  });
+
+  test("a token is not enough where certificates are required", async () => {
+    await Promise.all(clients.splice(0).map((each) => each.close()));
+    await setSpec({ tls: { client: { clientAuthentication: "Required" } } });
+    await expect(withToken(token()).me()).rejects.toMatchObject({ code: "CONCORD_UNAUTHENTICATED" });
+  });
+});
+
+test("an operator with the CRDs and the members of the first release keeps working", async ({ onTestFinished }) => {
+  const fake = await FakeCluster.open();
+  onTestFinished(() => fake.close());
+  fake.server.faults = ({ path }) => (path.includes("concordusers") ? { type: "answer", status: 404 } : undefined);
+  const { storage } = fake.server;
+  const apply = storage.apply.bind(storage);
+  storage.apply = (address, object, ...rest) => {
+    if (/"(machineVersion|access)":/.test(JSON.stringify(object["status"] ?? {})))
+      throw new Refusal(500, "", ".status.access: field not declared in schema");
+    return apply(address, object, ...rest);
+  };
+  fake.startOperator();
+  fake.createCluster("demo", { replicas: 1 });
+  await fake.until("it to be ready", () => fake.isReady("demo"));
+  expect(fake.get(CLUSTERS, "demo")?.["status"]).not.toHaveProperty("access");
+});

@@ -1,0 +1,59 @@
+import { X509Certificate } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { loadConfiguration } from "../../../node/config/load.ts";
+import { ConfigurationSource } from "../../../node/config/source.ts";
+import { SILENT_LOGGER } from "../../../node/observability/log.ts";
+import { NodeServer } from "../../../node/server.ts";
+import { freePort } from "../free-port.ts";
+import { FakeMembers, type MemberFiles } from "./members.ts";
+
+/** Real members in the pods of a fake Kubernetes. They cannot find each other, so a cluster has only one. */
+export class RealMembers extends FakeMembers {
+  readonly #directory = mkdtempSync(join(tmpdir(), "concord-pods-"));
+  readonly #servers = new Map<string, NodeServer>();
+
+  override async start(pod: string, name: string, address: string, volumeUid: string, tls: MemberFiles): Promise<void> {
+    const file = (key: keyof MemberFiles): string => {
+      const path = join(this.#directory, `${volumeUid}-${key}`);
+      writeFileSync(path, tls[key], { mode: 0o600 });
+      return path;
+    };
+    const uid = /concord:\/\/([^/]+)/.exec(new X509Certificate(tls.peerCertificate).subjectAltName ?? "")?.[1] ?? "";
+    const flags = [
+      ...[
+        `--name=${name}`,
+        `--data-dir=${join(this.#directory, volumeUid)}`,
+        "--start-mode=wait",
+        `--cluster-uid=${uid}`,
+      ],
+      `--listen-client-urls=https://${address}:${this.port}`,
+      `--listen-peer-urls=http://127.0.0.1:${await freePort()}`,
+      ...[`--cert-file=${file("certificate")}`, `--key-file=${file("privateKey")}`],
+      ...["--client-cert-auth=true", `--trusted-ca-file=${file("clientAuthority")}`],
+    ];
+    const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(flags, {})), SILENT_LOGGER);
+    await this.stop(pod);
+    await server.start();
+    this.#servers.set(pod, server);
+  }
+
+  override async stop(pod: string): Promise<void> {
+    await this.#servers.get(pod)?.stop();
+    this.#servers.delete(pod);
+  }
+
+  override async close(): Promise<void> {
+    await Promise.all([...this.#servers.keys()].map((pod) => this.stop(pod)));
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  override isReady(pod: string): boolean {
+    return this.isRunning(pod);
+  }
+
+  override isRunning(pod: string): boolean {
+    return this.#servers.has(pod);
+  }
+}
