@@ -273,7 +273,8 @@ spec:
                             - Optional
                           description: >-
                             Whether clients must present a certificate of the authority. With Optional, everyone who can
-                            reach the members can read and write all keys. Default Required.
+                            reach the members can read and write all keys, unless auth is on. Default: they must, but
+                            while auth is on a token is enough.
                         extraSubjectAltNames:
                           type: array
                           items:
@@ -378,7 +379,24 @@ spec:
                           message: caDurationSeconds must be at least twice durationSeconds (90 days if not given)
                         - rule: '!has(self.caSecretRef) || !has(self.issuerRef)'
                           message: the authority comes from caSecretRef or from issuerRef, not from both
-                  description: TLS is always on. By default the operator issues all certificates, and clients must present one too.
+                  description: >-
+                    TLS is always on. By default the operator issues all certificates, and clients must present one too,
+                    or a token.
+                access:
+                  type: object
+                  properties:
+                    mode:
+                      type: string
+                      enum:
+                        - 'Off'
+                        - Observe
+                        - 'On'
+                      description: >-
+                        On: every request needs a user with the right for it. Observe: members only count what On would
+                        refuse. Both raise the machine version, which cannot be undone. Default: a running or restored
+                        cluster keeps its mode; a new one starts with On, or with Off if
+                        `tls.client.clientAuthentication` is Optional.
+                  description: Whether members check users and their permissions. A change restarts no member.
                 config:
                   type: object
                   properties:
@@ -1183,6 +1201,21 @@ spec:
                 leader:
                   type: string
                   description: Name of the leading member.
+                access:
+                  type: object
+                  required:
+                    - mode
+                  properties:
+                    mode:
+                      type: string
+                      enum:
+                        - 'Off'
+                        - Observe
+                        - 'On'
+                      description: Mode that is in force.
+                machineVersion:
+                  type: integer
+                  description: What the data may contain. Users need version 2.
                 quorum:
                   type: object
                   required:
@@ -1347,6 +1380,10 @@ spec:
         - name: Image
           type: string
           jsonPath: .status.image
+          priority: 1
+        - name: Auth
+          type: string
+          jsonPath: .status.access.mode
           priority: 1
         - name: ClusterID
           type: string
@@ -2082,6 +2119,12 @@ spec:
                   type: object
                   properties: {}
                   description: Compares the data of all members at one revision.
+                raiseMachineVersion:
+                  type: object
+                  properties: {}
+                  description: >-
+                    Raises the machine version to the newest that the members run. Afterwards they cannot go back to an
+                    older release.
                 recoverQuorum:
                   type: object
                   required:
@@ -2279,11 +2322,12 @@ spec:
                   message: 'an operation cannot be changed: create another one'
                 - rule: >-
                     [has(self.transferLeader), has(self.replaceMember), has(self.rollingRestart), has(self.rotateCA),
-                    has(self.compact), has(self.disarmAlarms), has(self.checkConsistency), has(self.recoverQuorum),
-                    has(self.restore)].filter(given, given).size() == 1
+                    has(self.compact), has(self.disarmAlarms), has(self.checkConsistency),
+                    has(self.raiseMachineVersion), has(self.recoverQuorum), has(self.restore)].filter(given,
+                    given).size() == 1
                   message: >-
                     an operation needs exactly one of transferLeader, replaceMember, rollingRestart, rotateCA, compact,
-                    disarmAlarms, checkConsistency, recoverQuorum, restore
+                    disarmAlarms, checkConsistency, raiseMachineVersion, recoverQuorum, restore
             status:
               type: object
               properties:
@@ -2389,6 +2433,226 @@ spec:
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Succeeded")].message
+          priority: 1
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: concordusers.concord.io
+spec:
+  group: concord.io
+  names:
+    kind: ConcordUser
+    listKind: ConcordUserList
+    plural: concordusers
+    singular: concorduser
+    shortNames:
+      - cuser
+  scope: Namespaced
+  versions:
+    - name: v1alpha1
+      served: true
+      storage: true
+      schema:
+        openAPIV3Schema:
+          type: object
+          description: A user of a Concord cluster, with its permissions and a Secret for its application.
+          required:
+            - spec
+          properties:
+            apiVersion:
+              type: string
+            kind:
+              type: string
+            metadata:
+              type: object
+            spec:
+              type: object
+              required:
+                - clusterRef
+                - permissions
+              properties:
+                clusterRef:
+                  type: object
+                  required:
+                    - name
+                  properties:
+                    name:
+                      type: string
+                      minLength: 1
+                      maxLength: 253
+                      pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                      description: ConcordCluster in the same namespace.
+                permissions:
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - access
+                    properties:
+                      prefix:
+                        type: string
+                        minLength: 0
+                        maxLength: 1024
+                        description: All keys that begin with this. An empty prefix means all keys.
+                      key:
+                        type: string
+                        minLength: 1
+                        maxLength: 1024
+                        description: This one key.
+                      range:
+                        type: object
+                        required:
+                          - start
+                          - end
+                        properties:
+                          start:
+                            type: string
+                            minLength: 1
+                            maxLength: 1024
+                            description: First key of the range.
+                          end:
+                            type: string
+                            minLength: 1
+                            maxLength: 1024
+                            description: First key behind the range.
+                        description: All keys from `start` up to, but without, `end`.
+                        x-kubernetes-validations:
+                          - rule: self.start < self.end
+                            message: start must come before end
+                      access:
+                        type: array
+                        items:
+                          type: string
+                          enum:
+                            - Read
+                            - Write
+                            - Delete
+                          description: A write with a lease or a time to live needs Delete too.
+                        minItems: 1
+                        maxItems: 3
+                        x-kubernetes-list-type: set
+                        description: What the user may do with these keys.
+                    x-kubernetes-validations:
+                      - rule: '[has(self.prefix), has(self.key), has(self.range)].filter(given, given).size() == 1'
+                        message: a permission needs exactly one of prefix, key, range
+                  maxItems: 100
+                  x-kubernetes-list-type: atomic
+                  description: The keys that the user may use. Permissions add up.
+                token:
+                  type: object
+                  properties:
+                    rotationPeriodSeconds:
+                      type: integer
+                      minimum: 60
+                      maximum: 3153600000
+                      description: Age at which the token is replaced. Default 90 days.
+                    overlapSeconds:
+                      type: integer
+                      minimum: 0
+                      maximum: 3153600000
+                      description: >-
+                        How long the previous token stays valid. Applications must read the Secret again within this
+                        time. Default: one day, or the period if that is shorter.
+                  description: Rotation of the token in the Secret `<name>-concord`.
+                  x-kubernetes-validations:
+                    - rule: self.?overlapSeconds.orValue(0) <= self.?rotationPeriodSeconds.orValue(7776000)
+                      message: overlapSeconds must be at most rotationPeriodSeconds (90 days if not given)
+              x-kubernetes-validations:
+                - rule: self.clusterRef == oldSelf.clusterRef
+                  message: 'clusterRef cannot be changed: create another user'
+            status:
+              type: object
+              properties:
+                observedGeneration:
+                  type: integer
+                conditions:
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - type
+                      - status
+                      - lastTransitionTime
+                      - reason
+                      - message
+                    properties:
+                      type:
+                        type: string
+                        maxLength: 316
+                      status:
+                        type: string
+                        enum:
+                          - 'True'
+                          - 'False'
+                          - Unknown
+                        description: Whether the condition holds.
+                      observedGeneration:
+                        type: integer
+                        minimum: 0
+                      lastTransitionTime:
+                        type: string
+                        format: date-time
+                      reason:
+                        type: string
+                        minLength: 1
+                        maxLength: 1024
+                      message:
+                        type: string
+                        maxLength: 32768
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - type
+                binding:
+                  type: object
+                  required:
+                    - name
+                  properties:
+                    name:
+                      type: string
+                      minLength: 1
+                      maxLength: 253
+                      pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                      description: Secret with the address and the credentials.
+                tokenID:
+                  type: string
+                  description: Id of the token in the Secret. The id is no secret.
+                nextRotationTime:
+                  type: string
+                  format: date-time
+                  description: When that token will be replaced.
+              default:
+                observedGeneration: -1
+          x-kubernetes-validations:
+            - rule: size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+              message: >-
+                the name must begin with a letter or digit, consist of lower-case letters, digits and "-", and be at
+                most 63 characters long
+      subresources:
+        status: {}
+      additionalPrinterColumns:
+        - name: Cluster
+          type: string
+          jsonPath: .spec.clusterRef.name
+        - name: Ready
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Ready")].status
+        - name: Reason
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Ready")].reason
+        - name: Secret
+          type: string
+          jsonPath: .status.binding.name
+        - name: Age
+          type: date
+          jsonPath: .metadata.creationTimestamp
+        - name: Rotation
+          type: string
+          jsonPath: .status.nextRotationTime
+          priority: 1
+        - name: Message
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Ready")].message
           priority: 1
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -2499,6 +2763,19 @@ rules:
       - concord.io
     resources:
       - concordoperations/status
+    verbs:
+      - patch
+  - apiGroups:
+      - concord.io
+    resources:
+      - concordusers
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - concord.io
+    resources:
+      - concordusers/status
     verbs:
       - patch
   - apiGroups:
@@ -2642,6 +2919,7 @@ rules:
       - concordbackups
       - concordbackupschedules
       - concordoperations
+      - concordusers
       - concordclusters/scale
     verbs:
       - get
@@ -2667,6 +2945,7 @@ rules:
       - concordbackups
       - concordbackupschedules
       - concordoperations
+      - concordusers
       - concordclusters/scale
     verbs:
       - create

@@ -118,6 +118,12 @@ spec:
                   type: object
                   properties: {}
                   description: Compares the data of all members at one revision.
+                raiseMachineVersion:
+                  type: object
+                  properties: {}
+                  description: >-
+                    Raises the machine version to the newest that the members run. Afterwards they cannot go back to an
+                    older release.
                 recoverQuorum:
                   type: object
                   required:
@@ -315,11 +321,12 @@ spec:
                   message: 'an operation cannot be changed: create another one'
                 - rule: >-
                     [has(self.transferLeader), has(self.replaceMember), has(self.rollingRestart), has(self.rotateCA),
-                    has(self.compact), has(self.disarmAlarms), has(self.checkConsistency), has(self.recoverQuorum),
-                    has(self.restore)].filter(given, given).size() == 1
+                    has(self.compact), has(self.disarmAlarms), has(self.checkConsistency),
+                    has(self.raiseMachineVersion), has(self.recoverQuorum), has(self.restore)].filter(given,
+                    given).size() == 1
                   message: >-
                     an operation needs exactly one of transferLeader, replaceMember, rollingRestart, rotateCA, compact,
-                    disarmAlarms, checkConsistency, recoverQuorum, restore
+                    disarmAlarms, checkConsistency, raiseMachineVersion, recoverQuorum, restore
             status:
               type: object
               properties:

@@ -53,6 +53,19 @@
   verbs:
     - patch
 - apiGroups:
+    - concord.io
+  resources:
+    - concordusers
+  verbs:
+    - list
+    - watch
+- apiGroups:
+    - concord.io
+  resources:
+    - concordusers/status
+  verbs:
+    - patch
+- apiGroups:
     - batch
   resources:
     - jobs
@@ -179,6 +192,7 @@
     - concordbackups
     - concordbackupschedules
     - concordoperations
+    - concordusers
     - concordclusters/scale
   verbs:
     - get
@@ -193,6 +207,7 @@
     - concordbackups
     - concordbackupschedules
     - concordoperations
+    - concordusers
     - concordclusters/scale
   verbs:
     - create

@@ -70,6 +70,34 @@ metadata:
             "rollingRestart": {},
             "ttlSecondsAfterFinished": 3600
           }
+        },
+        {
+          "apiVersion": "concord.io/v1alpha1",
+          "kind": "ConcordUser",
+          "metadata": {
+            "name": "web"
+          },
+          "spec": {
+            "clusterRef": {
+              "name": "demo"
+            },
+            "permissions": [
+              {
+                "prefix": "orders/",
+                "access": [
+                  "Read",
+                  "Write",
+                  "Delete"
+                ]
+              },
+              {
+                "key": "config/web",
+                "access": [
+                  "Read"
+                ]
+              }
+            ]
+          }
         }
       ]
     capabilities: Deep Insights
@@ -137,6 +165,11 @@ spec:
         version: v1alpha1
         displayName: Concord Operation
         description: A one-time operation on a Concord cluster, such as a rolling restart.
+      - name: concordusers.concord.io
+        kind: ConcordUser
+        version: v1alpha1
+        displayName: Concord User
+        description: A user of a Concord cluster, with its permissions and a Secret for its application.
   installModes:
     - type: OwnNamespace
       supported: true
@@ -202,6 +235,19 @@ spec:
                 - concord.io
               resources:
                 - concordoperations/status
+              verbs:
+                - patch
+            - apiGroups:
+                - concord.io
+              resources:
+                - concordusers
+              verbs:
+                - list
+                - watch
+            - apiGroups:
+                - concord.io
+              resources:
+                - concordusers/status
               verbs:
                 - patch
             - apiGroups:

@@ -262,7 +262,8 @@ spec:
                             - Optional
                           description: >-
                             Whether clients must present a certificate of the authority. With Optional, everyone who can
-                            reach the members can read and write all keys. Default Required.
+                            reach the members can read and write all keys, unless auth is on. Default: they must, but
+                            while auth is on a token is enough.
                         extraSubjectAltNames:
                           type: array
                           items:
@@ -367,7 +368,24 @@ spec:
                           message: caDurationSeconds must be at least twice durationSeconds (90 days if not given)
                         - rule: '!has(self.caSecretRef) || !has(self.issuerRef)'
                           message: the authority comes from caSecretRef or from issuerRef, not from both
-                  description: TLS is always on. By default the operator issues all certificates, and clients must present one too.
+                  description: >-
+                    TLS is always on. By default the operator issues all certificates, and clients must present one too,
+                    or a token.
+                access:
+                  type: object
+                  properties:
+                    mode:
+                      type: string
+                      enum:
+                        - 'Off'
+                        - Observe
+                        - 'On'
+                      description: >-
+                        On: every request needs a user with the right for it. Observe: members only count what On would
+                        refuse. Both raise the machine version, which cannot be undone. Default: a running or restored
+                        cluster keeps its mode; a new one starts with On, or with Off if
+                        `tls.client.clientAuthentication` is Optional.
+                  description: Whether members check users and their permissions. A change restarts no member.
                 config:
                   type: object
                   properties:
@@ -1172,6 +1190,21 @@ spec:
                 leader:
                   type: string
                   description: Name of the leading member.
+                access:
+                  type: object
+                  required:
+                    - mode
+                  properties:
+                    mode:
+                      type: string
+                      enum:
+                        - 'Off'
+                        - Observe
+                        - 'On'
+                      description: Mode that is in force.
+                machineVersion:
+                  type: integer
+                  description: What the data may contain. Users need version 2.
                 quorum:
                   type: object
                   required:
@@ -1336,6 +1369,10 @@ spec:
         - name: Image
           type: string
           jsonPath: .status.image
+          priority: 1
+        - name: Auth
+          type: string
+          jsonPath: .status.access.mode
           priority: 1
         - name: ClusterID
           type: string
