@@ -51,6 +51,17 @@ describe("a change", () => {
     ]);
   });
 
+  it("does not hand a certificate more rights by deleting its user", () => {
+    const at = withAnn();
+    const fallback = { kind: "setting", name: "certificateUser", value: "ann" } as const;
+    at.add([{ ...role("admin"), capabilities: ["access"] }, user("bob", ["admin"]), fallback]);
+    const leave = (): string =>
+      at.verdict(login("bob"), { type: "access", epoch: at.machine.access.epoch, puts: [], deletes: [user("bob")] });
+    expect(leave()).toBe("beyondOwnRights");
+    at.change({ deletes: [user("ann")] });
+    expect(leave()).toBe("ok");
+  });
+
   it("leaves nothing of a deleted role or user to the next one of that name", () => {
     const at = withAnn();
     at.change({ deletes: [APP] });

@@ -1,5 +1,5 @@
 /** Who may change which users, roles and tokens. */
-import type { AccessChange, AccessObject, Actor, User } from "./objects.ts";
+import { type AccessChange, type AccessObject, type Actor, CERTIFICATE_USER_SETTING, type User } from "./objects.ts";
 import { type Rights, rightsOfRole, type RoleRights, ROOT_RIGHTS } from "./rights.ts";
 import type { AccessTable } from "./table.ts";
 
@@ -19,6 +19,9 @@ export function mayChange(table: AccessTable, actor: Actor, rights: Rights, { pu
     object === undefined || rolesBehind(table, object).every(isIncluded);
   const mayReplace = (old: AccessObject | undefined, next: AccessObject | undefined): boolean =>
     isSelfService(actor, old, next) || (rights.has("access") && isWithin(old) && isWithin(next));
+  // The certificate of a deleted user proves this one instead.
+  const heir = table.get("user", table.get("setting", CERTIFICATE_USER_SETTING)?.value ?? "");
+  if (deletes.some(({ kind }) => kind === "user") && !isWithin(heir)) return false;
   return (
     puts.every((object) => mayReplace(table.get(object.kind, object.name), object)) &&
     deletes.every(({ kind, name }) => mayReplace(table.get(kind, name), undefined))

@@ -7,6 +7,8 @@ export const ACCESS_VERSION = 2;
 export const ROOT = "root";
 /** The setting whose value is an `AuthMode`. */
 export const AUTH_SETTING = "auth";
+/** The setting that names the user of all client certificates that have none of their own. */
+export const CERTIFICATE_USER_SETTING = "certificateUser";
 
 // The place in these two lists is stored: append only.
 export const VERBS = ["read", "write", "delete"] as const;

@@ -3,17 +3,23 @@
  * mode, and without a restart.
  */
 import type { AuthRequest, CertificateRules } from "../../contract/access.ts";
-import { type AccessObject, type Role, ROOT, type Setting, VERBS } from "../../machine/access/objects.ts";
+import {
+  type AccessObject,
+  CERTIFICATE_USER_SETTING,
+  type Role,
+  ROOT,
+  type Setting,
+  VERBS,
+} from "../../machine/access/objects.ts";
 import { ALL_KEYS } from "../../machine/access/rights.ts";
 import type { AccessView } from "../../machine/access/table.ts";
 import { authSetting, newUser } from "./changes.ts";
 
-const USER_SETTING = "certificateUser";
 const OPTIONAL_SETTING = "certificatesOptional";
 
 /** @param name - the common name of a client certificate */
 export function userOfCertificate(access: AccessView, name: string): string {
-  return access.get("user", name)?.name ?? access.get("setting", USER_SETTING)?.value ?? name;
+  return access.get("user", name)?.name ?? access.get("setting", CERTIFICATE_USER_SETTING)?.value ?? name;
 }
 
 export function areCertificatesOptional(access: AccessView): boolean {
@@ -21,7 +27,7 @@ export function areCertificatesOptional(access: AccessView): boolean {
 }
 
 export function certificateRules(access: AccessView): CertificateRules {
-  const user = access.get("setting", USER_SETTING)?.value;
+  const user = access.get("setting", CERTIFICATE_USER_SETTING)?.value;
   return { ...(user === undefined ? {} : { user }), optional: areCertificatesOptional(access) };
 }
 
@@ -33,7 +39,7 @@ export function authObjects(access: AccessView, { mode, certificates }: AuthRequ
   const present = certificateRules(access);
   if (optional !== present.optional) objects.push(setting(OPTIONAL_SETTING, String(optional)));
   if (user === undefined) return objects;
-  if (user !== present.user) objects.push(setting(USER_SETTING, user));
+  if (user !== present.user) objects.push(setting(CERTIFICATE_USER_SETTING, user));
   const needed = [newUser(ROOT, [ROOT]), ...(user === ROOT ? [] : [clientRole(user), newUser(user, [user])])];
   return [...objects, ...needed.filter(({ kind, name }) => access.get(kind, name) === undefined)];
 }
