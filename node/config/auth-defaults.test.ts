@@ -76,5 +76,5 @@ test.each([
   ["--auth=on", "off", ["concord auth enable"]],
   ["--auth=off", "on", ["concord auth disable"]],
 ] as const)("%s in a cluster with auth %s warns of %j", (line, mode, parts) => {
-  expect(authWarnings(load(line), mode)).toEqual(parts.map((part): unknown => expect.stringContaining(part)));
+  expect(authWarnings(load(line), mode)).toEqual(parts.map((part) => expect.stringContaining(part) as string));
 });

@@ -303,7 +303,7 @@ describe("what is refused", () => {
 
   it("client writes until as many members vote as were asked for", () => {
     const awaited = [memberOf(2), memberOf(3)].map(({ name, peerUrls }) => ({ name, peerUrls }));
-    const at = new Fixture(OPTIONS, { ...FOUND, size: 3, awaited } as Command);
+    const at = new Fixture(OPTIONS, { ...FOUND, size: 3, awaited });
     const { machine } = at;
     const change = (type: "addLearner" | "promote" | "remove", n: number): void =>
       machine.applyMembership(machine.appliedIndex + 1, { type, member: memberOf(n).id }, memberOf(n));

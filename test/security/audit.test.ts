@@ -145,7 +145,7 @@ it("says of a write whose answer never came that its outcome is unknown", async 
   const directory = mkdtempSync(join(tmpdir(), "concord-audit-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const log = new AuditLog("a", new FileSink(directory, { bytesMax: 1 << 20, reserveBytes: 0 }), SILENT_LOGGER);
-  const authority = new Authority(new LocalNode(), { log, settings: { audit: "access", auditKeys: "hashed" } });
+  const authority = new Authority(new LocalNode(), false, { log, settings: { audit: "access", auditKeys: "hashed" } });
   const lost = (): Promise<never> => Promise.reject(new ConcordError("CONCORD_OUTCOME_UNKNOWN"));
   await expect(
     authority.writing({ kind: "admin", name: "ops" }, { type: "compact", revision: 1 }, lost),

@@ -98,7 +98,7 @@ describe("pages", () => {
       ...FOUND,
       size: 2,
       awaited: [{ name: "m3", peerUrls: ["http://m3:2380"] }],
-    } as Command);
+    });
     at.machine.applyMembership(2, { type: "addLearner", member: memberOf(2).id }, memberOf(2));
     at.machine.applyMembership(3, { type: "promote", member: memberOf(2).id }, undefined);
     at.machine.applyMembership(4, { type: "addLearner", member: memberOf(4).id }, memberOf(4));

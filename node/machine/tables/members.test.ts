@@ -1,13 +1,12 @@
 import { describe, expect, it } from "vitest";
 import { FOUND, memberOf } from "../../../test/model/machine-fixture.ts";
-import type { FoundCommand } from "../commands.ts";
 import { Members, REMOVED_MEMBERS_MAX } from "./members.ts";
 
 const idOf = (n: number): string => memberOf(n).id;
 
 function founded(): Members {
   const members = new Members();
-  members.found(FOUND as FoundCommand);
+  members.found(FOUND);
   return members;
 }
 
@@ -31,7 +30,7 @@ describe("members", () => {
 
   it("tell name and URLs by publishing, and are awaited no more", () => {
     const members = new Members();
-    members.found({ ...(FOUND as FoundCommand), awaited: [{ name: "m2", peerUrls: [] }] });
+    members.found({ ...FOUND, awaited: [{ name: "m2", peerUrls: [] }] });
     members.change("addLearner", idOf(2), undefined);
     expect(members.state.awaited).toHaveLength(1);
     const told = { id: idOf(2), name: "m2", peerUrls: ["p"], clientUrls: ["c"] };
