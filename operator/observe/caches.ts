@@ -81,6 +81,7 @@ export class Caches {
           namespace,
           labelSelector,
           optional,
+          mayBeForbidden: type === RESOURCES.concordUsers,
         });
         this.#reflectors.push(reflector as unknown as Reflector<never>);
         return store;

@@ -50,6 +50,7 @@ export async function observeUser(
     ...{ user, clusterId, auth, stored, permissions, secretObject },
     isRoleAsSpecified: role?.capabilities.length === 0 && isDeepStrictEqual(role.permissions, permissions),
     tokens: tokens.filter(({ description }) => description === TOKEN_DESCRIPTION).map(({ id }) => id),
+    expiring: tokens.filter(({ expiresAt }) => expiresAt !== undefined).map(({ id }) => id),
     secret: secretObject && secretFacts(open, user, secretObject),
   };
 }

@@ -21,6 +21,8 @@ export interface ObservedUser {
   readonly stored: { readonly roles: readonly string[]; readonly disabled: boolean } | undefined;
   /** Those of its tokens in the cluster that the operator made. */
   readonly tokens: readonly string[];
+  /** The operator sets no expiry: a person has rotated these by hand. */
+  readonly expiring: readonly string[];
   readonly secret: UserSecretFacts | undefined;
 }
 
@@ -110,7 +112,8 @@ function planTokens(observed: ObservedUser, now: number): UserAction | UserOutco
   const { rotationPeriodSeconds: period = ROTATION_SECONDS_DEFAULT, overlapSeconds = DAY_SECONDS } =
     user.spec.token ?? {};
   const rotatesAt = rotatedAt + 1000 * period;
-  if (now >= rotatesAt) return { type: "writeSecret", token: undefined, previous: token, rotatedAt: now };
+  if (now >= rotatesAt || observed.expiring.includes(token))
+    return { type: "writeSecret", token: undefined, previous: token, rotatedAt: now };
   const overlapEndsAt = previous === undefined ? Infinity : rotatedAt + 1000 * overlapSeconds;
   if (now >= overlapEndsAt || missing !== undefined)
     return { type: "writeSecret", token, previous: undefined, rotatedAt };

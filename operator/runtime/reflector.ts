@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { isGone, isNotFound } from "./api-error.ts";
+import { isForbidden, isGone, isNotFound } from "./api-error.ts";
 import { Backoff } from "./backoff.ts";
 import { Deferred } from "./deferred.ts";
 import type { KubernetesObject, ResourceType } from "./kubernetes-object.ts";
@@ -14,6 +14,8 @@ export interface ReflectorOptions {
   readonly labelSelector?: string | undefined;
   /** The kind may not be installed; as long as it is not, there are no objects of it. @default false */
   readonly optional?: boolean | undefined;
+  /** The role of an earlier release may lack the kind; nobody waits for it then. @default false */
+  readonly mayBeForbidden?: boolean | undefined;
   /** Seconds after which the server ends a watch, random for each watch in [min, 2 min). @default 300 */
   readonly watchSecondsMin?: number | undefined;
   /** Milliseconds of silence beyond the watch's own end after which it counts as dead. @default 30000 */
@@ -91,6 +93,7 @@ export class Reflector<T extends KubernetesObject> {
         if (this.#isStopped()) return;
         if (isGone(error)) mustList = true;
         if (this.#options.optional === true && isNotFound(error)) this.#found();
+        if (this.#options.mayBeForbidden === true && isForbidden(error)) this.#found();
         await this.#wait(error);
       }
     }

@@ -125,11 +125,14 @@ describe("the users of a cluster with a real member", () => {
   test.each([
     ["its Secret is deleted", () => Promise.resolve(fake.server.storage.delete(at("/secrets", "web-concord")))],
     ["a person revokes it", () => admin().tokens.revoke(token().split("_")[1] ?? "")],
+    ["a person rotates it", () => admin().tokens.rotate(token().split("_")[1] ?? "", { overlapSeconds: 3600 })],
   ])("a token is replaced when %s", async (_, end) => {
     const old = token();
     await end();
     await soon(() => [old, ""].includes(token())).toBe(false);
     expect((await withToken(token()).me()).user).toBe("web");
+    const { tokens } = admin();
+    await soon(() => tokens.list("web")).toHaveLength(1);
     await expect(withToken(old).me()).rejects.toMatchObject({ code: "CONCORD_TOKEN_INVALID" });
   });
 
@@ -182,19 +185,22 @@ describe("the users of a cluster with a real member", () => {
   });
 });
 
-test("an operator with the CRDs and the members of the first release keeps working", async ({ onTestFinished }) => {
-  const fake = await FakeCluster.open();
-  onTestFinished(() => fake.close());
-  fake.server.faults = ({ path }) => (path.includes("concordusers") ? { type: "answer", status: 404 } : undefined);
-  const { storage } = fake.server;
-  const apply = storage.apply.bind(storage);
-  storage.apply = (address, object, ...rest) => {
-    if (/"(machineVersion|access)":/.test(JSON.stringify(object["status"] ?? {})))
-      throw new Refusal(500, "", ".status.access: field not declared in schema");
-    return apply(address, object, ...rest);
-  };
-  fake.startOperator();
-  fake.createCluster("demo", { replicas: 1 });
-  await fake.until("it to be ready", () => fake.isReady("demo"));
-  expect(fake.get(CLUSTERS, "demo")?.["status"]).not.toHaveProperty("access");
-});
+test.for([404, 403])(
+  "an operator with the CRDs, role and members of the first release works (%i)",
+  async (status, { onTestFinished }) => {
+    const fake = await FakeCluster.open();
+    onTestFinished(() => fake.close());
+    fake.server.faults = ({ path }) => (path.includes("concordusers") ? { type: "answer", status } : undefined);
+    const { storage } = fake.server;
+    const apply = storage.apply.bind(storage);
+    storage.apply = (address, object, ...rest) => {
+      if (/"(machineVersion|access)":/.test(JSON.stringify(object["status"] ?? {})))
+        throw new Refusal(500, "", ".status.access: field not declared in schema");
+      return apply(address, object, ...rest);
+    };
+    fake.startOperator();
+    fake.createCluster("demo", { replicas: 1 });
+    await fake.until("it to be ready", () => fake.isReady("demo"));
+    expect(fake.get(CLUSTERS, "demo")?.["status"]).not.toHaveProperty("access");
+  },
+);
