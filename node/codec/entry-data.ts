@@ -89,8 +89,11 @@ export function decodeEntryHead(bytes: Uint8Array): Pick<EntryHeader, "machineVe
  */
 export function decodeEntry(bytes: Uint8Array): { readonly header: EntryHeader; readonly command: Command } {
   const reader = new ByteReader(bytes);
-  const { presence, ...fixed } = readHead(reader);
-  const header = presence === 0 ? fixed : { ...fixed, ...readOptional(reader, presence) };
+  const { groupId, machineVersion, clusterTimeMs, wallTimeMs, presence } = readHead(reader);
+  const actor = presence & ACTOR ? readActor(reader) : undefined;
+  const idempotency = presence & IDEMPOTENCY ? readIdempotency(reader) : undefined;
+  const trace = presence & TRACE ? reader.raw(TRACE_BYTES) : undefined;
+  const header = { groupId, machineVersion, clusterTimeMs, wallTimeMs, actor, idempotency, trace };
   const command = readCommand(reader);
   reader.end();
   return { header, command };
@@ -131,15 +134,4 @@ function writeOptional(writer: ByteWriter, header: EntryHeader): void {
       throw new CodecError(`Trace context has ${header.trace.length} bytes, wanted ${TRACE_BYTES}`);
     writer.raw(header.trace);
   }
-}
-
-function readOptional(reader: ByteReader, presence: number): Partial<EntryHeader> {
-  const actor = presence & ACTOR ? readActor(reader) : undefined;
-  const idempotency = presence & IDEMPOTENCY ? readIdempotency(reader) : undefined;
-  const trace = presence & TRACE ? reader.raw(TRACE_BYTES) : undefined;
-  return {
-    ...(actor === undefined ? {} : { actor }),
-    ...(idempotency === undefined ? {} : { idempotency }),
-    ...(trace === undefined ? {} : { trace }),
-  };
 }

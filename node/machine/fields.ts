@@ -67,8 +67,12 @@ export class FieldWriter {
     return this.u32(bytes.length).raw(bytes);
   }
 
+  /** Encoded in place: with auth on every entry has a text, and a buffer for each would cost more than its check. */
   string(value: string): this {
-    return this.bytes(textEncoder.encode(value));
+    const at = this.#grow(4 + 3 * value.length);
+    const { written } = textEncoder.encodeInto(value, this.#bytes.subarray(at + 4));
+    this.#length = at + 4 + written;
+    return this.patchU32(at, written);
   }
 
   /** Room for `length` bytes, to be filled by the caller at once. */

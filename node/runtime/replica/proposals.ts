@@ -36,7 +36,12 @@ export function dataOf(
   if (idempotency === undefined && trace === undefined && actor === undefined)
     return encodeEntry(header, command, memory);
   const traceBytes = trace === undefined ? undefined : encodeTrace(trace);
-  return encodeEntry({ ...header, actor, idempotency, trace: traceBytes }, command, memory);
+  const { groupId, machineVersion, clusterTimeMs, wallTimeMs } = header;
+  return encodeEntry(
+    { groupId, machineVersion, clusterTimeMs, wallTimeMs, actor, idempotency, trace: traceBytes },
+    command,
+    memory,
+  );
 }
 
 interface InLog {
