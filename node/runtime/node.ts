@@ -83,7 +83,10 @@ export class ConcordNode implements NodeApi {
   async raiseVersion(options: RequestOptions = {}): Promise<number> {
     if (this.#replica().machine.version < Machine.versionMax) {
       await this.#membership({ type: "raiseVersion", version: Machine.versionMax }, options);
-      await this.barrier(options);
+      await this.barrier(options).catch((cause: unknown) => {
+        const message = "The machine version is raised, but this member has not applied that yet";
+        throw new ConcordError("CONCORD_OUTCOME_UNKNOWN", message, { cause });
+      });
     }
     return this.#replica().machine.version;
   }

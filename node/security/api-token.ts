@@ -23,7 +23,7 @@ export function digestOf(text: string): TokenDigest | undefined {
   return id === undefined ? undefined : { id, hash: hash("sha256", text) };
 }
 
-/** The text with only the id of each token in it. */
+/** The text with only the id of each API token in it, and only the prefix of each login token. */
 export function withoutSecrets(text: string): string {
-  return text.replace(/(cnc_[0-9a-f]{12})_[0-9a-f]{64}/g, "$1");
+  return text.replace(/(cnc_[0-9a-f]{12})_[0-9a-f]{64}/g, "$1").replace(/cnl_[0-9a-f]{16}\.[\w.-]+/g, "cnl_");
 }

@@ -61,9 +61,10 @@ export class Contest {
    * @param signal - ends the wait; what was put is taken back, a place that was won by then too.
    * @throws ConcordError `CONCORD_LOCK_HELD` when the time was over, `CONCORD_LEASE_NOT_FOUND`, `CONCORD_CANCELLED`.
    */
-  async win(principal: Principal, request: ContestRequest, signal: AbortSignal): Promise<Place> {
-    if ("id" in request.lease) return this.#contend(principal, request, request.lease.id, signal);
-    const { reply } = await this.#lease.grant(principal, 0n, request.lease.ttlSeconds, { signal });
+  async win(caller: Principal, request: ContestRequest, signal: AbortSignal): Promise<Place> {
+    if ("id" in request.lease) return this.#contend(caller, request, request.lease.id, signal);
+    const { reply } = await this.#lease.grant(caller, 0n, request.lease.ttlSeconds, { signal });
+    const principal: Principal = { ...caller, isCounted: true };
     const renewal = setInterval(() => {
       // A renewal that fails is made up for by the next one, or the lease ends and with it the wait.
       this.#lease.renew(principal, reply.id).catch(() => undefined);
@@ -82,9 +83,11 @@ export class Contest {
     }
   }
 
-  async #contend(principal: Principal, request: ContestRequest, leaseId: bigint, signal: AbortSignal): Promise<Place> {
+  async #contend(caller: Principal, request: ContestRequest, leaseId: bigint, signal: AbortSignal): Promise<Place> {
     const key = contenderKey(request.name, leaseId);
-    const { createRevision, firstRevision, isNew } = await this.#enter(principal, request, key, leaseId);
+    const { createRevision, firstRevision, isNew } = await this.#enter(caller, request, key, leaseId);
+    // A rate limit must not keep a request that fails from giving its place back.
+    const principal: Principal = { ...caller, isCounted: true };
     try {
       if (firstRevision !== createRevision) {
         await this.#wait(principal, request, createRevision, signal);

@@ -1,7 +1,12 @@
 import type { CertificateIdentity } from "../security/identity.ts";
 
 /** Who asks. What that is worth changes with the users of the cluster, so `Authority` works it out each time. */
-export type Principal = Connected & Presented & { readonly address?: string | undefined };
+export type Principal = Connected &
+  Presented & {
+    readonly address?: string | undefined;
+    /** For the later steps of one request: its first one has counted against the rate of its user. */
+    readonly isCounted?: true;
+  };
 
 /** What a request brings besides its connection. */
 export interface Presented {

@@ -293,6 +293,17 @@ test("one user does not get the outcome of another's write by its idempotency ke
   expect(await codeOf(first.kv.put((await issue({}, "root")).as, PUT, options))).toBe("CONCORD_IDEMPOTENCY_CONFLICT");
 });
 
+test("a lock is one request to a rate limit, so one that fails gives its place back", async () => {
+  const { first, put, ann, issue } = await cluster();
+  const { signal } = new AbortController();
+  await first.lock.acquire(ADMIN, { name: "a/l", lease: { ttlSeconds: 60 }, waitMs: 0 }, signal);
+  await first.lease.grant(ADMIN, 7n, 60);
+  await put({ ...ann(), requestsPerSecond: 1 });
+  const late = first.lock.acquire((await issue()).as, { name: "a/l", lease: { id: 7n }, waitMs: 0 }, signal);
+  expect(await codeOf(late)).toBe("CONCORD_LOCK_HELD");
+  expect((await first.lease.timeToLive(ADMIN, 7n, true)).reply.keys).toEqual([]);
+});
+
 test("observing refuses nothing, and lists what would be refused", async () => {
   const { first, issue, get } = await cluster("observe");
   for (const as of [NOBODY, NOBODY, (await issue()).as, (await issue({ roles: [] })).as])

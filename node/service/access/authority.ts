@@ -160,7 +160,8 @@ export class Authority {
   #admit(principal: Principal, verdict: Verdict): Identity {
     const { actor, user } = this.#require(principal, verdict);
     if (user === undefined) return verdict;
-    if (user.requestsPerSecond > 0 && this.mode === "on") this.#rates.count(user, performance.now());
+    if (user.requestsPerSecond > 0 && this.mode === "on" && !principal.isCounted)
+      this.#rates.count(user, performance.now());
     const token = actor?.kind === "token" ? this.access.get("token", actor.id) : undefined;
     if (token !== undefined) this.#uses.note(token, Date.now());
     return verdict;

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { hashPassword } from "../../security/password.ts";
 import { newUser } from "./changes.ts";
 import { FairQueue } from "./fair-queue.ts";
-import { type Attempt, PasswordChecks } from "./password-checks.ts";
+import { type Attempt, LOGIN_LIMITS, PasswordChecks } from "./password-checks.ts";
 import { RequestRates } from "./usage.ts";
 
 const RIGHT = { name: "ann", password: "caf\u00e9", hash: await hashPassword("cafe\u0301"), address: "::1" };
@@ -10,12 +10,13 @@ const PAUSED = "CONCORD_TOO_MANY_LOGINS";
 
 function checker() {
   const clock = { now: 0 };
-  const checks = new PasswordChecks(() => clock.now);
+  const queue = new FairQueue(LOGIN_LIMITS.running);
+  const checks = new PasswordChecks(() => clock.now, queue);
   const attempt = async (other: Partial<Attempt> = {}): Promise<boolean | string> =>
     checks.verify({ ...RIGHT, ...other }).catch((error: unknown) => (error as { code: string }).code);
   const guess = async (count: number, other: Partial<Attempt> = {}) =>
     Promise.all(Array.from({ length: count }, async (_, at) => attempt({ ...other, password: `guess ${at}` })));
-  return { clock, attempt, guess };
+  return { clock, queue, attempt, guess };
 }
 
 describe("passwords", () => {
@@ -37,6 +38,15 @@ describe("passwords", () => {
     expect(await attempt()).toBe(PAUSED);
     clock.now = 3000;
     expect(await attempt()).toBe(true);
+  });
+
+  test.each(["::1", "127.0.0.1"])("a full queue gives %s no free guesses at a remembered password", async (address) => {
+    const { queue, attempt, guess } = checker();
+    expect(await attempt()).toBe(true);
+    while (queue.waiting < LOGIN_LIMITS.waitingOfAddress)
+      void queue.run(address, async () => new Promise(() => undefined));
+    await guess(20, { address });
+    expect(await attempt({ address })).toBe(PAUSED);
   });
 
   test("strangers behind the same address do not lock out a client that has signed in", async () => {

@@ -43,10 +43,11 @@ export class PasswordChecks {
   /** By origin, which is a user and an address. */
   readonly #guesses = new BoundedMap<string, Guesses>(REMEMBERED_MAX);
   readonly #provenOrigins = new BoundedMap<string, true>(REMEMBERED_MAX);
-  readonly #queue = new FairQueue(LOGIN_LIMITS.running);
+  readonly #queue: FairQueue;
 
   /** @param now - monotonic ms */
-  constructor(now = (): number => performance.now()) {
+  constructor(now = (): number => performance.now(), queue = new FairQueue(LOGIN_LIMITS.running)) {
+    this.#queue = queue;
     this.#now = now;
   }
 
@@ -57,7 +58,8 @@ export class PasswordChecks {
         "CONCORD_INVALID_ARGUMENT",
         `The password is longer than ${LOGIN_LIMITS.passwordLength} characters`,
       );
-    return this.#inTurn(AUTHORISED, async () => hashPassword(password));
+    this.#requireRoom(AUTHORISED);
+    return this.#queue.run(AUTHORISED, async () => hashPassword(password));
   }
 
   /**
@@ -72,7 +74,11 @@ export class PasswordChecks {
     const origin = this.#digest(name, address);
     const secret = this.#digest(name, hash, password);
     const pauseMs = this.#pauseOf(origin);
-    if (pauseMs > 0 && !this.#provenOrigins.has(origin)) throw paused(pauseMs);
+    if (!this.#provenOrigins.has(origin)) {
+      if (pauseMs > 0) throw paused(pauseMs);
+      // Before the remembered passwords: whatever is compared with them must count as a guess.
+      this.#requireRoom(address);
+    }
     const isRight = (pauseMs === 0 && this.#right.has(secret)) || (await this.#check(origin, secret, attempt));
     if (!isRight && pauseMs > 0) throw paused(this.#pauseOf(origin));
     if (isRight) this.#provenOrigins.set(origin, true);
@@ -83,10 +89,11 @@ export class PasswordChecks {
   async #check(origin: string, secret: string, { password, hash, address }: Attempt): Promise<boolean> {
     const known = this.#underWay.get(secret);
     if (known !== undefined) return known;
-    const check = this.#inTurn(address, async () => verifyPassword(password, hash));
     const before = this.#guessesOf(origin);
     const counted = { count: before.count + 1, lastAt: this.#now() };
     this.#guesses.set(origin, counted);
+    this.#requireRoom(address);
+    const check = this.#queue.run(address, async () => verifyPassword(password, hash));
     this.#underWay.set(secret, check);
     if (!(await check.finally(() => this.#underWay.delete(secret)))) return false;
     this.#right.set(secret, true);
@@ -108,12 +115,10 @@ export class PasswordChecks {
     return Math.max(0, lastAt + Math.min(longestPauseMs, firstPauseMs * 2 ** (count - freeGuesses)) - this.#now());
   }
 
-  /** Throws at once, so that an attempt that finds no room is not counted as a guess. */
-  #inTurn<T>(lane: string, job: () => Promise<T>): Promise<T> {
+  #requireRoom(lane: string): void {
     const isFull = lane !== AUTHORISED && this.#queue.waiting >= LOGIN_LIMITS.waiting;
     if (isFull || this.#queue.waitingIn(lane) >= LOGIN_LIMITS.waitingOfAddress)
       throw new ConcordError("CONCORD_TOO_MANY_LOGINS", "Too many passwords are waiting to be checked");
-    return this.#queue.run(lane, job);
   }
 
   #digest(...parts: readonly string[]): string {
