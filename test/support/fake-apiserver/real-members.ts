@@ -26,6 +26,7 @@ export class RealMembers extends FakeMembers {
         `--name=${name}`,
         `--data-dir=${join(this.#directory, volumeUid)}`,
         "--start-mode=wait",
+        "--audit-sink=file",
         `--cluster-uid=${uid}`,
       ],
       `--listen-client-urls=https://${address}:${this.port}`,
