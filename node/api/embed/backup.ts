@@ -6,7 +6,11 @@ import type { SavedBackup } from "../../contract/saved-backup.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
 
 /** Saves all that this member has, as `concord snapshot save` does. */
-export async function saveBackup(node: Pick<NodeApi, "snapshot">, name: string, sealKeyFile?: string): Promise<SavedBackup> {
+export async function saveBackup(
+  node: Pick<NodeApi, "snapshot">,
+  name: string,
+  sealKeyFile?: string,
+): Promise<SavedBackup> {
   const sealing = sealKeyFile === undefined ? undefined : { file: await KeyFile.open(sealKeyFile) };
   const place = await placeOf(name, process.env, sealing);
   return saveSnapshot({ snapshot: () => Promise.resolve(node.snapshot()) }, async ({ clusterId }) => {
