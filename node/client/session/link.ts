@@ -22,6 +22,8 @@ export interface LinkOptions {
 }
 
 const BACKOFF_MS = 25;
+/** What a retry is given at least for its answer; of a short timeout, a fifth. */
+const ANSWER_MS = 250;
 /** Longest that a member works on a request. */
 const REQUEST_TIMEOUT_MAX_MS = 60_000;
 
@@ -60,6 +62,9 @@ export class SessionLink {
     for (let failures = 0; ; failures += 1) {
       if (failures > 0) await this.#pause(deadline, failures, attempts, last);
       const connection = await this.#connection(deadline, attempts, last);
+      // A retry that the deadline cuts off would turn a write that has certainly failed into one of unknown outcome.
+      while (last?.code === "CONCORD_NO_LEADER" && deadline.leftMs < Math.min(ANSWER_MS, timeoutMs / 5))
+        await this.#pause(deadline, 0, attempts, last);
       attempts.check(deadline);
       const sent = connection.request(request, () => {
         if (deadline.error !== undefined) return undefined;
