@@ -19,6 +19,7 @@ const WRITERS = 2;
 const REQUEST_TIMEOUT_MS = 60_000;
 /** Status of gRPC: there is no such lease. */
 const NOT_FOUND = 5;
+const UNAVAILABLE = 14;
 const RECOVERY_TIMEOUT_MS = 180_000;
 const END_TIMEOUT_MS = 180_000;
 const WRITES_BETWEEN = 50;
@@ -125,25 +126,45 @@ async function grantAll(cluster: ProcessCluster, ledger: LeaseLedger, ttls: read
   const client = new EtcdClient((await cluster.leader()).clientUrl);
   try {
     const granted = await Promise.all(
-      ttls.map(async (ttlSeconds) => {
-        const id = BigInt(randomInt(1, 2 ** 47));
-        const key = PREFIX + id.toString(16);
-        const grantSentMs = performance.now();
-        const lease = { id, key, ttlSeconds: await client.grantLease(id, ttlSeconds, REQUEST_TIMEOUT_MS), grantSentMs };
-        const known = ledger.add(lease);
-        try {
-          await client.txn([{ put: key, value: "", lease: id }], REQUEST_TIMEOUT_MS);
-        } catch (error) {
-          const isOver = performance.now() - grantSentMs >= lease.ttlSeconds * 1000;
-          if (!isOver || (error as { readonly code?: unknown }).code !== NOT_FOUND) throw error;
-          return undefined;
-        }
-        return known;
-      }),
+      ttls.map(async (ttlSeconds) =>
+        throughElections(async () => {
+          const id = BigInt(randomInt(1, 2 ** 47));
+          const key = PREFIX + id.toString(16);
+          const grantSentMs = performance.now();
+          const lease = {
+            id,
+            key,
+            ttlSeconds: await client.grantLease(id, ttlSeconds, REQUEST_TIMEOUT_MS),
+            grantSentMs,
+          };
+          const known = ledger.add(lease);
+          try {
+            await client.txn([{ put: key, value: "", lease: id }], REQUEST_TIMEOUT_MS);
+          } catch (error) {
+            const isOver = performance.now() - grantSentMs >= lease.ttlSeconds * 1000;
+            if (!isOver || (error as { readonly code?: unknown }).code !== NOT_FOUND) throw error;
+            return undefined;
+          }
+          return known;
+        }),
+      ),
     );
     return granted.filter((lease) => lease !== undefined);
   } finally {
     client.close();
+  }
+}
+
+/** A busy machine causes elections that no kill does. The attempt begins again, with another lease. */
+async function throughElections<T>(attempt: () => Promise<T>): Promise<T> {
+  const deadline = performance.now() + RECOVERY_TIMEOUT_MS;
+  for (;;) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if ((error as { readonly code?: unknown }).code !== UNAVAILABLE || performance.now() > deadline) throw error;
+      await delay(PAUSE_CUT_MS);
+    }
   }
 }
 
