@@ -215,7 +215,6 @@ export class Doors {
    * record that says so in sessions, `connection: close`. Resolves when they are gone, or after `graceMs`.
    */
   async drain(graceMs: number): Promise<void> {
-    const end = performance.now() + graceMs;
     this.leave();
     for (const port of this.#ports) port.stopListening();
     await Promise.all(this.#ports.map(async (port) => port.decided(DECIDE_MS)));
@@ -224,8 +223,9 @@ export class Doors {
     this.#sessions.drain();
     // Last, so that a client that restarts its watch already knows to use another member.
     this.#node.endWatches();
-    await until(() => this.#ports.every((port) => port.connectionCount === 0), Math.min(graceMs, FAREWELL_MS));
-    await until(() => !this.#isBusy(), end - performance.now());
+    const haveLeft = (): boolean => this.#ports.every((port) => port.connectionCount === 0);
+    const waitedMs = await until(haveLeft, Math.min(graceMs, FAREWELL_MS));
+    await until(() => !this.#isBusy(), graceMs - waitedMs);
   }
 
   /** Takes nothing new, lets what is under way finish for a moment, then cuts what is left. */

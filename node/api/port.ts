@@ -31,6 +31,7 @@ export interface PortOptions {
 
 /** For the handshake and, without TLS, the first bytes. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
+const HANDSHAKE_STEP_MS = 1_000;
 /** What every HTTP/2 connection begins with (RFC 9113, section 3.4); three bytes tell it from any HTTP/1.1 method here. */
 const PREFACE = Buffer.from("PRI");
 /** What every TLS connection begins with: a record of a handshake (RFC 8446, section 5.1). */
@@ -171,7 +172,12 @@ export class Port {
   /** The first bytes tell which protocol a connection speaks. */
   #accept(socket: Socket): void {
     this.#undecided.add(socket);
-    const giveUp = setTimeout(() => socket.destroy(), HANDSHAKE_TIMEOUT_MS);
+    // Counted in steps, so that a pause of the machine uses up only one.
+    let leftMs = HANDSHAKE_TIMEOUT_MS;
+    const giveUp = setInterval(() => {
+      leftMs -= HANDSHAKE_STEP_MS;
+      if (leftMs <= 0) socket.destroy();
+    }, HANDSHAKE_STEP_MS);
     giveUp.unref();
     let head = Buffer.alloc(0);
     const look = (): void => {
@@ -191,7 +197,7 @@ export class Port {
     };
     const stop = (): void => {
       this.#undecided.delete(socket);
-      clearTimeout(giveUp);
+      clearInterval(giveUp);
       socket.off("readable", look).off("end", abandon).off("close", stop);
     };
     socket.on("readable", look).once("end", abandon).once("close", stop);

@@ -4,6 +4,7 @@ import { ETCD_API_VERSION } from "../../api/etcd/version.ts";
 import { adviceFor } from "../../contract/advice.ts";
 import { cutText } from "../../text/cut-text.ts";
 import { ConcordError, exitStatus } from "../../contract/errors.ts";
+import { PatientTimeout } from "../../client/patient-timeout.ts";
 import { type Configuration, STOP_MAX_MS } from "../../config/configuration.ts";
 import { addConfigurationOptions, configurationFrom } from "../../config/load.ts";
 import { ConfigurationSource } from "../../config/source.ts";
@@ -138,11 +139,11 @@ function end(configuration: Configuration, logger: Logger, error: unknown): numb
 }
 
 async function within(ms: number, work: Promise<void>): Promise<boolean> {
-  let timer: NodeJS.Timeout | undefined;
+  let timer: PatientTimeout | undefined;
   const late = new Promise<boolean>((resolve) => {
-    timer = setTimeout(() => resolve(false), ms);
+    timer = new PatientTimeout(() => resolve(false), ms);
   });
   const done = await Promise.race([work.then(() => true), late]);
-  clearTimeout(timer);
+  timer?.clear();
   return done;
 }

@@ -1,0 +1,12 @@
+import { expect, test, vi } from "vitest";
+import { until } from "./until.ts";
+
+test("a pause of the machine does not use up the time that clients have to leave", async ({ onTestFinished }) => {
+  let looks = 0;
+  const now = vi.spyOn(performance, "now").mockReturnValue(0);
+  onTestFinished(() => now.mockRestore());
+  const waited = until(() => (looks += 1) === 4, 1_000);
+  now.mockReturnValue(10_000);
+  expect(await waited).toBeLessThan(1_000);
+  expect(looks).toBe(4);
+});
