@@ -18,6 +18,8 @@ export interface AuditEvent {
   readonly user?: string | undefined;
   /** The id of an API token, which is no secret. */
   readonly token?: string | undefined;
+  /** The subject by which a JWT has proved the user. */
+  readonly subject?: string | undefined;
   readonly certificate?: string | undefined;
   readonly from?: string | undefined;
   readonly keys?: readonly ShownRange[] | undefined;

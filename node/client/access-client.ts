@@ -22,6 +22,7 @@ import {
   type Verb,
 } from "../contract/access.ts";
 import { ConcordError } from "../contract/errors.ts";
+import { IssuerInfo, IssuerList, type IssuerRequest } from "../contract/issuers.ts";
 import { LIST_LIMIT_MAX } from "../contract/rest-limits.ts";
 import { change, type JsonCaller, post, put } from "./admin-call.ts";
 import type { Call, CallOptions } from "./http-connection.ts";
@@ -42,6 +43,7 @@ export interface AccessQuestion {
 
 const USERS = "/admin/v1/users";
 const ROLES = "/admin/v1/roles";
+const ISSUERS = "/admin/v1/issuers";
 const AUTH = "/admin/v1/auth";
 
 /** Users, roles, tokens, and whether auth is on: `AdminClient.access`. */
@@ -113,6 +115,28 @@ export class AccessClient {
 
   setAuth(request: AuthRequest, options?: CallOptions): Promise<AuthStatus> {
     return this.#json(AuthStatus, put(AUTH, request), change(options));
+  }
+
+  async issuers(options?: CallOptions): Promise<IssuerInfo[]> {
+    return (await this.#json(IssuerList, get(ISSUERS), options)).items;
+  }
+
+  issuer(name: string, options?: CallOptions): Promise<IssuerInfo> {
+    return this.#json(IssuerInfo, get(named(ISSUERS, name)), options);
+  }
+
+  /** Needs the role root. */
+  putIssuer(name: string, issuer: IssuerRequest, options?: ChangeOptions): Promise<IssuerInfo> {
+    return this.#json(IssuerInfo, conditional(put(named(ISSUERS, name), issuer), options), change(options));
+  }
+
+  /** Ends all of its JWTs. Users keep their subjects. */
+  deleteIssuer(name: string, options?: ChangeOptions): Promise<IssuerInfo> {
+    return this.#json(
+      IssuerInfo,
+      conditional({ method: "DELETE", path: named(ISSUERS, name) }, options),
+      change(options),
+    );
   }
 
   /** What this one member would have refused while auth was observed. */

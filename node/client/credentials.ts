@@ -65,7 +65,7 @@ export function readTokenFile(path: string): string {
     bytes = readFileSync(path);
   } catch (cause) {
     // The usual message would put a token that was mistaken for a path into somebody's log.
-    if (path.startsWith("cnc_"))
+    if (/^(cnc_|eyJ)/.test(path))
       throw new ConcordError("CONCORD_FILE_FAILED", "A token was given in place of the path of a token file");
     const reason = (cause as NodeJS.ErrnoException).code ?? "unknown reason";
     throw new ConcordError("CONCORD_FILE_FAILED", `${name} cannot be read (${reason})`, { cause });

@@ -1,4 +1,5 @@
 export type * from "../contract/access.ts";
+export type * from "../contract/issuers.ts";
 export * from "../contract/admin.ts";
 export * from "../contract/audit.ts";
 export { type ClientTls, clientTlsFromFiles } from "./client-tls.ts";

@@ -11,6 +11,7 @@ it.each<Actor>([
   MEMBER,
   login("member:ö:"),
   { kind: "token", id: "1f" },
+  { kind: "subject", user: "a:b", subject: "k8s:system:ö", issuerEpoch: 7 },
   { kind: "certificate", user: `\uFEFF${"n".repeat(70_000)}` },
 ])("a forwarded command keeps its actor: $kind [C53]", (actor) => {
   const proposal = { command: remove("a"), idempotency: named(1), actor };

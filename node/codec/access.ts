@@ -30,9 +30,10 @@ export function readObjects(reader: ByteReader): AccessObject[] {
   });
 }
 
-/** An actor is one text: its kind, a colon, and the rest. A login id contains no colon; a user's name may. */
+/** An actor is one text: its kind, a colon, and the rest. A login id contains no colon; a user's name may. A subject has further fields. */
 export function writeActor(writer: ByteWriter, actor: Actor): void {
   writer.string(`${actor.kind}:${restOf(actor)}`);
+  if (actor.kind === "subject") writer.string(actor.subject).u53(actor.issuerEpoch);
 }
 
 function restOf(actor: Actor): string {
@@ -40,6 +41,7 @@ function restOf(actor: Actor): string {
     case "member":
       return "";
     case "certificate":
+    case "subject":
       return actor.user;
     case "login":
       return `${actor.loginId}:${actor.user}`;
@@ -53,6 +55,7 @@ export function readActor(reader: ByteReader): Actor {
   const [kind, rest] = split(reader.string(reader.remaining));
   if (kind === "member" && rest === "") return MEMBER;
   if (kind === "certificate") return { kind, user: rest };
+  if (kind === "subject") return { kind, user: rest, subject: reader.string(), issuerEpoch: reader.u53() };
   if (kind === "token") return { kind, id: rest };
   if (kind !== "login") throw new CodecError("Actor is of an unknown kind");
   const [loginId, user] = split(rest);

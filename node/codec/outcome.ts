@@ -64,6 +64,7 @@ const REASONS: readonly RefusedReason[] = [
   "rootUserMissing",
   "rootRoleMissing",
   "rootRequired",
+  "subjectTaken",
 ];
 
 export function encodeOutcome(outcome: Outcome): Uint8Array {

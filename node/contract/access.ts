@@ -52,6 +52,9 @@ export type Caller = Static<typeof Caller>;
 
 export const UserRequest = request({
   roles: Names,
+  subjects: Type.Optional(
+    Type.Array(Type.String(), { description: "`<issuer>:<subject>`: JWTs with one of these prove this user" }),
+  ),
   password: Type.Optional(Type.Union([Password, Type.Null()], { description: "Absent: unchanged; null: none" })),
   disabled: Type.Optional(Type.Boolean({ default: false })),
   requestsPerSecond: Type.Optional(
@@ -62,6 +65,7 @@ export type UserRequest = Static<typeof UserRequest>;
 export const UserInfo = Type.Object({
   name: Type.String(),
   roles: Names,
+  subjects: Names,
   hasPassword: Type.Boolean(),
   disabled: Type.Boolean(),
   requestsPerSecond: Type.Integer(),

@@ -26,6 +26,8 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   CONCORD_AUTH_NOT_ENABLED: "go on without credentials, or turn auth on: concord auth enable",
   CONCORD_USER_NOT_FOUND: "see which users there are: concord user list",
   CONCORD_ROLE_NOT_FOUND: "see which roles there are: concord role list",
+  CONCORD_ISSUER_NOT_FOUND: "see which issuers there are: concord issuer list",
+  CONCORD_SUBJECT_TAKEN: "find that user (concord user list), then: concord user remove-subject",
   CONCORD_TOKEN_NOT_FOUND: "see which tokens there are: concord token list",
   CONCORD_ROLE_NOT_GRANTED: "see which roles the user has: concord user get",
   CONCORD_PERMISSION_NOT_GRANTED: "see what the role allows: concord role get",

@@ -259,6 +259,7 @@ export type RefusedReason =
   | "accessChanged"
   | "accessMalformed"
   | "accessFull"
+  | "subjectTaken"
   | "userNotFound"
   | "roleNotFound"
   /** Auth cannot be enabled without them. */

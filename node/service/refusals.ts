@@ -37,6 +37,7 @@ const CODE_OF_REASON: Readonly<Record<RefusedReason, ErrorCode>> = {
   beyondOwnRights: "CONCORD_PERMISSION_DENIED",
   accessChanged: "CONCORD_ACCESS_CHANGED",
   accessMalformed: "CONCORD_INVALID_ARGUMENT",
+  subjectTaken: "CONCORD_SUBJECT_TAKEN",
   accessFull: "CONCORD_ACCESS_FULL",
   userNotFound: "CONCORD_USER_NOT_FOUND",
   roleNotFound: "CONCORD_ROLE_NOT_FOUND",

@@ -138,6 +138,7 @@ describe("REST", () => {
     expect(json).toEqual({
       name: "ann",
       roles: [],
+      subjects: [],
       hasPassword: true,
       disabled: false,
       requestsPerSecond: 0,

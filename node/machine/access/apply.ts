@@ -41,7 +41,11 @@ export function applyAccess(
 /** Applies all of a change, or nothing. @returns why it was refused, or undefined. */
 export function applyChange(table: AccessTable, change: AccessChange): RefusedReason | undefined {
   const after = stateAfter(table, change);
-  const refused = missingReference(change, after) ?? lockout(table, change, after) ?? excess(table, change);
+  const refused =
+    missingReference(change, after) ??
+    sharedSubject(table, change, after) ??
+    lockout(table, change, after) ??
+    excess(table, change);
   if (refused !== undefined) return refused;
   table.epoch += 1;
   if (!onlyEnables(change)) table.authRevision += 1;
@@ -74,6 +78,17 @@ function missingReference({ puts }: AccessChange, after: Lookup): RefusedReason 
     if (object.kind === "user" && object.roles.some((role) => role !== ROOT && after("role", role) === undefined))
       return "roleNotFound";
   }
+  return undefined;
+}
+
+function sharedSubject(table: AccessTable, { puts }: AccessChange, after: Lookup): RefusedReason | undefined {
+  const claimed = new Map<string, string>();
+  for (const { name, subjects } of puts.filter((object) => object.kind === "user"))
+    for (const subject of subjects) {
+      const holder = claimed.get(subject) ?? table.holderOf(subject) ?? name;
+      if (holder !== name && after("user", holder)?.subjects.includes(subject) === true) return "subjectTaken";
+      claimed.set(subject, name);
+    }
   return undefined;
 }
 

@@ -38,13 +38,14 @@ function rolesBehind(table: AccessTable, object: AccessObject): readonly RoleRig
     case "token":
       return table.rightsOfRoles(table.get("user", object.user)?.roles ?? []).roles;
     case "setting":
+    case "issuer":
       return [ROOT_RIGHTS];
   }
 }
 
 /**
  * People who signed in with their password may change it, and manage their tokens. A token may only revoke itself, and a
- * certificate nothing: a credential that could create others would survive its own revocation.
+ * certificate or a JWT nothing: a credential that could create others would survive its own revocation.
  */
 function isSelfService(actor: Actor, old: AccessObject | undefined, next: AccessObject | undefined): boolean {
   if (actor.kind === "token") return old?.kind === "token" && old.name === actor.id && next === undefined;
@@ -58,7 +59,11 @@ function haveSameRights(a: User, b: User): boolean {
   return (
     a.disabled === b.disabled &&
     a.requestsPerSecond === b.requestsPerSecond &&
-    a.roles.length === b.roles.length &&
-    a.roles.every((role, place) => role === b.roles[place])
+    areSame(a.roles, b.roles) &&
+    areSame(a.subjects, b.subjects)
   );
+}
+
+function areSame(a: readonly string[], b: readonly string[]): boolean {
+  return a.length === b.length && a.every((each, place) => each === b[place]);
 }

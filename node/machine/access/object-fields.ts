@@ -3,7 +3,7 @@ import { type FieldReader, FieldWriter } from "../fields.ts";
 import { type AccessObject, CAPABILITIES, type Kind, type LoginKeys, type Token, VERBS } from "./objects.ts";
 
 /** The place in this list is stored: append only. */
-export const KINDS: readonly Kind[] = ["role", "user", "token", "setting", "loginKeys"];
+export const KINDS: readonly Kind[] = ["role", "user", "token", "setting", "loginKeys", "issuer"];
 
 export function writeObject(writer: FieldWriter, object: AccessObject | LoginKeys): void {
   writer.u8(KINDS.indexOf(object.kind)).string(object.name);
@@ -15,6 +15,7 @@ export function writeObject(writer: FieldWriter, object: AccessObject | LoginKey
       return;
     case "user":
       writeNames(writer, object.roles);
+      writeNames(writer, object.subjects);
       writer.string(object.passwordHash).string(object.loginId);
       writer.u8(Number(object.disabled)).u32(object.requestsPerSecond);
       return;
@@ -26,6 +27,9 @@ export function writeObject(writer: FieldWriter, object: AccessObject | LoginKey
       return;
     case "setting":
       writer.string(object.value);
+      return;
+    case "issuer":
+      writer.string(object.definition);
       return;
     case "loginKeys":
       writeNames(writer, object.keys);
@@ -52,6 +56,7 @@ export function readObject(reader: FieldReader): AccessObject | LoginKeys {
         kind,
         name,
         roles: readNames(reader),
+        subjects: readNames(reader),
         passwordHash: reader.string(),
         loginId: reader.string(),
         disabled: readBoolean(reader),
@@ -61,6 +66,8 @@ export function readObject(reader: FieldReader): AccessObject | LoginKeys {
       return readToken(reader, name);
     case "setting":
       return { kind, name, value: reader.string() };
+    case "issuer":
+      return { kind, name, definition: reader.string() };
     case "loginKeys":
       return { kind, name, keys: readNames(reader) };
   }

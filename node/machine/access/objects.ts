@@ -35,6 +35,8 @@ export interface User {
   readonly kind: "user";
   readonly name: string;
   readonly roles: readonly string[];
+  /** `<issuer>:<subject>`: a JWT with one of these proves this user. No two users share one. */
+  readonly subjects: readonly string[];
   /** In the PHC string format; empty for a user without a password. */
   readonly passwordHash: string;
   /** Random, and part of every login token of this user. Replacing it ends them all. */
@@ -70,6 +72,14 @@ export interface Setting {
   readonly value: string;
 }
 
+/** Somebody whose JWTs are accepted. */
+export interface Issuer {
+  readonly kind: "issuer";
+  readonly name: string;
+  /** JSON that only doors read, so that a new algorithm needs no new machine version. */
+  readonly definition: string;
+}
+
 /** The public keys with which login tokens of a member are verified, the newest first. */
 export interface LoginKeys {
   readonly kind: "loginKeys";
@@ -79,7 +89,7 @@ export interface LoginKeys {
 }
 
 /** What administrators change. */
-export type AccessObject = Role | User | Token | Setting;
+export type AccessObject = Role | User | Token | Setting | Issuer;
 
 /** `epoch`: of the change that made it what it is. */
 export type Stored<T = AccessObject | LoginKeys> = T & { readonly epoch: number };
@@ -104,6 +114,13 @@ export type Actor =
   | { readonly kind: "member" }
   | { readonly kind: "certificate"; readonly user: string }
   | { readonly kind: "login"; readonly user: string; readonly loginId: string }
+  /** `issuerEpoch`: of the issuer whose key has verified the JWT. */
+  | { readonly kind: "subject"; readonly user: string; readonly subject: string; readonly issuerEpoch: number }
   | { readonly kind: "token"; readonly id: string };
+
+/** The name of the issuer in one of `User.subjects`. */
+export function issuerOf(subject: string): string {
+  return subject.slice(0, subject.indexOf(":"));
+}
 
 export const MEMBER: Actor = { kind: "member" };

@@ -4,15 +4,18 @@ import { sizeOf } from "./object-fields.ts";
 import { type AccessChange, type AccessObject, AUTH_MODES, AUTH_SETTING, type Permission } from "./objects.ts";
 
 export const ACCESS_LIMITS = {
-  objects: { user: 100_000, role: 10_000, token: 100_000, setting: 1_000 },
+  objects: { user: 100_000, role: 10_000, token: 100_000, setting: 1_000, issuer: 32 },
   permissionsOfRole: 1_000,
   rolesOfUser: 100,
+  subjectsOfUser: 100,
+  subjectLength: 1_024,
   /** Users create their own tokens. These two keep one of them from using up the room of all. */
   tokensOfUser: 100,
   bytesOfToken: 8 * 1024,
   requestsPerSecond: 1_000_000_000,
   /** Characters of a name or a description. */
   textLength: 256,
+  /** Characters of a setting, and of the definition of an issuer. */
   settingLength: 16_384,
   objectsOfChange: 1_000,
   bytesOfChange: 1024 * 1024,
@@ -20,6 +23,8 @@ export const ACCESS_LIMITS = {
 } as const;
 
 const LOGIN_ID = /^[\w-]{1,32}$/;
+const ISSUER_NAME = /^[\w.-]+$/;
+const SUBJECT = /^[\w.-]+:./;
 /** Terminals act on control characters. Half surrogates and a byte order mark do not survive being written and read. */
 const NOT_PLAIN = /[\p{Cc}\p{Cs}\uFEFF]/u;
 
@@ -52,6 +57,8 @@ function flawOfObject(object: AccessObject): string | undefined {
       return (
         tooMany("requests per second", object.requestsPerSecond, ACCESS_LIMITS.requestsPerSecond) ??
         flawOfRoles(object.roles) ??
+        tooMany("subjects", object.subjects.length, ACCESS_LIMITS.subjectsOfUser) ??
+        firstOf(object.subjects, flawOfSubject) ??
         flawOfText("hash", object.passwordHash)
       );
     case "token":
@@ -63,6 +70,9 @@ function flawOfObject(object: AccessObject): string | undefined {
         flawOfText("description", object.description) ??
         tooMany("bytes in a token", sizeOf(object), ACCESS_LIMITS.bytesOfToken)
       );
+    case "issuer":
+      if (!ISSUER_NAME.test(object.name)) return "The name of an issuer has only letters, digits and . _ -";
+      return flawOfText("definition of an issuer", object.definition, ACCESS_LIMITS.settingLength);
     case "setting":
       if (object.name === AUTH_SETTING && !AUTH_MODES.some((mode) => mode === object.value))
         return `Auth is one of ${AUTH_MODES.join(", ")}`;
@@ -80,6 +90,11 @@ export function flawOfPermission(permission: Permission): string | undefined {
 
 function flawOfRoles(roles: readonly string[]): string | undefined {
   return tooMany("roles", roles.length, ACCESS_LIMITS.rolesOfUser) ?? firstOf(roles, flawOfName);
+}
+
+function flawOfSubject(subject: string): string | undefined {
+  if (!SUBJECT.test(subject)) return "A subject has the form <name of the issuer>:<subject>";
+  return flawOfText("subject", subject, ACCESS_LIMITS.subjectLength);
 }
 
 function flawOfName(name: string): string | undefined {

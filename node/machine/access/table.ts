@@ -4,6 +4,7 @@ import {
   AUTH_MODES,
   AUTH_SETTING,
   type AuthMode,
+  issuerOf,
   type Kind,
   ROOT,
   type Stored,
@@ -33,7 +34,17 @@ export const NO_ACCESS: AccessMeta = { epoch: 0, authRevision: 1, objects: 0 };
 export type AccessView = Readonly<
   Pick<
     AccessTable,
-    "mode" | "epoch" | "authRevision" | "writes" | "get" | "all" | "count" | "tokensOf" | "userOf" | "rightsOf"
+    | "mode"
+    | "epoch"
+    | "authRevision"
+    | "writes"
+    | "get"
+    | "all"
+    | "count"
+    | "tokensOf"
+    | "holderOf"
+    | "userOf"
+    | "rightsOf"
   >
 >;
 
@@ -51,10 +62,12 @@ export class AccessTable {
     token: new Map(),
     setting: new Map(),
     loginKeys: new Map(),
+    issuer: new Map(),
   };
   readonly #buckets = new Map<number, { readonly stamp: number; readonly objects: Set<Stored> }>();
   readonly #roleRights = new Map<string, RoleRights>();
   readonly #tokens = new Map<string, readonly StoredOf<"token">[]>();
+  readonly #holders = new Map<string, string>();
   #mode: AuthMode = "off";
   #writes = 0;
   #bytes = 0;
@@ -95,12 +108,21 @@ export class AccessTable {
     return this.#tokens.get(user) ?? [];
   }
 
+  /** The name of the user that has this subject. */
+  holderOf(subject: string): string | undefined {
+    return this.#holders.get(subject);
+  }
+
   /** Undefined if the user or its credential is gone, disabled, or expired by `nowMs` (unix). */
   userOf(actor: Actor, nowMs: number): StoredOf<"user"> | undefined {
     if (actor.kind === "member") return undefined;
     const name = actor.kind === "token" ? this.#ownerOf(actor.id, nowMs) : actor.user;
     const user = name === undefined ? undefined : this.get("user", name);
     if (user === undefined || user.disabled) return undefined;
+    if (actor.kind === "subject") {
+      const hasSameKeys = this.get("issuer", issuerOf(actor.subject))?.epoch === actor.issuerEpoch;
+      return hasSameKeys && this.holderOf(actor.subject) === name ? user : undefined;
+    }
     return actor.kind === "login" && actor.loginId !== user.loginId ? undefined : user;
   }
 
@@ -167,6 +189,7 @@ export class AccessTable {
     this.#objects[object.kind].set(object.name, object);
     this.#bytes += sizeOf(object);
     if (object.kind === "role") this.#roleRights.set(object.name, rightsOfRole(object));
+    if (object.kind === "user") for (const subject of object.subjects) this.#holders.set(subject, object.name);
     if (object.kind === "token") this.#tokens.set(object.user, [...this.tokensOf(object.user), object]);
     if (object.kind === "setting" && object.name === AUTH_SETTING)
       this.#mode = AUTH_MODES.find((mode) => mode === object.value) ?? "on";
@@ -177,6 +200,9 @@ export class AccessTable {
     this.#bytes -= sizeOf(object);
     if (object.kind === "role") this.#roleRights.delete(object.name);
     if (object.kind === "setting" && object.name === AUTH_SETTING) this.#mode = "off";
+    // A change that moves a subject may have put its new user first.
+    if (object.kind === "user")
+      for (const subject of object.subjects) if (this.holderOf(subject) === object.name) this.#holders.delete(subject);
     if (object.kind !== "token") return;
     const others = this.tokensOf(object.user).filter((token) => token !== object);
     if (others.length > 0) this.#tokens.set(object.user, others);

@@ -143,7 +143,11 @@ export class Authority {
     const rights = actor === undefined ? undefined : access.rightsOf(actor, nowMs);
     const refuses = access.mode === "on";
     if (actor === undefined || rights === undefined)
-      return { ...ALLOWED, refusal: refuses ? unproven(principal) : undefined, missing: accesses[0] };
+      return {
+        ...ALLOWED,
+        refusal: refuses ? unproven(principal, this.credentials.flawOf(principal, access)) : undefined,
+        missing: accesses[0],
+      };
     const user = access.userOf(actor, nowMs);
     const missing = accesses.find((each) => !state.permits(rights, each));
     const refusal = refuses && missing !== undefined ? lacking(user?.name ?? "", missing) : undefined;

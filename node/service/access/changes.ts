@@ -20,6 +20,7 @@ const NOT_FOUND = {
   user: "CONCORD_USER_NOT_FOUND",
   role: "CONCORD_ROLE_NOT_FOUND",
   token: "CONCORD_TOKEN_NOT_FOUND",
+  issuer: "CONCORD_ISSUER_NOT_FOUND",
 } as const;
 
 export function putting(...puts: readonly AccessObject[]): AccessChange {
@@ -43,7 +44,16 @@ export function authSetting(mode: AuthMode): Setting {
 
 /** Without a password. */
 export function newUser(name: string, roles: readonly string[] = []): User {
-  return loggedOut({ kind: "user", name, roles, passwordHash: "", loginId: "", disabled: false, requestsPerSecond: 0 });
+  return loggedOut({
+    kind: "user",
+    name,
+    roles,
+    subjects: [],
+    passwordHash: "",
+    loginId: "",
+    disabled: false,
+    requestsPerSecond: 0,
+  });
 }
 
 /** The same user, without the logins that it has now. */

@@ -6,6 +6,7 @@ import { type LoginClaims, LoginSigner, readLoginToken } from "../../security/lo
 import type { Principal } from "../principal.ts";
 import { BoundedMap } from "./bounded-map.ts";
 import { userOfCertificate } from "./certificates.ts";
+import { Issuers } from "./issuers.ts";
 import { limitedRoleOf } from "./without-users.ts";
 
 const LOGIN_MS = 12 * 3_600_000;
@@ -16,6 +17,7 @@ export class Credentials {
   readonly #node: NodeApi;
   /** Saves the hash or the signature check. Whether a token is still valid is looked up for every request. */
   readonly #verified = new BoundedMap<string, TokenDigest | LoginClaims>(VERIFIED_MAX);
+  readonly #issuers = new Issuers();
   /** Made at the first login: most members never see one. */
   #signer: LoginSigner | undefined;
   #publishing: Promise<unknown> | undefined;
@@ -36,7 +38,7 @@ export class Credentials {
   actorOfToken(text: string, access: AccessView, sinceMs: number): Actor | undefined {
     const known = this.#verified.get(text);
     const proof = known ?? digestOf(text) ?? readLoginToken(text, (signer) => this.#trusts(signer, access));
-    if (proof === undefined) return undefined;
+    if (proof === undefined) return this.#byJwt(text, access).actor;
     // Comparing hashes needs no constant time: a part of the hash tells nothing about the secret.
     const holds =
       "hash" in proof
@@ -47,6 +49,17 @@ export class Credentials {
     return "hash" in proof
       ? { kind: "token", id: proof.id }
       : { kind: "login", user: proof.user, loginId: proof.loginId };
+  }
+
+  /** When requests that are open end with their token, unix ms; 0 = never. */
+  expiryOf(actor: Actor | undefined, token: string, access: AccessView): number {
+    if (actor?.kind === "subject") return this.#byJwt(token, access).expiresMs ?? Date.now();
+    return actor?.kind === "token" ? (access.get("token", actor.id)?.expiresMs ?? 0) : 0;
+  }
+
+  /** Why a JWT proves nobody. Only the owner of a valid signature is told. */
+  flawOf({ token }: Principal, access: AccessView): string | undefined {
+    return token === undefined ? undefined : this.#byJwt(token, access).flaw;
   }
 
   /** Signing in needs no majority. Without one the token is valid at this member only, until a later login publishes the key. */
@@ -62,6 +75,10 @@ export class Credentials {
     }
     const expiresMs = Date.now() + LOGIN_MS;
     return { token: signer.sign({ member, user, loginId, expiresMs }), expiresMs };
+  }
+
+  #byJwt(text: string, access: AccessView): { actor?: Actor; expiresMs?: number; flaw?: string } {
+    return this.#issuers.prove(text, access, Date.now()) ?? {};
   }
 
   #trusts({ member, publicKey }: Pick<LoginClaims, "member" | "publicKey">, access: AccessView): boolean {

@@ -7,9 +7,8 @@ import type { Principal } from "../principal.ts";
 const KEY_BYTES_SHOWN = 64;
 
 /** The principal proves no user. */
-export function unproven(principal: Principal): ConcordError {
-  if (principal.token !== undefined)
-    return new ConcordError("CONCORD_TOKEN_INVALID", "The token is unknown, expired or revoked");
+export function unproven(principal: Principal, flaw = "The token is unknown, expired or revoked"): ConcordError {
+  if (principal.token !== undefined) return new ConcordError("CONCORD_TOKEN_INVALID", flaw);
   if (principal.kind === "anonymous")
     return new ConcordError("CONCORD_CREDENTIALS_MISSING", "Auth is on, and the request has no token or certificate");
   return denied(principal.name, "is the name in the client certificate, but no user that is enabled");

@@ -71,7 +71,7 @@ function checker(authority: Authority, principal: Principal, accesses: readonly 
     if (access === seen && access.writes === writes && (expiresMs === 0 || Date.now() < expiresMs)) return;
     try {
       const { actor } = authority.recheck(principal, accesses);
-      expiresMs = actor?.kind === "token" ? (access.get("token", actor.id)?.expiresMs ?? 0) : 0;
+      expiresMs = authority.credentials.expiryOf(actor, principal.token ?? "", access);
     } catch (error) {
       if (isAuthRefusal(error)) refusal = error;
       throw error;

@@ -24,7 +24,7 @@ export class LoginService {
   }
 
   /**
-   * An API token is accepted as the password of its user, and comes back as it is, so its roles and expiry still apply.
+   * An API token or a JWT is accepted as the password of its user, and comes back as it is, so its roles and expiry still apply.
    *
    * @throws ConcordError `CONCORD_LOGIN_FAILED`, the same for a wrong name and a wrong password; `CONCORD_TOO_MANY_LOGINS`;
    *   `CONCORD_AUTH_NOT_ENABLED` while auth is off, and in place of both while it is observed: clients then go on without a token.
@@ -65,8 +65,9 @@ export class LoginService {
   #byToken(name: string, token: string): Login | undefined {
     const { access, credentials } = this.#authority;
     const actor = credentials.actorOfToken(token, access, Date.now());
-    if (actor?.kind !== "token" || access.userOf(actor, Date.now())?.name !== name) return undefined;
-    return { token, expiresMs: access.get("token", actor.id)?.expiresMs ?? 0 };
+    if (actor === undefined || actor.kind === "login" || access.userOf(actor, Date.now())?.name !== name)
+      return undefined;
+    return { token, expiresMs: credentials.expiryOf(actor, token, access) };
   }
 
   async #byPassword(

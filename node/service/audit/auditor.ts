@@ -148,12 +148,17 @@ export class Auditor {
     };
   }
 
-  #who(principal: Principal): Pick<AuditEvent, "user" | "token" | "certificate" | "from" | "trace"> {
+  #who(principal: Principal): Pick<AuditEvent, "user" | "token" | "subject" | "certificate" | "from" | "trace"> {
     const { access, credentials } = this.#authority;
     const nowMs = Date.now();
     const actor = credentials.actorOf(principal, access, nowMs);
     const user = actor && access.userOf(actor, nowMs)?.name;
-    return { user, token: actor?.kind === "token" ? actor.id : undefined, ...connectionOf(principal) };
+    return {
+      user,
+      token: actor?.kind === "token" ? actor.id : undefined,
+      subject: actor?.kind === "subject" ? actor.subject : undefined,
+      ...connectionOf(principal),
+    };
   }
 
   /** Listens beside the caller, who gets the same promise: answers keep their order whether or not they are recorded. */

@@ -6,6 +6,7 @@ import { type AccessChange, type AccessObject, AUTH_SETTING } from "../../machin
 import type { AccessView } from "../../machine/access/table.ts";
 import type { Command, KeyRange } from "../../machine/commands.ts";
 import { isSingleKey } from "../../machine/key-range.ts";
+import { definitionOf } from "../access/issuers.ts";
 
 /** In each list of a line. The largest bulk request fits. */
 const KEYS_MAX = 1_000;
@@ -58,11 +59,11 @@ export function changeTarget({ puts, deletes }: AccessChange, before: AccessView
 function fieldsOf(object: AccessObject, before: AccessView, form: KeyForm): object {
   switch (object.kind) {
     case "user": {
-      const { name, roles, disabled, requestsPerSecond, passwordHash, loginId } = object;
+      const { name, roles, subjects, disabled, requestsPerSecond, passwordHash, loginId } = object;
       const old = before.get("user", name);
       const passwordChanged = passwordHash !== (old?.passwordHash ?? "");
       const loggedOut = old !== undefined && old.loginId !== loginId;
-      return { roles, disabled, requestsPerSecond, passwordChanged, loggedOut };
+      return { roles, subjects, disabled, requestsPerSecond, passwordChanged, loggedOut };
     }
     case "role": {
       const permissions = object.permissions.map((each) => ({ verbs: each.verbs, keys: shownRange(each, form) }));
@@ -70,6 +71,10 @@ function fieldsOf(object: AccessObject, before: AccessView, form: KeyForm): obje
     }
     case "token":
       return { user: object.user, roles: object.roles, expiresMs: object.expiresMs };
+    case "issuer": {
+      const { keys, ...rules } = definitionOf(object);
+      return { ...rules, keys: keys.map(({ kid }) => kid ?? "") };
+    }
     case "setting":
       return object.name === AUTH_SETTING ? { value: object.value } : {};
   }

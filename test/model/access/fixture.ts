@@ -39,6 +39,7 @@ export function user(name: string, roles: readonly string[] = [], more: Partial<
     name,
     roles,
     passwordHash: "",
+    subjects: [],
     loginId: "first",
     disabled: false,
     requestsPerSecond: 0,

@@ -111,6 +111,8 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_ROLE_NOT_GRANTED: "",
       CONCORD_PERMISSION_NOT_GIVEN: "",
       CONCORD_PERMISSION_NOT_GRANTED: "",
+      CONCORD_ISSUER_NOT_FOUND: "",
+      CONCORD_SUBJECT_TAKEN: "The subject of a JWT proves one user.",
       CONCORD_TOKEN_NOT_FOUND: "",
       CONCORD_ROOT_USER_MISSING: "",
       CONCORD_ROOT_ROLE_MISSING: "",

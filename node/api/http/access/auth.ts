@@ -23,6 +23,7 @@ import { queriedRange, RANGE_QUERY } from "../range-query.ts";
 import { CHANGE_TIMEOUT, nameQuery, PROBLEMS_OF_CHANGES, timeText } from "./objects.ts";
 import { ROLE_ENDPOINTS } from "./roles.ts";
 import { TOKEN_ENDPOINTS } from "./tokens.ts";
+import { ISSUER_ENDPOINTS } from "./issuers.ts";
 import { orSelf, USER_ENDPOINTS } from "./users.ts";
 
 const status = endpoint({
@@ -109,7 +110,16 @@ const can = endpoint({
 export const ACCESS: EndpointGroup = {
   name: "access",
   description: "Users, roles and API tokens. Requires the capability `access`, and every right that a change concerns",
-  endpoints: [...USER_ENDPOINTS, ...ROLE_ENDPOINTS, ...TOKEN_ENDPOINTS, status, set, observations, can],
+  endpoints: [
+    ...USER_ENDPOINTS,
+    ...ROLE_ENDPOINTS,
+    ...TOKEN_ENDPOINTS,
+    ...ISSUER_ENDPOINTS,
+    status,
+    set,
+    observations,
+    can,
+  ],
 };
 
 const LOCKOUT =

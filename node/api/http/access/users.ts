@@ -58,14 +58,21 @@ const put = endpoint({
   headers: ["If-Match", "If-None-Match"],
   body: secretBody(UserRequest),
   answers: [json("The user", UserInfo, ["ETag"])],
-  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ROLE_NOT_FOUND", "CONCORD_ROOT_REQUIRED", "CONCORD_TOO_MANY_LOGINS"],
+  problems: [
+    ...PROBLEMS_OF_CHANGES,
+    "CONCORD_ROLE_NOT_FOUND",
+    "CONCORD_SUBJECT_TAKEN",
+    "CONCORD_ROOT_REQUIRED",
+    "CONCORD_TOO_MANY_LOGINS",
+  ],
   async handle(exchange, { path, body }) {
     const name = nameOf(path.name);
-    const { roles, password, disabled = false, requestsPerSecond = 0 } = await body();
+    const { roles, subjects = [], password, disabled = false, requestsPerSecond = 0 } = await body();
     const passwordHash =
       typeof password === "string" ? await exchange.services.access.hashPassword(exchange.principal(), password) : "";
     const given = {
       roles: [...new Set(roles)].sort(),
+      subjects: [...new Set(subjects)].sort(),
       disabled,
       requestsPerSecond,
       ...(password === undefined ? {} : { passwordHash }),
@@ -128,6 +135,22 @@ export function orSelf(name: string): AccessOptions {
   return { isOwn: (self) => self?.name === name };
 }
 
-function userInfo({ name, roles, passwordHash, disabled, requestsPerSecond, epoch }: StoredOf<"user">): UserInfo {
-  return { name, roles: [...roles], hasPassword: passwordHash !== "", disabled, requestsPerSecond, epoch };
+function userInfo({
+  name,
+  roles,
+  subjects,
+  passwordHash,
+  disabled,
+  requestsPerSecond,
+  epoch,
+}: StoredOf<"user">): UserInfo {
+  return {
+    name,
+    roles: [...roles],
+    subjects: [...subjects],
+    hasPassword: passwordHash !== "",
+    disabled,
+    requestsPerSecond,
+    epoch,
+  };
 }

@@ -1,0 +1,92 @@
+import { IssuerInfo, IssuerList, IssuerRequest } from "../../../contract/issuers.ts";
+import type { StoredOf } from "../../../machine/access/objects.ts";
+import { deleting, existing, putting } from "../../../service/access/changes.ts";
+import { definitionOf, newIssuer } from "../../../service/access/issuers.ts";
+import { type Endpoint, endpoint, json, PROBLEMS_OF_CLUSTER, secretBody } from "../endpoint.ts";
+import {
+  asStored,
+  changed,
+  checkConditions,
+  NAME_PARAMETER,
+  nameOf,
+  PROBLEMS_OF_CHANGES,
+  sendObject,
+} from "./objects.ts";
+
+const AT_NAME = { path: "/admin/v1/issuers/{name}", parameters: { name: NAME_PARAMETER } } as const;
+
+const list = endpoint({
+  id: "listIssuers",
+  method: "GET",
+  path: "/admin/v1/issuers",
+  summary: "Lists the issuers of JWTs by name",
+  answers: [json("All issuers", IssuerList)],
+  problems: PROBLEMS_OF_CLUSTER,
+  async handle(exchange) {
+    const issuers = await exchange.services.access.read(exchange.principal(), (access) => access.all("issuer"));
+    exchange.send({ items: issuers.sort((a, b) => (a.name < b.name ? -1 : 1)).map(issuerInfo) });
+  },
+});
+
+const get = endpoint({
+  id: "getIssuer",
+  method: "GET",
+  ...AT_NAME,
+  summary: "Returns an issuer of JWTs",
+  answers: [json("The issuer", IssuerInfo, ["ETag"])],
+  problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_ISSUER_NOT_FOUND"],
+  async handle(exchange, { path }) {
+    const name = nameOf(path.name);
+    const issuer = await exchange.services.access.read(exchange.principal(), (access) =>
+      existing(access, "issuer", name),
+    );
+    sendObject(exchange, issuerInfo(issuer));
+  },
+});
+
+const put = endpoint({
+  id: "putIssuer",
+  method: "PUT",
+  ...AT_NAME,
+  summary: "Creates or replaces an issuer of JWTs",
+  description: "Needs the role root: whoever chooses the keys can act as every user that has a subject of this issuer.",
+  headers: ["If-Match", "If-None-Match"],
+  // Somebody may send a private key by mistake.
+  body: secretBody(IssuerRequest),
+  answers: [json("The issuer", IssuerInfo, ["ETag"])],
+  problems: PROBLEMS_OF_CHANGES,
+  async handle(exchange, { path, body }) {
+    const name = nameOf(path.name);
+    const request = await body();
+    const stored = await changed(exchange, (access) => {
+      checkConditions(exchange, "issuer", access.get("issuer", name));
+      const issuer = newIssuer(name, request);
+      return { change: putting(issuer), answer: asStored(access, issuer) };
+    });
+    sendObject(exchange, issuerInfo(stored));
+  },
+});
+
+const remove = endpoint({
+  id: "deleteIssuer",
+  method: "DELETE",
+  ...AT_NAME,
+  summary: "Deletes an issuer, which ends all of its JWTs; users keep their subjects",
+  headers: ["If-Match"],
+  answers: [json("The issuer as it was", IssuerInfo)],
+  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ISSUER_NOT_FOUND"],
+  async handle(exchange, { path }) {
+    const deleted = await changed(exchange, (access) => {
+      const issuer = existing(access, "issuer", nameOf(path.name));
+      checkConditions(exchange, "issuer", issuer);
+      return { change: deleting(issuer), answer: issuer };
+    });
+    exchange.send(issuerInfo(deleted));
+  },
+});
+
+export const ISSUER_ENDPOINTS: readonly Endpoint[] = [list, get, put, remove];
+
+function issuerInfo(issuer: StoredOf<"issuer">): IssuerInfo {
+  return { name: issuer.name, ...definitionOf(issuer), epoch: issuer.epoch };
+}
