@@ -211,17 +211,19 @@ export class Shipper {
 
   /** Where to resume the log. @param now - index of the last entry that the member has */
   async #tailOf(clusterId: string, now: Index, signal: AbortSignal): Promise<LogTail> {
-    const { folder, logger } = this.#options;
+    const { folder, keyFile, logger } = this.#options;
     const former = this.#tail;
     if (former?.clusterId === clusterId && !this.#isCut) return former;
     // What has come already belongs to the backup, whatever follows.
     while (former?.isSaved === false && !signal.aborted) await sleep(LOOK_MS);
     const archive = (await archivesIn(folder)).find((each) => each.clusterId === clusterId);
     const [run, whole] = [archive?.runs.at(-1), archive?.snapshots.at(-1)];
-    const newest = [whole, whole && archive?.segments.findLast(({ index }) => index > whole.index)];
+    const newest = [whole, archive?.segments.findLast(({ index }) => index > (whole?.index ?? 0))];
     const keyIds = newest.filter((each) => each !== undefined).map(({ name }) => keyIdAt(folder.place(name)));
     // Credentials that may only write cannot look.
-    this.#neededKeys = (await Promise.all(keyIds)).map((id) => id ?? UNSEALED);
+    const neededKeys = (await Promise.all(keyIds)).map((id) => id ?? UNSEALED);
+    if (keyFile === undefined && neededKeys.some((id) => id !== UNSEALED)) throw keyMissing(folder);
+    this.#neededKeys = neededKeys;
     // No member has what is behind this entry.
     const cutAt = this.#isCut ? (former?.index ?? 0) : -1;
     let [after, gapless] = [now, now];
@@ -244,8 +246,7 @@ export class Shipper {
     const sealKeyId = keyFile?.keys[0].id ?? UNSEALED;
     if (this.#neededKeys.some((id) => id !== sealKeyId)) {
       [this.#whole, this.#gapless] = [undefined, tail.index];
-      if (sealKeyId === UNSEALED) logger.warn("The backup was sealed, and goes on unsealed", {});
-      else logger.info("Sealing with a new key", { sealKeyId });
+      logger.info("Sealing with a new key", { sealKeyId });
     }
     this.#neededKeys = [sealKeyId];
   }
@@ -289,6 +290,12 @@ export class Shipper {
     for (const name of names) await folder.place(name).remove();
     if (names.length > 0) logger.info("Removed what is too old", { count: names.length });
   }
+}
+
+/** A flag that was forgotten must not put all data in the clear where it was meant to be sealed. */
+function keyMissing({ name }: Folder): ConcordError {
+  const message = `The backup in "${name}" is sealed, so nothing is added to it without a key. Give one with --seal-key-file (on Kubernetes: sealKeySecretRef), or ship to another place`;
+  return new ConcordError("CONCORD_FILE_FAILED", message);
 }
 
 /** Another one for every attempt. */

@@ -218,6 +218,21 @@ describe("a sealed continuous backup", () => {
     expect(await snapshot("verify", folder, changing, "--allow-unsealed")).toMatchObject(FINE);
   });
 
+  test("gets nothing from a shipper without a key, which says why", async () => {
+    const folder = "s3://bucket/prod/";
+    const stopSealed = ship(folder, first);
+    await verifies(folder, first);
+    await stopSealed();
+    const before = [...bucket.objects.keys()];
+    await store.put("secret", "newer");
+    const address = `127.0.0.1:${await freePort()}`;
+    const stop = ship(folder, `--metrics-address=${address}`);
+    await expect.poll(async () => (await fetch(`http://${address}/status`)).text()).toContain("--seal-key-file");
+    expect((await fetch(`http://${address}/readyz`)).ok).toBe(false);
+    expect((await stop()).out).toContain("nothing is added to it without a key");
+    expect([...bucket.objects.keys()]).toEqual(before);
+  });
+
   test("loses what is unsealed to its retention, although nothing is written", async () => {
     const stop = ship(at("b"));
     await verifies(at("b/"));
