@@ -21,6 +21,7 @@ export interface AuditEvent {
   /** The subject by which a JWT has proved the user. */
   readonly subject?: string | undefined;
   readonly certificate?: string | undefined;
+  readonly door?: string | undefined;
   readonly from?: string | undefined;
   readonly keys?: readonly ShownRange[] | undefined;
   /** Of a write: what it compared or returned. */

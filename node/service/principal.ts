@@ -4,6 +4,7 @@ import type { CertificateIdentity } from "../security/identity.ts";
 export type Principal = Connected &
   Presented & {
     readonly address?: string | undefined;
+    readonly door?: ConnectionFacts["door"];
     /** For the later steps of one request: its first one has counted against the rate of its user. */
     readonly isCounted?: true;
   };
@@ -32,6 +33,8 @@ type Connected =
 
 /** What a door knows of a connection. */
 export interface ConnectionFacts {
+  /** For the audit log, by the name that it has in the metrics. */
+  readonly door?: "etcd" | "gateway" | "session" | "http" | undefined;
   /** Of the other end; a socket in the file system has none. */
   readonly address?: string | undefined;
   /** It comes from this machine, without TLS. */
@@ -53,15 +56,15 @@ export interface CertificateFacts {
  * client here, even when both clusters share a CA.
  */
 export function principalOf(
-  { certificate, local, secure, address }: ConnectionFacts,
+  { certificate, local, secure, address, door }: ConnectionFacts,
   clusterUid: string,
   { token, sinceMs = token === undefined ? undefined : Date.now() }: Presented = {},
 ): Principal {
-  if (certificate === undefined) return { kind: "anonymous", local, secure, clusterUid, address, token, sinceMs };
+  if (certificate === undefined) return { kind: "anonymous", local, secure, clusterUid, address, door, token, sinceMs };
   const { identity, subject: name } = certificate;
   const isAdmin =
     identity?.type === "role" && identity.role === "admin" && clusterUid !== "" && identity.clusterUid === clusterUid;
   return isAdmin
-    ? { kind: "admin", name, address, token, sinceMs }
-    : { kind: "client", name, identity, clusterUid, address, token, sinceMs };
+    ? { kind: "admin", name, address, door, token, sinceMs }
+    : { kind: "client", name, identity, clusterUid, address, door, token, sinceMs };
 }

@@ -60,7 +60,14 @@ describe("the audit log of a cluster with default settings", () => {
       .toMatchObject([
         { operation: "start" },
         { target: { changes: [{ name: "auth", value: "on" }] } },
-        { user: "root", token: idOf(tokens.root), from: "127.0.0.1", outcome: "ok", target: { changes: [ann] } },
+        {
+          user: "root",
+          token: idOf(tokens.root),
+          door: "http",
+          from: "127.0.0.1",
+          outcome: "ok",
+          target: { changes: [ann] },
+        },
         { operation: "removeMember", outcome: "failed", target: { member: "00000000000000b1" } },
         { operation: "snapshot", outcome: "ok" },
       ]);
@@ -77,7 +84,7 @@ describe("the audit log of a cluster with default settings", () => {
     for (let tries = 0; tries < 3; tries += 1) await expect(store.put("other", "v")).rejects.toThrow("denied");
     await expect(store.get("other")).rejects.toThrow("denied");
     await store.close();
-    const refusal = { event: "refusal", outcome: "denied", keys: [hash("sha256", "other")] };
+    const refusal = { event: "refusal", door: "session", outcome: "denied", keys: [hash("sha256", "other")] };
     await expect
       .poll(() => query("--by=web"))
       .toMatchObject([
@@ -94,7 +101,7 @@ describe("the audit log of a cluster with default settings", () => {
     await expect
       .poll(async () => (await query("--event=login")).filter(({ user }) => user !== "auditor"))
       .toMatchObject([
-        { member: "c", user: "ann", outcome: "ok" },
+        { member: "c", user: "ann", door: "gateway", outcome: "ok" },
         { member: "c", outcome: "denied", code: "CONCORD_LOGIN_FAILED" },
       ]);
     const { out } = await audit(["export"]);

@@ -148,7 +148,7 @@ function callFacts({ request, response }: Exchange): CallFacts {
   response.once("close", () => end.abort());
   return {
     headers: metadataOf(request.headers),
-    connection: requestFacts(request),
+    connection: { ...requestFacts(request), door: "gateway" },
     deadlineAt: Date.now() + timeoutMs,
     signal: end.signal,
   };

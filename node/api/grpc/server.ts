@@ -52,7 +52,7 @@ export class GrpcServer {
   accept(socket: Socket): void {
     // A client that ended its side sends no more frames, those included that keep the connection going: it is gone.
     socket.allowHalfOpen = false;
-    const facts = connectionFacts(socket);
+    const facts: ConnectionFacts = { ...connectionFacts(socket), door: "etcd" };
     const connection = new Connection(socket, {
       streamsMax: STREAMS_PER_CONNECTION_MAX,
       headerBytesMax: HEADER_BYTES_MAX,

@@ -58,7 +58,8 @@ export class Exchange {
   }
 
   principal(): Principal {
-    return this.services.principalOf(requestFacts(this.request), { token: presentedToken(this.request.headers) });
+    const facts = { ...requestFacts(this.request), door: "http" } as const;
+    return this.services.principalOf(facts, { token: presentedToken(this.request.headers) });
   }
 
   /**

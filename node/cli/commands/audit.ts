@@ -11,7 +11,7 @@ import { print, table } from "../output.ts";
 const INCOMPLETE = 1;
 const PATHS = "files, audit directories, or - for standard input; default: ask all members";
 const SINCE = "from this time on: 2026-12-17T09:30:00Z, or 2h for two hours ago";
-const DETAILS = ["code", "count", "token", "keys", "target", "revision"] as const;
+const DETAILS = ["code", "count", "token", "door", "keys", "target", "revision"] as const;
 
 interface QueryOptions extends ClientOptions {
   readonly since?: string;

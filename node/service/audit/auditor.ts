@@ -148,7 +148,9 @@ export class Auditor {
     };
   }
 
-  #who(principal: Principal): Pick<AuditEvent, "user" | "token" | "subject" | "certificate" | "from" | "trace"> {
+  #who(
+    principal: Principal,
+  ): Pick<AuditEvent, "user" | "token" | "subject" | "certificate" | "door" | "from" | "trace"> {
     const { access, credentials } = this.#authority;
     const nowMs = Date.now();
     const actor = credentials.actorOf(principal, access, nowMs);
@@ -180,9 +182,14 @@ function eventOf({ type }: Command): keyof typeof LEVEL_OF_EVENT | undefined {
   return type === "leaseTimeToLive" ? "read" : "write";
 }
 
-function connectionOf(principal: Principal): Pick<AuditEvent, "certificate" | "from" | "trace"> {
+function connectionOf(principal: Principal): Pick<AuditEvent, "certificate" | "door" | "from" | "trace"> {
   const certificate = principal.kind === "anonymous" ? undefined : principal.name;
-  return { certificate, from: principal.address, trace: currentRequest.getStore()?.trace?.traceId };
+  return {
+    certificate,
+    door: principal.door,
+    from: principal.address,
+    trace: currentRequest.getStore()?.trace?.traceId,
+  };
 }
 
 function resultOf(answer: Outcome | ReadAnswer): Result {
