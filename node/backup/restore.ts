@@ -1,10 +1,11 @@
 import { createHash } from "node:crypto";
 import { join } from "node:path";
+import type { AccessSummary } from "../contract/admin.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { CodecError } from "../codec/bytes.ts";
 import type { SnapshotHeader } from "../codec/snapshot.ts";
 import type { Machine, MachineRestorer } from "../machine/machine.ts";
-import { machineRestorer, RESTORED_INDEX, type Restoration } from "../machine/pages/restoration.ts";
+import { accessSummary, machineRestorer, RESTORED_INDEX, type Restoration } from "../machine/pages/restoration.ts";
 import { NONE } from "../raft/types.ts";
 import { writeFrozen } from "../runtime/replica/checkpoint-writing.ts";
 import { membersConfiguration } from "../runtime/replica/members-configuration.ts";
@@ -12,7 +13,7 @@ import { GROUP_ID } from "../runtime/constants.ts";
 import { foundingList, type FoundingPeer } from "../runtime/member/member-options.ts";
 import { systemEnvironment } from "../runtime/system-environment.ts";
 import type { CheckpointStore } from "../storage/checkpoint-store.ts";
-import { openRestoredDirectory } from "../storage/data-directory.ts";
+import { openRestoredDirectory, requestRootToken } from "../storage/data-directory.ts";
 import { LevelCheckpoints } from "../storage/level/checkpoints.ts";
 import type { LogGroup, LogIdentity } from "../storage/log-store.ts";
 import { NodeDisk } from "../storage/node-disk.ts";
@@ -33,6 +34,8 @@ export interface RestoreOptions {
   readonly clusterUid: string;
   /** @see Restoration.revisionBump */
   readonly revisionBump: number;
+  /** @see Restoration.newCredentials */
+  readonly newCredentials: boolean;
 }
 
 export interface Restored {
@@ -42,6 +45,9 @@ export interface Restored {
   readonly revision: number;
   readonly keys: number;
   readonly leases: number;
+  readonly access: AccessSummary;
+  /** If root needs a new token: the member that makes it once the cluster runs, and its file if that is this member. */
+  readonly rootToken: { readonly member: string; readonly file?: string } | undefined;
   readonly members: readonly { readonly id: string; readonly name: string; readonly peerUrls: readonly string[] }[];
 }
 
@@ -57,17 +63,24 @@ const FIRST_TERM = 1;
  * `CONCORD_DATA_DIR_LOCKED`, `CONCORD_STORAGE_FAILED`
  */
 export async function restoreMember(options: RestoreOptions): Promise<Restored> {
-  const { from, name, revisionBump, clusterUid } = options;
+  const { from, name, revisionBump, clusterUid, newCredentials } = options;
   if (options.initialCluster.every((member) => member.name !== name))
     throw new ConcordError("CONCORD_USAGE", `"${name}" is not in the list of the new cluster`);
-  const machine = await readMachine(from, (header) => ({ revisionBump, clusterUid, ...newCluster(options, header) }));
+  const machine = await readMachine(from, (header) => ({
+    revisionBump,
+    clusterUid,
+    newCredentials,
+    ...newCluster(options, header),
+  }));
   const memberId = machine.members().find((member) => member.name === name)?.id ?? NONE;
+  let rootToken = rootTokenMaker(options, machine);
   const directory = await openRestoredDirectory(options.dataDir);
   try {
     const checkpoint = await writeCheckpoint(directory.path, machine);
     const identity = { groupId: GROUP_ID, clusterId: machine.clusterId, memberId, memberName: name };
     const hardState = { term: FIRST_TERM, vote: NONE, commit: RESTORED_INDEX };
     await writeLog(join(directory.path, "log"), identity, machine.version, { hardState, checkpoint, resetLog: true });
+    if (rootToken?.member === name) rootToken = { member: name, file: requestRootToken(directory.path) };
     directory.finish();
   } finally {
     directory.close();
@@ -75,7 +88,17 @@ export async function restoreMember(options: RestoreOptions): Promise<Restored> 
   const { revision, clusterId } = machine;
   const { keys, leases } = machine.stats();
   const members = machine.members().map(({ id, name, peerUrls }) => ({ id, name, peerUrls }));
-  return { dataDir: directory.path, clusterId, memberId, revision, keys, leases, members };
+  const access = accessSummary(machine.access);
+  return { dataDir: directory.path, clusterId, memberId, revision, keys, leases, access, rootToken, members };
+}
+
+/**
+ * A secret cannot be part of a state that every member computes by itself, so root's token comes later, through the log.
+ * Only one member makes it, because each such token revokes the one before.
+ */
+function rootTokenMaker({ newCredentials, initialCluster }: RestoreOptions, machine: Machine): Restored["rootToken"] {
+  const [member = ""] = initialCluster.map(({ name }) => name).sort();
+  return newCredentials && machine.access.mode === "on" ? { member } : undefined;
 }
 
 /** The state of a backup, made into that of a new cluster. */
@@ -95,10 +118,11 @@ async function readMachine(from: Source, restorationOf: (header: SnapshotHeader)
 
 /** Ids that nobody had before, and that every member of the list comes to by itself. */
 function newCluster(
-  { initialCluster, token, clusterUid, revisionBump }: RestoreOptions,
+  { initialCluster, token, clusterUid, revisionBump, newCredentials }: RestoreOptions,
   { clusterId: former, snapshot }: SnapshotHeader,
 ): Pick<Restoration, "clusterId" | "members"> {
-  const state = [former, String(snapshot.index)];
+  // Members with different credentials have different states, and must refuse each other.
+  const state = [former, String(snapshot.index), ...(newCredentials ? ["new credentials"] : [])];
   const clusterId = idOf("cluster", ...state, token, clusterUid, String(revisionBump), foundingList(initialCluster));
   const members = initialCluster.map(({ name, peerUrls }) => ({
     id: idOf("member", clusterId, name),

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import type { AccessSummary } from "../contract/admin.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { CodecError } from "../codec/bytes.ts";
 import { ETCDCTL_REST_BYTES_MAX, SnapshotDecoder, type SnapshotHeader, SNAPSHOT_VERSION } from "../codec/snapshot.ts";
@@ -6,6 +7,7 @@ import { decompressValue } from "../codec/value.ts";
 import { Machine, type MachineOptions, CorruptPageError } from "../machine/machine.ts";
 import { LIMIT_CEILINGS } from "../machine/limits.ts";
 import { decodeMeta } from "../machine/pages/meta.ts";
+import { accessSummary } from "../machine/pages/restoration.ts";
 import type { Index, Term } from "../raft/types.ts";
 import { decompressed } from "./compression.ts";
 import { opened } from "./packing.ts";
@@ -42,6 +44,7 @@ export interface SnapshotFacts {
   readonly compactRevision: number;
   readonly keys: number;
   readonly leases: number;
+  readonly access: AccessSummary;
   /** Of all rows and their history in memory. */
   readonly databaseBytes: number;
   readonly machineVersion: number;
@@ -162,6 +165,7 @@ export async function verifySnapshotFile(place: Source): Promise<SnapshotFacts> 
     compactRevision: machine.compactRevision,
     keys: stats.keys,
     leases: stats.leases,
+    access: accessSummary(machine.access),
     databaseBytes: stats.bytes,
     machineVersion: machine.version,
     wallTimeMs: machine.wallTimeMs,

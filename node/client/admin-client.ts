@@ -5,6 +5,7 @@ import {
   HashAnswer,
   MembersAnswer,
   MemberStatus,
+  RestoreAnswer,
   TransferAnswer,
   type AddLearnerRequest,
   type GrantRequest,
@@ -71,7 +72,7 @@ export class AdminClient {
    * @throws ConcordError `CONCORD_ALREADY_FOUNDED`; `CONCORD_INVALID_ARGUMENT` for another member than the one meant, and for
    * a backup that is not whole
    */
-  restore(request: RestoreRequest, snapshot: AsyncIterable<Uint8Array>, options?: CallOptions): Promise<MemberStatus> {
+  restore(request: RestoreRequest, snapshot: AsyncIterable<Uint8Array>, options?: CallOptions): Promise<RestoreAnswer> {
     const query = new URLSearchParams(
       Object.entries(request).map(([name, value]): [string, string] => [name, String(value)]),
     );
@@ -81,7 +82,7 @@ export class AdminClient {
       headers: { "content-type": "application/octet-stream" },
       body: Readable.from(snapshot, { objectMode: false }),
     };
-    return this.#json(MemberStatus, call, { timeoutMs: RESTORE_TIMEOUT_MS, ...options });
+    return this.#json(RestoreAnswer, call, { timeoutMs: RESTORE_TIMEOUT_MS, ...options });
   }
 
   /** Adds the waiting member at `peerUrls` as a learner; any member takes the request. */

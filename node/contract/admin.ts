@@ -117,7 +117,19 @@ export interface RestoreRequest extends Omit<GrantRequest, "auth"> {
   readonly memberId: string;
   /** Added to every revision, and history is dropped; 0 keeps both. */
   readonly revisionBump: number;
+  /** Drops all API tokens and passwords of the backup. @default false */
+  readonly newCredentials?: boolean;
 }
+
+export const AccessSummary = Type.Object(
+  { auth: AuthMode, users: Type.Integer(), passwords: Type.Integer(), tokens: Type.Integer() },
+  { description: "Whether auth is on, and how many users, passwords and API tokens there are" },
+);
+export type AccessSummary = Static<typeof AccessSummary>;
+
+/** Releases without users leave `access` out. */
+export const RestoreAnswer = Type.Object({ ...MemberStatus.properties, access: Type.Optional(AccessSummary) });
+export type RestoreAnswer = Static<typeof RestoreAnswer>;
 
 /** The leader asks the member at `peerUrls` for its Raft id (it must be empty and carry this name) and adds it as a learner. */
 export const AddLearnerRequest = Type.Object(

@@ -212,6 +212,7 @@ export interface NodeApi {
       readonly clusterUid: string;
       readonly size: number;
       readonly revisionBump: number;
+      readonly newCredentials?: boolean;
     },
     snapshot: AsyncIterable<Uint8Array>,
   ): Promise<void>;

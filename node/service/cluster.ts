@@ -72,7 +72,14 @@ export class ClusterService {
         `The backup is for "${request.memberName}" with id ${request.memberId}, but this member is "${this.#ownName}" with id ${memberId}`,
       );
     }
-    await this.#authority.audit.admin(principal, "restore", { cluster: request.clusterId }, () =>
+    const { clusterId: cluster, newCredentials = false, size } = request;
+    if (newCredentials && size > 1 && principal.kind !== "admin") {
+      throw new ConcordError(
+        "CONCORD_INVALID_ARGUMENT",
+        `With new credentials, root would get its token only when ${size} members vote, and could not add them without it. Found with the size 1, or with an administrator's certificate`,
+      );
+    }
+    await this.#authority.audit.admin(principal, "restore", { cluster, newCredentials }, () =>
       this.#node.restore(request, snapshot),
     );
   }

@@ -9,6 +9,7 @@ import {
   HashAnswer,
   MembersAnswer,
   MemberStatus,
+  RestoreAnswer,
   TransferAnswer,
   TransferRequest,
   type MemberInfo,
@@ -16,7 +17,7 @@ import {
 import type { Member } from "../../machine/commands.ts";
 import { Machine } from "../../machine/machine.ts";
 import type { NodeInfo } from "../../runtime/node-api.ts";
-import { REVISION_BUMP_MAX } from "../../machine/pages/restoration.ts";
+import { accessSummary, REVISION_BUMP_MAX } from "../../machine/pages/restoration.ts";
 import { certificateRules } from "../../service/access/certificates.ts";
 import { badRequest, type Exchange } from "./exchange.ts";
 import {
@@ -101,15 +102,19 @@ const restore = endpoint({
         maximum: REVISION_BUMP_MAX,
       },
     ),
+    newCredentials: flag("Drops all API tokens and passwords of the backup"),
   },
   body: SNAPSHOT_BODY,
-  answers: [json("Founded; returns the status", MemberStatus)],
+  answers: [json("Founded; returns the status, and counts the credentials that came back", RestoreAnswer)],
   problems: ["CONCORD_PERMISSION_DENIED", "CONCORD_ALREADY_FOUNDED", "CONCORD_STOPPED"],
   async handle(exchange, { query, body }, context) {
     const { memberId = "", memberName = "", clusterId = "", clusterUid = "", size = 1, revisionBump = 0 } = query;
-    const request = { memberId, memberName, clusterId, clusterUid, size, revisionBump };
-    await exchange.services.cluster.restore(exchange.principal(), request, await body());
-    exchange.send(memberStatus(exchange, exchange.services.info(), context));
+    const { newCredentials = false } = query;
+    const request = { memberId, memberName, clusterId, clusterUid, size, revisionBump, newCredentials };
+    const { services } = exchange;
+    await services.cluster.restore(exchange.principal(), request, await body());
+    const access = accessSummary(services.authority.access);
+    exchange.send({ ...memberStatus(exchange, services.info(), context), access });
   },
 });
 

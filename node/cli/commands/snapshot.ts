@@ -6,7 +6,7 @@ import type { Restored } from "../../backup/restore.ts";
 import type { Seal } from "../../backup/seal-keys.ts";
 import type { SnapshotFacts } from "../../backup/snapshot-file.ts";
 import type { FolderFacts } from "../../backup/verify.ts";
-import type { MemberStatus } from "../../contract/admin.ts";
+import type { AccessSummary, RestoreAnswer } from "../../contract/admin.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { SavedBackup } from "../../contract/saved-backup.ts";
 import {
@@ -37,6 +37,7 @@ interface SaveFlags extends ClientOptions, SealFlags {
 
 interface RestoreFlags extends TargetFlags, Readonly<Record<string, unknown>> {
   readonly revisionBump: string;
+  readonly newCredentials?: true;
   readonly output: ClientOptions["output"];
 }
 
@@ -92,9 +93,10 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
     .option("--initial-advertise-peer-urls <url,...>", "peer URLs of this member (CONCORD_INITIAL_ADVERTISE_PEER_URLS)")
     .option("--cluster-uid <uid>", "unique id of the new cluster, as its members get it (CONCORD_CLUSTER_UID)")
     .option("--revision-bump <number>", REVISION_BUMP_MEANING, String(REVISION_BUMP_DEFAULT))
+    .option(...NEW_CREDENTIALS_OPTION)
     .action(async (file: string, options: RestoreFlags) => {
       const restored = await restore(file, options, io);
-      print(io, options.output, restored, () => restoredText(restored));
+      print(io, options.output, restored, () => restoredText(restored, options.newCredentials));
     });
 
   addTargetOptions(addClientOptions(snapshot.command("found <file>"), io))
@@ -110,9 +112,13 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
     .option("--cluster-uid <uid>", "unique id of the new cluster, as its members get it", "")
     .option("--size <number>", "number of members that must have a vote before the first write", "1")
     .option("--revision-bump <number>", REVISION_BUMP_MEANING, String(REVISION_BUMP_DEFAULT))
+    .option(...NEW_CREDENTIALS_OPTION)
     .action(async (file: string, options: ClientOptions & TargetFlags & FoundFlags) => {
-      const { state, clusterId, revision } = await found(file, options, io);
-      print(io, options.output, { state, clusterId, revision }, () => `Cluster ${clusterId} at revision ${revision}\n`);
+      const founded = await found(file, options, io);
+      const { state, clusterId, revision, access } = founded;
+      print(io, options.output, { state, clusterId, revision, access }, () =>
+        foundedText(founded, options.newCredentials),
+      );
     });
 
   snapshot
@@ -134,6 +140,11 @@ const REPORT_OPTION = [
   "also write the result to this file, as JSON: for the termination message of a pod",
 ] as const;
 
+const NEW_CREDENTIALS_OPTION = [
+  "--new-credentials",
+  "drop all API tokens and passwords, so that none comes back that was revoked after the backup",
+] as const;
+
 const REVISION_BUMP_MEANING =
   "added to every revision; history is dropped, and clients of the old cluster list again; 0: keep revisions and history";
 
@@ -144,6 +155,7 @@ interface FoundFlags {
   readonly clusterUid: string;
   readonly size: string;
   readonly revisionBump: string;
+  readonly newCredentials?: true;
 }
 
 const placeOf = async (name: string, { env }: CommandIo, seal: Seal | undefined): Promise<Place> =>
@@ -266,7 +278,7 @@ async function found(
   file: string,
   options: ClientOptions & TargetFlags & FoundFlags,
   io: CommandIo,
-): Promise<MemberStatus> {
+): Promise<RestoreAnswer> {
   const source = await (isMember(file) ? survivorAt(file, options) : sourceOf(file, options, io));
   const { unpacked } = await import("../../backup/packing.ts");
   const request = {
@@ -274,6 +286,8 @@ async function found(
     clusterUid: options.clusterUid,
     size: wholeNumber("--size", options.size, 1),
     revisionBump: wholeNumber("--revision-bump", options.revisionBump, 0),
+    // Older members refuse a parameter that they do not know.
+    ...(options.newCredentials && { newCredentials: true }),
   };
   return atAnyEndpoint(options, loadAdminClient, async (admin) => {
     const { memberId, memberName } = options;
@@ -331,6 +345,7 @@ async function restore(file: string, flags: RestoreFlags, io: CommandIo): Promis
     token: initialClusterToken,
     clusterUid,
     revisionBump,
+    newCredentials: flags.newCredentials ?? false,
   });
 }
 
@@ -349,15 +364,44 @@ function factsTable(facts: Facts): string {
     ["Revision", `${facts.revision}, compacted ${facts.compactRevision < 0 ? "never" : `at ${facts.compactRevision}`}`],
     ["Keys", String(facts.keys)],
     ["Leases", String(facts.leases)],
+    ...(facts.access.users === 0 ? [] : [["Access", accessText(facts.access)]]),
     ["Data", `${facts.databaseBytes} bytes in memory`],
     ...ranges.map((range) => ["Restorable", rangeText(range)]),
     ...gaps.map(({ first, last }) => ["Missing", `entries ${first} to ${last} of the log`]),
   ]);
 }
 
-function restoredText({ dataDir, clusterId, revision, keys, leases, memberId, members }: Restored): string {
+function accessText({ auth, users, passwords, tokens }: AccessSummary): string {
+  return `auth: ${auth}, users: ${users}, passwords: ${passwords}, API tokens: ${tokens}`;
+}
+
+function accessLines(access: AccessSummary | undefined, newCredentials: boolean): string[] {
+  if (access === undefined || access.users === 0) return [];
+  const lines = [
+    `Access is restored (${accessText(access)}). All logins have ended`,
+    "Users and roles are as in the backup: take away again what was taken away after it",
+  ];
+  if (newCredentials) lines.push("All passwords and API tokens were dropped");
+  else if (access.passwords + access.tokens > 0)
+    lines.push("Passwords and API tokens that were revoked after the backup work again. --new-credentials drops all");
+  return lines;
+}
+
+function foundedText({ name, clusterId, revision, access }: RestoreAnswer, newCredentials = false): string {
+  const lines = [`Cluster ${clusterId} at revision ${revision}`, ...accessLines(access, newCredentials)];
+  if (newCredentials && access?.auth === "on")
+    lines.push(`For a new token of root, run "concord auth recover --data-dir <path>" at "${name}", and restart it`);
+  return `${lines.join("\n")}\n`;
+}
+
+function restoredText(restored: Restored, newCredentials = false): string {
+  const { dataDir, clusterId, revision, keys, leases, access, rootToken, memberId, members } = restored;
   const lines = [`Restored ${keys} keys and ${leases} leases at revision ${revision} to "${dataDir}"`];
-  lines.push(`Cluster ${clusterId}, this member is ${memberId}`);
+  lines.push(`Cluster ${clusterId}, this member is ${memberId}`, ...accessLines(access, newCredentials));
+  if (rootToken !== undefined) {
+    const { member, file = `the file root-token in the data directory of "${member}"` } = rootToken;
+    lines.push(`Once the cluster runs, a new token of root is in ${file}`);
+  }
   if (members.length > 1)
     lines.push(
       `Restore the other ${members.length - 1} members from the same file with the same options, then start all`,

@@ -51,12 +51,15 @@ export function loadAccessPage(table: AccessTable, number: number, bytes: Bytes)
   table.load(number - FIRST_ACCESS_PAGE, decodePage(number, bytes));
 }
 
-/** @throws CorruptPageError */
-export function withoutLoginKeys(number: number, bytes: Bytes): { readonly bytes: Bytes; readonly dropped: number } {
+/** @param rewrite - keeps the name of an object, or returns undefined to drop it. @throws CorruptPageError */
+export function rewriteAccessPage(
+  number: number,
+  bytes: Bytes,
+  rewrite: (object: Stored) => Stored | undefined,
+): { readonly bytes: Bytes; readonly dropped: number } {
   const objects = decodePage(number, bytes);
-  const kept = objects.filter(({ kind }) => kind !== "loginKeys");
-  const dropped = objects.length - kept.length;
-  return { bytes: dropped === 0 ? bytes : encodePage(new PageWriter(), kept), dropped };
+  const kept = objects.flatMap((object) => rewrite(object) ?? []);
+  return { bytes: encodePage(new PageWriter(), kept), dropped: objects.length - kept.length };
 }
 
 function encodePage(writer: PageWriter, objects: readonly Stored[]): Uint8Array {

@@ -1,6 +1,8 @@
+import type { AuthMode, Stored } from "../access/objects.ts";
+import type { AccessView } from "../access/table.ts";
 import type { Member } from "../commands.ts";
 import { Machine, type MachineOptions, type MachineRestorer } from "../machine.ts";
-import { isAccessPage, withoutLoginKeys } from "./access-pages.ts";
+import { isAccessPage, rewriteAccessPage } from "./access-pages.ts";
 import { decodeMeta, encodeMeta, type Meta } from "./meta.ts";
 import { CorruptPageError } from "./page-bytes.ts";
 import { isRecordPage } from "./write-record-pages.ts";
@@ -20,6 +22,8 @@ export interface Restoration {
   readonly members: readonly Member[];
   /** So many must vote before the first write. @default as many as there are */
   readonly size?: number;
+  /** Drops all API tokens and passwords: the backup cannot know which were revoked or changed after it. @default false */
+  readonly newCredentials?: boolean;
 }
 
 /** The entry that the state of a restored cluster counts as applied: its log begins behind it, as after a founding. */
@@ -33,7 +37,7 @@ const FRESH_REVISION = 1;
 /**
  * Builds the machine of a new cluster from the state of another one. Leases and rows keep the time they have left: the
  * cluster's time resumes where it stopped. Idempotency keys and write sessions are dropped: their responses refer to
- * revisions of the old cluster. Users, roles and API tokens stay. Logins end, even where a member gets its old id again.
+ * revisions of the old cluster. Users and roles stay. Logins end, even where a member gets its old id again.
  *
  * @param metaBytes - of that state: its pages are read by what it says
  * @throws CorruptPageError
@@ -52,7 +56,7 @@ export function machineRestorer(
   return {
     page: (number, bytes) => {
       if (isAccessPage(number)) {
-        const page = withoutLoginKeys(number, bytes);
+        const page = rewriteAccessPage(number, bytes, (object) => restoredObject(object, restoration));
         objects -= page.dropped;
         loader.page(number, page.bytes);
       } else if (!isRecordPage(number) && !isSessionPage(number)) loader.page(number, bytes);
@@ -60,6 +64,26 @@ export function machineRestorer(
     finish: () =>
       loader.finish(encodeMeta({ ...restoredMeta(meta, bump, restoration), access: { ...meta.access, objects } })),
   };
+}
+
+/** The ways into a state, for whoever restores it. Expired tokens count too: no clock is asked. */
+export function accessSummary(access: AccessView): {
+  auth: AuthMode;
+  users: number;
+  passwords: number;
+  tokens: number;
+} {
+  const users = access.all("user");
+  const passwords = users.filter(({ passwordHash }) => passwordHash !== "").length;
+  return { auth: access.mode, users: users.length, passwords, tokens: access.count("token") };
+}
+
+function restoredObject(object: Stored, { newCredentials = false }: Restoration): Stored | undefined {
+  if (object.kind === "loginKeys") return undefined;
+  if (!newCredentials) return object;
+  if (object.kind === "token") return undefined;
+  // Whoever knows an old password could sign in and make new tokens.
+  return object.kind === "user" ? { ...object, passwordHash: "" } : object;
 }
 
 function restoredMeta(
