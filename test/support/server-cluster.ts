@@ -1,6 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { expect, vi } from "vitest";
+import { AdminClient } from "../../node/client/admin-client.ts";
 import { loadConfiguration } from "../../node/config/load.ts";
 import { ConfigurationSource } from "../../node/config/source.ts";
 import type { Logger } from "../../node/observability/log.ts";
@@ -48,7 +50,19 @@ export class ServerCluster {
     );
     await Promise.all(cluster.servers.map(async (server) => server.start()));
     await Promise.all(cluster.servers.map(async (server) => server.ready()));
+    if (!flags.includes("--auth=on")) await cluster.#published();
     return cluster;
+  }
+
+  /** Members tell their client URLs a moment after they have joined. Commands that visit every member need them. */
+  async #published(): Promise<void> {
+    for (const url of this.urls) {
+      const admin = new AdminClient(url);
+      const told = async (): Promise<unknown> =>
+        (await admin.storeStatus()).health?.members.flatMap((each) => each.clientUrls);
+      await vi.waitFor(async () => expect(await told()).toHaveLength(this.urls.length), 60_000);
+      admin.close();
+    }
   }
 
   /** Starts a member that was stopped, with the data it had. */
