@@ -43,6 +43,7 @@ const CLIENT_GROUPS: readonly CommandGroup[] = [
   { names: ["role"], load: async () => (await import("./commands/role.ts")).registerRole },
   { names: ["token"], load: async () => (await import("./commands/token.ts")).registerToken },
   { names: ["auth"], load: async () => (await import("./commands/auth.ts")).registerAuth },
+  { names: ["issuer"], load: async () => (await import("./commands/issuer.ts")).registerIssuer },
   { names: ["audit"], load: async () => (await import("./commands/audit.ts")).registerAudit },
   { names: ["snapshot"], load: async () => (await import("./commands/snapshot.ts")).registerSnapshot },
   { names: ["migrate"], load: async () => (await import("./commands/migrate.ts")).registerMigrate },

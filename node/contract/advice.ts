@@ -27,6 +27,7 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   CONCORD_USER_NOT_FOUND: "see which users there are: concord user list",
   CONCORD_ROLE_NOT_FOUND: "see which roles there are: concord role list",
   CONCORD_ISSUER_NOT_FOUND: "see which issuers there are: concord issuer list",
+  CONCORD_ISSUER_UNREACHABLE: "check the URL; set NODE_EXTRA_CA_CERTS for a private authority, or use --keys-file",
   CONCORD_SUBJECT_TAKEN: "find that user (concord user list), then: concord user remove-subject",
   CONCORD_TOKEN_NOT_FOUND: "see which tokens there are: concord token list",
   CONCORD_ROLE_NOT_GRANTED: "see which roles the user has: concord user get",

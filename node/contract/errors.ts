@@ -118,6 +118,7 @@ export const ERROR_TABLE = {
   CONCORD_PERMISSION_NOT_GIVEN: failed("permission not given", 400, 3),
   CONCORD_PERMISSION_NOT_GRANTED: failed("permission is not granted to the role", 409, 9),
   CONCORD_ISSUER_NOT_FOUND: failed("issuer not found", 404, 5),
+  CONCORD_ISSUER_UNREACHABLE: failed("the keys of the issuer cannot be fetched", 502, 14),
   CONCORD_SUBJECT_TAKEN: failed("another user has one of these subjects", 409, 9),
   CONCORD_TOKEN_NOT_FOUND: failed("token not found", 404, 5),
   CONCORD_ROOT_USER_MISSING: failed("root user does not exist", 409, 9),

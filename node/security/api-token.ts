@@ -23,7 +23,10 @@ export function digestOf(text: string): TokenDigest | undefined {
   return id === undefined ? undefined : { id, hash: hash("sha256", text) };
 }
 
-/** The text with only the id of each API token in it, and only the prefix of each login token. */
+/** The text with only the id of each API token in it, and only the prefix of each login token and JWT. */
 export function withoutSecrets(text: string): string {
-  return text.replace(/(cnc_[0-9a-f]{12})_[0-9a-f]{64}/g, "$1").replace(/cnl_[0-9a-f]{16}\.[\w.-]+/g, "cnl_");
+  return text
+    .replace(/(cnc_[0-9a-f]{12})_[0-9a-f]{64}/g, "$1")
+    .replace(/cnl_[0-9a-f]{16}\.[\w.-]+/g, "cnl_")
+    .replace(/(?<![\w-])eyJ[\w-]+\.[\w-]+\.[\w-]+/g, "eyJ");
 }

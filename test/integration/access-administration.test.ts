@@ -289,7 +289,7 @@ describe("the command line", () => {
     await ok("user disable web");
     await ok("user limit web 50");
     await ok("user grant-role web f");
-    expect(await ok("user list")).toMatch(/web +disabled +yes +50\/s +f,orders\n/);
+    expect(await ok("user list")).toMatch(/web +disabled +yes +50\/s +f,orders +-\n/);
     expect((await concord("auth can web monitor")).out).toBe("no, the user is disabled\n");
     await ok("user enable web");
     await ok("user revoke-role web f");

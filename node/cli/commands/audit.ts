@@ -11,7 +11,7 @@ import { print, table } from "../output.ts";
 const INCOMPLETE = 1;
 const PATHS = "files, audit directories, or - for standard input; default: ask all members";
 const SINCE = "from this time on: 2026-12-17T09:30:00Z, or 2h for two hours ago";
-const DETAILS = ["code", "count", "token", "door", "keys", "target", "revision"] as const;
+const DETAILS = ["code", "count", "token", "subject", "door", "keys", "target", "revision"] as const;
 
 interface QueryOptions extends ClientOptions {
   readonly since?: string;
@@ -41,7 +41,7 @@ export function registerAudit(program: Command, io: CommandIo, setStatus: (statu
     .description("show the last lines that match")
     .option("--since <time>", SINCE)
     .option("--until <time>", "before this time")
-    .option("--by <name>", "of this user, token id or certificate")
+    .option("--by <name>", "of this user, token id, subject or certificate")
     .addOption(new Option("--event <event>", "of this kind").choices(EVENTS))
     .addOption(new Option("--outcome <outcome>", "with this outcome").choices(OUTCOMES))
     .option("--for-key <key>", "that name this key, alone or as the start of a range")
@@ -97,7 +97,7 @@ function filterOf({ since, until, by, event, outcome, forKey }: QueryOptions): (
   const namesKey = ({ keys = [], keysRead = [] }: AuditLine): boolean =>
     [...keys, ...keysRead].some((each) => forms.includes(typeof each === "string" ? each : each[0]));
   return (line) =>
-    (by === undefined || [line.user, line.token, line.certificate].includes(by)) &&
+    (by === undefined || [line.user, line.token, line.subject, line.certificate].includes(by)) &&
     (event === undefined || line.event === event) &&
     (outcome === undefined || line.outcome === outcome) &&
     (forKey === undefined || namesKey(line)) &&

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { UserInfo, UserRequest } from "../../contract/access.ts";
 import { ConcordError } from "../../contract/errors.ts";
-import { ROOT } from "../../machine/access/objects.ts";
+import { issuerOf, ROOT } from "../../machine/access/objects.ts";
 import { changeAccess, commaList, creating, isOrdinaryUser, listText, updating, withAdmin } from "../access.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, wholeNumber } from "../context.ts";
 import { print, table } from "../output.ts";
@@ -59,6 +59,26 @@ export function registerUser(program: Command, io: CommandIo): void {
     );
 
   registerUpdates(user, io);
+  registerSubjects(user, io);
+}
+
+function registerSubjects(user: Command, io: CommandIo): void {
+  addClientOptions(user.command("add-subject <name> <issuer:subject>"), io)
+    .description("let the JWTs of an issuer that have this subject prove a user")
+    .action(async (name: string, subject: string, options: ClientOptions) => {
+      // The API takes a subject before its issuer exists. From a person that is more likely a typing error.
+      if (subject.indexOf(":") > 0) await withAdmin(options, ({ access }) => access.issuer(issuerOf(subject)));
+      await update(io, options, name, ({ subjects }) => ({ subjects: [...subjects, subject] }));
+    });
+
+  addClientOptions(user.command("remove-subject <name> <issuer:subject>"), io)
+    .description("take a subject from a user, which ends its JWTs")
+    .action((name: string, subject: string, options: ClientOptions) =>
+      update(io, options, name, ({ subjects }) => {
+        if (subjects.includes(subject)) return { subjects: subjects.filter((each) => each !== subject) };
+        throw new ConcordError("CONCORD_INVALID_ARGUMENT", `The user has no such subject, only: ${listText(subjects)}`);
+      }),
+    );
 }
 
 function registerUpdates(user: Command, io: CommandIo): void {
@@ -147,20 +167,21 @@ function update(
   return changeAccess(io, options, async (access) => {
     const updated = await updating(async () => {
       const old = await access.user(name);
-      const { roles, disabled, requestsPerSecond, epoch } = old;
-      return access.putUser(name, { roles, disabled, requestsPerSecond, ...edit(old) }, { ifEpoch: epoch });
+      const { roles, subjects, disabled, requestsPerSecond, epoch } = old;
+      return access.putUser(name, { roles, subjects, disabled, requestsPerSecond, ...edit(old) }, { ifEpoch: epoch });
     });
     print(io, options.output, updated, () => `OK\n${usersText([updated])}`);
   });
 }
 
 function usersText(users: readonly UserInfo[]): string {
-  const rows = users.map(({ name, roles, hasPassword, disabled, requestsPerSecond }) => [
+  const rows = users.map(({ name, roles, subjects, hasPassword, disabled, requestsPerSecond }) => [
     name,
     disabled ? "disabled" : "enabled",
     hasPassword ? "yes" : "no",
     requestsPerSecond === 0 ? "-" : `${requestsPerSecond}/s`,
     listText(roles),
+    listText(subjects),
   ]);
-  return table([["NAME", "STATE", "PASSWORD", "LIMIT", "ROLES"], ...rows]);
+  return table([["NAME", "STATE", "PASSWORD", "LIMIT", "ROLES", "SUBJECTS"], ...rows]);
 }

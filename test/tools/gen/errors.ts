@@ -112,6 +112,7 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_PERMISSION_NOT_GIVEN: "",
       CONCORD_PERMISSION_NOT_GRANTED: "",
       CONCORD_ISSUER_NOT_FOUND: "",
+      CONCORD_ISSUER_UNREACHABLE: "See [JWTs](jwt.md#keep-its-keys-fresh).",
       CONCORD_SUBJECT_TAKEN: "The subject of a JWT proves one user.",
       CONCORD_TOKEN_NOT_FOUND: "",
       CONCORD_ROOT_USER_MISSING: "",

@@ -221,6 +221,12 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         metrics: [REQUESTS],
       },
       {
+        what: "Issuers of JWTs, characters of one with its keys, and subjects of a user",
+        bound: `${ACCESS_LIMITS.objects.issuer}, ${ACCESS_LIMITS.settingLength} and ${ACCESS_LIMITS.subjectsOfUser}`,
+        beyond: "The change is refused.",
+        metrics: [REQUESTS],
+      },
+      {
         what: "Passwords that wait to be checked",
         bound: `${LOGIN_LIMITS.waiting}, and ${LOGIN_LIMITS.waitingOfAddress} from one address`,
         beyond: "Further logins are refused with `CONCORD_TOO_MANY_LOGINS`.",

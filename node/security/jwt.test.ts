@@ -1,0 +1,103 @@
+/** The tokens are made by jose, an independent implementation, which is also asked about damaged ones. */
+import { createHmac, generateKeyPairSync, type KeyObject } from "node:crypto";
+import fc from "fast-check";
+import { CompactSign, jwtVerify } from "jose";
+import { expect, test } from "vitest";
+import { type IssuerRequest, type Jwk, JwtAlgorithm } from "../contract/issuers.ts";
+import { JwtVerifier, parseJwt } from "./jwt.ts";
+import { keysToStore } from "./jwt-keys.ts";
+
+const rsa = generateKeyPairSync("rsa", { modulusLength: 2048 });
+const curve = (namedCurve: string) => generateKeyPairSync("ec", { namedCurve });
+const OTHERS: Record<string, typeof rsa> = {
+  ES256: curve("P-256"),
+  ES384: curve("P-384"),
+  ES512: curve("P-521"),
+  EdDSA: generateKeyPairSync("ed25519"),
+};
+const pairOf = (alg: string) => OTHERS[alg] ?? rsa;
+const jwkOf = (key: KeyObject, more = {}) => ({ ...key.export({ format: "jwk" }), ...more }) as Jwk;
+const encoded = (value: unknown) => Buffer.from(JSON.stringify(value)).toString("base64url");
+
+const CLAIMS = { iss: "https://id.example", aud: "concord", sub: "ann", exp: 4_000_000_000 };
+const KEYS = keysToStore([rsa, ...Object.values(OTHERS)].map(({ publicKey }) => jwkOf(publicKey, { kid: "k" })));
+
+function signed(
+  claims = {},
+  { alg = "ES256", ...header }: { alg?: string; [name: string]: unknown } = {},
+  key = pairOf(alg).privateKey,
+) {
+  return new CompactSign(Buffer.from(JSON.stringify({ ...CLAIMS, ...claims })))
+    .setProtectedHeader({ alg, kid: "k", ...header })
+    .sign(key, { crit: { custom: true } });
+}
+
+function verified(token: string, rules: Partial<IssuerRequest> = {}) {
+  const jwt = parseJwt(token);
+  return jwt && new JwtVerifier({ url: CLAIMS.iss, audiences: ["concord"], keys: KEYS, ...rules }).verify(jwt);
+}
+
+test.each(JwtAlgorithm.enum)("%s is verified, and no damaged token passes that jose refuses", async (alg) => {
+  const token = await signed({}, { alg });
+  const keys = [jwkOf(pairOf(alg).publicKey)];
+  expect(verified(token)).toMatchObject({ subjects: ["ann"], expiresMs: CLAIMS.exp * 1000 });
+  const damage = fc.tuple(fc.nat(token.length - 1), fc.nat(3), fc.constantFrom("", "A", "_x", ".", "="));
+  for (const [at, cut, put] of fc.sample(damage, { seed: 14, numRuns: 100 })) {
+    const damaged = token.slice(0, at) + put + token.slice(at + cut);
+    if (verified(damaged, { keys }) !== undefined) await jwtVerify(damaged, pairOf(alg).publicKey);
+  }
+});
+
+test("[A14] a token cannot choose its own algorithm or key", async () => {
+  const unsigned = (alg: unknown) => `${encoded({ alg, kid: "k" })}.${encoded(CLAIMS)}`;
+  const pem = rsa.publicKey.export({ type: "spki", format: "pem" });
+  const stranger = curve("P-256");
+  for (const token of [
+    `${unsigned("none")}.`,
+    ...["none", "constructor", ["RS256"], undefined, ...JwtAlgorithm.enum].map((alg) => `${unsigned(alg)}.AA`),
+    `${unsigned("HS256")}.${createHmac("sha256", pem).update(unsigned("HS256")).digest("base64url")}`,
+    `${unsigned("ES256")}.${Buffer.alloc(64).toString("base64url")}`,
+    `${encoded(null)}.${encoded(null)}.AA`,
+    await signed({}, { jwk: jwkOf(stranger.publicKey) }, stranger.privateKey),
+    await signed({}, { kid: "../../dev/null" }),
+    await signed({}, { crit: ["custom"], custom: 1 }),
+    await signed({ iss: `${CLAIMS.iss}/` }),
+  ])
+    expect(verified(token), token).toBeUndefined();
+  const pss = await signed({}, { alg: "PS256" });
+  expect(verified(pss, { algorithms: ["RS256"] })).toBeUndefined();
+  expect(verified(pss, { keys: [jwkOf(rsa.publicKey, { alg: "RS256" })] })).toBeUndefined();
+});
+
+test.each([
+  [{ aud: undefined }, "audience"],
+  [{ aud: ["concord2"] }, "audience"],
+  [{ exp: undefined }, "exp"],
+  [{ exp: "4000000000" }, "exp"],
+  [{ exp: 1e300 }, "exp"],
+  [{ nbf: null }, "nbf"],
+  [{ sub: undefined }, "sub"],
+  [{ sub: 7 }, "sub"],
+])("[A14] a signed token with %o proves nobody", async (claims, word) => {
+  expect(verified(await signed(claims))).toEqual({ flaw: expect.stringContaining(word) });
+});
+
+test("subjects come from the chosen claim, and an email address only if it is verified", async () => {
+  const token = await signed({ aud: ["x", "concord"], groups: ["a", 1, "b"], email: "a@b", email_verified: false });
+  expect(verified(token, { subjectClaim: "groups" })).toMatchObject({ subjects: ["a", "b"] });
+  expect(verified(token, { subjectClaim: "email" })).toHaveProperty("flaw");
+  expect(verified(token, { subjectClaim: "constructor" })).toHaveProperty("flaw");
+});
+
+test("only public keys that are fit for signatures are stored", () => {
+  const useless = [
+    jwkOf(generateKeyPairSync("rsa", { modulusLength: 1024 }).publicKey),
+    jwkOf(rsa.publicKey, { use: "enc" }),
+    jwkOf(rsa.publicKey, { e: "AQ" }),
+    jwkOf(curve("secp256k1").publicKey),
+    { kty: "future" },
+  ];
+  expect(keysToStore([...useless, jwkOf(rsa.publicKey, { x5c: ["…"] })])).toEqual([jwkOf(rsa.publicKey)]);
+  expect(() => keysToStore(useless)).toThrow("No key is for signatures");
+  expect(() => keysToStore([jwkOf(rsa.privateKey)])).toThrow("/keys/0 is a secret key");
+});

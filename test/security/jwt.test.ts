@@ -1,0 +1,174 @@
+/** An OpenID provider on loopback, a member that trusts it, and its tokens at every door. */
+import { generateKeyPairSync } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { SignJWT } from "jose";
+import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { connect } from "../../node/client/index.ts";
+import { runCommand } from "../support/command.ts";
+import { etcdClient, type EtcdTestClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
+
+const PAIRS = { old: generateKeyPairSync("ed25519"), next: generateKeyPairSync("ed25519") };
+type Kid = keyof typeof PAIRS;
+const HOUR_MS = 3_600_000;
+const directory = mkdtempSync(join(tmpdir(), "concord-jwt-"));
+let published: Kid[];
+let doors: OpenDoors;
+let etcd: EtcdTestClient;
+let env: Record<string, string>;
+
+const provider = createServer(({ url: path = "" }, response) => {
+  const keys = published.map((kid) => ({ ...PAIRS[kid].publicKey.export({ format: "jwk" }), kid }));
+  response.setHeader("connection", "close");
+  if (path.startsWith("/moved")) response.writeHead(302, { location: url }).end();
+  else if (path.startsWith("/huge")) response.end(" ".repeat(2 ** 21));
+  else if (path.startsWith("/page")) response.end("<html>");
+  else response.end(JSON.stringify(path === "/keys" ? { keys } : { issuer: url, jwks_uri: `${url}/keys` }));
+}).listen(0, "127.0.0.1");
+await once(provider, "listening");
+const url = `http://127.0.0.1:${(provider.address() as AddressInfo).port}`;
+
+const jwt = (claims = {}, kid: Kid = "old") =>
+  new SignJWT({ iss: url, aud: "concord", sub: "build", exp: (Date.now() + HOUR_MS) / 1000, ...claims })
+    .setProtectedHeader({ alg: "EdDSA", kid })
+    .sign(PAIRS[kid].privateKey);
+const concord = (line: string) => runCommand([...line.split(" "), "--timeout=60000"], { endpoints: doors.url, env });
+const put = (token: string, key = "ci/a") =>
+  fetch(`${doors.url}/api/v1/kv/${key}`, { method: "PUT", body: "1", headers: { authorization: `Bearer ${token}` } });
+
+async function ok(line: string): Promise<string> {
+  const { status, out, err } = await concord(line);
+  expect(status, err).toBe(0);
+  return out;
+}
+
+function saved(name: string, text: string): string {
+  writeFileSync(join(directory, name), text);
+  return join(directory, name);
+}
+
+function later(ms: number): void {
+  const now = Date.now.bind(Date);
+  vi.spyOn(Date, "now").mockImplementation(() => now() + ms);
+}
+
+beforeEach(async () => {
+  published = ["old"];
+  doors = await openDoors();
+  etcd = etcdClient(`127.0.0.1:${doors.port}`);
+  env = {};
+  await ok("user add root --no-password");
+  env = { CONCORD_TOKEN_FILE: saved("root", await ok("token create root")) };
+  await ok("role add ci");
+  await ok("role grant-permission ci read,write ci/ --prefix");
+  await ok(`issuer set id --url ${url} --audiences concord`);
+  await ok("user add ci --no-password --roles ci");
+  await ok("user add-subject ci id:build");
+  await ok("auth enable --yes");
+});
+
+afterEach(async () => {
+  vi.restoreAllMocks();
+  etcd.close();
+  await doors.close();
+});
+
+afterAll(() => {
+  provider.close();
+  rmSync(directory, { recursive: true });
+});
+
+test("a JWT has the rights of its user, also as the password of a client of etcd", async () => {
+  const token = await jwt();
+  await ok("user limit ci 1000");
+  expect([(await put(token)).status, (await put(token, "other")).status]).toEqual([200, 403]);
+  expect(await etcd.call("Auth", "Authenticate", { name: "ci", password: token })).toMatchObject({ token });
+  await expect(etcd.call("Auth", "Authenticate", { name: "root", password: token })).rejects.toThrow("failed");
+  await etcd.call("KV", "Put", { key: Buffer.from("ci/b") }, { token });
+  await expect(etcd.call("KV", "Put", { key: Buffer.from("b") }, { token })).rejects.toThrow("permission denied");
+  // That token would outlive the JWT.
+  expect((await concord(`token create ci --token-file ${saved("jwt", token)}`)).err).toContain("permission denied");
+});
+
+test("[A14] the owner of a signed JWT is told why it is refused, and nobody else", async () => {
+  await ok(`issuer set team --url ${url} --audiences concord --subject-claim groups`);
+  await ok("user add-subject root team:admins");
+  expect((await put(await jwt({ sub: "ann", groups: ["x", "admins"] }), "other")).status).toBe(200);
+  for (const [token, why] of [
+    [await jwt({ exp: 1 }), "expired at 1970"],
+    [await jwt({ nbf: (Date.now() + HOUR_MS) / 1000 }), "not valid yet"],
+    [await jwt({ aud: "other" }), "another audience than concord"],
+    [await jwt({ sub: "admins" }), "No user has the subject"],
+    [await jwt({ groups: ["admins"] }), "belong to different users"],
+    [await jwt({ aud: "other" }, "next"), "unknown, expired or revoked"],
+  ] as const) {
+    const answer = await put(token);
+    expect([answer.status, await answer.text()]).toEqual([401, expect.stringContaining(why)]);
+  }
+  expect((await put(await jwt({ padding: "x".repeat(13_000) }))).status).toBe(431);
+});
+
+test.each<[string, () => unknown]>([
+  ["it expires", () => later(HOUR_MS)],
+  ["its issuer is deleted", () => ok("issuer delete id")],
+  ["its subject is removed", () => ok("user remove-subject ci id:build")],
+  ["its user is disabled", () => ok("user disable ci")],
+  ["its key is withdrawn", () => ((published = ["next"]), ok("issuer refresh id"))],
+])("[C51] a JWT and its watch end when %s", async (_when, end) => {
+  const token = await jwt();
+  const stream = etcd.watch({ token });
+  stream.send({ create_request: { key: Buffer.from("ci/a") } });
+  expect(await stream.next()).toMatchObject({ created: true, canceled: false });
+  await end();
+  expect((await put(token)).status).toBe(401);
+  await ok("put ci/a secret");
+  expect((await stream.ended).code).toBe(14);
+  expect(stream.waiting).toBe(0);
+});
+
+test.each(["session", "rest"] as const)("a %s client goes on through new keys and a new token", async (transport) => {
+  const credentials = { tokenFile: saved("jwt", await jwt()) };
+  const store = await connect({ endpoints: [doors.url], transport, credentials, timeoutMs: 60_000 });
+  onTestFinished(() => store.close());
+  const changes = store.watch({ prefix: "ci/" }, { fromRevision: 1 })[Symbol.asyncIterator]();
+  const passes = async (key: string): Promise<void> => {
+    const { revision } = await store.put(key, "1");
+    expect((await changes.next()).value).toMatchObject({ revision });
+  };
+  await passes("ci/a");
+  expect(await ok("issuer refresh id")).toContain("are the same");
+  published = ["old", "next"];
+  expect(await ok("issuer refresh id")).toContain("were replaced");
+  await passes("ci/b");
+  later(HOUR_MS);
+  saved("jwt", await jwt({}, "next"));
+  await passes("ci/c");
+});
+
+test("mistakes are refused with their cause, and change nothing", async () => {
+  const before = await ok("issuer list --output json");
+  await ok("role grant-capability ci access");
+  const secret = saved("secret", JSON.stringify({ keys: [PAIRS.old.privateKey.export({ format: "jwk" })] }));
+  for (const [line, why] of [
+    [`id --url ${url}/`, "calls itself"],
+    [`id --url ${url}/moved`, "redirect"],
+    [`id --url ${url}/huge`, "more than 1048576 bytes"],
+    [`id --url ${url}/page`, "JSON"],
+    ["id --url kubernetes/serviceaccount", "only over https://"],
+    [`id --url ${url} --algorithms HS256`, "There is no algorithm"],
+    [`id --url ${url} --algorithms RS256`, "No key is for signatures"],
+    [`id --url ${url} --keys-file ${secret}`, "secret key"],
+    [`id --url ${url} --keys-file ${saved("empty", "{}")}`, "no JSON Web Key Set"],
+    [`a:b --url ${url}`, "only letters"],
+    [`id --url ${url} --token-file ${saved("jwt", await jwt())}`, "permission denied"],
+  ] as const)
+    expect((await concord(`issuer set ${line} --audiences x`)).err, line).toContain(why);
+  expect((await concord("user add-subject root id:build")).err).toContain("CONCORD_SUBJECT_TAKEN");
+  expect((await concord("user add-subject root typo:build")).err).toContain("CONCORD_ISSUER_NOT_FOUND");
+  expect((await concord("user add-subject root build")).err).toContain("<name of the issuer>:<subject>");
+  expect(await ok("issuer list --output json")).toBe(before);
+});
