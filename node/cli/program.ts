@@ -41,6 +41,7 @@ const CLIENT_GROUPS: readonly CommandGroup[] = [
   },
   { names: ["user"], load: async () => (await import("./commands/user.ts")).registerUser },
   { names: ["role"], load: async () => (await import("./commands/role.ts")).registerRole },
+  { names: ["tenant"], load: async () => (await import("./commands/tenant.ts")).registerTenant },
   { names: ["token"], load: async () => (await import("./commands/token.ts")).registerToken },
   { names: ["auth"], load: async () => (await import("./commands/auth.ts")).registerAuth },
   { names: ["issuer"], load: async () => (await import("./commands/issuer.ts")).registerIssuer },

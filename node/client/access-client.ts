@@ -13,6 +13,9 @@ import {
   RolePage,
   type RoleRequest,
   type RotateRequest,
+  TenantInfo,
+  TenantPage,
+  type TenantRequest,
   TokenInfo,
   TokenPage,
   type TokenRequest,
@@ -44,6 +47,7 @@ export interface AccessQuestion {
 const USERS = "/admin/v1/users";
 const ROLES = "/admin/v1/roles";
 const ISSUERS = "/admin/v1/issuers";
+const TENANTS = "/admin/v1/tenants";
 const AUTH = "/admin/v1/auth";
 
 /** Users, roles, tokens, and whether auth is on: `AdminClient.access`. */
@@ -106,6 +110,28 @@ export class AccessClient {
   /** Takes it from its users too. */
   deleteRole(name: string, options?: ChangeOptions): Promise<RoleInfo> {
     return this.#json(RoleInfo, conditional({ method: "DELETE", path: named(ROLES, name) }, options), change(options));
+  }
+
+  tenants(options?: CallOptions): Promise<TenantInfo[]> {
+    return allPages((page) => this.#json(TenantPage, get(TENANTS, page), options));
+  }
+
+  tenant(name: string, options?: CallOptions): Promise<TenantInfo> {
+    return this.#json(TenantInfo, get(named(TENANTS, name)), options);
+  }
+
+  /** Creates the tenant and the role of its name, or replaces all of its limits. */
+  putTenant(name: string, tenant: TenantRequest, options?: ChangeOptions): Promise<TenantInfo> {
+    return this.#json(TenantInfo, conditional(put(named(TENANTS, name), tenant), options), change(options));
+  }
+
+  /** Deletes its users, roles and tokens too. Its keys stay. */
+  deleteTenant(name: string, options?: ChangeOptions): Promise<TenantInfo> {
+    return this.#json(
+      TenantInfo,
+      conditional({ method: "DELETE", path: named(TENANTS, name) }, options),
+      change(options),
+    );
   }
 
   /** Needs no credentials. */

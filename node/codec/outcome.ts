@@ -65,6 +65,8 @@ const REASONS: readonly RefusedReason[] = [
   "rootRoleMissing",
   "rootRequired",
   "subjectTaken",
+  "tenantFull",
+  "tenantConflict",
 ];
 
 export function encodeOutcome(outcome: Outcome): Uint8Array {

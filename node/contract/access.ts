@@ -88,6 +88,28 @@ export const RoleInfo = Type.Object({
 export type RoleInfo = Static<typeof RoleInfo>;
 export const RolePage = Type.Object({ items: Type.Array(RoleInfo), cursor: Cursor });
 
+const limit = (what: string) => Type.Integer({ minimum: 0, description: `${what}; 0: no limit` });
+const TenantLimits = Type.Object({
+  keys: limit("Keys under the prefix"),
+  bytes: limit("Of these keys, their uncompressed values and their content types, without history"),
+  requestsPerSecond: limit("Of all users of the tenant together, at each member"),
+});
+
+export const TenantRequest = request({
+  prefix: Type.String({ minLength: 1, description: "As text. It cannot change, nor overlap that of another tenant" }),
+  limits: Type.Optional(request(Type.Partial(TenantLimits).properties)),
+});
+export type TenantRequest = Static<typeof TenantRequest>;
+export const TenantInfo = Type.Object({
+  name: Type.String(),
+  prefix: Type.String(),
+  limits: TenantLimits,
+  usage: Type.Object({ keys: Type.Integer(), bytes: Type.Integer() }),
+  epoch: Epoch,
+});
+export type TenantInfo = Static<typeof TenantInfo>;
+export const TenantPage = Type.Object({ items: Type.Array(TenantInfo), cursor: Cursor });
+
 const seconds = (minimum: number, description: string) =>
   Type.Integer({ minimum, maximum: TTL_SECONDS_MAX, description });
 const TokenRoles = Type.Optional(

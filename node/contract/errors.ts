@@ -127,6 +127,11 @@ export const ERROR_TABLE = {
   CONCORD_ROOT_REQUIRED: failed("invalid auth management", 409, 3),
   CONCORD_ACCESS_CHANGED: failed("another change of users, roles or tokens came first", 409, 9, true),
   CONCORD_ACCESS_FULL: failed("no room for another user, role or token", 507, 8),
+  CONCORD_TENANT_NOT_FOUND: failed("tenant not found", 404, 5),
+  CONCORD_TENANT_EXISTS: failed("tenant already exists", 409, 9),
+  /** Prefixes of tenants neither overlap nor change, and the role of a tenant's name is the tenant's own. */
+  CONCORD_TENANT_CONFLICT: failed("the change conflicts with a tenant", 409, 9),
+  CONCORD_TENANT_FULL: failed("the write would exceed the tenant's limit of keys or bytes", 507, 8),
   CONCORD_MEMBERS_TOO_OLD: failed("not every member is known to run the newer machine version", 409, 9),
   CONCORD_UNIMPLEMENTED: failed("not implemented", 501, 12),
   CONCORD_DATA_DIR_LOCKED: failed("the data directory is used by another process", 500, 9),

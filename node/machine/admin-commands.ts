@@ -1,15 +1,38 @@
 import { applyAccess, applyChange } from "./access/apply.ts";
-import { ACCESS_VERSION, type AccessCommand } from "./access/objects.ts";
+import { ACCESS_VERSION, type AccessCommand, type AccessObject } from "./access/objects.ts";
 import { flawOf } from "./access/shape.ts";
 import type { AccessTable } from "./access/table.ts";
+import { countTenants } from "./access/tenant-limits.ts";
+import { newTenants } from "./access/tenants.ts";
 import { invariant } from "./assert.ts";
+import type { Budget, Sliced } from "./budget.ts";
 import type { Command, FoundCommand, RefusedReason } from "./commands.ts";
+import type { Store } from "./store.ts";
 import type { Members } from "./tables/members.ts";
 
 type AdminCommand = AccessCommand | Extract<Command, { readonly type: "found" | "publish" | "alarm" }>;
 
 /** Applies a command about the members, or about who may do what. @returns why it was refused, or undefined. */
-export function administer(
+export function* administer(
+  members: Members,
+  store: Store,
+  command: AdminCommand,
+  wallTimeMs: number,
+  budget: Budget,
+): Sliced<RefusedReason | undefined> {
+  // Before anything changes: readers and checkpoints see the state between two slices.
+  const counted = yield* countTenants(store, newTenants(store.access, putsOf(command)), budget);
+  const refused = apply(members, store.access, command, wallTimeMs);
+  if (refused === undefined) for (const [account, usage] of counted) store.access.ledger.open(account, usage);
+  return refused;
+}
+
+function putsOf(command: AdminCommand): readonly AccessObject[] {
+  if (command.type === "found") return command.initial?.access ?? [];
+  return command.type === "access" ? command.puts : [];
+}
+
+function apply(
   members: Members,
   access: AccessTable,
   command: AdminCommand,

@@ -1,3 +1,5 @@
+import { invariant } from "./assert.ts";
+
 /**
  * How much work is left in the current slice. Work whose size the caller decides is a generator that yields when the
  * budget is spent; its driver refills the budget and resumes it.
@@ -30,6 +32,13 @@ export class Budget {
 
 /** Work that yields where a slice may end. */
 export type Sliced<T> = Generator<undefined, T, undefined>;
+
+/** For work with an endless budget. */
+export function atOnce<T>(work: Sliced<T>): T {
+  const { done, value } = work.next();
+  invariant(done === true, "Short work was cut into slices");
+  return value;
+}
 
 /** 4 KiB count as one more key. */
 const BYTES_SHIFT = 12;

@@ -260,6 +260,8 @@ export type RefusedReason =
   | "accessMalformed"
   | "accessFull"
   | "subjectTaken"
+  | "tenantFull"
+  | "tenantConflict"
   | "userNotFound"
   | "roleNotFound"
   /** Auth cannot be enabled without them. */

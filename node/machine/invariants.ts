@@ -1,4 +1,6 @@
 import { invariant } from "./assert.ts";
+import { countTenants } from "./access/tenant-limits.ts";
+import { atOnce, Budget } from "./budget.ts";
 import { PAGE_KEY_BYTES, PAGE_VERSION_BYTES, type Store } from "./store.ts";
 import { Branch, type Leaf, type Node } from "./tables/tree-node.ts";
 
@@ -36,6 +38,14 @@ export function checkStore(store: Store): void {
   checkLeases(store, leaves);
   checkEnds(store, leaves);
   checkSessions(store);
+  checkTenants(store);
+}
+
+function checkTenants(store: Store): void {
+  for (const [{ tenant }, counted] of atOnce(countTenants(store, store.access.all("tenant"), Budget.endless()))) {
+    const { keys, bytes } = store.access.usageOf(tenant);
+    invariant(keys === counted.keys && bytes === counted.bytes, "What a tenant uses is miscounted");
+  }
 }
 
 function checkSessions({ sessions }: Store): void {

@@ -385,7 +385,7 @@ export class Machine {
       case "loginKey":
       case "tokensUsed": {
         if (command.type === "found") this.#raiseVersion(command.initial?.version ?? 1);
-        const refusedFor = administer(this.#members, this.#store.access, command, context.wallTimeMs);
+        const refusedFor = yield* administer(this.#members, this.#store, command, context.wallTimeMs, this.#budget);
         return refusedFor === undefined ? this.#ok({ type: "ok" }) : this.#refusal(refusedFor);
       }
       case "leaseGrant":

@@ -153,6 +153,7 @@ export class Store {
     invariant(this.#writerEpoch !== 0, "No writer is at work");
     if (this.#sub > 0) this.#setCommitted({ ...this.working, writer: false });
     this.ends.commit();
+    this.access.ledger.commit();
     this.#writerEpoch = 0;
     this.#sub = 0;
   }
@@ -383,6 +384,7 @@ export class Store {
   #append(slot: number, version: number): void {
     this.keys.setHead(slot, version);
     this.changes.append(version);
+    if (!this.access.ledger.isEmpty) this.access.ledger.record(this, version);
     this.#sub += 1;
   }
 

@@ -1,5 +1,6 @@
-import { invariant, unreachable } from "./assert.ts";
-import { Budget, type Sliced } from "./budget.ts";
+import { overfills } from "./access/tenant-limits.ts";
+import { unreachable } from "./assert.ts";
+import { atOnce, Budget, type Sliced } from "./budget.ts";
 import { evaluateCompare } from "./compare.ts";
 import type {
   DeleteOperation,
@@ -39,10 +40,12 @@ export interface Plan {
 
 /** One operation is one revision, or none when it changes nothing. @returns why it cannot be done, or its reply. */
 export function* operate(store: Store, operation: Operation, budget: Budget): Sliced<Reply | RefusedReason> {
+  const hasTenants = !store.access.ledger.isEmpty;
   if (operation.type === "txn") {
     const plan = yield* planTxn(store, store.committed, operation, budget);
     const refused = checkPlan(store, store, plan);
     if (refused !== undefined) return refused;
+    if (hasTenants && (yield* overfills(store, operationsOf(plan), budget))) return "tenantFull";
     const short = isShort(plan);
     store.begin(short);
     const reply = short
@@ -53,6 +56,7 @@ export function* operate(store: Store, operation: Operation, budget: Budget): Sl
   }
   const refused = checkApplicable(store, store, operation);
   if (refused !== undefined) return refused;
+  if (hasTenants && (yield* overfills(store, [operation], budget))) return "tenantFull";
   store.begin(operation.type === "put");
   const reply =
     operation.type === "put" ? applyPut(store, operation) : yield* applyOperation(store, store, operation, budget);
@@ -74,10 +78,8 @@ function isShort({ operations, nested }: Plan): boolean {
 const SHORT_OPERATIONS_MAX = 16;
 const SHORT_BYTES_MAX = 262_144;
 
-function atOnce<T>(work: Sliced<T>): T {
-  const { done, value } = work.next();
-  invariant(done === true, "Short work was cut into slices");
-  return value;
+function operationsOf({ operations, nested }: Plan): Operation[] {
+  return [...operations, ...nested.flatMap(operationsOf)];
 }
 
 function endAfter({ nowMs }: Store, ttlMs: number): number {

@@ -39,6 +39,8 @@ const CODE_OF_REASON: Readonly<Record<RefusedReason, ErrorCode>> = {
   accessMalformed: "CONCORD_INVALID_ARGUMENT",
   subjectTaken: "CONCORD_SUBJECT_TAKEN",
   accessFull: "CONCORD_ACCESS_FULL",
+  tenantFull: "CONCORD_TENANT_FULL",
+  tenantConflict: "CONCORD_TENANT_CONFLICT",
   userNotFound: "CONCORD_USER_NOT_FOUND",
   roleNotFound: "CONCORD_ROLE_NOT_FOUND",
   rootUserMissing: "CONCORD_ROOT_USER_MISSING",

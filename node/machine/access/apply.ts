@@ -4,6 +4,7 @@ import { sizeOf } from "./object-fields.ts";
 import { type AccessChange, type AccessCommand, type AccessObject, AUTH_SETTING, ROOT } from "./objects.ts";
 import { ACCESS_LIMITS } from "./shape.ts";
 import type { AccessTable } from "./table.ts";
+import { newTenants, roleOfTenant, tenantConflict, tenantOfObject } from "./tenants.ts";
 
 const DAY_MS = 86_400_000;
 /** Logins survive one restart of the member that signed them. */
@@ -39,7 +40,9 @@ export function applyAccess(
 }
 
 /** Applies all of a change, or nothing. @returns why it was refused, or undefined. */
-export function applyChange(table: AccessTable, change: AccessChange): RefusedReason | undefined {
+export function applyChange(table: AccessTable, asked: AccessChange): RefusedReason | undefined {
+  if (tenantConflict(table, asked) !== undefined) return "tenantConflict";
+  const change = withBelongings(table, asked);
   const after = stateAfter(table, change);
   const refused =
     missingReference(change, after) ??
@@ -52,10 +55,21 @@ export function applyChange(table: AccessTable, change: AccessChange): RefusedRe
   for (const object of change.puts) table.put({ ...object, epoch: table.epoch });
   for (const { kind, name } of change.deletes) {
     table.delete(kind, name);
+    if (kind === "tenant") table.ledger.close(name);
     if (kind === "user") for (const token of table.tokensOf(name)) table.delete("token", token.name);
   }
   takeFromUsers(table, new Set(change.deletes.filter(({ kind }) => kind === "role").map(({ name }) => name)));
   return undefined;
+}
+
+/** A new tenant gets its role. A deleted one takes its users and roles along: nothing would limit them any more. */
+function withBelongings(table: AccessTable, change: AccessChange): AccessChange {
+  const belongings = change.deletes.flatMap(({ kind, name }) => {
+    const tenant = kind === "tenant" ? table.get(kind, name) : undefined;
+    return tenant === undefined ? [] : [roleOfTenant(tenant), ...table.objectsOf(name)];
+  });
+  const roles = newTenants(table, change.puts).map(roleOfTenant);
+  return { puts: [...change.puts, ...roles], deletes: [...change.deletes, ...belongings] };
 }
 
 type Lookup = <K extends AccessObject["kind"]>(
@@ -104,7 +118,7 @@ function lockout(table: AccessTable, { deletes }: AccessChange, after: Lookup): 
 
 /** Only growth is refused, so that rights can always be taken away. */
 function excess(table: AccessTable, { puts, deletes }: AccessChange): RefusedReason | undefined {
-  const gone = [...puts, ...deletes].flatMap(({ kind, name }) => table.get(kind, name) ?? []);
+  const gone = [...new Set([...puts, ...deletes].flatMap(({ kind, name }) => table.get(kind, name) ?? []))];
   const exceeds = (now: number, max: number, weigh: (object: AccessObject) => number): boolean => {
     const sum = (objects: readonly AccessObject[]): number => objects.reduce((total, each) => total + weigh(each), 0);
     const growth = sum(puts) - sum(gone);
@@ -112,10 +126,16 @@ function excess(table: AccessTable, { puts, deletes }: AccessChange): RefusedRea
   };
   const kinds = [...new Set(puts.map(({ kind }) => kind))];
   const owners = [...new Set(puts.flatMap((object) => (object.kind === "token" ? object.user : [])))];
-  const { bytes, objects, tokensOfUser } = ACCESS_LIMITS;
+  const tenants = [...new Set(puts.flatMap((object) => table.get("tenant", tenantOfObject(object) ?? "")?.name ?? []))];
+  const exceedsIn = (tenant: string, max: number, weigh: (object: AccessObject) => number): boolean => {
+    const now = table.objectsOf(tenant).reduce((total, each) => total + weigh(each), 0);
+    return exceeds(now, max, (each) => (tenantOfObject(each) === tenant ? weigh(each) : 0));
+  };
+  const { bytes, objects, tokensOfUser, objectsOfTenant, bytesOfTenant } = ACCESS_LIMITS;
   const isFull =
     exceeds(table.bytes, bytes, sizeOf) ||
     kinds.some((kind) => exceeds(table.count(kind), objects[kind], (each) => Number(each.kind === kind))) ||
+    tenants.some((name) => exceedsIn(name, objectsOfTenant, () => 1) || exceedsIn(name, bytesOfTenant, sizeOf)) ||
     owners.some((user) =>
       exceeds(table.tokensOf(user).length, tokensOfUser, (each) => Number(each.kind === "token" && each.user === user)),
     );

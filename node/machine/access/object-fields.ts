@@ -3,7 +3,7 @@ import { type FieldReader, FieldWriter } from "../fields.ts";
 import { type AccessObject, CAPABILITIES, type Kind, type LoginKeys, type Token, VERBS } from "./objects.ts";
 
 /** The place in this list is stored: append only. */
-export const KINDS: readonly Kind[] = ["role", "user", "token", "setting", "loginKeys", "issuer"];
+export const KINDS: readonly Kind[] = ["role", "user", "token", "setting", "loginKeys", "issuer", "tenant"];
 
 export function writeObject(writer: FieldWriter, object: AccessObject | LoginKeys): void {
   writer.u8(KINDS.indexOf(object.kind)).string(object.name);
@@ -24,6 +24,13 @@ export function writeObject(writer: FieldWriter, object: AccessObject | LoginKey
       if (object.roles !== undefined) writeNames(writer, object.roles);
       writer.string(object.hash).string(object.description).u8(Number(object.initial));
       writer.u53(object.createdMs).u53(object.expiresMs).u53(object.lastUsedMs);
+      return;
+    case "tenant":
+      writer
+        .string(object.prefix)
+        .u53(object.limits.keys)
+        .u53(object.limits.bytes)
+        .u32(object.limits.requestsPerSecond);
       return;
     case "setting":
       writer.string(object.value);
@@ -64,6 +71,15 @@ export function readObject(reader: FieldReader): AccessObject | LoginKeys {
       };
     case "token":
       return readToken(reader, name);
+    case "tenant": {
+      const prefix = reader.string();
+      return {
+        kind,
+        name,
+        prefix,
+        limits: { keys: reader.u53(), bytes: reader.u53(), requestsPerSecond: reader.u32() },
+      };
+    }
     case "setting":
       return { kind, name, value: reader.string() };
     case "issuer":

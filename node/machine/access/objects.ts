@@ -66,6 +66,15 @@ export interface Token {
   readonly lastUsedMs: number;
 }
 
+/** See tenants.ts for what belongs to it. */
+export interface Tenant {
+  readonly kind: "tenant";
+  readonly name: string;
+  readonly prefix: string;
+  /** 0 = no limit. The requests are those of all its users, at each member. */
+  readonly limits: { readonly keys: number; readonly bytes: number; readonly requestsPerSecond: number };
+}
+
 export interface Setting {
   readonly kind: "setting";
   readonly name: string;
@@ -89,7 +98,7 @@ export interface LoginKeys {
 }
 
 /** What administrators change. */
-export type AccessObject = Role | User | Token | Setting | Issuer;
+export type AccessObject = Role | User | Token | Setting | Issuer | Tenant;
 
 /** `epoch`: of the change that made it what it is. */
 export type Stored<T = AccessObject | LoginKeys> = T & { readonly epoch: number };

@@ -11,7 +11,7 @@ import { ALL_KEYS, hullOf, type Rights } from "./rights.ts";
  * Only doors judge whether a token has expired. The wall time of the log never goes back: after one leader whose clock was
  * a year ahead, it would end every token for a year.
  */
-const BEFORE_ANY_EXPIRY = 0;
+export const BEFORE_ANY_EXPIRY = 0;
 
 /** The one function that decides what a user may do. Doors ask it to refuse early, and `apply` asks it again. */
 export function permits(store: Store, rights: Rights, access: Access): boolean {

@@ -1,6 +1,7 @@
 import type { Bytes, KeyRange } from "../commands.ts";
 import { compareBytes, isOpenEnd, isSingleKey } from "../key-range.ts";
 import { CAPABILITIES, type Capability, type Role, ROOT, type Verb, VERBS } from "./objects.ts";
+import { tenantOfName } from "./tenants.ts";
 
 /** Keys are never empty, so this is the first one. */
 const FIRST_KEY = Uint8Array.of(0);
@@ -54,6 +55,16 @@ export class Rights {
 
   has(capability: Capability): boolean {
     return this.roles.some(({ capabilities }) => capabilities.includes(capability));
+  }
+
+  /**
+   * Whether the capability `access` reaches the tenant; without one, whether it is limited to none. In a role called
+   * `shop/…` it is limited to `shop`, also while there is no such tenant.
+   */
+  manages(tenant?: string): boolean {
+    return this.roles.some(
+      ({ name, capabilities }) => capabilities.includes("access") && (tenantOfName(name) ?? tenant) === tenant,
+    );
   }
 
   /** Whether the verb is allowed on every key that the range could hold. Adjacent ranges add up, also across roles. */
@@ -113,7 +124,8 @@ function around(ranges: readonly KeyRange[], key: Bytes): KeyRange | undefined {
   return undefined;
 }
 
-function merged(ranges: readonly KeyRange[]): KeyRange[] {
+/** The same keys as sorted ranges that neither overlap nor touch. */
+export function merged(ranges: readonly KeyRange[]): KeyRange[] {
   const result: KeyRange[] = [];
   for (const range of ranges.map(withEnd).sort((a, b) => compareBytes(a.key, b.key))) {
     const last = result.at(-1);

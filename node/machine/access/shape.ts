@@ -1,10 +1,18 @@
 /** What users, roles and tokens may look like. `apply` checks it too, so the limits change with the machine version only. */
 import { compareBytes, isOpenEnd, isSingleKey } from "../key-range.ts";
 import { sizeOf } from "./object-fields.ts";
-import { type AccessChange, type AccessObject, AUTH_MODES, AUTH_SETTING, type Permission } from "./objects.ts";
+import {
+  type AccessChange,
+  type AccessObject,
+  AUTH_MODES,
+  AUTH_SETTING,
+  type Permission,
+  ROOT,
+  type Tenant,
+} from "./objects.ts";
 
 export const ACCESS_LIMITS = {
-  objects: { user: 100_000, role: 10_000, token: 100_000, setting: 1_000, issuer: 32 },
+  objects: { user: 100_000, role: 10_000, token: 100_000, setting: 1_000, issuer: 32, tenant: 1_000 },
   permissionsOfRole: 1_000,
   rolesOfUser: 100,
   subjectsOfUser: 100,
@@ -12,6 +20,9 @@ export const ACCESS_LIMITS = {
   /** Users create their own tokens. These two keep one of them from using up the room of all. */
   tokensOfUser: 100,
   bytesOfToken: 8 * 1024,
+  /** The same for the users, roles and tokens of a tenant together. */
+  objectsOfTenant: 2_000,
+  bytesOfTenant: 1024 * 1024,
   requestsPerSecond: 1_000_000_000,
   /** Characters of a name or a description. */
   textLength: 256,
@@ -73,11 +84,23 @@ function flawOfObject(object: AccessObject): string | undefined {
     case "issuer":
       if (!ISSUER_NAME.test(object.name)) return "The name of an issuer has only letters, digits and . _ -";
       return flawOfText("definition of an issuer", object.definition, ACCESS_LIMITS.settingLength);
+    case "tenant":
+      return flawOfTenant(object);
     case "setting":
       if (object.name === AUTH_SETTING && !AUTH_MODES.some((mode) => mode === object.value))
         return `Auth is one of ${AUTH_MODES.join(", ")}`;
       return flawOfText("setting", object.value, ACCESS_LIMITS.settingLength);
   }
+}
+
+function flawOfTenant({ name, prefix, limits }: Tenant): string | undefined {
+  if (name === ROOT || name.includes("/")) return "A tenant cannot be called root, nor have a slash in its name";
+  if (prefix === "") return "The prefix of a tenant is empty";
+  if (!Object.values(limits).every(isNatural)) return "A limit is out of range";
+  return (
+    tooMany("requests per second", limits.requestsPerSecond, ACCESS_LIMITS.requestsPerSecond) ??
+    flawOfText("prefix", prefix)
+  );
 }
 
 export function flawOfPermission(permission: Permission): string | undefined {

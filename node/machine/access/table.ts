@@ -1,3 +1,4 @@
+import { Ledger, type Usage } from "./ledger.ts";
 import { sizeOf } from "./object-fields.ts";
 import {
   type Actor,
@@ -11,6 +12,7 @@ import {
   type StoredOf,
 } from "./objects.ts";
 import { Rights, rightsOfRole, type RoleRights, ROOT_RIGHTS } from "./rights.ts";
+import { tenantOfObject } from "./tenants.ts";
 
 /** Objects in the same bucket share a page of the checkpoint. */
 export const ACCESS_BUCKETS = 1024;
@@ -43,6 +45,7 @@ export type AccessView = Readonly<
     | "count"
     | "tokensOf"
     | "holderOf"
+    | "usageOf"
     | "userOf"
     | "rightsOf"
   >
@@ -56,10 +59,12 @@ export class AccessTable {
   epoch = NO_ACCESS.epoch;
   /** The same as etcd counts: from 1, and without enabling auth. */
   authRevision = NO_ACCESS.authRevision;
+  readonly ledger = new Ledger();
   readonly #objects: Readonly<Record<Kind, Map<string, Stored>>> = {
     role: new Map(),
     user: new Map(),
     token: new Map(),
+    tenant: new Map(),
     setting: new Map(),
     loginKeys: new Map(),
     issuer: new Map(),
@@ -68,6 +73,7 @@ export class AccessTable {
   readonly #roleRights = new Map<string, RoleRights>();
   readonly #tokens = new Map<string, readonly StoredOf<"token">[]>();
   readonly #holders = new Map<string, string>();
+  readonly #ofTenants = new Map<string, Set<Stored>>();
   #mode: AuthMode = "off";
   #writes = 0;
   #bytes = 0;
@@ -111,6 +117,15 @@ export class AccessTable {
   /** The name of the user that has this subject. */
   holderOf(subject: string): string | undefined {
     return this.#holders.get(subject);
+  }
+
+  /** The users and roles called `<tenant>/…`, and the tokens of these users, in no particular order. */
+  objectsOf(tenant: string): StoredOf<"user" | "role" | "token">[] {
+    return [...(this.#ofTenants.get(tenant) ?? [])] as StoredOf<"user" | "role" | "token">[];
+  }
+
+  usageOf(tenant: string): Usage {
+    return this.ledger.usageOf(tenant);
   }
 
   /** Undefined if the user or its credential is gone, disabled, or expired by `nowMs` (unix). */
@@ -188,6 +203,9 @@ export class AccessTable {
   #index(object: Stored): void {
     this.#objects[object.kind].set(object.name, object);
     this.#bytes += sizeOf(object);
+    const tenant = tenantOfObject(object);
+    if (tenant !== undefined)
+      this.#ofTenants.set(tenant, (this.#ofTenants.get(tenant) ?? new Set<Stored>()).add(object));
     if (object.kind === "role") this.#roleRights.set(object.name, rightsOfRole(object));
     if (object.kind === "user") for (const subject of object.subjects) this.#holders.set(subject, object.name);
     if (object.kind === "token") this.#tokens.set(object.user, [...this.tokensOf(object.user), object]);
@@ -198,6 +216,12 @@ export class AccessTable {
   #unindex(object: Stored): void {
     this.#objects[object.kind].delete(object.name);
     this.#bytes -= sizeOf(object);
+    const tenant = tenantOfObject(object);
+    if (tenant !== undefined) {
+      const objects = this.#ofTenants.get(tenant);
+      objects?.delete(object);
+      if (objects?.size === 0) this.#ofTenants.delete(tenant);
+    }
     if (object.kind === "role") this.#roleRights.delete(object.name);
     if (object.kind === "setting" && object.name === AUTH_SETTING) this.#mode = "off";
     // A change that moves a subject may have put its new user first.

@@ -1,4 +1,6 @@
 import { finishAccess, isAccessPage, loadAccessPage } from "./access-pages.ts";
+import { countTenants } from "../access/tenant-limits.ts";
+import { atOnce, Budget } from "../budget.ts";
 import type { Bytes } from "../commands.ts";
 import { decodeMeta, type Meta } from "./meta.ts";
 import { isLeasePage, loadLeasePage } from "./lease-pages.ts";
@@ -87,6 +89,8 @@ export class StoreLoader {
       empty.map(({ page }) => page),
     );
     store.loaded(meta.revision, meta.compactRevision, this.#liveBytes);
+    for (const [account, usage] of atOnce(countTenants(store, store.access.all("tenant"), Budget.endless())))
+      store.access.ledger.open(account, usage);
     if (this.#checkValues) checkValues(store);
     return { store, meta };
   }

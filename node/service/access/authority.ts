@@ -2,6 +2,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import { type Access, accessesOf } from "../../machine/access/accesses.ts";
 import type { Actor, AuthMode, StoredOf } from "../../machine/access/objects.ts";
 import { AccessTable, type AccessView } from "../../machine/access/table.ts";
+import { tenantOfUser } from "../../machine/access/tenants.ts";
 import type { Command, Outcome } from "../../machine/commands.ts";
 import type { AccessState, NodeApi, RequestOptions } from "../../runtime/node-api.ts";
 import { type AuditOptions, Auditor } from "../audit/auditor.ts";
@@ -112,6 +113,13 @@ export class Authority {
     return this.audit.command(principal, command, propose(this.recheck(principal, accesses)));
   }
 
+  /** Counts a refusal, records it, and throws it. */
+  refuse(principal: Principal, user: Identity["user"], missing: Access | undefined, refusal: ConcordError): never {
+    this.observations.counts.denied += 1;
+    this.audit.refused(principal, user?.name, missing, refusal);
+    throw refusal;
+  }
+
   #judge(principal: Principal, accesses: readonly Access[]): Verdict {
     // Its connection is from a time when a token was enough. With auth off it would have all keys.
     if (this.#mayWaiveCertificates && principal.kind === "anonymous" && principal.secure && !this.waivesCertificates)
@@ -156,16 +164,15 @@ export class Authority {
 
   #require(principal: Principal, verdict: Verdict): Identity {
     if (verdict.refusal === undefined) return verdict;
-    this.observations.counts.denied += 1;
-    this.audit.refused(principal, verdict.user?.name, verdict.missing, verdict.refusal);
-    throw verdict.refusal;
+    return this.refuse(principal, verdict.user, verdict.missing, verdict.refusal);
   }
 
   #admit(principal: Principal, verdict: Verdict): Identity {
     const { actor, user } = this.#require(principal, verdict);
     if (user === undefined) return verdict;
-    if (user.requestsPerSecond > 0 && this.mode === "on" && !principal.isCounted)
-      this.#rates.count(user, performance.now());
+    const tenant = tenantOfUser(this.access, user.name);
+    if ((user.requestsPerSecond > 0 || tenant !== undefined) && this.mode === "on" && !principal.isCounted)
+      this.#rates.count(user, performance.now(), tenant);
     const token = actor?.kind === "token" ? this.access.get("token", actor.id) : undefined;
     if (token !== undefined) this.#uses.note(token, Date.now());
     return verdict;

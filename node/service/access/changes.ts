@@ -19,6 +19,7 @@ const LOGIN_ID_BYTES = 9;
 const NOT_FOUND = {
   user: "CONCORD_USER_NOT_FOUND",
   role: "CONCORD_ROLE_NOT_FOUND",
+  tenant: "CONCORD_TENANT_NOT_FOUND",
   token: "CONCORD_TOKEN_NOT_FOUND",
   issuer: "CONCORD_ISSUER_NOT_FOUND",
 } as const;

@@ -2,9 +2,11 @@ import { ConcordError } from "../../contract/errors.ts";
 import type { Access } from "../../machine/access/accesses.ts";
 import { applyChange } from "../../machine/access/apply.ts";
 import { ACCESS_VERSION, type AccessChange, type StoredOf } from "../../machine/access/objects.ts";
+import { BEFORE_ANY_EXPIRY } from "../../machine/access/permits.ts";
 import type { Rights } from "../../machine/access/rights.ts";
 import { flawOf } from "../../machine/access/shape.ts";
 import { AccessTable, type AccessView } from "../../machine/access/table.ts";
+import { tenantConflict } from "../../machine/access/tenants.ts";
 import type { NodeApi, RequestOptions } from "../../runtime/node-api.ts";
 import type { Principal } from "../principal.ts";
 import { refusalOf } from "../refusals.ts";
@@ -13,6 +15,7 @@ import { putting, withConsequences } from "./changes.ts";
 import { denied } from "./denials.ts";
 import type { Observation } from "./observations.ts";
 import type { PasswordChecks } from "./password-checks.ts";
+import { tenantView } from "./tenant-view.ts";
 
 const MANAGE: readonly Access[] = [{ type: "access" }];
 const ANY_USER: readonly Access[] = [{ type: "status" }];
@@ -67,9 +70,9 @@ export class AccessService {
   ): Promise<T> {
     await this.#authority.authorize(principal, isOwn === undefined ? MANAGE : ANY_USER);
     await this.#node.barrier(options);
-    const { user } = this.#identify(principal, isOwn);
+    const identity = this.#identify(principal, isOwn);
     this.#authority.audit.looked(principal, "readAccess", MANAGE);
-    return look(this.#authority.access, user);
+    return look(this.#viewOf(principal, identity), identity.user);
   }
 
   /**
@@ -126,7 +129,29 @@ export class AccessService {
   /** What this member would have refused while auth was observed. */
   async observations(principal: Principal): Promise<readonly Observation[]> {
     await this.#authority.authorize(principal, MANAGE);
+    const identity = this.#authority.recheck(principal, MANAGE);
+    if (this.#limitedRightsOf(identity) !== undefined) this.#refuseBeyondTenant(principal, identity);
     return this.#authority.observations.list();
+  }
+
+  #viewOf(principal: Principal, identity: Identity): AccessView {
+    const { access } = this.#authority;
+    const rights = this.#limitedRightsOf(identity);
+    if (rights === undefined || identity.user === undefined) return access;
+    return tenantView(access, identity.user, rights, () => this.#refuseBeyondTenant(principal, identity));
+  }
+
+  /** Undefined unless the caller has the capability `access` for some tenants only. */
+  #limitedRightsOf({ actor }: Identity): Rights | undefined {
+    const { access } = this.#authority;
+    // A token that expires right after it was admitted must not lose its limits by that.
+    const rights = access.mode === "on" && actor !== undefined ? access.rightsOf(actor, BEFORE_ANY_EXPIRY) : undefined;
+    return rights?.has("access") === true && !rights.manages() ? rights : undefined;
+  }
+
+  #refuseBeyondTenant(principal: Principal, { user }: Identity): never {
+    const refusal = denied(user?.name ?? "", "manages only the users, roles and tokens of its tenant");
+    return this.#authority.refuse(principal, user, MANAGE[0], refusal);
   }
 
   #identify(principal: Principal, isOwn: AccessOptions["isOwn"]): Identity {
@@ -146,7 +171,7 @@ export class AccessService {
     await this.#node.barrier(options);
     const { access } = this.#authority;
     const { actor, user } = this.#identify(principal, access.mode === "on" ? isOwn : undefined);
-    const planned = plan(access, user);
+    const planned = plan(this.#viewOf(principal, { actor, user }), user);
     if (planned === undefined) return true;
     const command = { type: "access", epoch: access.epoch, ...withConsequences(access, planned) } as const;
     const flaw = flawOf(command);
@@ -162,6 +187,7 @@ export class AccessService {
     const reason = outcome.ok ? undefined : outcome.reason;
     if (reason === "accessChanged" || reason === "unauthenticated") return false;
     if (reason === "beyondOwnRights") throw denied(user?.name ?? "", BEYOND_OWN_RIGHTS);
+    if (reason === "tenantConflict") throw new ConcordError("CONCORD_TENANT_CONFLICT", tenantConflict(access, command));
     if (reason !== undefined) throw refusalOf(reason);
     // The change is made, whether or not this member hears of it in time.
     await Promise.allSettled([this.#node.barrier(options)]);
@@ -171,4 +197,4 @@ export class AccessService {
 
 const BEYOND_OWN_RIGHTS =
   "may not make this change. It needs the capability access and every right that the change concerns, " +
-  "or, for its own password and tokens, a login with its password";
+  "or, for its own password and tokens, a login with its password. The administrator of a tenant stays inside it";

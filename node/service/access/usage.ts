@@ -1,21 +1,38 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { dayOf } from "../../machine/access/apply.ts";
-import { MEMBER, type Token, type User } from "../../machine/access/objects.ts";
+import { MEMBER, type Tenant, type Token, type User } from "../../machine/access/objects.ts";
 import { ACCESS_LIMITS } from "../../machine/access/shape.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
 
-/** Limits the requests of users that have a limit: a token bucket that holds one second's worth. */
+/** Limits the requests of users and tenants that have a limit: a token bucket that holds one second's worth. */
 export class RequestRates {
-  readonly #buckets = new WeakMap<User, { left: number; atMs: number }>();
+  readonly #buckets = new WeakMap<User | Tenant, { left: number; atMs: number }>();
 
-  /** @param nowMs - monotonic. @throws ConcordError `CONCORD_TOO_MANY_REQUESTS` */
-  count(user: User, nowMs: number): void {
-    const { name, requestsPerSecond: rate } = user;
-    const bucket = this.#buckets.get(user) ?? { left: rate, atMs: nowMs };
-    const left = Math.min(rate, bucket.left + ((nowMs - bucket.atMs) * rate) / 1000);
-    if (left < 1)
-      throw new ConcordError("CONCORD_TOO_MANY_REQUESTS", `The user "${name}" is limited to ${rate} requests a second`);
-    this.#buckets.set(user, { left: left - 1, atMs: nowMs });
+  /**
+   * A request that one of the two limits refuses does not count for the other.
+   *
+   * @param nowMs - monotonic
+   * @throws ConcordError `CONCORD_TOO_MANY_REQUESTS`
+   */
+  count(user: User, nowMs: number, tenant?: Tenant): void {
+    const own = this.#bucketWithRoom(user, user.requestsPerSecond, nowMs);
+    const shared = tenant && this.#bucketWithRoom(tenant, tenant.limits.requestsPerSecond, nowMs);
+    if (own !== undefined) own.left -= 1;
+    if (shared !== undefined) shared.left -= 1;
+  }
+
+  /** Undefined without a limit. */
+  #bucketWithRoom(owner: User | Tenant, rate: number, nowMs: number): { left: number } | undefined {
+    if (rate === 0) return undefined;
+    const { left, atMs } = this.#buckets.get(owner) ?? { left: rate, atMs: nowMs };
+    const bucket = { left: Math.min(rate, left + ((nowMs - atMs) * rate) / 1000), atMs: nowMs };
+    if (bucket.left < 1)
+      throw new ConcordError(
+        "CONCORD_TOO_MANY_REQUESTS",
+        `The ${owner.kind} "${owner.name}" is limited to ${rate} requests a second`,
+      );
+    this.#buckets.set(owner, bucket);
+    return bucket;
   }
 }
 

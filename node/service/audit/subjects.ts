@@ -75,6 +75,8 @@ function fieldsOf(object: AccessObject, before: AccessView, form: KeyForm): obje
       const { keys, ...rules } = definitionOf(object);
       return { ...rules, keys: keys.map(({ kid }) => kid ?? "") };
     }
+    case "tenant":
+      return { prefix: shownKey(Buffer.from(object.prefix), form), limits: object.limits };
     case "setting":
       return object.name === AUTH_SETTING ? { value: object.value } : {};
   }

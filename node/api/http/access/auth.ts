@@ -22,6 +22,7 @@ import { choice } from "../parameters.ts";
 import { queriedRange, RANGE_QUERY } from "../range-query.ts";
 import { CHANGE_TIMEOUT, nameQuery, PROBLEMS_OF_CHANGES, timeText } from "./objects.ts";
 import { ROLE_ENDPOINTS } from "./roles.ts";
+import { TENANT_ENDPOINTS } from "./tenants.ts";
 import { TOKEN_ENDPOINTS } from "./tokens.ts";
 import { ISSUER_ENDPOINTS } from "./issuers.ts";
 import { orSelf, USER_ENDPOINTS } from "./users.ts";
@@ -109,12 +110,14 @@ const can = endpoint({
 
 export const ACCESS: EndpointGroup = {
   name: "access",
-  description: "Users, roles and API tokens. Requires the capability `access`, and every right that a change concerns",
+  description:
+    "Users, roles, API tokens and tenants. Requires the capability `access`, and every right that a change concerns",
   endpoints: [
     ...USER_ENDPOINTS,
     ...ROLE_ENDPOINTS,
     ...TOKEN_ENDPOINTS,
     ...ISSUER_ENDPOINTS,
+    ...TENANT_ENDPOINTS,
     status,
     set,
     observations,

@@ -67,7 +67,7 @@ const put = endpoint({
   headers: ["If-Match", "If-None-Match"],
   body: jsonBody(RoleRequest, "value"),
   answers: [json("The role", RoleInfo, ["ETag"])],
-  problems: PROBLEMS_OF_CHANGES,
+  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_TENANT_CONFLICT"],
   async handle(exchange, { path, body }) {
     const { permissions = [], capabilities = [] } = await body();
     const role: Role = {
@@ -91,7 +91,7 @@ const remove = endpoint({
   summary: "Deletes a role, and takes it from its users",
   headers: ["If-Match"],
   answers: [json("The role as it was", RoleInfo)],
-  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ROLE_NOT_FOUND", "CONCORD_ROOT_REQUIRED"],
+  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ROLE_NOT_FOUND", "CONCORD_ROOT_REQUIRED", "CONCORD_TENANT_CONFLICT"],
   async handle(exchange, { path }) {
     const deleted = await changed(exchange, (access) => {
       const role = existing(access, "role", nameOf(path.name));

@@ -1,0 +1,100 @@
+import { TenantInfo, TenantPage, TenantRequest } from "../../../contract/access.ts";
+import type { StoredOf, Tenant } from "../../../machine/access/objects.ts";
+import type { AccessView } from "../../../machine/access/table.ts";
+import { tenantOfName } from "../../../machine/access/tenants.ts";
+import { deleting, existing, putting } from "../../../service/access/changes.ts";
+import { type Endpoint, endpoint, json, jsonBody, PROBLEMS_OF_CLUSTER } from "../endpoint.ts";
+import {
+  asStored,
+  changed,
+  checkConditions,
+  NAME_PARAMETER,
+  nameOf,
+  PAGE_QUERY,
+  pageOf,
+  PROBLEMS_OF_CHANGES,
+  sendObject,
+} from "./objects.ts";
+
+const AT_NAME = { path: "/admin/v1/tenants/{name}", parameters: { name: NAME_PARAMETER } } as const;
+
+const list = endpoint({
+  id: "listTenants",
+  method: "GET",
+  path: "/admin/v1/tenants",
+  summary: "Lists tenants by name, with what they use",
+  query: PAGE_QUERY,
+  answers: [json("A page of tenants", TenantPage)],
+  problems: PROBLEMS_OF_CLUSTER,
+  async handle(exchange, { query }) {
+    const page = await exchange.services.access.read(exchange.principal(), (access) =>
+      pageOf(access.all("tenant"), query, (tenant) => tenantInfo(access, tenant)),
+    );
+    exchange.send(page);
+  },
+});
+
+const get = endpoint({
+  id: "getTenant",
+  method: "GET",
+  ...AT_NAME,
+  summary: "Returns a tenant and what it uses; every user may read its own tenant",
+  answers: [json("The tenant", TenantInfo, ["ETag"])],
+  problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_TENANT_NOT_FOUND"],
+  async handle(exchange, { path }) {
+    const name = nameOf(path.name);
+    const tenant = await exchange.services.access.read(
+      exchange.principal(),
+      (access) => tenantInfo(access, existing(access, "tenant", name)),
+      { isOwn: (self) => self !== undefined && tenantOfName(self.name) === name },
+    );
+    sendObject(exchange, tenant);
+  },
+});
+
+const put = endpoint({
+  id: "putTenant",
+  method: "PUT",
+  ...AT_NAME,
+  summary: "Creates a tenant and the role of its name, or replaces its limits",
+  description: "Keys that are under the prefix already count. A limit may be lower than what is used.",
+  headers: ["If-Match", "If-None-Match"],
+  body: jsonBody(TenantRequest),
+  answers: [json("The tenant", TenantInfo, ["ETag"])],
+  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_TENANT_CONFLICT"],
+  async handle(exchange, { path, body }) {
+    const { prefix, limits: given } = await body();
+    const limits = { keys: 0, bytes: 0, requestsPerSecond: 0, ...given };
+    const tenant: Tenant = { kind: "tenant", name: nameOf(path.name), prefix, limits };
+    const stored = await changed(exchange, (access) => {
+      checkConditions(exchange, "tenant", access.get("tenant", tenant.name));
+      return { change: putting(tenant), answer: asStored(access, tenant) };
+    });
+    // The keys of a new tenant are counted when the change is applied.
+    sendObject(exchange, tenantInfo(exchange.services.authority.access, stored));
+  },
+});
+
+const remove = endpoint({
+  id: "deleteTenant",
+  method: "DELETE",
+  ...AT_NAME,
+  summary: "Deletes a tenant with its users, roles and tokens; its keys stay",
+  headers: ["If-Match"],
+  answers: [json("The tenant as it was", TenantInfo)],
+  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_TENANT_NOT_FOUND"],
+  async handle(exchange, { path }) {
+    const deleted = await changed(exchange, (access) => {
+      const tenant = existing(access, "tenant", nameOf(path.name));
+      checkConditions(exchange, "tenant", tenant);
+      return { change: deleting(tenant), answer: tenantInfo(access, tenant) };
+    });
+    exchange.send(deleted);
+  },
+});
+
+export const TENANT_ENDPOINTS: readonly Endpoint[] = [list, get, put, remove];
+
+function tenantInfo(access: AccessView, { name, prefix, limits, epoch }: StoredOf<"tenant">): TenantInfo {
+  return { name, prefix, limits, usage: access.usageOf(name), epoch };
+}

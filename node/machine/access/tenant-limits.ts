@@ -1,0 +1,77 @@
+/** Counts what tenants use, and finds the writes that would take one beyond its limits. */
+import type { Budget, Sliced } from "../budget.ts";
+import type { KeyRange, Operation, PutOperation } from "../commands.ts";
+import { plainLength } from "../compressed-value.ts";
+import { compareBytes, isOpenEnd } from "../key-range.ts";
+import type { Store } from "../store.ts";
+import { KeyCursor } from "../tables/tree-node.ts";
+import { type Account, minus, NO_USAGE, plus, type Usage, usageOfVersion } from "./ledger.ts";
+import type { Tenant } from "./objects.ts";
+import { merged } from "./rights.ts";
+import { rangeOfTenant } from "./tenants.ts";
+
+/** Reads every key of the tenants, and changes nothing. */
+export function* countTenants(store: Store, tenants: readonly Tenant[], budget: Budget): Sliced<Map<Account, Usage>> {
+  const counted = new Map<Account, Usage>();
+  for (const tenant of tenants) {
+    const account = { tenant: tenant.name, ...rangeOfTenant(tenant) };
+    counted.set(account, yield* count(store, account, budget));
+  }
+  return counted;
+}
+
+/**
+ * Whether the operations, taken together, make a tenant grow and leave it above a limit. No key among them is put twice,
+ * or put and deleted (see `hasDuplicateKey`), so each can be weighed against the state before all of them.
+ */
+export function* overfills(store: Store, operations: readonly Operation[], budget: Budget): Sliced<boolean> {
+  const growths = new Map<Account, Usage>();
+  for (const operation of operations) {
+    if (operation.type !== "put" || operation.ignoreValue) continue;
+    const account = store.access.ledger.accountOf(operation.key);
+    if (account !== undefined) growths.set(account, plus(growths.get(account) ?? NO_USAGE, growthBy(store, operation)));
+    if (budget.spend()) yield;
+  }
+  let deleted: readonly KeyRange[] | undefined;
+  for (const [account, growth] of growths) {
+    if (fits(store, account, growth)) continue;
+    // Counting what is deleted can take long, so it is done only where it matters.
+    deleted ??= merged(operations.filter((operation) => operation.type === "delete"));
+    let rest = growth;
+    for (const range of deleted) rest = minus(rest, yield* count(store, partIn(account, range), budget));
+    if (!fits(store, account, rest)) return true;
+  }
+  return false;
+}
+
+function growthBy(store: Store, { key, value, compressed, contentType = "" }: PutOperation): Usage {
+  const bytes = key.length + (compressed ? plainLength(value) : value.length) + contentType.length;
+  return minus({ keys: 1, bytes }, usageOfVersion(store, store.find(store.committed, key)));
+}
+
+/** What does not grow always fits, so a tenant whose limit was lowered can work its way down. */
+function fits({ access }: Store, { tenant }: Account, growth: Usage): boolean {
+  const { limits } = access.get("tenant", tenant) as Tenant;
+  const after = plus(access.usageOf(tenant), growth);
+  const holds = (what: keyof Usage): boolean => limits[what] === 0 || growth[what] <= 0 || after[what] <= limits[what];
+  return holds("keys") && holds("bytes");
+}
+
+function partIn(account: Account, { key, rangeEnd }: KeyRange): KeyRange {
+  return {
+    key: compareBytes(key, account.key) < 0 ? account.key : key,
+    rangeEnd: isOpenEnd(rangeEnd) || compareBytes(account.rangeEnd, rangeEnd) < 0 ? account.rangeEnd : rangeEnd,
+  };
+}
+
+/** The range has an end, and no writer is at work. */
+function* count(store: Store, { key, rangeEnd }: KeyRange, budget: Budget): Sliced<Usage> {
+  const cursor = new KeyCursor(store.committed.root, store.keys, key);
+  let usage = NO_USAGE;
+  for (;;) {
+    if (budget.spend()) yield;
+    const slot = cursor.next();
+    if (slot === 0 || store.keys.compare(slot, rangeEnd) >= 0) return usage;
+    usage = plus(usage, usageOfVersion(store, store.keys.head(slot)));
+  }
+}

@@ -1,0 +1,58 @@
+/** What belongs to a tenant: the keys under its prefix, the role of its name, and the users and roles called `<name>/…`. */
+import type { KeyRange } from "../commands.ts";
+import { type AccessChange, type AccessObject, type LoginKeys, type Role, type Tenant, VERBS } from "./objects.ts";
+import type { AccessView } from "./table.ts";
+
+/** The tenant that the name of a user or a role points to. It need not exist. */
+export function tenantOfName(name: string): string | undefined {
+  const slash = name.indexOf("/");
+  return slash < 0 ? undefined : name.slice(0, slash);
+}
+
+export function tenantOfObject(object: AccessObject | LoginKeys): string | undefined {
+  if (object.kind === "token") return tenantOfName(object.user);
+  return object.kind === "user" || object.kind === "role" ? tenantOfName(object.name) : undefined;
+}
+
+/** The stored tenant that a user of this name belongs to. */
+export function tenantOfUser(access: AccessView, user: string): Tenant | undefined {
+  const name = tenantOfName(user);
+  return name === undefined ? undefined : access.get("tenant", name);
+}
+
+export function rangeOfTenant({ prefix }: Tenant): KeyRange {
+  const key = new TextEncoder().encode(prefix);
+  // UTF-8 has no byte 0xff, so the last one always has a successor.
+  return { key, rangeEnd: key.with(-1, (key.at(-1) as number) + 1) };
+}
+
+export function roleOfTenant(tenant: Tenant): Role {
+  const permissions = [{ verbs: VERBS, ...rangeOfTenant(tenant) }];
+  return { kind: "role", name: tenant.name, permissions, capabilities: [] };
+}
+
+export function newTenants(access: AccessView, puts: readonly AccessObject[]): Tenant[] {
+  return puts.filter((object) => object.kind === "tenant").filter(({ name }) => !access.get("tenant", name));
+}
+
+/** Says in a sentence why a change does not fit the tenants; undefined if it does. */
+export function tenantConflict(access: AccessView, { puts, deletes }: AccessChange): string | undefined {
+  const tenants = puts.filter((object) => object.kind === "tenant");
+  for (const { kind, name } of [...puts, ...deletes])
+    if (kind === "role" && (access.get("tenant", name) !== undefined || tenants.some((each) => each.name === name)))
+      return `The role "${name}" comes and goes with its tenant. Add another one, such as "${name}/admin"`;
+  const gone = new Set(deletes.filter(({ kind }) => kind === "tenant").map(({ name }) => name));
+  if (puts.some((object) => gone.has(tenantOfObject(object) ?? ""))) return "A change adds to a tenant that it deletes";
+  for (const { name, prefix } of tenants) {
+    const old = access.get("tenant", name);
+    if (old?.prefix === prefix) continue;
+    // Its roles would keep their rights on the old prefix, where nothing limits them.
+    if (old !== undefined) return `The prefix of the tenant "${name}" cannot change. Add another tenant`;
+    if (access.get("role", name) !== undefined) return `There is a role "${name}" already. Choose another name`;
+    const other = [...access.all("tenant"), ...tenants].find(
+      (each) => each.name !== name && (each.prefix.startsWith(prefix) || prefix.startsWith(each.prefix)),
+    );
+    if (other !== undefined) return `The prefix overlaps that of the tenant "${other.name}". Choose another one`;
+  }
+  return undefined;
+}

@@ -1,0 +1,42 @@
+import type { Kind, Stored, StoredOf, User } from "../../machine/access/objects.ts";
+import type { Rights } from "../../machine/access/rights.ts";
+import type { AccessView } from "../../machine/access/table.ts";
+import { tenantOfName } from "../../machine/access/tenants.ts";
+
+const KINDS_OF_TENANTS: readonly Kind[] = ["tenant", "user", "role", "token"];
+
+/**
+ * The state as the administrator of some tenants sees it: what belongs to them, and what every user sees of itself. Asking
+ * for another name is refused whether or not it is in use. The id of a token says nothing, so those of others are missing.
+ */
+export function tenantView(access: AccessView, self: User, rights: Rights, refuse: () => never): AccessView {
+  const manages = (tenant: string | undefined): boolean => tenant !== undefined && rights.manages(tenant);
+  const mayKnow = (kind: Kind, name: string): boolean => {
+    if (kind === "user") return name === self.name || manages(tenantOfName(name));
+    if (kind === "role") return self.roles.includes(name) || manages(tenantOfName(name) ?? name);
+    return kind === "tenant" && (name === tenantOfName(self.name) || manages(name));
+  };
+  const sees = (object: Stored): boolean =>
+    object.kind === "token" ? mayKnow("user", object.user) : mayKnow(object.kind, object.name);
+  const all = <K extends Kind>(kind: K): StoredOf<K>[] =>
+    KINDS_OF_TENANTS.includes(kind) ? access.all(kind).filter(sees) : refuse();
+  const { mode, epoch, authRevision, writes } = access;
+  return {
+    mode,
+    epoch,
+    authRevision,
+    writes,
+    all,
+    count: (kind) => all(kind).length,
+    get(kind, name) {
+      if (kind !== "token" && !mayKnow(kind, name)) refuse();
+      const object = access.get(kind, name);
+      return object !== undefined && sees(object) ? object : undefined;
+    },
+    tokensOf: (user) => access.tokensOf(user).filter(sees),
+    usageOf: (tenant) => (mayKnow("tenant", tenant) ? access.usageOf(tenant) : refuse()),
+    holderOf: refuse,
+    userOf: (actor, nowMs) => access.userOf(actor, nowMs),
+    rightsOf: (actor, nowMs) => access.rightsOf(actor, nowMs),
+  };
+}
