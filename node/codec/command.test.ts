@@ -120,6 +120,12 @@ const accessObjects = fc.array<AccessObject>(
       lastUsedMs: natural,
     }),
     fc.record({ kind: fc.constant("issuer" as const), name: text, definition: text }),
+    fc.record({
+      kind: fc.constant("tenant" as const),
+      name: text,
+      prefix: text,
+      limits: fc.record({ keys: natural, bytes: natural, requestsPerSecond: fc.nat() }),
+    }),
     fc.record({ kind: fc.constant("setting" as const), name: text, value: text }),
   ),
   { maxLength: 8 },

@@ -254,7 +254,9 @@ test("ACCESS.md says who may do what at every door", async () => {
     "# Who may do what\n",
     paragraph(
       "Found out by sending every request as every caller (`test/security/matrix.test.ts`). Each line names the callers " +
-        "that get past the check of rights; all others are refused. Transactions in the samples only read, and their lease has a key.",
+        "that get past the check of rights; all others are refused. Transactions in the samples only read, and their lease has a key. " +
+        "Their key, user, role and token belong to one tenant; their lease and most of their locks do not. " +
+        "The administrator of another tenant gets lists without them, and is told that there is no such token.",
     ),
     await chapter("With auth on", callers.on),
     await chapter("With auth off", callers.off),

@@ -80,7 +80,7 @@ export async function openCallers(): Promise<Callers> {
   return {
     reset: async () => Promise.all(resets.map(async (reset) => reset())),
     on: [
-      ...TOKENS.map(({ text, token }) => ({ role: `token with ${token.user}`, ...bearing(text) })),
+      ...TOKENS.map(({ text, heading }) => ({ role: heading, ...bearing(text) })),
       ...certificates.map((caller) => ({ ...caller, url: guarded.secure })),
       { role: "certificate with the name of a user who may read", url: guarded.secure, tls: await shown([], "read") },
       { role: "wrong token", ...bearing("wrong") },

@@ -20,8 +20,9 @@ const json = (body: object): RestSample => ({
 const KEY: RestSample = { path: { key: "k" } };
 const LEASE = "00000000000000a7";
 const MEMBER = "00000000000000b1";
-const USER: RestSample = { path: { name: "ann" } };
-const ROLE: RestSample = { path: { name: "empty" } };
+const USER: RestSample = { path: { name: "shop%2fann" } };
+const ROLE: RestSample = { path: { name: "shop%2fempty" } };
+const TENANT: RestSample = { path: { name: "shop" } };
 const TOKEN: RestSample = { path: { id: SAMPLE_TOKEN.name } };
 /** Wrong by its length alone, which spares the hash. */
 const WRONG_PASSWORD = "x".repeat(2000);
@@ -83,7 +84,7 @@ export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
   getSnapshot: {},
   getLog: {},
   raiseMachineVersion: {},
-  logIn: json({ name: "ann", password: WRONG_PASSWORD }),
+  logIn: json({ name: "shop/ann", password: WRONG_PASSWORD }),
   getCaller: {},
   changeOwnPassword: json({ currentPassword: WRONG_PASSWORD, password: "x" }),
   listOwnTokens: {},
@@ -100,15 +101,19 @@ export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
   getRole: ROLE,
   putRole: { ...ROLE, ...json({}) },
   deleteRole: ROLE,
+  listTenants: {},
+  getTenant: TENANT,
+  putTenant: { ...TENANT, ...json({ prefix: "k" }) },
+  deleteTenant: TENANT,
   listTokens: {},
-  createToken: json({ user: "ann" }),
+  createToken: json({ user: "shop/ann" }),
   getToken: TOKEN,
   revokeToken: TOKEN,
   rotateToken: { ...TOKEN, ...json({ overlapSeconds: 0 }) },
   getAuth: {},
   setAuth: json({ mode: "observe" }),
   listObservations: {},
-  checkAccess: { query: "user=ann&action=compact" },
+  checkAccess: { query: "user=shop%2fann&action=compact" },
   livez: {},
   startupz: {},
   readyz: {},
@@ -159,7 +164,7 @@ export const SESSION_SAMPLES: { readonly [T in SessionRequest["type"]]: Extract<
 };
 
 const key = Buffer.from("k");
-const user = { name: "ann", user: "ann", role: "empty" };
+const user = { name: "shop/ann", user: "shop/ann", role: "shop/empty" };
 
 /** One that has a leader: who observes another gets no answer until there is one. */
 export const ELECTION = Buffer.from("decided");
@@ -200,7 +205,7 @@ export const ETCD_SAMPLES: Readonly<Record<string, object>> = {
   "Auth.RoleAdd": user,
   "Auth.RoleGet": user,
   "Auth.RoleDelete": user,
-  "Auth.RoleGrantPermission": { name: "empty", perm: { key } },
+  "Auth.RoleGrantPermission": { name: "shop/empty", perm: { key } },
   "Auth.RoleRevokePermission": { ...user, key },
 };
 

@@ -2,6 +2,7 @@ import { type AccessObject, CAPABILITIES, MEMBER, type Role, VERBS } from "../..
 import { ALL_KEYS } from "../../node/machine/access/rights.ts";
 import { putOf } from "../../node/machine/operations.ts";
 import { authSetting, newToken, newUser } from "../../node/service/access/changes.ts";
+import { tenant } from "../model/access/fixture.ts";
 import type { LocalNode } from "../support/local-node.ts";
 
 const ELSEWHERE = { key: Buffer.from("~/"), rangeEnd: Buffer.from("~0") };
@@ -16,9 +17,19 @@ const RIGHTS: Readonly<Record<string, Partial<Role>>> = {
   ...Object.fromEntries(CAPABILITIES.map((each) => [`the capability ${each}`, { capabilities: [each] }])),
 };
 
-export const TOKENS = Object.keys(RIGHTS).map((name) => newToken(name));
+/** The key, the user and the role of the samples belong to the tenant shop. */
+const OF_TENANTS = {
+  "user of the tenant": newUser("shop/web", ["shop"]),
+  "administrator of the tenant": newUser("shop/boss", ["shop", "shop/admin"]),
+  "administrator of another tenant": newUser("blog/boss", ["blog", "blog/admin"]),
+};
+
+export const TOKENS = [
+  ...Object.keys(RIGHTS).map((name) => ({ heading: `token with ${name}`, ...newToken(name) })),
+  ...Object.entries(OF_TENANTS).map(([heading, { name }]) => ({ heading, ...newToken(name) })),
+];
 /** Of the user that the samples change. */
-export const SAMPLE_TOKEN = newToken("ann").token;
+export const SAMPLE_TOKEN = newToken("shop/ann").token;
 export const SAMPLE_LEASE = 0xa7n;
 
 const role = (name: string, rights: Partial<Role> = {}): Role => ({
@@ -29,8 +40,12 @@ const role = (name: string, rights: Partial<Role> = {}): Role => ({
 const OBJECTS: readonly AccessObject[] = [
   ...Object.entries(RIGHTS).flatMap(([name, rights]) => [role(name, rights), newUser(name, [name])]),
   ...TOKENS.map(({ token }) => token),
-  role("empty"),
-  newUser("ann", ["empty"]),
+  tenant("shop", "k"),
+  tenant("blog", "~/"),
+  ...["shop/admin", "blog/admin"].map((name) => role(name, { capabilities: ["access"] })),
+  ...Object.values(OF_TENANTS),
+  role("shop/empty"),
+  newUser("shop/ann", ["shop/empty"]),
   SAMPLE_TOKEN,
 ];
 

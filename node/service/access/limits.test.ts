@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { tenant } from "../../../test/model/access/fixture.ts";
 import { hashPassword } from "../../security/password.ts";
 import { newUser } from "./changes.ts";
 import { FairQueue } from "./fair-queue.ts";
@@ -76,4 +77,14 @@ test("a user's requests are limited to its rate, and idle time saves up one seco
     for (let sent = 0; sent < allowed; sent += 1) rates.count(user, nowMs);
     expect(() => rates.count(user, nowMs)).toThrow("limited to 10 requests a second");
   }
+});
+
+test("the users of a tenant share its rate, and what a user's own limit refuses costs the others nothing", () => {
+  const rates = new RequestRates();
+  const shop = tenant("shop", "s/", { requestsPerSecond: 2 });
+  const ann = { ...newUser("shop/ann"), requestsPerSecond: 1 };
+  rates.count(ann, 0, shop);
+  expect(() => rates.count(ann, 0, shop)).toThrow('The user "shop/ann" is limited');
+  rates.count(newUser("shop/bob"), 0, shop);
+  expect(() => rates.count(newUser("shop/new"), 0, shop)).toThrow('The tenant "shop" is limited');
 });

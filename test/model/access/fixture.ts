@@ -12,6 +12,7 @@ import {
   type Role,
   ROOT,
   type Setting,
+  type Tenant,
   type Token,
   type User,
   type Verb,
@@ -60,6 +61,10 @@ export function token(name: string, owner: string, more: Partial<Token> = {}): T
     ...times,
     ...more,
   };
+}
+
+export function tenant(name: string, prefix: string, limits: Partial<Tenant["limits"]> = {}): Tenant {
+  return { kind: "tenant", name, prefix, limits: { keys: 0, bytes: 0, requestsPerSecond: 0, ...limits } };
 }
 
 export const auth = (value: string): Setting => ({ kind: "setting", name: AUTH_SETTING, value });

@@ -4,10 +4,16 @@ import { IS_DEEP, sized } from "../../support/depth.ts";
 import { MUTANTS } from "./mutants.ts";
 import { check, PROPERTIES } from "./properties.ts";
 
-const SEEDS = { decisions: sized(30, 1000), delegation: sized(50, 2000), reloading: sized(4, 100) };
+const SEEDS = {
+  decisions: sized(30, 1000),
+  delegation: sized(50, 2000),
+  reloading: sized(4, 100),
+  limits: sized(20, 500),
+  delegationInTenant: sized(10, 300),
+};
 const COPIED = ["node/machine", "node/codec", "test/model", "test/support/prng.ts", "package.json"];
 
-for (const name of ["decisions", "delegation", "reloading"] as const) {
+for (const name of ["decisions", "delegation", "reloading", "limits", "delegationInTenant"] as const) {
   const property = PROPERTIES[name];
 
   test(property.name, () => {

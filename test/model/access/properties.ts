@@ -10,6 +10,7 @@ import { load, named, pagesOf, range } from "../machine-fixture.ts";
 import { Draw, LEASES, USERS } from "./draw.ts";
 import { AccessFixture, login, type Verdict, verdictOf } from "./fixture.ts";
 import { needsOf, Oracle } from "./oracle.ts";
+import { delegationInTenant, limits } from "./tenant-properties.ts";
 
 const STEPS = 100;
 
@@ -137,7 +138,7 @@ const reloading: Property = {
   },
 };
 
-export const PROPERTIES = { decisions, delegation, reloading };
+export const PROPERTIES = { decisions, delegation, reloading, limits, delegationInTenant };
 
 /** Runs the seeds from 1 on. @returns the verdicts that occurred */
 export function check(property: Property, seeds: number): Set<Verdict> {

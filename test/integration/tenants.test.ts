@@ -1,0 +1,171 @@
+/** The real doors and the command line in front of one member that two tenants share. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import type { AccessClient } from "../../node/client/access-client.ts";
+import { AdminClient } from "../../node/client/index.ts";
+import { put } from "../model/machine-fixture.ts";
+import { runCommand } from "../support/command.ts";
+import { etcdClient, type EtcdTestClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { SessionTester } from "../support/session-tester.ts";
+
+const TIMEOUT_MS = 60_000;
+const DENIED = { code: "CONCORD_PERMISSION_DENIED" };
+const FULL = { code: "CONCORD_TENANT_FULL" };
+const directory = mkdtempSync(join(tmpdir(), "concord-tenants-"));
+const tokens = { root: "", "shop/ann": "", "blog/bob": "" };
+type Who = keyof typeof tokens;
+let doors: OpenDoors;
+let etcd: EtcdTestClient;
+
+const bearer = (who: Who) => ({ authorization: `Bearer ${tokens[who]}` });
+
+/** @returns its output, or its complaint */
+async function concord(line: string, who: Who = "root", succeeds = true): Promise<string> {
+  const file = join(directory, crypto.randomUUID());
+  writeFileSync(file, tokens[who]);
+  const env = tokens[who] === "" ? {} : { CONCORD_TOKEN_FILE: file };
+  const { status, out, err } = await runCommand([...line.split(" "), `--timeout=${TIMEOUT_MS}`], {
+    endpoints: doors.url,
+    env,
+  });
+  expect(status === 0, err).toBe(succeeds);
+  return succeeds ? out : err;
+}
+
+function accessAs(who: Who): AccessClient {
+  const admin = new AdminClient(doors.url, { credentials: { token: tokens[who] }, timeoutMs: TIMEOUT_MS });
+  onTestFinished(() => admin.close());
+  return admin.access;
+}
+
+async function rest(who: Who, method: string, path: string, body?: object): Promise<object> {
+  const headers = { ...bearer(who), "content-type": "application/json", connection: "close" };
+  const answer = await fetch(doors.url + path, {
+    method,
+    headers,
+    body: body === undefined ? null : JSON.stringify(body),
+  });
+  return { ...((await answer.json()) as object), status: answer.status };
+}
+
+beforeAll(async () => {
+  doors = await openDoors();
+  etcd = etcdClient(`127.0.0.1:${doors.port}`);
+  for (const line of [
+    "put shop/1 old",
+    "tenant add shop shop/ --keys 1",
+    "tenant add blog blog/",
+    "role add shop/admin",
+    "role grant-capability shop/admin access",
+    "user add shop/ann --no-password --roles shop,shop/admin",
+    "user add blog/bob --no-password --roles blog",
+    "user add root --no-password",
+  ])
+    await concord(line);
+  for (const who of ["shop/ann", "blog/bob", "root"] as const)
+    tokens[who] = (await concord(`token create ${who}`)).trim();
+  await rest("root", "PUT", "/admin/v1/auth", { mode: "on" });
+});
+
+afterAll(async () => {
+  etcd.close();
+  await doors.close();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+test("a tenant shows the keys that were there before it, and keeps the limits that are not named", async () => {
+  expect(await concord("tenant limit shop --bytes 2048")).toMatch(/shop +shop\/ +1 of 1 +9 \w+ of 2(\.0)? KiB +-/);
+  expect(await concord("tenant list")).toMatch(/^NAME.*\nblog.*\nshop.*\n$/);
+  expect(await concord("tenant get blog", "blog/bob")).toContain("blog/");
+  expect(await accessAs("root").tenant("shop")).toMatchObject({ usage: { keys: 1, bytes: 9 } });
+});
+
+test.each([
+  ["tenant add shop other/", "already exists"],
+  ["tenant add carts shop/carts/", 'overlaps that of the tenant "shop"'],
+  ["tenant add a/b ab/", "slash"],
+  ["tenant get none", "concord tenant list"],
+  ["tenant limit shop", "Expected --keys"],
+  ["role grant-capability shop access", '"shop/admin"'],
+  ["put shop/2 new", "concord tenant get"],
+])("`concord %s` says what is wrong", async (line, text) => {
+  expect(await concord(line, "root", false)).toContain(text);
+});
+
+test("every door refuses a write to a full tenant as a whole", async () => {
+  const { revision } = doors.node.machine;
+  const key = Buffer.from("shop/2");
+  const items = ["blog/1", "shop/2"].map((keyText) => ({ keyText, valueText: "" }));
+  const full = { ...FULL, status: 507 };
+  expect(await rest("shop/ann", "PUT", "/api/v1/kv/shop%2f2", {})).toMatchObject(full);
+  expect(await rest("root", "POST", "/api/v1/bulk/put", { items })).toMatchObject(full);
+  expect(await rest("shop/ann", "POST", "/api/v1/locks/shop%2fl", { ttlSeconds: 60 })).toMatchObject(full);
+  expect(await rest("shop/ann", "POST", "/v3/kv/put", { key: key.toString("base64") })).toMatchObject({ code: 8 });
+  await expect(etcd.call("KV", "Put", { key }, bearer("shop/ann"))).rejects.toMatchObject({ code: 8 });
+  const session = await SessionTester.connect(doors.url, { headers: bearer("shop/ann") });
+  expect(await session.request(put("shop/2", ""))).toMatchObject(FULL);
+  await session.close();
+  expect(doors.node.machine.revision).toBe(revision);
+});
+
+describe("the administrator of a tenant", () => {
+  test("manages its users, roles and tokens", async () => {
+    for (const line of [
+      "role add shop/reader",
+      "role grant-permission shop/reader read shop/ --prefix",
+      "user add shop/web --no-password --roles shop/reader",
+      "user grant-role shop/web shop",
+      "token create shop/web",
+      "auth can shop/web read shop/1",
+      "role delete shop/reader",
+    ])
+      await concord(line, "shop/ann");
+    await etcd.call("Auth", "UserDelete", { name: "shop/web" }, bearer("shop/ann"));
+  });
+
+  test("sees nothing of others, not even which names are in use", async () => {
+    const ann = accessAs("shop/ann");
+    const call = (method: string, request = {}) => etcd.call("Auth", method, request, bearer("shop/ann"));
+    expect(await ann.users()).toMatchObject([{ name: "shop/ann" }]);
+    expect(await ann.tenants()).toMatchObject([{ name: "shop" }]);
+    expect(await ann.tokens.list()).toMatchObject([{ user: "shop/ann" }]);
+    expect(await call("UserList")).toMatchObject({ users: ["shop/ann"] });
+    expect(await call("RoleList")).toMatchObject({ roles: ["shop", "shop/admin"] });
+    for (const name of ["blog", "blog/bob", "none", "shopping/ann"]) {
+      await expect(ann.user(name)).rejects.toMatchObject(DENIED);
+      await expect(ann.tenant(name)).rejects.toMatchObject(DENIED);
+      await expect(ann.putRole(name, {}, { ifEpoch: 0 })).rejects.toMatchObject(DENIED);
+      await expect(ann.putUser("shop/new", { roles: [name] })).rejects.toMatchObject(DENIED);
+      await expect(call("UserAdd", { name })).rejects.toMatchObject({ code: 7 });
+    }
+    const [foreign] = await accessAs("root").tokens.list("blog/bob");
+    await expect(ann.tokens.revoke(foreign!.id)).rejects.toMatchObject({ code: "CONCORD_TOKEN_NOT_FOUND" });
+    await expect(ann.tokens.create({ token: tokens["blog/bob"] })).rejects.toMatchObject(DENIED);
+    await expect(ann.issuers()).rejects.toMatchObject(DENIED);
+  });
+
+  test("changes neither its limits nor subjects", async () => {
+    const ann = accessAs("shop/ann");
+    await expect(ann.putTenant("shop", { prefix: "shop/" })).rejects.toMatchObject(DENIED);
+    await expect(ann.putUser("shop/new", { roles: [], subjects: ["ci:job"] })).rejects.toMatchObject(DENIED);
+  });
+});
+
+test("the rate of a tenant limits its users and nobody else", async () => {
+  await concord("tenant limit blog --requests-per-second 1");
+  // On a clock that stands still, nothing is refilled however slow the requests are.
+  const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());
+  onTestFinished(() => clock.mockRestore());
+  const answers = [];
+  for (const who of ["blog/bob", "blog/bob", "shop/ann"] as const) answers.push(await rest(who, "GET", "/api/v1/me"));
+  expect(answers).toMatchObject([{ status: 200 }, { code: "CONCORD_TOO_MANY_REQUESTS" }, { status: 200 }]);
+});
+
+test("deleting a tenant ends its users and its limits, and leaves its keys", async () => {
+  await concord("tenant delete shop");
+  expect(await rest("shop/ann", "GET", "/api/v1/me")).toMatchObject({ status: 401 });
+  await concord("put shop/2 new");
+  expect(await accessAs("root").putTenant("shop", { prefix: "shop/" })).toMatchObject({ usage: { keys: 2 } });
+});
