@@ -80,9 +80,7 @@ export class Port {
     }
     this.#server.maxConnections = options.maxConnections;
     this.#server.on("connection", (socket: Socket) => this.#track(socket));
-    this.#server.on("drop", (data) => {
-      options.logger.warn("Connection refused: too many connections", { remoteAddress: data?.remoteAddress });
-    });
+    this.#server.on("drop", (client) => this.#refusals.refused(client ?? {}, "too many connections"));
   }
 
   /** @returns The URL it listens on, with the real port when 0 was asked for. */

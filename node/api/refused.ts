@@ -54,7 +54,7 @@ export class RefusalLog {
     this.#url = url;
   }
 
-  refused({ remoteAddress = "" }: Socket, reason: string): void {
+  refused({ remoteAddress = "" }: Partial<Pick<Socket, "remoteAddress">>, reason: string): void {
     const now = performance.now();
     if (now - this.#since > REPEAT_MS) this.#forget(now);
     const key = `${remoteAddress} ${reason}`;

@@ -16,7 +16,7 @@ import type { DoorContext } from "./endpoint.ts";
 import { ENDPOINT_GROUPS } from "./endpoints.ts";
 import type { OwnPages } from "./own-page.ts";
 import { sendProblem } from "./problem.ts";
-import { Refusals } from "./refusals.ts";
+import { hangUp, Refusals } from "./refusals.ts";
 import { carryOut, Router } from "./router.ts";
 
 export interface HttpDoorOptions extends Omit<DoorContext, "streams" | "openApiDocument"> {
@@ -73,8 +73,9 @@ export class HttpDoor {
       keepAliveTimeout: KEEP_ALIVE_MS,
       connectionsCheckingInterval: CHECK_INTERVAL_MS,
       requireHostHeader: true,
-      // Offers of HTTP/2 and of anything else are passed over, as HTTP allows.
-      shouldUpgradeCallback: (request) => isWebSocket(request),
+      // Offers of HTTP/2 and of anything else are passed over, as HTTP allows. So is one behind unanswered requests,
+      // which still need the connection.
+      shouldUpgradeCallback: (request) => isWebSocket(request) && !this.#refusals.hasOpenRequests(request.socket),
     });
     // Node cuts headers beyond this number off in silence; Exchange counts and refuses them instead.
     this.#server.maxHeadersCount = 0;
@@ -157,7 +158,13 @@ export class HttpDoor {
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const response = new ServerResponse(request);
-    response.assignSocket(request.socket);
+    try {
+      response.assignSocket(request.socket);
+    } catch {
+      // Node.js is still refusing an earlier request by itself, one without a Host.
+      hangUp(socket);
+      return;
+    }
     response.shouldKeepAlive = false;
     const exchange = new Exchange(request, response, this.#services);
     const open = this.#options.events.begin("http", "session", { traceparent: request.headers["traceparent"] });
@@ -169,7 +176,7 @@ export class HttpDoor {
       sessions.open(exchange, socket, head);
       open.end(SWITCHING_PROTOCOLS);
     } catch (error) {
-      response.once("finish", () => socket.end());
+      response.once("finish", () => hangUp(socket));
       this.#fail(exchange, "session", error);
       open.end(response.statusCode);
     }

@@ -3,6 +3,9 @@ import type { Duplex } from "node:stream";
 import { ConcordError } from "../../contract/errors.ts";
 import { refusalText, sendProblem } from "./problem.ts";
 
+/** For a client to read its refusal: a connection that is destroyed while bytes still arrive is reset. */
+const LINGER_MS = 1_000;
+
 /**
  * A request that is not HTTP, too slow, or too large for the parser gets one response, and its connection is closed.
  * Responses stay in order: earlier complete requests get theirs first.
@@ -17,6 +20,10 @@ export class Refusals {
     const open = this.#open.get(socket) ?? new Set();
     this.#open.set(socket, open.add(response));
     response.once("close", () => open.delete(response));
+  }
+
+  hasOpenRequests(socket: Duplex): boolean {
+    return (this.#open.get(socket)?.size ?? 0) > 0;
   }
 
   refuse(error: Error & { readonly code?: string }, socket: Duplex): void {
@@ -56,5 +63,12 @@ function answer(socket: Duplex, refusal: ConcordError): void {
     socket.destroy();
     return;
   }
-  socket.end(refusalText(refusal));
+  socket.write(refusalText(refusal));
+  hangUp(socket);
+}
+
+/** Ends a connection, also if the client keeps its own half open. */
+export function hangUp(socket: Duplex): void {
+  const giveUp = setTimeout(() => socket.destroy(), LINGER_MS).unref();
+  socket.once("close", () => clearTimeout(giveUp)).end();
 }
