@@ -34,6 +34,8 @@ const SECTIONS = ["client-transport-security", "peer-transport-security"];
 const OTHER_SECTIONS = ["discovery-config", "socket-options", "grpc-additional-server-options"];
 /** etcd's file has durations as whole nanoseconds. */
 const IN_NANOSECONDS: readonly SettingName[] = ["watchProgressNotifyInterval", "warningUnaryRequestDuration"];
+/** Aliases of aliases multiply: twice as many can stand for gigabytes. */
+const ALIASES_MAX = 32;
 
 /** @throws ConcordError `CONCORD_CONFIGURATION_INVALID`, with the line. */
 export function readSettingsFile(path: string, readFile: ReadFile = readFileSync): SettingsFile {
@@ -82,7 +84,7 @@ function entriesOf(path: string, bytes: Uint8Array): readonly Entry[] {
   let documents: unknown[];
   try {
     events = parseEvents(text, {});
-    documents = constructFromEvents(events, { source: text, schema: CORE_SCHEMA });
+    documents = constructFromEvents(events, { source: text, schema: CORE_SCHEMA, maxAliases: ALIASES_MAX });
   } catch (cause) {
     if (!(cause instanceof YAMLException)) throw cause;
     const where = cause.mark === undefined ? "" : ` in line ${cause.mark.line + 1}`;

@@ -1,4 +1,4 @@
-import { createHash, type X509Certificate } from "node:crypto";
+import { constants, createHash, type X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import type { TlsStatus } from "../contract/admin.ts";
 import { certificateInfo, isSignedBy, readPair } from "../certificates/certificate.ts";
@@ -87,6 +87,8 @@ export function load(contents: Contents, files: TlsFiles, protocol: TlsProtocol 
       ":",
     ),
     honorCipherOrder: true,
+    // A certificate is judged once for a connection, and each further handshake would cost a signature.
+    secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
   });
   const material = materialOf(server);
   const clientMaterial = client === server ? material : materialOf(client);
