@@ -202,7 +202,7 @@ describe("messages between members", () => {
     expect(() => decodeMessage(Uint8Array.from(head))).toThrow(text);
   });
 
-  it("refuses entries that do not follow each other or are newer than their leader", () => {
+  it("refuses entries that do not follow each other or are newer than their leader [C111]", () => {
     const entry = (index: number, term: number): Entry => ({ type: "normal", index, term, data: Uint8Array.of(1) });
     const request = (entries: Entry[]): PeerMessage => {
       return { type: "appendRequest", term: 3, previousIndex: 4, previousTerm: 2, commit: 4, entries };

@@ -74,7 +74,7 @@ describe("snapshot stream", () => {
     }
   });
 
-  it("notices any damaged byte, missing range, repeated range and missing end", () => {
+  it("notices any damaged byte, missing range, repeated range and missing end [C100] [C112]", () => {
     const damage = fc.record({
       kind: fc.constantFrom("byte", "cut", "repeat", "drop"),
       at: fc.nat(),
@@ -121,7 +121,7 @@ describe("snapshot stream", () => {
     expect(() => decoder.finish()).toThrow("Not a snapshot of Concord");
   });
 
-  it("says what it wanted of a newer format, of a page beyond the limit, and behind the end", () => {
+  it("says what it wanted of a newer format, of a page beyond the limit, and behind the end [C100]", () => {
     const whole = join(encode([{ number: 1, bytes: new Uint8Array(1) }]));
     expect(() => new SnapshotDecoder().push(whole.with(8, 2))).toThrow("format version 2, wanted 1");
     const header = join(encode([])).length - 29;

@@ -45,7 +45,7 @@ describe("a compressed value", () => {
       "a frame that wants 64 MiB to look back on",
       compressedValue(9 << 20, zstdCompressSync(Buffer.alloc(9 << 20), wide)),
     ],
-  ])("of %s gives nothing, and takes no memory", (_what, compressed) => {
+  ])("of %s gives nothing, and takes no memory [C66]", (_what, compressed) => {
     const before = process.memoryUsage().arrayBuffers;
     expect(decompressValue(compressed)).toBeUndefined();
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(4 << 20);

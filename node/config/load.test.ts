@@ -194,10 +194,19 @@ describe("refusals are one sentence that names the value and what was expected",
     ["wal-dir: x\nkey-file: k.pem", '(--key-file comes from "key-file" in line 2 of c.yaml)'],
     ["heartbeat-interval: 1.5", '"heartbeat-interval" in line 1 of c.yaml is "1.5", expected a whole number'],
     ["listen-client-urls: {a: b}", "expected URLs like"],
-  ])("file %j", (text, sentence) => {
+  ])("file %j [C105]", (text, sentence) => {
     const message = refusal(["--config-file=c.yaml"], {}, fileOf(text));
     expect(message).toContain("CONCORD_CONFIGURATION_INVALID: ");
     expect(message).toContain(sentence);
+  });
+
+  test("a file with a type that is code, or with aliases that multiply [C105]", () => {
+    const doubling = Array.from({ length: 40 }, (_, at) => `&a${at + 1} [*a${at}, *a${at}]`);
+    for (const [value, sentence] of [
+      ["!!js/function 'function () {}'", "js/function"],
+      [`[&a0 x, ${doubling.join(", ")}]`, "aliases"],
+    ])
+      expect(refusal(["--config-file=c.yaml"], {}, fileOf(`name: ${value}`))).toContain(sentence);
   });
 
   test("a variable from an env file in a code page of Windows", () => {

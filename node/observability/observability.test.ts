@@ -109,7 +109,7 @@ test("every metric is named concord_<noun>_<unit>, or as etcd has it", async () 
   for (const name of names) expect(name).toMatch(/^(concord|etcd|grpc|process|os)_[a-z]+(_[a-z]+)+$/);
 });
 
-test("log lines are JSON objects; what others wrote cannot begin a new line", () => {
+test("log lines are JSON objects; what others wrote cannot begin a new line [C96]", () => {
   const lines: string[] = [];
   const logger = jsonLogger({ level: "info", fields: { member: "a" }, stream: { write: (line) => lines.push(line) } });
   logger.debug("Hidden");

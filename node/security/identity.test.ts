@@ -44,7 +44,7 @@ describe("the owner of a certificate", () => {
     "concord://u/role/admin?x",
     "CONCORD://u/role/admin",
     "concord:u",
-  ])("is refused as %s", async (uri) => {
+  ])("is refused as %s [C25]", async (uri) => {
     expect(await identityOf(uri)).toEqual({
       ok: false,
       reason: `the certificate names no member or role: ${JSON.stringify(uri)}`,
@@ -64,7 +64,7 @@ describe("the owner of a certificate", () => {
     ['URI:"concord://u/role/admin\\n"', false],
     ['DNS:"x, URI:concord://u/role/admin"', true],
     ["DNS:x,URI:concord://u/role/admin", true],
-  ])("is not taken from inside %s", (subjectAltName, ok) => {
+  ])("is not taken from inside %s [C25]", (subjectAltName, ok) => {
     const found = certificateIdentity({ subjectAltName });
     expect(found.ok).toBe(ok);
     if (found.ok) expect(found.identity).toBeUndefined();

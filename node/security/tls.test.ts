@@ -82,7 +82,7 @@ describe("content", () => {
     expect(() => start()).toThrow(message);
   });
 
-  it("that is doubtful is used, with a warning", async () => {
+  it("that is doubtful is used, with a warning [C29]", async () => {
     const stranger = await createAuthority({ commonName: "ca", days: 1 });
     write(await leaf([], 1, new Date(Date.now() - 2 * 86_400_000)), stranger.certificate);
     chmodSync(files.privateKeyFile, 0o644);

@@ -57,7 +57,7 @@ describe("data directory", () => {
     directory.close();
   });
 
-  it("is closed to others, with a warning, where it was open", async () => {
+  it("is closed to others, with a warning, where it was open [C30]", async () => {
     chmodSync(root, 0o755);
     const directory = await openDataDirectory(root);
     expect(statSync(root).mode & 0o777).toBe(0o700);

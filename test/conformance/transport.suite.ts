@@ -160,7 +160,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
         ["of another cluster", { clusterId: "00000000000000bb" }],
         ["of another name", { memberName: "somebody" }],
         ["of another id (its data was lost)", { memberId: idOf(7) }],
-      ])("are not made with a member %s", async (_, fields) => {
+      ])("are not made with a member %s [C108] [C113]", async (_, fields) => {
         const [a, b] = [await start(identity(1)), await start(identity(2, fields))];
         a.transport.setPeers([{ id: idOf(2), name: "m2", urls: b.urls }]);
         await expectNoSession(a, { ...b, id: idOf(2) });
@@ -193,7 +193,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
         await vi.waitFor(() => expect(b.recorder.frames).toContain(`${a.id}:still`), WAIT);
       });
 
-      it("are refused to a removed member, which is told so", async () => {
+      it("are refused to a removed member, which is told so [C110]", async () => {
         const [a, b] = [await start(identity(1)), await start(identity(2))];
         a.transport.setPeers([peerOf(b)]);
         b.transport.setPeers([peerOf(a)]);
@@ -236,7 +236,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
         ["with another token", { token: "another" }, {}],
         ["that wants another member", {}, { id: idOf(8) }],
         ["that waits itself", { clusterId: "" }, {}],
-      ])("is not even asked by a member %s", async (_, fields, peer) => {
+      ])("is not even asked by a member %s [C115]", async (_, fields, peer) => {
         const [a, b] = [await start(identity(1, fields)), await start(waiting())];
         a.transport.setPeers([{ ...peerOf(b), ...peer }]);
         await expectNoSession(a, { ...b, ...peer });
@@ -278,7 +278,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
       it.each([
         ["another token", { ...list("l"), token: "another" }, "cluster token mismatch"],
         ["another founding list", list("other"), "initial cluster mismatch: the founding lists differ"],
-      ])("are refused to a member with %s", async (_, fields, reason) => {
+      ])("are refused to a member with %s [C115]", async (_, fields, reason) => {
         const [a, b] = [await start(identity(1, fields)), await start(identity(2, list("l")))];
         expect(await probe(a.transport, b.urls)).toMatchObject({ state: "refused", reason, memberId: b.id });
       });

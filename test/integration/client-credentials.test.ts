@@ -155,7 +155,7 @@ describe("a session", () => {
     return session;
   }
 
-  test("takes its token from the hello, outlives the login, and ends while idle when that is revoked", async () => {
+  test("takes its token from the hello, outlives the login, and ends while idle when that is revoked [C90]", async () => {
     const body = JSON.stringify({ name: "web", password: PASSWORD });
     const login = await fetch(`${url}/api/v1/login`, {
       method: "POST",
@@ -235,7 +235,7 @@ test.each([
 });
 
 describe("commands", () => {
-  test("take credentials from flags, then from variables, and show none in their help", async () => {
+  test("take credentials from flags, then from variables, and show none in their help [C104]", async () => {
     const tokenFile = fileWith((await newToken()).token);
     const status = async (flags: string[], env = {}): Promise<number> =>
       (await runCommand([...flags, "put", "app/cli", "1", "--timeout=60000"], { endpoints: url, env })).status;

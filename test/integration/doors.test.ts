@@ -139,7 +139,7 @@ describe("one port with TLS", () => {
     expect(await handshake(material(client))).toMatchObject({ protocol: false });
   });
 
-  test("no certificate, another authority's, an old protocol, and plain HTTP are refused", async () => {
+  test("no certificate, another authority's, an old protocol, and plain HTTP are refused [C20] [C22]", async () => {
     const other = await leaf(stranger, [roleUri(UID, "admin")]);
     expect((await handshake({})).error).toBe("refused");
     expect((await handshake({ cert: other.certificate, key: other.privateKey })).error).toBe("refused");
@@ -226,7 +226,7 @@ describe("one port with TLS", () => {
     expect(outcomes).toEqual([7, 0]);
   });
 
-  test("a renewed certificate is used by new connections while old ones stay", async () => {
+  test("a renewed certificate is used by new connections while old ones stay [C28]", async () => {
     await using kv = new RestKv(doors.url, { tls: material(client) });
     await kv.put("k", "1");
     const before = await handshake(material(client));
@@ -274,7 +274,7 @@ describe("one port with TLS", () => {
     peerTls.close();
   });
 
-  test("a connection that never finishes its handshake holds nobody up", async () => {
+  test("a connection that never finishes its handshake holds nobody up [C26]", async () => {
     const idle = Array.from({ length: 20 }, () => connectPlain(doors.port, "127.0.0.1"));
     expect((await handshake(material(client))).error).toBeUndefined();
     for (const socket of idle) socket.destroy();
@@ -282,7 +282,7 @@ describe("one port with TLS", () => {
 });
 
 describe("without TLS", () => {
-  test("connections beyond the limit are refused, and room is made again", async () => {
+  test("connections beyond the limit are refused, and room is made again [C89]", async () => {
     const doors = await openDoors({ maxConnections: 2 });
     const held = await Promise.all(
       [0, 1].map(

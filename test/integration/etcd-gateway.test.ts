@@ -471,7 +471,7 @@ describe("bad input is refused with nothing done, and the server lives on", () =
   });
 });
 
-test("a body has to arrive in time, unless it is a stream of requests", async () => {
+test("a body has to arrive in time, unless it is a stream of requests [C71] [C88]", async () => {
   const node = new LocalNode();
   const services = new Services(node, {
     name: "a",

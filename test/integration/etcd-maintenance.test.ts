@@ -127,7 +127,7 @@ describe("Snapshot", () => {
     expect(file.subarray(-32)).toEqual(createHash("sha256").update(file.subarray(0, -32)).digest());
   });
 
-  test("a reader that has gone, or never asks, leaves room for others", async () => {
+  test("a reader that has gone, or never asks, leaves room for others [C92]", async () => {
     for (let each = 0; each < 10; each++) await put(`k${each}`, Buffer.alloc(500_000, each));
     const open = Array.from({ length: 4 }, snapshot);
     for (const stream of open) stream.pause();

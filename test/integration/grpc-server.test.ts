@@ -233,7 +233,7 @@ describe("compression of requests", () => {
     ["a flag without an encoding", undefined, gzipSync("hello"), 13],
     ["content that is not compressed", "gzip", bytes("hello"), 13],
     ["content that grows beyond the limit", "gzip", gzipSync(Buffer.alloc(MESSAGE_BYTES_MAX + 1)), 8],
-  ])("%s is refused", async (_what, encoding, content, status) => {
+  ])("%s is refused [C65]", async (_what, encoding, content, status) => {
     const headers = encoding === undefined ? {} : { "grpc-encoding": encoding };
     const answer = await call("/test/Echo", { headers, chunks: [compressed(content)] });
     expect(answer.status).toBe(status);

@@ -237,7 +237,7 @@ describe("a client that means no good", () => {
   });
   afterEach(() => socket.destroy());
 
-  test("and resets thousands of requests right after they began is cut off", async () => {
+  test("and resets thousands of requests right after they began is cut off [C73]", async () => {
     const parts: Buffer[] = [];
     for (let id = 1; id < 6000; id += 2)
       parts.push(frame(FRAME.headers, FLAG.endHeaders, id, headers("/")), frame(FRAME.reset, 0, id, Buffer.alloc(4)));

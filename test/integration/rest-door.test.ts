@@ -100,7 +100,7 @@ describe("keys and values", () => {
     "ключ",
     "😀".repeat(256),
     "+",
-  ])("the key %j is kept as it is", async (key) => {
+  ])("the key %j is kept as it is [C45] [C58]", async (key) => {
     await kv.put(key, "v");
     expect((await kv.get(key)).key).toBe(Buffer.from(key).toString("base64"));
     expect((await kv.list(key)).items.map((row) => row.keyText)).toEqual([key]);
@@ -239,7 +239,7 @@ describe("bad input is refused with one sentence and nothing done", () => {
     expect(doors.node.info().revision).toBe(1);
   });
 
-  test("a body is refused by its announced length before it is read", async () => {
+  test("a body is refused by its announced length before it is read [C61]", async () => {
     const answer = await raw("PUT /api/v1/kv/k HTTP/1.1\r\nContent-Length: 99999999");
     expect(statusOf(answer)).toBe(413);
     const expecting = await raw("PUT /api/v1/kv/k HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 99999999");
@@ -247,7 +247,7 @@ describe("bad input is refused with one sentence and nothing done", () => {
     expect(statusOf(expecting)).toBe(413);
   });
 
-  test("an endless chunked body is cut at the limit", async () => {
+  test("an endless chunked body is cut at the limit [C67]", async () => {
     const chunk = `10000\r\n${"x".repeat(65_536)}\r\n`;
     expect(statusOf(await raw("PUT /api/v1/kv/k HTTP/1.1\r\nTransfer-Encoding: chunked", chunk + chunk))).toBe(413);
   });
@@ -262,12 +262,12 @@ describe("bad input is refused with one sentence and nothing done", () => {
     ["folded header", "GET /livez HTTP/1.1\r\nHost: x\r\nA: b\r\n c\r\n\r\n"],
     ["no Host", "GET /livez HTTP/1.1\r\n\r\n"],
     ["absolute target", "GET http://x/livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"],
-  ])("%s: 400 and the end of the connection", async (_what, bytes) => {
+  ])("%s: 400 and the end of the connection [C67] [C74]", async (_what, bytes) => {
     expect(statusOf(await rawExchange(doors.port, bytes))).toBe(400);
     expect(doors.node.info().revision).toBe(1);
   });
 
-  test("TRACE and OPTIONS get 405, CONNECT no tunnel, and the process lives on", async () => {
+  test("TRACE and OPTIONS get 405, CONNECT no tunnel, and the process lives on [C69]", async () => {
     expect(statusOf(await raw("TRACE /livez HTTP/1.1"))).toBe(405);
     expect(statusOf(await raw("OPTIONS /api/v1/kv/k HTTP/1.1"))).toBe(405);
     expect(await raw("CONNECT example.org:443 HTTP/1.1")).not.toContain(" 200 ");
@@ -404,7 +404,7 @@ describe("probes and metrics", () => {
     ]);
   });
 
-  test("metrics count requests by closed labels; the metrics address serves nothing else", async () => {
+  test("metrics count requests by closed labels; the metrics address serves nothing else [C50] [C98]", async () => {
     await kv.put("secret-key", "v");
     await refusal({ method: "GET", path: "/made-up-path" });
     const [code, text] = await status(doors.metricsUrl, "/metrics");

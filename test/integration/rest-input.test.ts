@@ -37,7 +37,7 @@ const post = (path: string, body: string | Buffer, headers = "Content-Type: appl
 const detailOf = (answer: string): string =>
   JSON.parse(/"detail":("(?:[^"\\]|\\.)*")/.exec(answer)?.[1] ?? '""') as string;
 
-describe("keys [56, 57, 58]", () => {
+describe("keys [C56] [C57] [C58]", () => {
   test.each([
     ["1024 bytes", "k".repeat(1024), 200],
     ["1025 bytes", "k".repeat(1025), 400],
@@ -72,7 +72,7 @@ describe("keys [56, 57, 58]", () => {
   });
 });
 
-describe("JSON [59, 60, 62, 63, 64]", () => {
+describe("JSON [C59] [C60] [C62] [C63] [C64]", () => {
   const txn = (text: string): string => `{"success":[{"put":{"keyText":"k","valueText":"v"}}],${text}}`;
 
   test.each<[string, string | Buffer]>([
@@ -160,7 +160,7 @@ describe("JSON [59, 60, 62, 63, 64]", () => {
   });
 });
 
-describe("bodies [61, 65, 67, 71]", () => {
+describe("bodies [C61] [C65] [C67] [C71]", () => {
   test("a value at the limit is taken, one beyond it is refused", async () => {
     const put = (length: number): Promise<string> =>
       thenLive(`PUT /api/v1/kv/k HTTP/1.1\r\nContent-Length: ${length}`, Buffer.alloc(length));
@@ -228,7 +228,7 @@ describe("bodies [61, 65, 67, 71]", () => {
   });
 });
 
-describe("requests behind requests [72, 73]", () => {
+describe("requests behind requests [C72] [C73]", () => {
   test("garbage behind a request does not take its answer away", async () => {
     await kv.put("k", "v");
     const get = "GET /api/v1/kv/k HTTP/1.1\r\nHost: x\r\n\r\n";
@@ -268,7 +268,7 @@ describe("requests behind requests [72, 73]", () => {
   });
 });
 
-describe("addresses and headers [68, 69, 70, 74, 75, 76, 77]", () => {
+describe("addresses and headers [C68] [C69] [C70] [C74] [C75] [C76] [C77]", () => {
   test.each([
     ["2000 headers", `GET /livez HTTP/1.1\r\n${"A: b\r\n".repeat(2000)}X: y`, 431],
     ["headers of 17 kB", `GET /livez HTTP/1.1\r\nA: ${"b".repeat(17_000)}`, 431],

@@ -171,7 +171,7 @@ describe("a watch over REST", () => {
     expect(await reader.next()).toBeUndefined();
   });
 
-  test("a client that reads late, beyond every buffer, gets everything in order", async () => {
+  test("a client that reads late, beyond every buffer, gets everything in order [C88]", async () => {
     const socket = connect(doors.port, "127.0.0.1");
     await new Promise((resolve) => socket.once("connect", resolve));
     socket.pause();

@@ -227,7 +227,7 @@ describe("requests", () => {
     expect(await session.refusal(duplicate)).toMatchObject({ code: "CONCORD_DUPLICATE_KEY" });
   });
 
-  test("names of JavaScript are ordinary keys", async () => {
+  test("names of JavaScript are ordinary keys [C58]", async () => {
     for (const key of ["__proto__", "constructor", "prototype", "toString", "hasOwnProperty", "a\0b", "\n", "é"]) {
       await session.answer(put(key, key));
       const { reply } = await session.answer(get(key));
@@ -437,7 +437,7 @@ describe("limits", () => {
     expect(doors.node.machine.revision).toBe(1);
   });
 
-  test("watches beyond the limit are refused", async () => {
+  test("watches beyond the limit are refused [C90]", async () => {
     for (const key of ["a", "b", "c"]) await session.watch(key);
     session.send({ type: "watch", id: 99, watch: watchOf("d") });
     expect(await session.take(99, "error")).toMatchObject({
@@ -455,7 +455,7 @@ describe("limits", () => {
     expect(await metric('concord_session_limit_hits_total{limit="sessions"}')).toBe(1);
   });
 
-  test("a frame that is too large ends the session with 1009, whether it comes at once or in pieces", async () => {
+  test("a frame that is too large ends the session with 1009, whether it comes at once or in pieces [C90]", async () => {
     session.sendFrame(new Uint8Array(1_572_864 + 524_289));
     expect((await session.closed).code).toBe(1009);
     const other = await another();
@@ -463,7 +463,7 @@ describe("limits", () => {
     expect((await other.closed).code).toBe(1009);
   });
 
-  test("a client that does not read costs a bounded buffer; its watch ends with where to go on", async () => {
+  test("a client that does not read costs a bounded buffer; its watch ends with where to go on [C88] [C90]", async () => {
     const slow = await openDoors({ maxSessionBufferBytes: 65_536, sessionSlowMs: 50 });
     const reader = await SessionTester.connect(slow.url);
     const writer = await SessionTester.connect(slow.url);
@@ -493,7 +493,7 @@ describe("limits", () => {
     await slow.close();
   });
 
-  test("a client that answers no ping is gone", async () => {
+  test("a client that answers no ping is gone [C90]", async () => {
     const pinging = await openDoors({ sessionPingMs: 30 });
     const deaf = await SessionTester.connect(pinging.url, { autoPong: false });
     expect((await deaf.closed).code).toBe(1006);
@@ -579,7 +579,7 @@ describe("frames that are not right", () => {
     ["without a mask", (socket) => void socketOf(socket).write(Buffer.from("8200", "hex")), 1002],
     ["of text that is no UTF-8", (socket) => socket.send(Buffer.from("ff", "hex"), { binary: false }), 1007],
     ["of a reserved opcode", (socket) => void socketOf(socket).write(Buffer.from("838000000000", "hex")), 1002],
-  ])("%s, are what WebSocket itself refuses", async (_what, send, code) => {
+  ])("%s, are what WebSocket itself refuses [C90]", async (_what, send, code) => {
     send(session.socket);
     expect((await session.closed).code).toBe(code);
   });
@@ -626,7 +626,7 @@ describe("the handshake", () => {
     ["with a query", handshake({}, "/api/v1/session?a=1"), 400, "Unknown query parameter"],
     ["with another method", handshake({}, "/api/v1/session", "POST"), 405, "expected GET"],
     ["that is none", handshake({ Upgrade: "h2c" }), 426, "a session is opened as a WebSocket"],
-  ])("%s is refused", async (_what, request, status, sentence) => {
+  ])("%s is refused [C90]", async (_what, request, status, sentence) => {
     const closing = request.replace(
       "Connection: Upgrade",
       request.includes("h2c") ? "Connection: close" : "Connection: Upgrade",

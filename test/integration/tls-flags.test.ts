@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +11,8 @@ import { revocationList } from "../../node/certificates/revocation-list.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { keepSelfSigned } from "../../node/security/self-signed.ts";
 import { TlsSource, type TlsSourceOptions } from "../../node/security/tls.ts";
-import { openDoors } from "../support/open-doors.ts";
+import { IS_DEEP } from "../support/depth.ts";
+import { openDoors, rawExchange } from "../support/open-doors.ts";
 
 /** What etcd's flags for TLS do at a door with real connections. */
 const authority = await createAuthority({ commonName: "ca", days: 10 });
@@ -60,7 +62,7 @@ const tryWith = async (url: string, { certificate: cert, privateKey: key }: KeyP
   }
 };
 
-it("a client whose certificate is revoked while the member runs is refused, by a list in PEM or DER", async () => {
+it("a client whose certificate is revoked while the member runs is refused, by a list in PEM or DER [C22]", async () => {
   const [good, bad] = [await leaf("good"), await leaf("bad")];
   const { serialNumber } = parseCertificate(bad.certificate);
   const empty = await revocationList(authority, undefined, []);
@@ -89,6 +91,39 @@ it("versions and suites of TLS are those that were asked for", async () => {
   await new Promise((resolve) => socket.once("secureConnect", resolve));
   expect([socket.getProtocol(), socket.getCipher().name]).toEqual(["TLSv1.2", ciphers]);
   socket.destroy();
+});
+
+it("by default the member refuses old versions of TLS, and suites with CBC or no encryption [C21]", async () => {
+  const { doors } = await start({});
+  for (const [maxVersion, suites, alert] of [
+    ["TLSv1", "ALL", "alert protocol version"],
+    ["TLSv1.1", "ALL", "alert protocol version"],
+    ["TLSv1.2", "ALL:eNULL:!AESGCM:!CHACHA20", "alert handshake failure"],
+  ] as const) {
+    // At a higher level it is the client that refuses.
+    const offer = { minVersion: "TLSv1", maxVersion, ciphers: `${suites}:@SECLEVEL=0` } as const;
+    const socket = connectTls({ port: doors.port, host: "127.0.0.1", ca: authority.certificate, ...offer });
+    await expect(once(socket, "secureConnect")).rejects.toThrow(alert);
+  }
+});
+
+it("a client cannot have the handshake done again [C27]", async () => {
+  const { doors } = await start({});
+  const { certificate: cert, privateKey: key } = await leaf("app");
+  const own = { ca: authority.certificate, cert, key, maxVersion: "TLSv1.2" } as const;
+  const socket = connectTls({ port: doors.port, host: "127.0.0.1", ...own }).resume();
+  open.push(() => socket.destroy());
+  await once(socket, "secureConnect");
+  const outcome = await new Promise((resolve) => socket.on("error", resolve).renegotiate({}, resolve));
+  expect(outcome).toMatchObject({ code: "ERR_SSL_NO_RENEGOTIATION" });
+});
+
+// It waits for the real time limit of 10 seconds.
+it.runIf(IS_DEEP)("hundreds of handshakes that stall are cut, and others are served meanwhile [C26]", async () => {
+  const { doors } = await start({});
+  const ends = Array.from({ length: 400 }, () => rawExchange(doors.port, "\x16\x03\x01"));
+  expect(await tryWith(doors.url, await leaf("app"))).toBe("in");
+  await Promise.all(ends);
 });
 
 it("a member makes its own certificate once, which clients may trust as it is", async () => {

@@ -67,6 +67,11 @@ it.each<[string, () => Promise<ClientTls>, string]>([
     'the client certificate "CN=app" has expired, or one above it',
   ],
   [
+    "is not valid yet",
+    async () => shown(await leaf(authority, { now: new Date(Date.now() + DAY_MS) })),
+    'the client certificate "CN=app" is not valid yet, or one above it; compare the clocks',
+  ],
+  [
     "is of another authority",
     async () => shown(await leaf(stranger)),
     'the client certificate "CN=app" is signed by none of the trusted authorities',
@@ -81,7 +86,7 @@ it.each<[string, () => Promise<ClientTls>, string]>([
     () => Promise.resolve({ ca: authority.certificate }),
     "a client certificate is required, and none was shown",
   ],
-])("a client whose certificate %s hears so over every protocol", async (_, make, reason) => {
+])("a client whose certificate %s hears so over every protocol [C22]", async (_, make, reason) => {
   const material = await make();
   const { url } = doors;
   const sentence = `${url} refused the connection: ${reason}`;
@@ -102,7 +107,7 @@ it.each<[string, () => Promise<ClientTls>, string]>([
   expect([...new Set(log)]).toEqual([reason]);
 });
 
-it("http to a port with TLS, and https to one without, say what to use", async () => {
+it("http to a port with TLS, and https to one without, say what to use [C20]", async () => {
   const plain = await openDoors();
   const [http, https] = [doors.url.replace("https:", "http:"), plain.url.replace("http:", "https:")];
   expect(await refusedAs(() => connect({ endpoints: [http] }))).toBe(

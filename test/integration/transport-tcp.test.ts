@@ -111,7 +111,7 @@ const helloTo = (member: Member): Uint8Array =>
   encodeHello(sessionHello(identity(9), { id: member.id, name: member.name }));
 
 describe("strangers at the peer port", () => {
-  it("that send random bytes are cut, and members go on", async () => {
+  it("that send random bytes are cut, and members go on [C109]", async () => {
     const [a, b] = [await start(1), await start(2)];
     b.transport.setPeers([peerOf(a)]);
     await connected(b, a);
@@ -126,7 +126,7 @@ describe("strangers at the peer port", () => {
     expect(a.recorder.lost).toEqual([]);
   });
 
-  it("that announce a giant frame are cut at its header", async () => {
+  it("that announce a giant frame are cut at its header [C109]", async () => {
     const a = await start(1);
     const { socket, closed } = await client(a);
     const header = frameHeader("hello", 0, [new Uint8Array(8)]);
@@ -158,7 +158,7 @@ describe("strangers at the peer port", () => {
     await closed;
   });
 
-  it("that say nothing and are too many give way, the oldest first, to those that speak", async () => {
+  it("that say nothing and are too many give way, the oldest first, to those that speak [C107]", async () => {
     const [a, b] = [await start(1, { pendingHandshakesMax: 3 }), await start(2)];
     const crowd = [];
     for (let count = 0; count < 4; count += 1) crowd.push(await client(a));
@@ -176,7 +176,7 @@ describe("members that misbehave", () => {
     ["a frame over the limit", () => frame("message", Buffer.alloc(70_000))],
     ["another group", () => Buffer.concat([frameHeader("message", 7, [])])],
     ["a second hello", () => frame("hello", new Uint8Array())],
-  ])("by %s lose the connection, and nothing of it is delivered", async (_, bytes) => {
+  ])("by %s lose the connection, and nothing of it is delivered [C109]", async (_, bytes) => {
     const a = await start(1, { frameBytesMax: 65_536 });
     const { socket, closed } = await client(a);
     socket.write(Buffer.concat([frame("hello", helloTo(a)), frame("message", Buffer.from("good"))]));

@@ -124,28 +124,37 @@ it.each<[string, () => Promise<KeyPair>, RegExp, RegExp]>([
   ],
   ["for clients only", () => leaf("m2", { usages: ["clientAuth"] }), /INVALID_PURPOSE/, /lacks the usage serverAuth/],
   ["for servers only", () => leaf("m2", { usages: ["serverAuth"] }), /lacks the usage clientAuth/, /INVALID_PURPOSE/],
-])("a member with a certificate %s is refused as server and as client", async (_, make, asServer, asClient) => {
-  const a = await start(1, source(await leaf("m1"), peers.certificate + bygone.certificate).tls);
-  const { tls } = source(await make(), peers.certificate + clients.certificate);
-  // The intruder accepts everybody, so that it is the other side that has to refuse.
-  const b = await start(2, {
-    material: () => tls.material(),
-    clientMaterial: () => tls.clientMaterial(),
-    acceptsAnyone: false,
-    judgePeer: () => ({ ok: true, memberName: undefined }),
-  });
-  a.transport.setPeers([peerOf(b)]);
-  b.transport.setPeers([peerOf(a)]);
-  expect(await probe(a.transport, b.urls)).toMatchObject({ state: "refused", reason: expect.stringMatching(asServer) });
-  expect(await probe(b.transport, a.urls)).toMatchObject({ state: "refused", reason: expect.stringMatching(asClient) });
-  expect(a.transport.send(b.id, text("secret"))).toBe(false);
-  // The intruder may take a connection for open while the other side refuses it: nothing that it sends is heard.
-  b.transport.send(a.id, text("secret"));
-  await probe(b.transport, a.urls);
-  expect([a.recorder.frames, b.recorder.frames]).toEqual([[], []]);
-});
+])(
+  "a member with a certificate %s is refused as server and as client [C22] [C23] [C24] [C108] [C113]",
+  async (_, make, asServer, asClient) => {
+    const a = await start(1, source(await leaf("m1"), peers.certificate + bygone.certificate).tls);
+    const { tls } = source(await make(), peers.certificate + clients.certificate);
+    // The intruder accepts everybody, so that it is the other side that has to refuse.
+    const b = await start(2, {
+      material: () => tls.material(),
+      clientMaterial: () => tls.clientMaterial(),
+      acceptsAnyone: false,
+      judgePeer: () => ({ ok: true, memberName: undefined }),
+    });
+    a.transport.setPeers([peerOf(b)]);
+    b.transport.setPeers([peerOf(a)]);
+    expect(await probe(a.transport, b.urls)).toMatchObject({
+      state: "refused",
+      reason: expect.stringMatching(asServer),
+    });
+    expect(await probe(b.transport, a.urls)).toMatchObject({
+      state: "refused",
+      reason: expect.stringMatching(asClient),
+    });
+    expect(a.transport.send(b.id, text("secret"))).toBe(false);
+    // The intruder may take a connection for open while the other side refuses it: nothing that it sends is heard.
+    b.transport.send(a.id, text("secret"));
+    await probe(b.transport, a.urls);
+    expect([a.recorder.frames, b.recorder.frames]).toEqual([[], []]);
+  },
+);
 
-it("a client without a certificate, and one with a client's certificate, are refused with the reason", async () => {
+it("a client without a certificate, and one with a client's certificate, are refused with the reason [C23] [C107]", async () => {
   const a = await start(1, source(await leaf("m1")).tls);
   const port = Number(new URL(a.urls[0]!).port);
   const client = await leaf("app", { uris: [] }, clients);
@@ -192,7 +201,7 @@ it("a client at the address of the members hears that it is the wrong one, with 
   expect(String(await once(socket, "data"))).toContain("421 Misdirected Request");
 });
 
-it("plain text at a TLS port, and TLS at a plain port, are turned away without harm", async () => {
+it("plain text at a TLS port, and TLS at a plain port, are turned away without harm [C20]", async () => {
   const { tls } = source(await leaf("m1"));
   const a = await start(1, tls);
   const b = await start(2, source(await leaf("m2")).tls);
@@ -214,7 +223,7 @@ it("plain text at a TLS port, and TLS at a plain port, are turned away without h
   expect(await probe(b.transport, a.urls)).toMatchObject({ state: "member" });
 });
 
-it("a TLS handshake that does not go on is cut", async () => {
+it("a TLS handshake that does not go on is cut [C26]", async () => {
   const a = await start(1, source(await leaf("m1")).tls, { handshakeTimeoutMs: 100 });
   const socket = connectPlain(Number(new URL(a.urls[0]!).port), "127.0.0.1");
   socket.on("error", () => undefined);
@@ -222,7 +231,7 @@ it("a TLS handshake that does not go on is cut", async () => {
   expect(a.recorder.lost).toEqual([]);
 });
 
-it("renewed files are used for new connections, and those that stand are not dropped", async () => {
+it("renewed files are used for new connections, and those that stand are not dropped [C28]", async () => {
   const one = source(await leaf("m1"));
   const a = await start(1, one.tls);
   const b = await start(2, source(await leaf("m2")).tls);

@@ -79,7 +79,7 @@ describe.each([...DOORS, ...GATEWAY])("%s", (name, question) => {
     expect(await ask(question, "Host: localhost", "Forwarded: for=10.0.0.9")).toMatchObject({ status: withoutRights });
   });
 
-  test("is closed to a page whose name was made to point here", async () => {
+  test("is closed to a page whose name was made to point here [C74]", async () => {
     const host = `pages.example:${server.port}`;
     const reads = await ask(question, `Host: ${host}`);
     expect(reads.status).toBe(403);
@@ -87,7 +87,7 @@ describe.each([...DOORS, ...GATEWAY])("%s", (name, question) => {
     expect((await ask(question, `Host: ${host}`, `Origin: http://${host}`)).status).toBe(403);
   });
 
-  test("is closed to pages of other sites", async () => {
+  test("is closed to pages of other sites [C74]", async () => {
     for (const origin of ["http://pages.example", "https://pages.example", "http://localhost:1", "null"])
       expect(await ask(question, `Host: localhost:${server.port}`, `Origin: ${origin}`)).toMatchObject({ status: 403 });
   });

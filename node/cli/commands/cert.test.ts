@@ -48,7 +48,7 @@ test("from nothing to the certificates of a cluster, with flags that its members
   expect(read("n1").checkIP("127.0.0.1")).toBeDefined();
 });
 
-test("nothing is replaced", async () => {
+test("nothing is replaced [C103]", async () => {
   const before = readFileSync(join(dir, "alice.key"));
   expect(await concord("admin", "alice")).toMatchObject({
     status: 74,
@@ -64,7 +64,7 @@ test("the list of revoked certificates grows", async () => {
   expect(list.nextUpdate).toEqual(read("ca").validToDate);
 });
 
-test("a name or an authority that cannot be used is named", async () => {
+test("a name or an authority that cannot be used is named [C103]", async () => {
   expect((await concord("client", "../x")).error).toContain('"../x" is no name for a certificate');
   expect((await concord("client", "x", "--days", "0")).error).toContain('--days is "0"');
   expect((await concord("client", "x", "--ca", join(dir, "n1.crt"), "--ca-key", join(dir, "n1.key"))).error).toContain(

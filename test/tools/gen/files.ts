@@ -7,8 +7,10 @@ import { ENDPOINT_GROUPS } from "../../../node/api/http/endpoints.ts";
 import { VERSION } from "../../../node/package.ts";
 import { buildCrds } from "../../../operator/api/v1alpha1/crd.ts";
 import { buildDeletionProtection } from "../../../operator/api/v1alpha1/deletion-protection.ts";
+import { CASES } from "../../security/catalogue.ts";
 import { mapOf } from "../import-table.ts";
 import { ANNOTATIONS, buildServiceVersion, bundleDockerfile } from "./bundle.ts";
+import { casesPage, taggedTests } from "./cases.ts";
 import { buildDashboard } from "./dashboard.ts";
 import { errorCodes } from "./errors.ts";
 import { buildManifest } from "./manifest.ts";
@@ -51,6 +53,7 @@ export function generatedFiles(): readonly (readonly [string, string])[] {
     ["charts/olm/Dockerfile", HEADER + bundleDockerfile()],
     ["node/api/http/openapi.json", `${JSON.stringify(openApiDocument(ENDPOINT_GROUPS, VERSION), null, 2)}\n`],
     ["node/api/etcd/rpc.json", `${JSON.stringify(etcdMessages(), null, 2)}\n`],
+    ["test/security/CASES.md", casesPage(CASES, taggedTests())],
     ...DOCUMENTS.map(([path, parts]): [string, string] => [
       path,
       Object.entries(parts).reduce((text, [name, body]) => withGenerated(text, name, body()), read(path)),

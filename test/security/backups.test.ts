@@ -1,0 +1,45 @@
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { placeOf } from "../../node/backup/places.ts";
+import { awsVariables } from "../support/aws-variables.ts";
+import { FakeBucket } from "../support/fake-bucket.ts";
+
+// A backup goes where its owner said, and nowhere else.
+
+const directory = mkdtempSync(join(tmpdir(), "concord-places-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+const save = async (name: string, env = {}): Promise<unknown> =>
+  (await placeOf(name, env)).write(Readable.from([Buffer.from("backup")]));
+
+test("links that somebody has put in the way of a backup are not followed [C99] [C101]", async () => {
+  const [backup, other] = [join(directory, "backup"), join(directory, "other")];
+  writeFileSync(other, "other", { mode: 0o644 });
+  for (const link of [backup, `${backup}.partial`]) symlinkSync(other, link);
+  await save(backup);
+  expect([backup, other].map((path) => readFileSync(path, "utf8"))).toEqual(["backup", "other"]);
+  expect(statSync(backup).mode & 0o777).toBe(0o600);
+});
+
+test("a name that is too long for a file is refused [C99]", async () => {
+  await expect(save(join(directory, "a".repeat(256)))).rejects.toThrow("Cannot write");
+});
+
+test("a bucket's redirect to another address is not followed [C102]", async () => {
+  onTestFinished(awsVariables({}));
+  const bucket = await FakeBucket.open();
+  onTestFinished(() => bucket.close());
+  await using redirecting = createServer(({ url = "" }, response) =>
+    response.writeHead(307, { location: `${bucket.url}${url}`, connection: "close" }).end(),
+  );
+  await once(redirecting.listen(0, "127.0.0.1"), "listening");
+  const AWS_ENDPOINT_URL = `http://127.0.0.1:${(redirecting.address() as AddressInfo).port}`;
+  await expect(save("s3://bucket/a", { ...bucket.env, AWS_ENDPOINT_URL })).rejects.toThrow("status 307");
+  expect(bucket.requests).toEqual([]);
+});

@@ -1,0 +1,21 @@
+import { expect, test } from "vitest";
+import { mismatches, taggedTests } from "../tools/gen/cases.ts";
+import { CASES } from "./catalogue.ts";
+
+test("every case has a test or a reason, and every tag names a case", () => {
+  expect(mismatches(CASES, taggedTests())).toEqual([]);
+});
+
+test("no number is left out or used twice", () => {
+  const numbers = Object.values(CASES).flatMap((cases) => Object.keys(cases).map(Number));
+  expect(numbers).toEqual(numbers.map((_, at) => at + 1));
+});
+
+test("an unknown tag, a forgotten case and an outdated reason are found", () => {
+  const catalogue = { all: { 1: { what: "a" }, 2: { what: "b", reason: "c" } } };
+  expect(mismatches(catalogue, [{ path: "a.ts", title: "", tags: ["A1", "C2"] }])).toEqual([
+    "A1 in a.ts is no case",
+    "C1 has neither a test nor a reason",
+    "C2 has a test, and a reason to have none",
+  ]);
+});

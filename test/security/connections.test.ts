@@ -1,0 +1,125 @@
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { SILENT_LOGGER } from "../../node/observability/log.ts";
+import { IS_DEEP, sized } from "../support/depth.ts";
+import { etcdClient, openDoors, type OpenDoors, rawExchange } from "../support/open-doors.ts";
+import { get, put, SessionTester } from "../support/session-tester.ts";
+
+// Clients that try to make a member hold connections, memory or its processor.
+
+const LIVE = "GET /livez HTTP/1.1\r\nHost: x\r\n";
+const UPGRADE = "GET /api/v1/session HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n";
+
+async function open(...options: Parameters<typeof openDoors>): Promise<OpenDoors> {
+  const doors = await openDoors(...options);
+  onTestFinished(() => doors.close());
+  return doors;
+}
+
+/** A client that keeps its half of the connection open, whatever it is told. */
+function stubborn({ port }: OpenDoors, bytes: string): Socket {
+  const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
+  onTestFinished(() => void socket.destroy());
+  socket.write(bytes);
+  return socket.resume();
+}
+
+const askLive = ({ port }: OpenDoors): Promise<string> => rawExchange(port, `${LIVE}Connection: close\r\n\r\n`);
+
+/** Where there is room for one connection, another one is served only once the first has gone. */
+const expectRoom = (doors: OpenDoors): Promise<void> => expect.poll(() => askLive(doors)).toContain("200 OK");
+
+test("a WebSocket handshake behind an unanswered request is refused, and the member lives on [C72] [C90]", async () => {
+  const doors = await open();
+  const answer = await rawExchange(doors.port, `${LIVE}\r\n${UPGRADE.replace("Upgrade", "Upgrade, close")}`);
+  expect(answer.match(/HTTP\/1\.1 \d+/g)).toEqual(["HTTP/1.1 200", "HTTP/1.1 426"]);
+  expect(await rawExchange(doors.port, `GET /livez HTTP/1.1\r\n\r\n${UPGRADE}`)).toMatch(/^HTTP\/1\.1 400 /);
+  expect(await askLive(doors)).toContain("200 OK");
+});
+
+test("a client whose handshake was refused cannot keep its connection [C89] [C90]", async () => {
+  const doors = await open({ maxConnections: 1 });
+  await once(stubborn(doors, UPGRADE), "end");
+  await expectRoom(doors);
+});
+
+test("connections beyond the limit do not fill the log [C96]", async () => {
+  const warnings: string[] = [];
+  const doors = await open({ maxConnections: 1, logger: { ...SILENT_LOGGER, warn: (text) => warnings.push(text) } });
+  await once(stubborn(doors, `${LIVE}\r\n`), "data");
+  for (let count = 0; count < 20; count += 1) await rawExchange(doors.port, "");
+  expect(warnings).toHaveLength(1);
+});
+
+// These wait for the real time limit of 10 seconds.
+describe.runIf(IS_DEEP)("a slow client", () => {
+  test("that never ends its headers cannot keep its connection [C87]", async () => {
+    const doors = await open({ maxConnections: 1 });
+    await once(stubborn(doors, LIVE), "end");
+    await expectRoom(doors);
+  });
+
+  test("is cut off with hundreds of its kind, and others are served meanwhile [C87]", async () => {
+    const doors = await open();
+    const ends = Array.from({ length: 400 }, (_, at) => once(stubborn(doors, at % 2 === 0 ? LIVE : ""), "end"));
+    expect(await askLive(doors)).toContain("200 OK");
+    await Promise.all(ends);
+  });
+});
+
+test("a session takes no offer of compression [C90]", async () => {
+  const session = await SessionTester.connect((await open()).url, { perMessageDeflate: true });
+  expect(session.socket.extensions).toBe("");
+  await session.close();
+});
+
+test("JSON of 50 MB is refused by its length, and a long list of wrong items with one sentence [C60] [C85]", async () => {
+  const { port, node } = await open();
+  const post = (path: string, length: number, body = ""): Promise<string> =>
+    rawExchange(
+      port,
+      `POST ${path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Type: application/json\r\n` +
+        `Content-Length: ${length}\r\n\r\n${body}`,
+    );
+  for (const path of ["/api/v1/txn", "/api/v1/bulk/put", "/api/v1/login", "/admin/v1/tokens"])
+    expect(await post(path, 50_000_000), path).toMatch(/^HTTP\/1\.1 413 /);
+  expect(await post("/v3/kv/put", 50_000_000)).toContain("request is too large");
+  const list = `{"success":[${"0,".repeat(sized(100_000, 1_000_000))}0]}`;
+  expect(await post("/api/v1/txn", list.length, list)).toMatch(/^HTTP\/1\.1 400 .{1,1000}$/s);
+  expect(node.info().revision).toBe(1);
+});
+
+test("keys that look like numbers or share a simple hash are kept in the order of their bytes [C84]", async () => {
+  const session = await SessionTester.connect((await open()).url);
+  // "Aa" and "BB" collide under the common hash that multiplies by 31.
+  const colliding = (at: number): string => at.toString(2).padStart(8, "0").replaceAll("0", "Aa").replaceAll("1", "BB");
+  const keys = Array.from({ length: 256 }, (_, at) => [colliding(at), String(at * 2 ** 25)]).flat();
+  await Promise.all(keys.map((key) => session.answer(put(key, ""))));
+  const { reply } = await session.answer(get("\0", { rangeEnd: Uint8Array.of(0) }));
+  expect(reply).toMatchObject({ rows: keys.toSorted().map((key) => ({ key: new TextEncoder().encode(key) })) });
+  await session.close();
+});
+
+test("watches of the whole history that nobody reads hold nobody up, and each gets all of it later [C91]", async () => {
+  const [watches, revisions] = sized([10, 100], [100, 1_000]);
+  const { node, port } = await open();
+  for (let at = 0; at < revisions; at += 1) await node.propose(put("k", new Uint8Array(1_000)));
+  const [slow, other] = [etcdClient(`127.0.0.1:${port}`), etcdClient(`127.0.0.1:${port}`)];
+  onTestFinished(() => [slow, other].forEach((each) => each.close()));
+  const key = Buffer.from("k");
+  const streams = Array.from({ length: watches }, () => slow.watch());
+  for (const stream of streams) {
+    stream.send({ create_request: { key, start_revision: 1 } });
+    await stream.next();
+    stream.pause();
+  }
+  await other.call("KV", "Put", { key });
+  for (const stream of streams) {
+    stream.resume();
+    let events = 0;
+    while (events <= revisions) events += (await stream.next()).events.length;
+    expect(events).toBe(revisions + 1);
+    stream.cancel();
+  }
+});

@@ -1,0 +1,95 @@
+import { beforeEach, expect, test } from "vitest";
+import { encodeMessage, type PeerMessage } from "../../node/codec/message.ts";
+import { encodeProposal } from "../../node/codec/proposal.ts";
+import type { Command } from "../../node/machine/commands.ts";
+import { Machine } from "../../node/machine/machine.ts";
+import { GROUP_ID } from "../../node/runtime/constants.ts";
+import { Prng } from "../support/prng.ts";
+import { put } from "../support/session-tester.ts";
+import { SimClock } from "../support/sim-clock.ts";
+import { SimMember } from "../support/sim-member.ts";
+import { SimNetwork } from "../support/sim-network.ts";
+
+// Whole members in simulated time, which get messages that no sound member would send.
+
+const FAULTS = { delayMinMs: 0.1, delayMeanMs: 0.2, lossProbability: 0, replayProbability: 0, corruptProbability: 0 };
+const peer = (name: string): { name: string; peerUrls: string[] } => ({ name, peerUrls: [`http://${name}:2380`] });
+let clock: SimClock;
+/** `a` leads. */
+let a: SimMember, b: SimMember, c: SimMember;
+
+beforeEach(() => {
+  const prng = new Prng(1);
+  clock = new SimClock();
+  const network = new SimNetwork(clock, prng.fork("network"), FAULTS);
+  const start = (name: string): SimMember => new SimMember({ clock, network, prng, founding: [] }, peer(name));
+  [a, b, c] = [start("a"), start("b"), start("c")];
+  const cluster = { clusterId: "00000000000000c1", clusterUid: "", size: 3, awaited: [peer("b"), peer("c")] };
+  a.member.found({ ...cluster, version: Machine.versionMax }, () => undefined);
+  settle();
+  expect(a.leads).toBe(true);
+});
+
+function settle(): void {
+  const end = clock.now + 2_000;
+  while (clock.now < end) clock.step();
+}
+
+/** @returns all that the receiver sends afterwards */
+function deliver(from: SimMember, to: SimMember, message: PeerMessage): readonly PeerMessage[] {
+  const sent: PeerMessage[] = [];
+  to.holds = (each) => {
+    sent.push(each);
+    return false;
+  };
+  to.replica.receive(from.id, Buffer.concat(encodeMessage(GROUP_ID, message)));
+  settle();
+  return sent;
+}
+
+const forward = (command: Command | Uint8Array): PeerMessage => ({
+  ...{ type: "forward", requestId: 1, deadlineMs: 1_000 },
+  command: command instanceof Uint8Array ? command : encodeProposal({ command }),
+});
+
+/** Nothing was written so far, and a write still reaches every member. */
+function expectUnharmed(): void {
+  deliver(b, a, forward(put("k", "v")));
+  expect([a, b, c].map(({ replica }) => replica.machine.revision)).toEqual([2, 2, 2]);
+}
+
+test("a follower refuses a write that was forwarded to it, and does not pass it on [C118]", () => {
+  const sent = deliver(b, c, forward(put("k", "v"))).filter(({ type }) => type.startsWith("forward"));
+  expect(sent).toMatchObject([{ type: "forwardReply", result: { type: "refused", reason: "notLeader" } }]);
+  expectUnharmed();
+});
+
+test("a forwarded command that could not be applied does not get into the log [C116]", () => {
+  const { lastIndex } = a.replica.core.status();
+  const newer: Command = { type: "raiseVersion", version: Machine.versionMax + 1 };
+  for (const command of [Uint8Array.of(0, 77), put("", "v"), newer]) deliver(b, a, forward(command));
+  expect(a.replica.core.status().lastIndex).toBe(lastIndex);
+  expectUnharmed();
+});
+
+test("a snapshot that is damaged, out of order or of an old term replaces nothing [C112]", () => {
+  const { term } = a.replica.core;
+  const meta = { index: 1_000, term: 0, configuration: { voters: [a.id, b.id, c.id], learners: [] } };
+  const chunk = { type: "snapshotChunk", term, meta, sequence: 0, last: true, data: new Uint8Array(100) } as const;
+  for (const [at, fields] of [{}, { sequence: 7 }, { term: term - 1 }, { last: false }].entries()) {
+    const sent = deliver(a, b, { ...chunk, transfer: at + 1, ...fields });
+    if (at === 0) expect(sent.map(({ type }) => type)).toContain("snapshotResponse");
+  }
+  expectUnharmed();
+});
+
+test("the leader refuses writes beyond 64 MiB that are not committed [C94]", () => {
+  const large = put("k", new Uint8Array(1 << 20));
+  const refusals: string[] = [];
+  a.holds = () => true;
+  for (let count = 0; count < 70; count += 1) {
+    a.replica.propose(large, 10_000, (result) => refusals.push(result.ok ? "ok" : result.error.code));
+    clock.step();
+  }
+  expect(new Set(refusals)).toEqual(new Set(["CONCORD_TOO_MANY_REQUESTS"]));
+});

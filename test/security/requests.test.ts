@@ -1,0 +1,227 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { inspect } from "node:util";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { loadConfiguration } from "../../node/config/load.ts";
+import { ConfigurationSource } from "../../node/config/source.ts";
+import { NodeServer } from "../../node/server.ts";
+import { freePort } from "../support/free-port.ts";
+import { etcdClient, rawExchange } from "../support/open-doors.ts";
+import { SessionTester, utf8 } from "../support/session-tester.ts";
+
+// Odd credentials and odd keys, byte for byte, at a whole member with auth on and everything logged.
+
+const PASSWORD = "correct horse";
+const directory = mkdtempSync(join(tmpdir(), "concord-requests-"));
+const port = await freePort();
+const url = `http://127.0.0.1:${port}`;
+/** The log, and the answer to every request that was refused. */
+const said: string[] = [];
+let server: NodeServer;
+let root: string;
+/** May use the prefixes `app/` and `é/`, and the key `one`. */
+let web: string;
+
+const bearing = (token: string): string[] => [`Authorization: Bearer ${token}`];
+
+async function ask(line: string, headers: readonly string[], json?: object): Promise<{ status: number; body: string }> {
+  const body = json === undefined ? "" : JSON.stringify(json);
+  const usual = ["Host: localhost", "Content-Type: application/json", `Content-Length: ${Buffer.byteLength(body)}`];
+  // HTTP/1.0 ends the connection, and sends no chunks.
+  const answer = await rawExchange(port, [`${line} HTTP/1.0`, ...usual, ...headers, "", body].join("\r\n"));
+  const status = Number(answer.split(" ", 2)[1]);
+  if (status >= 400) said.push(answer);
+  return { status, body: answer.slice(answer.indexOf("\r\n\r\n") + 4) };
+}
+
+const statusOf = async (...request: Parameters<typeof ask>): Promise<number> => (await ask(...request)).status;
+
+async function asRoot(line: string, json?: object): Promise<Record<string, string>> {
+  const { status, body } = await ask(line, bearing(root), json);
+  expect(status, body).toBe(200);
+  return JSON.parse(body) as Record<string, string>;
+}
+
+beforeAll(async () => {
+  const flags = [
+    `--data-dir=${directory}`,
+    `--listen-client-urls=${url}`,
+    `--listen-peer-urls=http://127.0.0.1:${await freePort()}`,
+    "--auth=on",
+    "--audit=all",
+  ];
+  const log = (...line: unknown[]): void => void said.push(inspect(line, { depth: null }));
+  const logger = { debug: log, info: log, warn: log, error: log };
+  server = new NodeServer(new ConfigurationSource(() => loadConfiguration(flags, {})), logger);
+  await server.start();
+  await server.ready();
+  root = readFileSync(join(directory, "root-token"), "utf8").trim();
+  const keys = [{ keyText: "app/", prefix: true }, { keyText: "é/", prefix: true }, { keyText: "one" }];
+  await asRoot("PUT /admin/v1/roles/web", { permissions: keys.map((each) => ({ ...each, verbs: ["read", "write"] })) });
+  await asRoot("PUT /admin/v1/users/web", { roles: ["web"], password: PASSWORD });
+  web = (await asRoot("POST /admin/v1/tokens", { user: "web" }))["token"]!;
+  for (const key of ["app/1", "hidden/1", "hidden/2"]) await asRoot(`PUT /api/v1/kv/${key}`, {});
+});
+
+afterAll(async () => {
+  await server.stop();
+  rmSync(directory, { recursive: true });
+});
+
+describe("credentials", () => {
+  const read = (...headers: string[]): Promise<number> => statusOf("GET /api/v1/kv/app/1", headers);
+
+  test("no token, an empty one and one under the scheme Basic get 401 [C1] [C2] [C3]", async () => {
+    expect(await read()).toBe(401);
+    for (const value of ["", "Bearer", "Bearer  ", `Basic ${web}`, `Basic ${btoa(`web:${web}`)}`])
+      expect(await read(`Authorization: ${value}`), value).toBe(401);
+  });
+
+  test("the scheme may be written in any case, the token may not [C4]", async () => {
+    for (const scheme of ["bearer", "BEARER"]) expect(await read(`Authorization: ${scheme} ${web}`)).toBe(200);
+    expect(await read(...bearing(web.toUpperCase()))).toBe(401);
+  });
+
+  test("of two Authorization headers only the first counts [C5]", async () => {
+    expect(await read(...bearing("wrong"), ...bearing(web))).toBe(401);
+    expect(await statusOf("GET /api/v1/kv/hidden/1", [...bearing(web), ...bearing(root)])).toBe(403);
+  });
+
+  test("a token in the address proves nobody [C6]", async () => {
+    for (const query of [`token=${web}`, `access_token=${web}`]) {
+      expect(await statusOf(`GET /api/v1/kv/app/1?${query}`, [])).toBe(400);
+      expect((await ask(`POST /v3/kv/range?${query}`, [], { key: btoa("app/1") })).body).toContain(
+        "user name is empty",
+      );
+    }
+  });
+
+  test("a token of 17 kB or 100 kB gets 431 [C7]", async () => {
+    for (const length of [17_000, 100_000]) expect(await read(...bearing("a".repeat(length)))).toBe(431);
+  });
+
+  test("a token with a control character is no HTTP, and one with other characters is wrong [C8]", async () => {
+    for (const odd of ["\0", "\r", "\n", "\r\n ", "\x1b"]) expect(await read(...bearing(`${web}${odd}x`))).toBe(400);
+    for (const odd of ["é", "\u010d\u010aInjected:1", "%0d%0aInjected:1"])
+      expect(await read(...bearing(web + odd))).toBe(401);
+    expect(said.join()).not.toContain("Injected");
+  });
+
+  test("wrong tokens in a flood all get 401, and the right one works among them [C15] [C86]", async () => {
+    const guesses = Array.from({ length: 150 }, (_, at) => web.slice(0, -64) + String(at).padStart(64, "0"));
+    const statuses = await Promise.all([...guesses, web].map((token) => read(...bearing(token))));
+    expect(statuses).toEqual([...guesses.map(() => 401), 200]);
+  });
+
+  test("no header names a user, and coming from this machine gives no right [C53] [C55]", async () => {
+    const forged = ["X-Forwarded-User", "X-Remote-User", "X-Concord-User", "Concord-User"].map(
+      (each) => `${each}: root`,
+    );
+    for (const line of ["GET /api/v1/kv/hidden/1", "GET /admin/v1/users"])
+      expect([await statusOf(line, forged), await statusOf(line, [...forged, ...bearing(web)])]).toEqual([401, 403]);
+  });
+
+  test("a forged address gives no further guesses at a password [C95]", async () => {
+    const guess = (_: unknown, at: number): Promise<number> => {
+      const forged = [`X-Forwarded-For: 192.0.2.${at}`, `Forwarded: for=192.0.2.${at}`, `X-Real-IP: 192.0.2.${at}`];
+      return statusOf("POST /api/v1/login", forged, { name: "root", password: `guess ${at}` });
+    };
+    expect(new Set(await Promise.all(Array.from({ length: 20 }, guess)))).toEqual(new Set([401, 429]));
+  });
+});
+
+describe("a user with a right to some keys", () => {
+  const asWeb = (line: string, json?: object): ReturnType<typeof ask> => ask(line, bearing(web), json);
+
+  test("can neither list nor watch all keys, or a shorter prefix [C34] [C36]", async () => {
+    for (const route of ["kv", "watch"])
+      for (const prefix of ["", "app", "one"])
+        expect((await asWeb(`GET /api/v1/${route}?prefix=${prefix}`)).status).toBe(403);
+    expect((await asWeb("POST /v3/kv/range", { key: "AA==", range_end: "AA==", count_only: true })).status).toBe(403);
+  });
+
+  test("hears of no other key when it watches its single one [C35]", async () => {
+    const session = await SessionTester.connect(url, { headers: { authorization: `Bearer ${web}` } });
+    const id = await session.watch("one");
+    const etcd = etcdClient(`127.0.0.1:${port}`);
+    const stream = etcd.watch({ token: web });
+    const key = Buffer.from("one");
+    stream.send({ create_request: { key, range_end: Buffer.of(0) } });
+    expect(await stream.next()).toMatchObject({ canceled: true });
+    stream.send({ create_request: { key } });
+    expect(await stream.next()).toMatchObject({ created: true, canceled: false });
+    const items = ["on", "one", "one\0", "one/1", "two"].map((keyText) => ({ keyText, valueText: "" }));
+    await asRoot("POST /api/v1/bulk/put", { items });
+    expect(await stream.next()).toMatchObject({ events: [{ kv: { key } }] });
+    expect(await session.take(id, "changes")).toMatchObject({ changes: [{ row: { key: utf8("one") } }] });
+    stream.cancel();
+    etcd.close();
+    await session.close();
+  });
+
+  test("loses the past of a key with the right to it [C37]", async () => {
+    await asRoot("PUT /admin/v1/users/former", { roles: ["web"] });
+    const former = bearing((await asRoot("POST /admin/v1/tokens", { user: "former" }))["token"]!);
+    const { revision } = await asRoot("PUT /api/v1/kv/app/1", {});
+    const paths = [`kv/app/1?revision=${revision}`, "history/app/1"];
+    for (const path of paths) expect(await statusOf(`GET /api/v1/${path}`, former)).toBe(200);
+    await asRoot("PUT /admin/v1/users/former", { roles: [] });
+    for (const path of [...paths, `watch?key=app/1&revision=${revision}`])
+      expect(await statusOf(`GET /api/v1/${path}`, former)).toBe(403);
+  });
+
+  test("gets the same refusal whether or not another key exists [C44]", async () => {
+    const key = "/api/v1/kv/hidden/3";
+    const lines = [`GET ${key}`, `PUT ${key}`, `DELETE ${key}`, `PATCH ${key}?ttlSeconds=1`];
+    const answers = () => Promise.all(lines.map((line) => asWeb(line)));
+    const before = await answers();
+    expect(before).toMatchObject(lines.map(() => ({ status: 403 })));
+    await asRoot(`PUT ${key}`, {});
+    expect(await answers()).toEqual(before);
+  });
+
+  test("reaches no other key by another spelling [C45] [C46]", async () => {
+    const outside = ["apple", "app", "App/1", "/app/1", "x/../app/1", "app%252F1", "one%00", "one%20", "e%CC%81/1"];
+    for (const key of outside) expect((await asWeb(`PUT /api/v1/kv/${key}`)).status, key).toBe(403);
+    for (const key of ["app/../hidden/1", "app/%2e%2e/hidden/2", "app//1", "app/1%00", "%C3%A9/1"]) {
+      expect((await asWeb(`GET /api/v1/kv/${key}`)).status, key).toBe(404);
+      expect((await asWeb(`PUT /api/v1/kv/${key}`)).status, key).toBe(200);
+      expect(await asRoot(`GET /api/v1/kv/${key}`)).toMatchObject({
+        key: Buffer.from(decodeURIComponent(key)).toString("base64"),
+      });
+    }
+  });
+
+  test("gets nothing with the cursor of somebody else's list [C76]", async () => {
+    const { cursor } = await asRoot("GET /api/v1/kv?prefix=hidden/&limit=1");
+    expect((await asWeb(`GET /api/v1/kv?prefix=hidden/&cursor=${cursor}`)).status).toBe(403);
+    expect((await asWeb(`GET /api/v1/kv?prefix=app/&cursor=${cursor}`)).status).toBe(400);
+  });
+
+  test("cannot make the member call an address [C102]", async () => {
+    const urls = [`http://127.0.0.1:${await freePort()}`];
+    expect((await asWeb("POST /admin/v1/members", { name: "b", peerUrls: urls })).status).toBe(403);
+    for (const verb of ["add", "update"])
+      expect((await asWeb(`POST /v3/cluster/member/${verb}`, { ID: "1", peerURLs: urls })).status).toBe(403);
+  });
+});
+
+// Last, so that it sees what all the others have left.
+test("no file, backup, metric, log line or refusal holds a token or a password [C6] [C16] [C50]", async () => {
+  const login = (await asRoot("POST /api/v1/login", { name: "web", password: PASSWORD }))["token"]!;
+  expect(await statusOf("GET /api/v1/kv/app/1", bearing(login))).toBe(200);
+  const backup = await ask("GET /admin/v1/snapshot", bearing(root));
+  const metrics = await ask("GET /metrics", []);
+  expect(metrics.status).toBe(200);
+  expect(metrics.body).not.toMatch(/hidden\/|"web"/);
+  await server.stop();
+  const files = readdirSync(directory, { recursive: true, withFileTypes: true })
+    .filter((each) => each.isFile() && each.name !== "root-token")
+    .map(({ parentPath, name }) => readFileSync(join(parentPath, name), "latin1"))
+    .join();
+  // What is there can be found in this way.
+  expect([files, backup.body].map((text) => text.includes("hidden/1"))).toEqual([true, true]);
+  const everything = [files, backup.body, metrics.body, ...said].join();
+  expect([PASSWORD, root, web, login].filter((secret) => everything.includes(secret.slice(-16)))).toEqual([]);
+});
