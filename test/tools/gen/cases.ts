@@ -57,7 +57,7 @@ const REMARKS = [
   ["reason", "Does not apply"],
   ["weakness", "Known weakness"],
   ["differs", "By design"],
-  ["untested", "Not tested"],
+  ["untested", "Part not tested"],
 ] as const;
 
 function entry(tag: string, attack: Case, tests: readonly TaggedTest[]): string {
@@ -65,7 +65,7 @@ function entry(tag: string, attack: Case, tests: readonly TaggedTest[]): string 
   const links = tests
     .filter(({ tags }) => tags.includes(tag))
     .map(({ path, title }) => {
-      const text = title.replace(/%[sij]|\$\w+/g, "…").replace(/\S*[*_<]\S*/g, code);
+      const text = title.replace(/%[a-z]|\$\w+/g, "…").replace(/\S*[*_<]\S*/g, code);
       return item([`[${path}](${relative("test/security", path)}): ${text}`], 1);
     });
   return [item([`**${tag}** ${attack.what}.`, ...remarks]), ...links].join("");
