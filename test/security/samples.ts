@@ -1,6 +1,6 @@
 import type { SessionRequest } from "../../node/contract/wire/types.ts";
 import { rangeOf } from "../../node/machine/operations.ts";
-import { SAMPLE_TOKEN } from "./users.ts";
+import { SAMPLE_ISSUER, SAMPLE_TOKEN } from "./users.ts";
 
 /** A request that the door takes as it is, so that only rights can be in its way. */
 export interface RestSample {
@@ -23,6 +23,7 @@ const MEMBER = "00000000000000b1";
 const USER: RestSample = { path: { name: "shop%2fann" } };
 const ROLE: RestSample = { path: { name: "shop%2fempty" } };
 const TENANT: RestSample = { path: { name: "shop" } };
+const ISSUER: RestSample = { path: { name: "ci" } };
 const TOKEN: RestSample = { path: { id: SAMPLE_TOKEN.name } };
 /** Wrong by its length alone, which spares the hash. */
 const WRONG_PASSWORD = "x".repeat(2000);
@@ -110,6 +111,10 @@ export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
   getToken: TOKEN,
   revokeToken: TOKEN,
   rotateToken: { ...TOKEN, ...json({ overlapSeconds: 0 }) },
+  listIssuers: {},
+  getIssuer: ISSUER,
+  putIssuer: { ...ISSUER, ...json(SAMPLE_ISSUER) },
+  deleteIssuer: ISSUER,
   getAuth: {},
   setAuth: json({ mode: "observe" }),
   listObservations: {},

@@ -1,7 +1,9 @@
+import { generateKeyPairSync } from "node:crypto";
 import { type AccessObject, CAPABILITIES, MEMBER, type Role, VERBS } from "../../node/machine/access/objects.ts";
 import { ALL_KEYS } from "../../node/machine/access/rights.ts";
 import { putOf } from "../../node/machine/operations.ts";
 import { authSetting, newToken, newUser } from "../../node/service/access/changes.ts";
+import { newIssuer } from "../../node/service/access/issuers.ts";
 import { tenant } from "../model/access/fixture.ts";
 import type { LocalNode } from "../support/local-node.ts";
 
@@ -30,6 +32,11 @@ export const TOKENS = [
 ];
 /** Of the user that the samples change. */
 export const SAMPLE_TOKEN = newToken("shop/ann").token;
+export const SAMPLE_ISSUER = {
+  url: "https://ci.example",
+  audiences: ["concord"],
+  keys: [{ ...generateKeyPairSync("ed25519").publicKey.export({ format: "jwk" }), kty: "OKP" }],
+};
 export const SAMPLE_LEASE = 0xa7n;
 
 const role = (name: string, rights: Partial<Role> = {}): Role => ({
@@ -47,6 +54,7 @@ const OBJECTS: readonly AccessObject[] = [
   role("shop/empty"),
   newUser("shop/ann", ["shop/empty"]),
   SAMPLE_TOKEN,
+  newIssuer("ci", SAMPLE_ISSUER),
 ];
 
 /** @returns what undoes the last request's changes to users and to the lease, so that every caller finds the same state. */
