@@ -1,4 +1,6 @@
+import { once } from "node:events";
 import { connect, type Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
 
 // Just enough of HTTP/2 (RFC 9113) to send unary gRPC calls and to tell good answers from bad ones. A full client costs
 // more CPU per call than the servers under test, and would measure itself.
@@ -26,6 +28,14 @@ export const WINDOW_STEP = 1 << 20;
 /** `grpc-status: 0` as servers write it when the header table has no room: a literal name, plain or in Huffman code. */
 const STATUS_NAMES = [Buffer.from("grpc-status"), Buffer.from("9acac8b21234da8f", "hex")];
 const STATUS_OK = ["0130", "8107"];
+
+/** What the clients of a secured cluster need. */
+export interface Credentials {
+  /** Sent with every call. */
+  readonly token?: string | undefined;
+  /** The authority of the members' certificates, in PEM. Without it there is no TLS. */
+  readonly ca?: string | undefined;
+}
 
 export interface CallResult {
   readonly ok: boolean;
@@ -62,13 +72,8 @@ export class GrpcConnection {
   }
 
   /** @param path - of the method that this connection calls. */
-  static async open(host: string, path: string, token?: string): Promise<GrpcConnection> {
-    const url = new URL(`http://${host}`);
-    const socket = connect({ host: url.hostname, port: Number(url.port), noDelay: true });
-    await new Promise<void>((resolve, reject) => {
-      socket.once("connect", resolve).once("error", reject);
-    });
-    return new GrpcConnection(socket, requestHeaders(host, path, token));
+  static async open(host: string, path: string, credentials: Credentials = {}): Promise<GrpcConnection> {
+    return new GrpcConnection(await openSocket(host, credentials), requestHeaders(host, path, credentials));
   }
 
   /** @param message - encoded; at most a frame of 16 KiB. A connection that is closed answers at once. */
@@ -193,11 +198,19 @@ export function greeting(): Buffer {
   ]);
 }
 
+export async function openSocket(host: string, { ca }: Credentials): Promise<Socket> {
+  const url = new URL(`http://${host}`);
+  const address = { host: url.hostname, port: Number(url.port) };
+  const socket = ca === undefined ? connect(address) : connectTls({ ...address, ca, ALPNProtocols: ["h2"] });
+  await once(socket, ca === undefined ? "connect" : "secureConnect");
+  return socket.setNoDelay();
+}
+
 /** The same for every call: indexed fields and literals that enter no table (RFC 7541, section 6). */
-export function requestHeaders(host: string, path: string, token?: string): Buffer {
+export function requestHeaders(host: string, path: string, { token, ca }: Credentials): Buffer {
   const text = (value: string): Buffer => Buffer.concat([Buffer.of(value.length), Buffer.from(value, "latin1")]);
   const block = Buffer.concat([
-    Buffer.of(0x83, 0x86), // :method POST, :scheme http
+    Buffer.of(0x83, ca === undefined ? 0x86 : 0x87), // :method POST, :scheme http or https
     Buffer.of(0x04), // :path
     text(path),
     Buffer.of(0x01), // :authority

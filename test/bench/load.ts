@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { GrpcConnection, type CallResult } from "./grpc-connection.ts";
+import { GrpcConnection, type CallResult, type Credentials } from "./grpc-connection.ts";
 
 /** `fill` puts every key, in order; one that fails is put again. */
 export type LoadKind = "fill" | "put" | "get";
@@ -8,8 +8,7 @@ export interface Load {
   readonly kind: LoadKind;
   /** host:port of the member that is asked. */
   readonly host: string;
-  /** Sent with every call. */
-  readonly token?: string | undefined;
+  readonly credentials?: Credentials | undefined;
   readonly connections: number;
   readonly inFlight: number;
   readonly keys: number;
@@ -41,7 +40,7 @@ const PATHS = { fill: "/etcdserverpb.KV/Put", put: "/etcdserverpb.KV/Put", get: 
 /** Keeps `inFlight` calls under way, spread evenly over the connections. */
 export async function runLoad(load: Load, onBorder: (border: Border) => void): Promise<LoadResult> {
   const opened = Array.from({ length: load.connections }, async () =>
-    GrpcConnection.open(load.host, PATHS[load.kind], load.token),
+    GrpcConnection.open(load.host, PATHS[load.kind], load.credentials),
   );
   const connections = await Promise.all(opened);
   const run = new Run(load);

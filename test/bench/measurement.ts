@@ -21,7 +21,7 @@ export async function fill(subject: Subject, load: Omit<Load, "kind" | "host">):
   const { operations, failed } = await generate({
     ...load,
     kind: "fill",
-    token: subject.token,
+    credentials: subject.credentials,
     host: await subject.leader(),
   });
   if (operations !== load.keys)
@@ -38,7 +38,7 @@ export async function measure(
   let servers = 0;
   let foreign = 0;
   const result = await generate(
-    { ...load, token: subject.token, host: await subject.leader() },
+    { ...load, credentials: subject.credentials, host: await subject.leader() },
     ({ type }, generatorPid) => {
       onBorder();
       const sign = type === "end" ? 1 : -1;
@@ -68,7 +68,7 @@ export async function measureWatches(
   own: readonly number[],
 ): Promise<Measurement> {
   const host = await subject.leader();
-  const watchers = await Watchers.start(host, load.watchers, subject.token);
+  const watchers = await Watchers.start(host, load.watchers, subject.credentials);
   try {
     const counts: Promise<number>[] = [];
     const puts = await measure(subject, { ...load, kind: "put" }, [...own, watchers.pid], () => {

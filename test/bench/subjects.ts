@@ -5,15 +5,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { LocalMember } from "../../node/cli/local-cluster.ts";
-import { AdminClient } from "../../node/client/index.ts";
 import { freeMembers, ProcessCluster } from "../chaos/cluster.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
+import type { Credentials } from "./grpc-connection.ts";
 
 /** A running cluster to measure. Both kinds speak etcd's API and sync every write to the same disk. */
 export interface Subject {
-  readonly name: "concord" | "auth" | "audit" | "etcd";
-  /** What its clients have to send. */
-  readonly token?: string;
+  readonly name: string;
+  readonly credentials?: Credentials;
   readonly members: readonly LocalMember[];
   readonly pids: readonly number[];
   /** Kills all members at once, and starts them again on what they have on disk. */
@@ -23,7 +22,7 @@ export interface Subject {
   stop(): Promise<void>;
 }
 
-export async function startConcord(size: number, name: Subject["name"] = "concord"): Promise<Subject> {
+export async function startConcord(size: number): Promise<Subject> {
   const cluster = await ProcessCluster.start(size);
   try {
     await cluster.healthy();
@@ -32,7 +31,7 @@ export async function startConcord(size: number, name: Subject["name"] = "concor
     throw error;
   }
   return {
-    name,
+    name: "concord",
     members: cluster.members,
     get pids() {
       return cluster.members.map((member) => cluster.processOf(member).pid ?? 0);
@@ -50,45 +49,6 @@ export async function startConcord(size: number, name: Subject["name"] = "concor
   };
 }
 
-/** Its token is that of a user with one role, for the prefix of the load's keys. */
-export async function startConcordWithAuth(size: number, name: Subject["name"] = "auth"): Promise<Subject> {
-  const subject = await startConcord(size, name);
-  try {
-    const token = await enableAuth(`http://${await subject.leader()}`);
-    // A copy would keep the pids of now.
-    return Object.assign(subject, { token, leader: async () => leaderOf(subject.members, { token }) });
-  } catch (error) {
-    await subject.stop();
-    throw error;
-  }
-}
-
-/** The same, with a line in the audit log for every write. */
-export async function startConcordWithAudit(size: number): Promise<Subject> {
-  process.env["CONCORD_AUDIT"] = "writes";
-  try {
-    return await startConcordWithAuth(size, "audit");
-  } finally {
-    delete process.env["CONCORD_AUDIT"];
-  }
-}
-
-async function enableAuth(url: string): Promise<string> {
-  const admin = new AdminClient(url);
-  try {
-    const { access } = admin;
-    await access.putRole("bench", { permissions: [{ keyText: "bench/", prefix: true, verbs: ["read", "write"] }] });
-    await access.putUser("bench", { roles: ["bench"] });
-    await access.putUser("root", { roles: ["root"] });
-    await access.tokens.create({ user: "root" });
-    const { token } = await access.tokens.create({ user: "bench" });
-    await access.setAuth({ mode: "on" });
-    return token;
-  } finally {
-    await admin.close();
-  }
-}
-
 const LEADER_TIMEOUT_MS = 180_000;
 const LOOK_PERIOD_MS = 50;
 
@@ -96,41 +56,48 @@ const LOOK_PERIOD_MS = 50;
 export async function startEtcd(binary: string, size: number): Promise<Subject> {
   const directory = mkdtempSync(join(tmpdir(), "etcd-bench-"));
   const members = await freeMembers(directory, size);
-  const spawnAll = (): ChildProcess[] => members.map((member) => spawnEtcd(binary, member, members));
-  let children = spawnAll();
-  const kill = async (): Promise<void> => {
-    await Promise.all(
-      children.map(async (child) => {
-        if (child.exitCode !== null || child.signalCode !== null || child.pid === undefined) return;
-        const exit = once(child, "exit");
-        child.kill("SIGKILL");
-        await exit;
-      }),
-    );
-  };
-  const stop = async (): Promise<void> => {
-    await kill();
-    rmSync(directory, { recursive: true, force: true });
-  };
+  const processes = processesOf(directory, members, "SIGKILL", (member) => spawnEtcd(binary, member, members));
   const leader = async (): Promise<string> => leaderOf(members);
   try {
     await leader();
   } catch (error) {
-    await stop();
+    await processes.stop();
     throw error;
   }
+  return Object.assign(processes, { name: "etcd", leader });
+}
+
+/** Starts a process for each member. Add to the result with `Object.assign`: a copy would keep the pids of now. */
+export function processesOf(
+  directory: string,
+  members: readonly LocalMember[],
+  stopSignal: NodeJS.Signals,
+  start: (member: LocalMember) => ChildProcess,
+): Pick<Subject, "members" | "pids" | "crash" | "stop"> {
+  let children = members.map(start);
+  const end = async (signal: NodeJS.Signals): Promise<void> => {
+    await Promise.all(
+      children.map(async (child) => {
+        if (child.exitCode !== null || child.signalCode !== null || child.pid === undefined) return;
+        const exit = once(child, "exit");
+        child.kill(signal);
+        await exit;
+      }),
+    );
+  };
   return {
-    name: "etcd",
     members,
     get pids() {
       return children.map(({ pid }) => pid ?? 0);
     },
     crash: async () => {
-      await kill();
-      children = spawnAll();
+      await end("SIGKILL");
+      children = members.map(start);
     },
-    leader,
-    stop,
+    stop: async () => {
+      await end(stopSignal);
+      rmSync(directory, { recursive: true, force: true });
+    },
   };
 }
 
@@ -152,10 +119,7 @@ function spawnEtcd(binary: string, member: LocalMember, all: readonly LocalMembe
   return child;
 }
 
-async function leaderOf(
-  members: readonly LocalMember[],
-  metadata: Readonly<Record<string, string>> = {},
-): Promise<string> {
+async function leaderOf(members: readonly LocalMember[]): Promise<string> {
   const clients = members.map(({ clientUrl }) => ({
     host: new URL(clientUrl).host,
     client: new EtcdClient(clientUrl),
@@ -163,7 +127,7 @@ async function leaderOf(
   try {
     for (const deadline = performance.now() + LEADER_TIMEOUT_MS; performance.now() < deadline;) {
       for (const { host, client } of clients) {
-        const status = await client.status(1_000, metadata).catch(() => undefined);
+        const status = await client.status(1_000).catch(() => undefined);
         if (status !== undefined && status.leader === status.memberId) return host;
       }
       await delay(LOOK_PERIOD_MS);

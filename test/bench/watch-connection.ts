@@ -1,11 +1,13 @@
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import {
+  type Credentials,
   DATA,
   FLAG_ACK,
   frame,
   FRAME_HEADER,
   greeting,
   GRPC_PREFIX,
+  openSocket,
   PING,
   requestHeaders,
   SETTINGS,
@@ -37,9 +39,8 @@ export class WatchConnection {
   }
 
   /** Resolves when the watch has begun. */
-  static async open(host: string, from: string, to: string, token?: string): Promise<WatchConnection> {
-    const url = new URL(`http://${host}`);
-    const socket = connect({ host: url.hostname, port: Number(url.port), noDelay: true });
+  static async open(host: string, from: string, to: string, credentials: Credentials): Promise<WatchConnection> {
+    const socket = await openSocket(host, credentials);
     return new Promise((resolve, reject) => {
       const connection: WatchConnection = new WatchConnection(socket, () => resolve(connection));
       socket.once("close", () => reject(new Error(`${host} closed a watch`)));
@@ -47,7 +48,7 @@ export class WatchConnection {
       const message = field(0x0a, range);
       const prefix = Buffer.concat([Buffer.of(0), uint32(message.length)]);
       socket.write(greeting());
-      const head = requestHeaders(host, "/etcdserverpb.Watch/Watch", token);
+      const head = requestHeaders(host, "/etcdserverpb.Watch/Watch", credentials);
       head.writeUInt32BE(STREAM, 5);
       socket.write(Buffer.concat([head, frame(DATA, 0, STREAM, Buffer.concat([prefix, message]))]));
     });

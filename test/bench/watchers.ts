@@ -1,6 +1,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
+import type { Credentials } from "./grpc-connection.ts";
 import { WatchConnection } from "./watch-connection.ts";
 
 /** Clients that each watch all keys of the load over a connection of their own, in one process beside the writers'. */
@@ -16,8 +17,8 @@ export class Watchers {
   }
 
   /** @param host - host:port of a member. Resolves when all watches have begun. */
-  static async start(host: string, count: number, token?: string): Promise<Watchers> {
-    const child = fork(fileURLToPath(import.meta.url), [host, String(count), ...(token === undefined ? [] : [token])], {
+  static async start(host: string, count: number, credentials: Credentials = {}): Promise<Watchers> {
+    const child = fork(fileURLToPath(import.meta.url), [host, String(count), JSON.stringify(credentials)], {
       execArgv: [],
     });
     const watchers = new Watchers(child);
@@ -40,9 +41,9 @@ export class Watchers {
 }
 
 if (import.meta.main) {
-  const [host = "", count, token] = process.argv.slice(2);
+  const [host = "", count, credentials = ""] = process.argv.slice(2);
   const opened = Array.from({ length: Number(count) }, async () =>
-    WatchConnection.open(host, "bench/", "bench0", token),
+    WatchConnection.open(host, "bench/", "bench0", JSON.parse(credentials) as Credentials),
   );
   const connections = await Promise.all(opened);
   process.on("message", () => process.send?.(connections.map(({ events }) => events)));

@@ -1,0 +1,106 @@
+import type { ChildProcess } from "node:child_process";
+import { mkdtempSync, readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type LocalMember, startMember } from "../../node/cli/local-cluster.ts";
+import { AdminClient } from "../../node/client/index.ts";
+import { freeMembers } from "../chaos/cluster.ts";
+import { until } from "../compat/released/program.ts";
+import { runCommand } from "../support/command.ts";
+import type { Credentials } from "./grpc-connection.ts";
+import { processesOf, type Subject } from "./subjects.ts";
+
+/**
+ * - `auth`: each call has the API token of a user whose role has the prefix of the load's keys.
+ * - `tls`: clients verify the members, and members verify each other.
+ * - `audit`: every write gets a line in the audit log.
+ */
+export const PROTECTIONS = ["auth", "tls", "audit", "all"] as const;
+export type Protection = (typeof PROTECTIONS)[number];
+
+/** Concord with one of the protections, or with all of them. */
+export async function startSecured(size: number, name: Protection): Promise<Subject> {
+  const has = (protection: Protection): boolean => name === protection || name === "all";
+  const directory = mkdtempSync(join(tmpdir(), "concord-bench-"));
+  const members = (await freeMembers(directory, size)).map((member) => (has("tls") ? withHttps(member) : member));
+  const ca = has("tls") ? await issueCertificates(directory, members) : undefined;
+  const processes = processesOf(directory, members, "SIGTERM", (member) =>
+    startWith(member, members, {
+      ...(has("tls") ? tlsSettings(directory, member) : {}),
+      ...(has("audit") ? { CONCORD_AUDIT: "writes" } : {}),
+    }),
+  );
+  try {
+    const { clientUrl } = await leaderOf(members, { ca });
+    const token = has("auth") ? await ask(clientUrl, { ca }, enableAuth) : undefined;
+    const credentials = { ca, token };
+    const leader = async (): Promise<string> => new URL((await leaderOf(members, credentials)).clientUrl).host;
+    return Object.assign(processes, { name, credentials, leader });
+  } catch (error) {
+    await processes.stop();
+    throw error;
+  }
+}
+
+function withHttps(member: LocalMember): LocalMember {
+  const secure = (url: string): string => url.replace("http:", "https:");
+  return { ...member, clientUrl: secure(member.clientUrl), peerUrl: secure(member.peerUrl) };
+}
+
+/** @returns the certificate of the authority */
+async function issueCertificates(directory: string, members: readonly LocalMember[]): Promise<string> {
+  for (const argv of [["ca"], ...members.map(({ name }) => ["member", name, "--hosts=127.0.0.1"])]) {
+    const { status, err } = await runCommand(["cert", ...argv, `--dir=${directory}`]);
+    if (status !== 0) throw new Error(err);
+  }
+  return readFileSync(join(directory, "ca.crt"), "utf8");
+}
+
+function tlsSettings(directory: string, { name }: LocalMember): NodeJS.ProcessEnv {
+  const [certificate, key] = [join(directory, `${name}.crt`), join(directory, `${name}.key`)];
+  return {
+    CONCORD_CERT_FILE: certificate,
+    CONCORD_KEY_FILE: key,
+    CONCORD_PEER_CERT_FILE: certificate,
+    CONCORD_PEER_KEY_FILE: key,
+    CONCORD_PEER_TRUSTED_CA_FILE: join(directory, "ca.crt"),
+  };
+}
+
+/** Through `startMember`, so that nothing but the settings differs from the plain cluster. */
+function startWith(member: LocalMember, all: readonly LocalMember[], settings: NodeJS.ProcessEnv): ChildProcess {
+  const { env } = process;
+  process.env = { ...env, ...settings };
+  try {
+    return startMember(member, all);
+  } finally {
+    process.env = env;
+  }
+}
+
+/** Waits until all others follow it as voters: a smaller majority would be faster. */
+async function leaderOf(members: readonly LocalMember[], credentials: Credentials): Promise<LocalMember> {
+  const roleOf = ({ clientUrl }: LocalMember): Promise<string> =>
+    ask(clientUrl, credentials, async (admin) => (await admin.storeStatus()).role).catch(() => "");
+  let roles: string[] = [];
+  await until(async () => {
+    roles = await Promise.all(members.map(roleOf));
+    return roles.filter((role) => role !== "follower").join() === "leader";
+  });
+  return members[roles.indexOf("leader")] as LocalMember;
+}
+
+async function ask<T>(url: string, { ca, token }: Credentials, call: (admin: AdminClient) => Promise<T>): Promise<T> {
+  const admin = new AdminClient(url, { tls: { ca }, ...(token === undefined ? {} : { credentials: { token } }) });
+  return call(admin).finally(() => admin.close());
+}
+
+async function enableAuth({ access }: AdminClient): Promise<string> {
+  await access.putRole("bench", { permissions: [{ keyText: "bench/", prefix: true, verbs: ["read", "write"] }] });
+  await access.putUser("bench", { roles: ["bench"] });
+  await access.putUser("root", { roles: ["root"] });
+  await access.tokens.create({ user: "root" });
+  const { token } = await access.tokens.create({ user: "bench" });
+  await access.setAuth({ mode: "on" });
+  return token;
+}
