@@ -1,0 +1,75 @@
+import { execFile, execFileSync } from "node:child_process";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { packagePath } from "../../node/package.ts";
+import { etcdBinary } from "./binaries.ts";
+
+// etcd's own tests of auth, users and roles, unchanged, with `concord node` in the place of the program `etcd`. Go fetches
+// them as a module. Their members listen on fixed ports from 20000 on, so only one run fits on a machine.
+
+const MODULE = "go.etcd.io/etcd/tests/v3";
+/** `integration` is missing because it links etcd's server into the tests. */
+const PACKAGES = ["common", "e2e"];
+const FILES = /(auth|user|role).*_test\.go$/;
+const BUILD_TIMEOUT_MS = 900_000;
+
+/** The tests that are known to fail, each with the words of its failure, so that it cannot fail for another reason. */
+const OTHERWISE: Readonly<Record<string, string>> = {
+  // It signs a token itself, with the key of `--auth-token`. That flag has no effect here.
+  TestAuthJWTOnly: "Error: etcdserver: invalid auth token",
+  // Only its last check fails: a store that is still full raises the alarm again at once, not at the next write.
+  TestAuthAlarm: "expect no alarm after disarm",
+  // The user is refused and root gets the snapshot, but then etcdutl is asked to read it.
+  TestCtlV3AuthSnapshot: "Error: invalid database",
+  TestCtlV3AuthSnapshotJWT: "Error: invalid database",
+  // A certificate without a common name is refused in other words.
+  TestCurlV3AuthClientTLSCertAuth: "failed to put without token",
+};
+
+const { Dir: sources } = JSON.parse(go("mod", "download", "-json", MODULE)) as { readonly Dir: string };
+let programs: string;
+
+beforeAll(() => {
+  programs = mkdtempSync(join(tmpdir(), "concord-etcd-suite-"));
+  const packages = PACKAGES.map((name) => `${MODULE}/${name}`);
+  go("test", "-c", "-tags=e2e", "-vet=off", "-trimpath", "-ldflags=-s", "-o", programs, ...packages);
+  const script = `#!/bin/sh\nexec "${process.execPath}" "${packagePath("node/cli/concord.js")}" node "$@"\n`;
+  writeFileSync(join(programs, "etcd"), script, { mode: 0o755 });
+  for (const name of ["etcdctl", "etcdutl"] as const) symlinkSync(etcdBinary(name), join(programs, name));
+}, BUILD_TIMEOUT_MS);
+afterAll(() => rmSync(programs, { recursive: true, force: true }));
+
+describe.each(PACKAGES)("etcd's tests/%s", (folder) => {
+  for (const name of testsIn(join(sources, folder))) {
+    const failure = OTHERWISE[name];
+    test(failure === undefined ? name : `${name} fails, as is known`, async ({ skip }) => {
+      const output = await run(folder, name);
+      skip(output.includes(`--- SKIP: ${name} `), "etcd skips it");
+      expect(/^--- (\w+)/m.exec(output)?.[1], output).toBe(failure === undefined ? "PASS" : "FAIL");
+      if (failure !== undefined) expect(output).toContain(failure);
+    });
+  }
+});
+
+function go(...args: readonly string[]): string {
+  const env = { ...process.env, CGO_ENABLED: "0" };
+  return execFileSync("go", args, { cwd: join(import.meta.dirname, "etcd-suite"), env, encoding: "utf8" });
+}
+
+function testsIn(directory: string): string[] {
+  const files = readdirSync(directory).filter((name) => FILES.test(name));
+  return files.flatMap((name) => readFileSync(join(directory, name), "utf8").match(/(?<=^func )Test\w+/gm) ?? []);
+}
+
+/** Each in a process of its own, because a panic would end the others too. */
+function run(folder: string, name: string): Promise<string> {
+  const args = [`-bin-dir=${programs}`, `-test.run=^${name}$`, "-test.v", "-test.timeout=110s"];
+  // They log their whole environment, which may hold secrets.
+  const env = { PATH: process.env["PATH"], TMPDIR: programs };
+  const options = { cwd: join(sources, folder), env, maxBuffer: 1 << 28 };
+  return new Promise((resolve) => {
+    execFile(join(programs, `${folder}.test`), args, options, (_error, out, err) => resolve(out + err));
+  });
+}
