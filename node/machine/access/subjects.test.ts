@@ -1,0 +1,36 @@
+import { expect, it } from "vitest";
+import { AccessFixture, allow, AUTH_ON, login, role, user } from "../../../test/model/access/fixture.ts";
+import { put } from "../../../test/model/machine-fixture.ts";
+import type { Actor, Issuer } from "./objects.ts";
+
+const ISSUER: Issuer = { kind: "issuer", name: "id", definition: "{}" };
+const having = (name: string, ...subjects: string[]) => user(name, ["app"], { subjects });
+const withAnn = () => new AccessFixture([...AUTH_ON, ISSUER, role("app", [allow("a", "c")]), having("ann", "id:1")]);
+
+function verified({ machine }: AccessFixture, name: string): Actor {
+  return { kind: "subject", user: name, subject: "id:1", issuerEpoch: machine.access.get("issuer", "id")!.epoch };
+}
+
+it.each([
+  ["the keys of its issuer change", { puts: [ISSUER] }],
+  ["its issuer is deleted", { deletes: [ISSUER] }],
+  ["its subject moves to another user", { puts: [having("bob", "id:1"), having("ann")] }],
+])("[C52] a write with a JWT is refused if %s while it is on its way", (_what, change) => {
+  const at = withAnn();
+  const actor = verified(at, "ann");
+  expect(at.verdict(actor, put("a", ""))).toBe("ok");
+  expect(at.change(change)).toBe("ok");
+  expect(at.verdict(actor, put("a", ""))).toBe("unauthenticated");
+});
+
+it("a subject has one user, and can move in one change", () => {
+  const at = withAnn();
+  expect(at.change({ puts: [having("bob", "id:1")] })).toBe("subjectTaken");
+  expect(at.change({ puts: [having("bob", "id:2"), having("eve", "id:2")] })).toBe("subjectTaken");
+  expect(at.change({ puts: [having("bob", "id:1")], deletes: [user("ann")] })).toBe("ok");
+  expect(at.verdict(verified(at, "bob"), put("a", ""))).toBe("ok");
+});
+
+it("people cannot give themselves a subject", () => {
+  expect(withAnn().change({ puts: [having("ann", "id:1", "id:2")] }, login("ann"))).toBe("beyondOwnRights");
+});
