@@ -14,7 +14,9 @@ export function filePlace(path: string): Place {
     read: () => Promise.resolve(readFile(path)),
     write: async (bytes) => {
       try {
-        const handle = await open(partial, "w", 0o600);
+        // What is there already may be a link, or readable by others.
+        await rm(partial, { force: true });
+        const handle = await open(partial, "wx", 0o600);
         try {
           for await (const chunk of bytes) await handle.writeFile(chunk);
           await handle.sync();

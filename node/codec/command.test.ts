@@ -314,7 +314,7 @@ describe("command codec", () => {
     ["an unknown flag", [1, 64], "Flags 64 at byte 1, known are 63"],
     ["an unknown code", [2, 0, 9], "Code 9 at byte 2, known are 0 to 4"],
     ["a list longer than its bytes", [4, 255, 255, 255, 255], "List of 4294967295 elements, 0 bytes are left"],
-  ])("refuses %s", (_name, content, message) => {
+  ])("refuses %s [C117]", (_name, content, message) => {
     expect(() => decodeCommand(new Uint8Array(content))).toThrow(message);
   });
 

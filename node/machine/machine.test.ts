@@ -98,7 +98,7 @@ describe("applying", () => {
     );
   });
 
-  it("halts at a bug and leaves the state before it in force", () => {
+  it("halts at a bug and leaves the state before it in force [C116]", () => {
     const at = new Fixture();
     at.apply(put("a", "1"));
     const command = txn([], [put("a", "2"), put("b", "1"), { type: "nonsense" } as never]);
@@ -110,7 +110,7 @@ describe("applying", () => {
     expect(() => at.machine.freeze({ onlyDirty: true })).toThrow("Machine has met a bug and is halted");
   });
 
-  it("halts rather than run a machine version it does not know", () => {
+  it("halts rather than run a machine version it does not know [C117]", () => {
     const at = new Fixture();
     const newer: Command = { type: "raiseVersion", version: Machine.versionMax + 1 };
     expect(at.machine.check(newer)).toMatchObject({ ok: false, reason: "unknownVersion" });
@@ -329,7 +329,7 @@ describe("what is refused", () => {
     expect(at.say(put("a", "1"))).toMatchObject({ type: "put" });
   });
 
-  it("puts while a member has no space; the rest goes on", () => {
+  it("puts while a member has no space; the rest goes on [C93]", () => {
     const at = new Fixture();
     const alarm = { type: "alarm", alarm: "noSpace", member: memberOf(1).id } as const;
     at.apply(put("a", "1"));

@@ -48,7 +48,7 @@ test.each(JwtAlgorithm.enum)("%s is verified, and no damaged token passes that j
   }
 });
 
-test("[A14] a token cannot choose its own algorithm or key", async () => {
+test("[C14] a token cannot choose its own algorithm or key", async () => {
   const unsigned = (alg: unknown) => `${encoded({ alg, kid: "k" })}.${encoded(CLAIMS)}`;
   const pem = rsa.publicKey.export({ type: "spki", format: "pem" });
   const stranger = curve("P-256");
@@ -78,7 +78,7 @@ test.each([
   [{ nbf: null }, "nbf"],
   [{ sub: undefined }, "sub"],
   [{ sub: 7 }, "sub"],
-])("[A14] a signed token with %o proves nobody", async (claims, word) => {
+])("[C14] a signed token with %o proves nobody", async (claims, word) => {
   expect(verified(await signed(claims))).toEqual({ flaw: expect.stringContaining(word) });
 });
 

@@ -53,6 +53,8 @@ export class ShipperDoor {
     const host = isIPv6(address) ? `[${address}]` : address;
     try {
       const answer = await fetch(`http://${host}:${this.#port}/status`, {
+        // Whoever controls the pod must not choose what the operator calls.
+        redirect: "error",
         signal: AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS_MAX)]),
       });
       // One of an older image does not know the question.

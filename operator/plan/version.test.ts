@@ -28,7 +28,7 @@ it("an upgrade may be taken back until every member has it", () => {
   expect(versionRefusal(["c:1.5.0", "c:1.5.0"], "c:1.4.2")).toContain("older");
 });
 
-it("a version that is refused reaches no member, and everything else goes on", () => {
+it("a version that is refused reaches no member, and everything else goes on [C119]", () => {
   const old = runningCluster({ replicas: 3 }, [1, 2, 3]);
   const status = { ...old.cluster.status, image: "concord:1.4.2" };
   const running = runningCluster({ replicas: 3, image: { tag: "1.4.2" } }, [1, 2, 3]);

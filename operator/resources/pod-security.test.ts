@@ -52,15 +52,18 @@ const deployments = (): readonly (readonly [name: string, pod: PodSpec])[] => {
 const IDS = ["runAsUser", "runAsGroup", "fsGroup", "supplementalGroups"];
 
 describe("pods", () => {
-  it.each([...made(false), ...made(true), ...deployments()])("of the %s fit Pod Security restricted", (_, pod) => {
-    expect(pod.securityContext).toMatchObject({ runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } });
-    for (const { securityContext } of pod.containers)
-      expect(securityContext).toEqual({
-        allowPrivilegeEscalation: false,
-        readOnlyRootFilesystem: true,
-        capabilities: { drop: ["ALL"] },
-      });
-  });
+  it.each([...made(false), ...made(true), ...deployments()])(
+    "of the %s fit Pod Security restricted [C122]",
+    (_, pod) => {
+      expect(pod.securityContext).toMatchObject({ runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } });
+      for (const { securityContext } of pod.containers)
+        expect(securityContext).toEqual({
+          allowPrivilegeEscalation: false,
+          readOnlyRootFilesystem: true,
+          capabilities: { drop: ["ALL"] },
+        });
+    },
+  );
 
   it.each([...made(true), ...deployments()])("of the %s leave the user to a platform that chooses it", (_, pod) => {
     expect(Object.keys(pod.securityContext).filter((field) => IDS.includes(field))).toEqual([]);
@@ -70,7 +73,7 @@ describe("pods", () => {
     expect(pod.securityContext).toMatchObject({ runAsUser: 1000, fsGroup: 1000 });
   });
 
-  it.each(made(true))("of the %s have no rights at the API server", (_, pod) => {
+  it.each(made(true))("of the %s have no rights at the API server [C122]", (_, pod) => {
     expect(pod.automountServiceAccountToken).toBe(false);
   });
 });

@@ -122,7 +122,7 @@ describe("installing", () => {
     ["{tls: {client: {extraSubjectAltNames: ['kv.example.com:2379']}}}", "expected a DNS name or an IP address"],
     ["{maintenanceWindows: [{schedule: 0 2 * *, durationSeconds: 3600}]}", "expected the five fields of cron"],
     ["{replicas: three}", "must be of type integer"],
-  ])("what cannot work is refused with what was expected: %s", async (spec, sentence) => {
+  ])("what cannot work is refused with what was expected: %s [C119]", async (spec, sentence) => {
     await expect(written(spec)).rejects.toThrow(sentence);
   });
 });

@@ -110,7 +110,7 @@ describe("turning auth on", () => {
 });
 
 describe("REST", () => {
-  test("a 401 says how to authenticate, also for a txn that touches nothing", async () => {
+  test("a 401 says how to authenticate, also for a txn that touches nothing [C1]", async () => {
     const missing = await rest("POST /api/v1/txn", {}, { token: "" });
     expect([missing.status, missing.headers.get("www-authenticate")]).toEqual([401, 'Bearer realm="concord"']);
     const wrong = await rest("GET /admin/v1/users/nobody", undefined, { token: "wrong" });
@@ -154,7 +154,7 @@ describe("REST", () => {
     expect((await rest("GET /api/v1/me", undefined, { token })).json).toMatchObject({ auth: "on", user: "ann" });
   });
 
-  test("users manage their own tokens and logins, and nobody else's", async () => {
+  test("users manage their own tokens and logins, and nobody else's [C16] [C48]", async () => {
     const token = await logIn("ann", "first");
     await using ann = clientOf(token);
     const own = await ann.access.ownTokens.create({});

@@ -128,7 +128,7 @@ describe("with auth on", () => {
     expect(await stream.ended).toMatchObject({ code: 0 });
   });
 
-  test("a lost right cancels its watch only, and a lost credential fails the streams once", async () => {
+  test("a lost right cancels its watch only, and a lost credential fails the streams once [C51]", async () => {
     const stream = etcd.watch(web);
     const renewals = etcd.stream("Lease", "LeaseKeepAlive", web);
     for (const each of ["a", "b"]) stream.send(create(each));

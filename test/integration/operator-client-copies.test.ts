@@ -68,7 +68,7 @@ describe("the certificate of clients in another namespace", () => {
     expect(certificate?.verify(issuer!.publicKey)).toBe(true);
   });
 
-  test("is written only where a Secret names the cluster, and nothing is made or deleted there", async () => {
+  test("is written only where a Secret names the cluster, and nothing is made or deleted there [C120]", async () => {
     found();
     await says(
       "There is no Secret shop/demo-client-tls with the annotation concord.io/client-of: databases/demo. Create it, without data",

@@ -21,7 +21,7 @@ const ASKED_BY_OTHERS = [
 describe("rbac-minimal-verbs: the operator's rights", () => {
   const granted = rightsOf([...CLUSTER_RULES, ...LEASE_RULES]);
 
-  test("name what they are for, and let nobody look through Secrets", () => {
+  test("name what they are for, and let nobody look through Secrets [C121]", () => {
     const all = [...granted, ...rightsOf(OWN_POD_RULES)];
     expect(all.filter((right) => right.includes("*"))).toEqual([]);
     expect(all.filter((right) => /^\/secrets (list|watch|deletecollection)$/.test(right))).toEqual([]);
@@ -29,7 +29,7 @@ describe("rbac-minimal-verbs: the operator's rights", () => {
   });
 
   // Refused requests fail the tests that make them, so what is used was granted. This is the other half.
-  test("are all made use of by the tests of the operator", (context) => {
+  test("are all made use of by the tests of the operator [C121]", (context) => {
     const missing = FILES.filter((file) => !existsSync(join(USED, file)));
     context.skip(missing.length > 0, `only in a run with ${missing.join(", ")}`);
     const used = new Set(FILES.flatMap((file) => readFileSync(join(USED, file), "utf8").split("\n")));

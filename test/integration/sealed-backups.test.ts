@@ -77,7 +77,7 @@ afterEach(async () => {
 });
 
 describe("a sealed backup", () => {
-  test("shows nothing of its data, and is restored with its key among others", async () => {
+  test("shows nothing of its data, and is restored with its key among others [C101]", async () => {
     const saved = await snapshot("save", at("b"), first, "--verify", "-o", "json");
     const bytes = readFileSync(at("b"));
     expect(bytes.includes("in the clear")).toBe(false);

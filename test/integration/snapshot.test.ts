@@ -49,7 +49,7 @@ async function saveAsEtcdctl(to: string): Promise<void> {
 }
 
 describe("snapshot save", () => {
-  test("is whole, private, and never half there", async () => {
+  test("is whole, private, and never half there [C101]", async () => {
     const { out } = await run("snapshot", "save", file, "-o", "json");
     const content = readFileSync(file);
     const sha256 = createHash("sha256").update(content).digest("hex");
@@ -80,7 +80,7 @@ describe("snapshot verify", () => {
     expect(saved).toMatchObject({ ...common, format: { savedBy: "etcdctl" } });
   });
 
-  test("restore-checksum-mismatch-refused: finds every byte that is wrong or missing, and tells what a file is instead", async () => {
+  test("restore-checksum-mismatch-refused: finds every byte that is wrong or missing, and tells what a file is instead [C100]", async () => {
     await save();
     const whole = readFileSync(file);
     const etcdctls = join(directory, "etcdctl");
@@ -118,7 +118,7 @@ describe("snapshot verify", () => {
     expect((await run("snapshot", "verify", join(directory, "nothing"))).status).toBe(74);
   });
 
-  test("finds a compressed value that cannot be read, in a file that is whole", async () => {
+  test("finds a compressed value that cannot be read, in a file that is whole [C66]", async () => {
     const value = Buffer.from("a value that says the same again and again; ".repeat(50));
     const good = compressedValue(value.length, zstdCompressSync(value, COMPRESSION));
     await doors.node.propose(put("k", good, { compressed: true }));

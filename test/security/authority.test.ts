@@ -104,7 +104,7 @@ const pass = (ms: number): unknown => vi.useFakeTimers({ toFake: ["Date"], now: 
 afterEach(() => vi.useRealTimers());
 
 describe("a member that lags", () => {
-  test("accepts a token and a login of which it has not heard", async () => {
+  test("accepts a token and a login of which it has not heard [C18]", async () => {
     const { second, issue, login, get } = await cluster();
     expect(await get((await issue()).as, second)).toBe("ok");
     expect(await get(await login(), second)).toBe("ok");
@@ -117,7 +117,7 @@ describe("a member that lags", () => {
     ["a new member", ({ cluster }, as) => cluster.addLearner(as, { name: "b", peerUrls: ["http://127.0.0.1:2"] })],
   ];
 
-  test.each(REQUESTS)("[A10] refuses %s with a token that it still takes for valid", async (_, request) => {
+  test.each(REQUESTS)("[C10] refuses %s with a token that it still takes for valid", async (_, request) => {
     const { leader, follower, second, issue } = await cluster();
     const { as, revoke } = await issue();
     await follower.barrier();
@@ -126,13 +126,16 @@ describe("a member that lags", () => {
     expect([leader.machine.revision, leader.leases().length, follower.info().members.length]).toEqual([1, 0, 1]);
   });
 
-  test.each(REQUESTS)("refuses %s without credentials before it has heard that auth is on", async (_, request) => {
-    const { second, put } = await cluster("off");
-    await put(authSetting("on"));
-    expect(await codeOf(request(second, { ...NOBODY, local: true }))).toBe("CONCORD_CREDENTIALS_MISSING");
-  });
+  test.each(REQUESTS)(
+    "refuses %s without credentials before it has heard that auth is on [C19]",
+    async (_, request) => {
+      const { second, put } = await cluster("off");
+      await put(authSetting("on"));
+      expect(await codeOf(request(second, { ...NOBODY, local: true }))).toBe("CONCORD_CREDENTIALS_MISSING");
+    },
+  );
 
-  test("writes once for a certificate whose request crosses the switch", async () => {
+  test("writes once for a certificate whose request crosses the switch [C19]", async () => {
     const { second, put } = await cluster("off");
     await put(authSetting("on"));
     const client = { kind: "client", name: "ann", identity: undefined, clusterUid: "test-uid" } as const;
@@ -156,7 +159,7 @@ describe("a member that lags", () => {
 });
 
 describe("tokens", () => {
-  test("[A9] [A12] [A13] a wrong secret, a bare id and another cluster's token prove nobody", async () => {
+  test("[C9] [C12] [C13] a wrong secret, a bare id and another cluster's token prove nobody", async () => {
     const { issue, get } = await cluster();
     const other = await cluster();
     const { token } = await issue();
@@ -223,7 +226,7 @@ describe("tokens", () => {
 });
 
 describe("a long request", () => {
-  test("gets nothing that was written after its right was revoked", async () => {
+  test("gets nothing that was written after its right was revoked [C51]", async () => {
     const { first, put, issue } = await cluster();
     const watch = first.watch.open((await issue()).as, WATCH);
     await put(role("write"));
@@ -232,7 +235,7 @@ describe("a long request", () => {
     watch.cancel();
   });
 
-  test("[A11] outlives its login, but not its API token, even while it is idle", async () => {
+  test("[C11] outlives its login, but not its API token, even while it is idle [C90]", async () => {
     const { first, issue, login, get } = await cluster();
     const as = await login();
     const ofLogin = first.watch.open({ ...as, sinceMs: Date.now() }, WATCH);

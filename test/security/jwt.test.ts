@@ -94,7 +94,7 @@ test("a JWT has the rights of its user, also as the password of a client of etcd
   expect((await concord(`token create ci --token-file ${saved("jwt", token)}`)).err).toContain("permission denied");
 });
 
-test("[A14] the owner of a signed JWT is told why it is refused, and nobody else", async () => {
+test("[C14] the owner of a signed JWT is told why it is refused, and nobody else", async () => {
   await ok(`issuer set team --url ${url} --audiences concord --subject-claim groups`);
   await ok("user add-subject root team:admins");
   expect((await put(await jwt({ sub: "ann", groups: ["x", "admins"] }), "other")).status).toBe(200);

@@ -249,7 +249,7 @@ async function chapter(title: string, all: readonly Caller[]): Promise<string> {
   return section(2, title, parts.join("\n"));
 }
 
-test("ACCESS.md says who may do what at every door", async () => {
+test("ACCESS.md says who may do what at every door [C49] [C50] [C54]", async () => {
   const text = [
     "# Who may do what\n",
     paragraph(

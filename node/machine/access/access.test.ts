@@ -116,7 +116,7 @@ describe("limits", () => {
   it.each<[string, number, (name: string) => AccessObject]>([
     ["tokens of a user", ACCESS_LIMITS.tokensOfUser, (name) => token(name, ROOT)],
     ["roles", ACCESS_LIMITS.objects.role, role],
-  ])("refuse more %s, but no replacement [F93]", (_, count, one) => {
+  ])("refuse more %s, but no replacement [C93]", (_, count, one) => {
     const at = new AccessFixture();
     at.add(many(count, one));
     expect(at.change({ puts: [one("more")] })).toBe("accessFull");

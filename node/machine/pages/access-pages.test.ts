@@ -26,7 +26,7 @@ it("a founding and a state of machine version 1 have the bytes that release 0884
   expect(hash.digest("hex")).toBe("bcab8d59f7309463875b0c26dd627cc5be69c19f47f06ba3eb06b8181b9319f9");
 });
 
-it("a state is not loaded if any page of users is missing or misplaced [A17]", () => {
+it("a state is not loaded if any page of users is missing or misplaced [C17]", () => {
   const frozen = filled().machine.freeze({ onlyDirty: false });
   const pages = pagesOf(frozen);
   const ofUsers = pages.filter(({ number }) => isAccessPage(number));

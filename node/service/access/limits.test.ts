@@ -24,7 +24,7 @@ describe("passwords", () => {
   test.each([
     ["a user", RIGHT.hash],
     ["a name that is nobody's", ""],
-  ])("[A15] of 1000 guesses at once for %s, five are checked", async (_, hash) => {
+  ])("[C15] of 1000 guesses at once for %s, five are checked", async (_, hash) => {
     const answers = await checker().guess(1000, { hash });
     expect(answers).toEqual(answers.map((_, at) => (at < 5 ? false : PAUSED)));
   });
@@ -58,7 +58,7 @@ describe("passwords", () => {
   });
 });
 
-test("an address with many passwords to check delays another by one of them", async () => {
+test("an address with many passwords to check delays another by one of them [C86]", async () => {
   const queue = new FairQueue(2);
   const order: string[] = [];
   const lanes = ["a", "a", "a", "a", "a", "b", "b"];

@@ -121,13 +121,16 @@ const examplesFor = (path: string): Examples | undefined =>
     : Object.entries(FORMS).find(([suffix]) => path === suffix || path.endsWith(`.${suffix}`))?.[1];
 
 describe("the form of a text in a definition", () => {
-  it.each(forms)("$kind $path takes what people write, and refuses what fails later", ({ path, expression }) => {
-    const examples = examplesFor(path);
-    expect(examples, "has no examples").toBeDefined();
-    const matches = (text: string) => new RegExp(expression, "u").test(text);
-    expect(examples?.taken.filter((text) => !matches(text))).toEqual([]);
-    expect(examples?.refused.filter(matches)).toEqual([]);
-  });
+  it.each(forms)(
+    "$kind $path takes what people write, and refuses what fails later [C99] [C119]",
+    ({ path, expression }) => {
+      const examples = examplesFor(path);
+      expect(examples, "has no examples").toBeDefined();
+      const matches = (text: string) => new RegExp(expression, "u").test(text);
+      expect(examples?.taken.filter((text) => !matches(text))).toEqual([]);
+      expect(examples?.refused.filter(matches)).toEqual([]);
+    },
+  );
 
   it("is whole, and in the language that the API server reads", () => {
     // RE2 has neither looks around nor references back, and finds a pattern anywhere in a text.

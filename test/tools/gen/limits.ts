@@ -221,6 +221,12 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         metrics: [REQUESTS],
       },
       {
+        what: "Tenants, and the users, roles and tokens of one",
+        bound: `${ACCESS_LIMITS.objects.tenant}, and ${ACCESS_LIMITS.objectsOfTenant} of together ${ACCESS_LIMITS.bytesOfTenant / MIB} MiB`,
+        beyond: "Further ones are refused with `CONCORD_ACCESS_FULL`.",
+        metrics: [REFUSED],
+      },
+      {
         what: "Issuers of JWTs, characters of one with its keys, and subjects of a user",
         bound: `${ACCESS_LIMITS.objects.issuer}, ${ACCESS_LIMITS.settingLength} and ${ACCESS_LIMITS.subjectsOfUser}`,
         beyond: "The change is refused.",
