@@ -8,7 +8,7 @@ import { processIo, runProgram } from "../../node/cli/program.ts";
 import { AdminClient, type CreatedToken, type Permission } from "../../node/client/index.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { type CommandResult, runCommand } from "../support/command.ts";
-import { ServerCluster } from "../support/server-cluster.ts";
+import { ServerCluster, STEADY_LEADER } from "../support/server-cluster.ts";
 
 const TIMEOUT_MS = 60_000;
 const directory = mkdtempSync(join(tmpdir(), "concord-access-"));
@@ -16,7 +16,7 @@ let cluster: ServerCluster;
 let rootToken = "";
 
 beforeAll(async () => {
-  cluster = await ServerCluster.start(SILENT_LOGGER);
+  cluster = await ServerCluster.start(SILENT_LOGGER, [STEADY_LEADER]);
 });
 
 afterAll(async () => {
@@ -98,7 +98,7 @@ describe("turning auth on", () => {
         stderr: say,
         terminal: () => Readable.from([answer]),
       };
-      return runProgram(["auth", "enable"], { version: "", groups: [], io });
+      return runProgram(["auth", "enable", `--timeout=${TIMEOUT_MS}`], { version: "", groups: [], io });
     };
     expect(await answering("\n")).toBe(130);
     expect((await rest("GET /admin/v1/auth")).json).toEqual({ mode: "observe" });

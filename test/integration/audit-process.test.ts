@@ -68,7 +68,10 @@ describe("the audit log of a process", () => {
     await store.get("after");
     const backup = join(directory, "backup");
     expect((await runCommand(["snapshot", "save", backup, "--timeout=60000"], { endpoints: url })).status).toBe(0);
-    await expect.poll(written).toBeGreaterThanOrEqual(4);
+    // A member that stops waits only a second for its last lines.
+    await expect
+      .poll(async () => (await runCommand(["audit", "query", folder, "--event=admin"])).out)
+      .toContain("snapshot");
     await end("SIGTERM");
     for (const name of readdirSync(dataDir)) if (name !== "audit") rmSync(join(dataDir, name), { recursive: true });
     expect(await runCommand(["snapshot", "restore", backup, `--data-dir=${dataDir}`])).toMatchObject({ status: 0 });
@@ -97,7 +100,9 @@ describe("the audit log of a process", () => {
     child.stdout.on("data", (chunk: Buffer) => (collected += chunk.toString()));
     await expect.poll(() => collected.split("\n").length).toBeGreaterThan(1_001);
     expect((await runCommand(["audit", "verify", "-"], { stdin: Buffer.from(collected) })).status).toBe(0);
-    expect((await runCommand(["audit", "query"], { endpoints: url })).err).toContain("to standard output");
+    expect((await runCommand(["audit", "query", "--timeout=60000"], { endpoints: url })).err).toContain(
+      "to standard output",
+    );
     expect(readdirSync(dataDir)).not.toContain("audit");
 
     child.stdout.destroy();

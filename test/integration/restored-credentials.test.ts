@@ -36,7 +36,7 @@ async function member(name: string) {
     ...{ url, dataDir, tokenFile, warnings, entry: `${name}=${peerUrl}` },
     restore: (...flags: string[]) => concord("snapshot", "restore", backup, ...own, ...flags),
     async start(...more: string[]): Promise<NodeServer> {
-      const flags = [...own, `--listen-client-urls=${url}`, `--listen-peer-urls=${peerUrl}`, ...more];
+      const flags = [...own, `--listen-client-urls=${url}`, `--listen-peer-urls=${peerUrl}`, "--audit=off", ...more];
       const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(flags, {})), logger);
       running.push(server);
       await server.start();

@@ -11,6 +11,7 @@ import { runCommand } from "../support/command.ts";
 import { freePort } from "../support/free-port.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
+const TIMEOUT = "--timeout=60000";
 const directory = mkdtempSync(join(tmpdir(), "concord-root-token-"));
 const port = await freePort();
 const url = `http://127.0.0.1:${port}`;
@@ -76,14 +77,14 @@ test("a member on all addresses is closed, and root gets in after a crash, a res
   await expectAccess(undefined, false);
   await expectAccess(first, true);
   expect(await metrics()).toMatch(/^concord_auth_mode\{mode="on"\} 1$.*^concord_auth_denied_total [1-9]/ms);
-  await concord("login", "--token-file", file);
+  await concord("login", "--token-file", file, TIMEOUT);
   const backup = join(directory, "backup");
-  await concord("snapshot", "save", backup);
+  await concord("snapshot", "save", backup, TIMEOUT);
 
   expect(await start(dataDir, url, "--auth=off")).toContain("--auth=off only counts");
   expect(tokenIn(file)).toBe(first);
   await expectAccess(undefined, false);
-  await concord("token", "create", "root");
+  await concord("token", "create", "root", TIMEOUT);
   await expect.poll(() => existsSync(file)).toBe(false);
   await expectAccess(first, false);
 

@@ -13,7 +13,7 @@ import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { Authority } from "../../node/service/access/authority.ts";
 import { type CommandResult, runCommand } from "../support/command.ts";
 import { LocalNode } from "../support/local-node.ts";
-import { ServerCluster } from "../support/server-cluster.ts";
+import { ServerCluster, STEADY_LEADER } from "../support/server-cluster.ts";
 
 const PASSWORD = "correct horse battery";
 
@@ -31,8 +31,8 @@ describe("the audit log of a cluster with default settings", () => {
     (await fetch(`${cluster.urls[2]}/v3/${path}`, { method: "POST", body: JSON.stringify(body) })).ok;
 
   beforeAll(async () => {
-    cluster = await ServerCluster.start(SILENT_LOGGER);
-    await using admin = new AdminClient(cluster.urls[0]!);
+    cluster = await ServerCluster.start(SILENT_LOGGER, [STEADY_LEADER]);
+    await using admin = new AdminClient(cluster.urls[0]!, { timeoutMs: 60_000 });
     await admin.access.putRole("auditor", { capabilities: ["audit"] });
     await admin.access.putRole("web", { permissions: [{ keyText: "own", verbs: ["read", "write"] }] });
     for (const user of ["root", "web", "auditor"] as const) {
@@ -124,12 +124,15 @@ describe("the audit log of a cluster with default settings", () => {
 });
 
 it("records txns, leases and watches at the level all", async () => {
-  const cluster = await ServerCluster.start(SILENT_LOGGER, ["--audit=all", "--audit-keys=plain"]);
+  const cluster = await ServerCluster.start(SILENT_LOGGER, [STEADY_LEADER, "--audit=all", "--audit-keys=plain"]);
   onTestFinished(() => cluster.stop());
-  await using admin = new AdminClient(cluster.urls[0]!);
+  await using admin = new AdminClient(cluster.urls[0]!, { timeoutMs: 60_000 });
   const post = async (path: string, body: object): Promise<void> => {
     const answer = await fetch(`${admin.url}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
-    await answer.body?.cancel();
+    // Only its first message shows that a watch has begun.
+    const reader = answer.body!.getReader();
+    await reader.read();
+    await reader.cancel();
   };
   const [a, b] = [btoa("a"), btoa("b")];
   await post("lease/grant", { ID: 7, TTL: 600 });

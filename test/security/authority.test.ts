@@ -299,8 +299,8 @@ test("one user does not get the outcome of another's write by its idempotency ke
 test("a lock is one request to a rate limit, so one that fails gives its place back", async () => {
   const { first, put, ann, issue } = await cluster();
   const { signal } = new AbortController();
-  await first.lock.acquire(ADMIN, { name: "a/l", lease: { ttlSeconds: 60 }, waitMs: 0 }, signal);
-  await first.lease.grant(ADMIN, 7n, 60);
+  await first.lock.acquire(ADMIN, { name: "a/l", lease: { ttlSeconds: 3600 }, waitMs: 0 }, signal);
+  await first.lease.grant(ADMIN, 7n, 3600);
   await put({ ...ann(), requestsPerSecond: 1 });
   const late = first.lock.acquire((await issue()).as, { name: "a/l", lease: { id: 7n }, waitMs: 0 }, signal);
   expect(await codeOf(late)).toBe("CONCORD_LOCK_HELD");

@@ -9,6 +9,9 @@ import type { Logger } from "../../node/observability/log.ts";
 import { NodeServer } from "../../node/server.ts";
 import { freePort } from "./free-port.ts";
 
+/** For tests whose requests are not retried: an election would leave the outcome of a change unknown. */
+export const STEADY_LEADER = "--election-timeout=20000";
+
 /** Three members in this process, as `concord node` runs them: with disks, ports and doors of their own. */
 export class ServerCluster {
   readonly #directory: string;

@@ -379,7 +379,7 @@ function accessLines(access: AccessSummary | undefined, newCredentials: boolean)
   if (access === undefined || access.users === 0) return [];
   const lines = [
     `Access is restored (${accessText(access)}). All logins have ended`,
-    "Users and roles are as in the backup: take away again what was taken away after it",
+    "Users, roles and issuers are as in the backup: take away again what was taken away after it",
   ];
   if (newCredentials) lines.push("All passwords and API tokens were dropped");
   else if (access.passwords + access.tokens > 0)
