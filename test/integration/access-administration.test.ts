@@ -294,7 +294,7 @@ describe("the command line", () => {
     await ok("user enable web");
     await ok("user revoke-role web f");
     await ok("role delete orders");
-    expect(await ok("user passwd web --no-password")).toMatch(/web +enabled +no +50\/s +-\n/);
+    expect(await ok("user passwd web --no-password")).toMatch(/web +enabled +no +50\/s +- +-\n/);
     await ok("user delete web");
     expect(await ok("token list")).not.toContain("web");
   });
