@@ -97,6 +97,24 @@ describe("with auth on", () => {
     expect((await post("auth/user/list", {}, { authorization: token })).status).toBe(403);
   });
 
+  test("[C85] a large request is parsed only for a user", async () => {
+    const broken = `{"success":[${"0,".repeat(20_000)}]}`;
+    const answerTo = async (path: string, token: string): Promise<string> => {
+      const headers = { authorization: token, "content-type": "application/json" };
+      return (await fetch(`${doors.url}${path}`, { method: "POST", body: broken, headers })).text();
+    };
+    for (const path of ["/api/v1/txn", "/v3/kv/txn", "/v3/watch"]) {
+      expect(await answerTo(path, "wrong"), path).toContain("invalid auth token");
+      expect(await answerTo(path, web.token), path).toContain("JSON");
+    }
+    const tooMany = { success: Array.from({ length: 20_000 }, () => ({})) };
+    await expect(etcd.call("KV", "Txn", tooMany, { token: "wrong" })).rejects.toThrow("invalid auth token");
+    await expect(etcd.call("KV", "Txn", tooMany, web)).rejects.toThrow("too many operations");
+    const stream = etcd.watch({ token: "wrong" });
+    stream.send(create("a".repeat(30_000)));
+    expect(await stream.ended).toMatchObject(status(16, "invalid auth token"));
+  });
+
   test("the gateway does not repeat a password that it cannot read", async () => {
     for (const body of [{ password: 4711 }, '{"password":"4711"}'])
       expect(await (await post("auth/authenticate", body)).text()).toContain("is of another type");

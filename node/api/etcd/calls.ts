@@ -5,6 +5,7 @@ import type { Principal } from "../../service/principal.ts";
 import type { Services } from "../../service/services.ts";
 import type { CallFacts } from "../grpc/method.ts";
 import { presentedToken } from "../presented-token.ts";
+import { screen, screenAtOnce } from "../screening.ts";
 import { responseHeader } from "./responses.ts";
 import type { ResponseHeader } from "./messages.ts";
 
@@ -52,6 +53,10 @@ export class EtcdCalls {
   principal(call: CallFacts): Principal {
     return this.services.principalOf(call.connection, { token: presentedToken(call.headers) });
   }
+
+  readonly screen = (call: CallFacts): Promise<void> => screen(this.services.authority, this.principal(call));
+
+  readonly screenAtOnce = (call: CallFacts): void => screenAtOnce(this.services.authority, this.principal(call));
 
   header(revision?: number): ResponseHeader {
     const header = this.services.header();

@@ -94,7 +94,7 @@ export class EtcdDoor {
       Auth: authMethods(this.#calls),
       Health: healthMethods(this.#calls),
     };
-    this.methods = methodTable(unary, streams);
+    this.methods = methodTable(this.#calls, unary, streams);
     this.#server = new GrpcServer(this.methods, {
       messageBytesMax,
       statusOf: grpcStatus,
@@ -218,6 +218,7 @@ function kindOf({ requestStream, responseStream }: MethodDefinition): RequestKin
 
 /** Every method of the services by its path. */
 function methodTable(
+  calls: EtcdCalls,
   unary: Readonly<Record<keyof EtcdServices, UnaryHandlers>>,
   streams: StreamOpeners,
 ): ReadonlyMap<string, Method> {
@@ -228,8 +229,10 @@ function methodTable(
       const handle = unary[service as keyof EtcdServices][name];
       const open = streams[`${service}.${name}`];
       const codec = codecOf(method);
-      if (handle !== undefined) methods.set(method.path, { ...called, type: "unary", codec, handle } as Method);
-      else if (open !== undefined) methods.set(method.path, { ...called, type: "stream", codec, open } as Method);
+      if (handle !== undefined)
+        methods.set(method.path, { ...called, type: "unary", codec, screen: calls.screen, handle } as Method);
+      else if (open !== undefined)
+        methods.set(method.path, { ...called, type: "stream", codec, screen: calls.screenAtOnce, open } as Method);
       else throw new InvariantError(`${name} has no handler`);
     }
   }

@@ -9,6 +9,7 @@ import { DEADLINE_EXCEEDED, STATUS, type GrpcStatus } from "../grpc/status.ts";
 import { badRequest, printable, type Exchange } from "../http/exchange.ts";
 import { type OwnPages, requestFacts } from "../http/own-page.ts";
 import type { RequestEvents } from "../request-events.ts";
+import { UNSCREENED_BYTES_MAX } from "../screening.ts";
 import { ANSWER_HEADERS, errorBody, httpStatus } from "./answer.ts";
 import { decodeMessage } from "./decode.ts";
 import { encodeMessage } from "./encode.ts";
@@ -83,6 +84,7 @@ export class Gateway {
 
   async #unary(exchange: Exchange, route: GatewayRoute, method: UnaryMethod, facts: CallFacts): Promise<number> {
     const text = utf8Text(await exchange.body(this.#jsonBytesMax));
+    if (text.length > UNSCREENED_BYTES_MAX) await method.screen?.(facts);
     const request = this.#read(route, method.codec.decode, text);
     const late = facts.deadlineAt <= Date.now();
     const answer = late ? undefined : await beforeDeadline(method.handle(request, facts), facts.deadlineAt);
@@ -99,7 +101,10 @@ export class Gateway {
       new GatewayStream(exchange, facts, {
         route,
         open: method.open,
-        read: (text) => this.#read(route, method.codec.decode, text),
+        read: (text) => {
+          if (text.length > UNSCREENED_BYTES_MAX) method.screen?.(facts);
+          return this.#read(route, method.codec.decode, text);
+        },
         requestBytesMax: this.#jsonBytesMax,
         statusOf: (error) => this.#statusOf(error),
         closed: resolve,

@@ -3,6 +3,7 @@ import { REASON } from "../http2/frames.ts";
 import type { HeaderText } from "../http2/headers.ts";
 import type { Receiver, Stream } from "../http2/stream.ts";
 import type { OpenRequest } from "../request-events.ts";
+import { UNSCREENED_BYTES_MAX } from "../screening.ts";
 import { decompress } from "./compression.ts";
 import { MessageReader, type ReadResult } from "./framing.ts";
 import { ACCEPTED_ENCODINGS, ANSWER_HEADERS, OK_TRAILERS, statusHeaders, trailersBlock } from "./headers.ts";
@@ -228,14 +229,19 @@ export class UnaryCall<Request, Response> extends Call {
       this.conclude({ code: STATUS.unimplemented, details: "grpc: received no request message" });
       return;
     }
-    const request = decode(this.#method.codec.decode, this.#message);
-    if (request === undefined) this.conclude(UNREADABLE);
-    else void this.request.run(() => this.#run(request.message));
+    const message = this.#message;
+    void this.request.run(() => this.#run(message));
   }
 
-  async #run(request: Request): Promise<void> {
+  async #run(message: Buffer): Promise<void> {
     try {
-      const response = await this.#method.handle(request, this);
+      if (message.length > UNSCREENED_BYTES_MAX) await this.#method.screen?.(this);
+      const request = decode(this.#method.codec.decode, message);
+      if (request === undefined) {
+        this.conclude(UNREADABLE);
+        return;
+      }
+      const response = await this.#method.handle(request.message, this);
       if (!this.over) this.complete(this.#method.codec.frame(response));
     } catch (error) {
       this.conclude(this.options.statusOf(error));
@@ -279,6 +285,12 @@ export class StreamCall<Request, Response> extends Call implements MessageStream
   }
 
   protected received(message: Buffer): void {
+    try {
+      if (message.length > UNSCREENED_BYTES_MAX) this.#method.screen?.(this);
+    } catch (error) {
+      this.fail(this.options.statusOf(error));
+      return;
+    }
     const request = decode(this.#method.codec.decode, message);
     if (request === undefined) this.conclude(UNREADABLE);
     else this.request.run(() => this.#listener?.receive(request.message));

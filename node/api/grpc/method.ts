@@ -34,6 +34,8 @@ export interface MethodName {
 export interface UnaryMethod<Request = never, Response = unknown> extends MethodName {
   readonly type: "unary";
   readonly codec: MethodCodec<Request, Response>;
+  /** Asked before a large request is decoded. It rejects to refuse the call. */
+  readonly screen?: (call: CallFacts) => Promise<void>;
   /** What it throws, or rejects with, becomes the call's status. */
   readonly handle: (request: Request, call: CallFacts) => Promise<Response>;
 }
@@ -42,6 +44,8 @@ export interface UnaryMethod<Request = never, Response = unknown> extends Method
 export interface StreamMethod<Request = never, Response = unknown> extends MethodName {
   readonly type: "stream";
   readonly codec: MethodCodec<Request, Response>;
+  /** Asked before a large request is decoded. It throws to end the call. */
+  readonly screen?: (call: CallFacts) => void;
   /** Begins a call. What it throws becomes the call's status. */
   readonly open: (call: MessageStream<Response>) => StreamListener<Request>;
 }

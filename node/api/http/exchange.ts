@@ -8,6 +8,7 @@ import type { Services } from "../../service/services.ts";
 import type { Reply } from "../../machine/commands.ts";
 import { checkSize } from "../calls.ts";
 import { presentedToken } from "../presented-token.ts";
+import { screen, UNSCREENED_BYTES_MAX } from "../screening.ts";
 import { requestFacts } from "./own-page.ts";
 
 export const URL_BYTES_MAX = 8192;
@@ -181,7 +182,9 @@ export class Exchange {
   async jsonBytes(bytesMax = JSON_BODY_BYTES_MAX, tooLarge?: () => ConcordError): Promise<Buffer> {
     const type = (this.request.headers["content-type"] ?? "").split(";", 1)[0]?.trim().toLowerCase();
     if (type !== "application/json") throw unsupported("The content type must be application/json");
-    return this.body(bytesMax, tooLarge);
+    const body = await this.body(bytesMax, tooLarge);
+    if (body.length > UNSCREENED_BYTES_MAX) await screen(this.services.authority, this.principal());
+    return body;
   }
 
   send(body: object, headers: Readonly<Record<string, string>> = {}): void {
