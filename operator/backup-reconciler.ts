@@ -1,3 +1,4 @@
+import { secretForBackups } from "./plan/access.ts";
 import type { PlannedEvent } from "./plan/status/events.ts";
 import { isDeepStrictEqual } from "node:util";
 import { API_VERSION } from "./api/v1alpha1/cluster.ts";
@@ -115,11 +116,20 @@ export class BackupReconciler {
   #cluster(namespace: string, name: string): BackedUpCluster | undefined {
     const object: Cluster | undefined = this.#parts.caches.in(namespace).clusters.get(objectKey(namespace, name));
     if (object === undefined) return undefined;
-    const { uid, status } = clusterFacts(object);
+    const facts = clusterFacts(object);
+    const { uid, status } = facts;
     const members = (status.members ?? []).filter(({ role }) => role === "Leader" || role === "Follower");
     const running = members.filter(({ state }) => state !== "Stopped").map((member) => member.name);
     const image = status.image ?? this.#parts.defaultImage;
-    return { name, namespace, uid, image, clusterId: status.clusterID ?? "", members: running };
+    return {
+      name,
+      namespace,
+      uid,
+      image,
+      clusterId: status.clusterID ?? "",
+      members: running,
+      tlsSecret: secretForBackups(facts),
+    };
   }
 
   async #writeStatus(kind: string, object: Backup | Schedule, status: object, signal: AbortSignal): Promise<void> {

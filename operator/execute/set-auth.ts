@@ -1,3 +1,4 @@
+import { ConcordError } from "../../node/client/index.ts";
 import type { SetAuthAction } from "../plan/actions.ts";
 import { StaleObservationError } from "../runtime/errors.ts";
 import { type ActionContext, openLeader, readLiveCluster } from "./context.ts";
@@ -8,5 +9,11 @@ export async function executeSetAuth(context: ActionContext, { leader, from, aut
   const { access } = await openLeader(context, leader);
   const { mode } = await access.auth({ signal });
   if (mode !== from) throw new StaleObservationError(`Somebody has set auth to ${mode}`);
-  await access.setAuth(auth, { signal });
+  try {
+    await access.setAuth(auth, { signal });
+  } catch (error) {
+    if (ConcordError.is(error) && !error.retryable && error.outcome !== "unknown")
+      context.lastApplied.refuseAuth(context.clusterKey, auth, error.message);
+    throw error;
+  }
 }

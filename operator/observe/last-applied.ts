@@ -1,6 +1,8 @@
+import { KIND } from "../api/v1alpha1/cluster.ts";
+import { contentHash } from "../resources/hash.ts";
 import type { KubernetesObject } from "../runtime/kubernetes-object.ts";
 import type { ApplyAction } from "../plan/actions.ts";
-import type { Refusal } from "../plan/observed.ts";
+import type { AuthSettings, Refusal } from "../plan/observed.ts";
 import { contentVersionOf, type LastApplied } from "./facts.ts";
 import { FieldConflicts } from "./field-conflicts.ts";
 
@@ -67,6 +69,12 @@ export class LastAppliedMemory {
     const { kind, metadata } = object;
     const refusal = { reason: "ObjectRefused", kind, name: metadata.name, hash, message } as const;
     this.#refused.set(keyFor(kind, object), { clusterKey, refusal, at: Date.now() });
+  }
+
+  /** The members did not take these settings. */
+  refuseAuth(clusterKey: string, auth: AuthSettings, message: string): void {
+    const refusal = { reason: "AuthRefused", kind: KIND, name: clusterKey, hash: contentHash(auth), message } as const;
+    this.#refused.set(`${KIND}/${clusterKey}`, { clusterKey, refusal, at: Date.now() });
   }
 
   /** It is gone: another one may be made as it is wanted. */

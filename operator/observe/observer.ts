@@ -12,15 +12,14 @@ import type {
   JobFacts,
   Restoration,
 } from "../plan/observed.ts";
+import { identitySecretNames } from "../plan/access.ts";
 import { currentOperation } from "../plan/operation.ts";
 import { givenSecretNames } from "../plan/certificates/authority.ts";
 import { configurationText } from "../resources/configuration.ts";
 import { LABEL } from "../resources/labels.ts";
 import {
-  adminSecretName,
   anyServiceName,
   authoritySecretName,
-  clientSecretName,
   issuedAuthorityName,
   clientServiceName,
   type ClusterName,
@@ -124,7 +123,7 @@ export class Observer {
     const [objects, secrets, givenSecrets, clientCopies, reports, restoration, nodes, incidents, shipper] =
       await Promise.all([
         this.#objects(set, name, facts.spec, signal),
-        this.#secrets(name, members, signal),
+        this.#secrets(facts, members, signal),
         this.#givenSecrets(name, facts.spec, signal),
         observeClientCopies(this.#parts.secrets, facts, signal),
         doors.probe(name, pods, signal),
@@ -292,12 +291,12 @@ export class Observer {
   }
 
   async #secrets(
-    cluster: ClusterName,
+    cluster: ClusterFacts,
     members: ReadonlySet<string>,
     signal: AbortSignal,
   ): Promise<Observed["secrets"]> {
     const authorityNames = [authoritySecretName(cluster, "client"), authoritySecretName(cluster, "peer")];
-    const leafNames = [adminSecretName(cluster), clientSecretName(cluster), ...[...members].map(memberSecretName)];
+    const leafNames = [...identitySecretNames(cluster), ...[...members].map(memberSecretName)];
     const read = (name: string) => this.#parts.secrets.get(cluster.namespace, name, signal);
     const authorities = (await Promise.all(authorityNames.map(read))).filter((secret) => secret !== undefined);
     const leaves = (await Promise.all(leafNames.map(read))).filter((secret) => secret !== undefined);

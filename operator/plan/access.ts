@@ -1,6 +1,7 @@
 import type { ConcordClusterSpec } from "../api/v1alpha1/cluster.ts";
 import type { AccessStatus } from "../api/v1alpha1/access.ts";
-import { clientUserName } from "../resources/names.ts";
+import { contentHash } from "../resources/hash.ts";
+import { adminSecretName, backupSecretName, clientSecretName, clientUserName } from "../resources/names.ts";
 import type { GrantFoundingAction } from "./actions.ts";
 import { mayRaiseVersion } from "./invariants.ts";
 import type { AuthSettings, ClusterFacts, MemberReport } from "./observed.ts";
@@ -17,6 +18,20 @@ const TOO_OLD = "The members run a release without users. Upgrade them with spec
 
 export const accessStatus = ({ auth }: MemberReport): AccessStatus => ({ mode: OF_MEMBER[auth?.mode ?? "off"] });
 
+/**
+ * Members of the first release close a connection whose certificate has the role `backup`. Until the machine version is
+ * raised, such a member can come back at any time.
+ */
+export const knowsBackupRole = ({ status }: ClusterFacts): boolean => (status.machineVersion ?? 0) >= ACCESS_VERSION;
+
+export const secretForBackups = (cluster: ClusterFacts): string =>
+  knowsBackupRole(cluster) ? backupSecretName(cluster) : adminSecretName(cluster);
+
+/** The Secrets with client certificates. */
+export const identitySecretNames = (cluster: ClusterFacts): readonly string[] => [
+  ...new Set([clientSecretName(cluster), adminSecretName(cluster), secretForBackups(cluster)]),
+];
+
 /** What a new cluster begins with. Undefined: auth is off, as it has to be for a founder that knows no users. */
 export function foundingAuth(cluster: ClusterFacts, founder: MemberReport): GrantFoundingAction["auth"] {
   const { access, tls } = cluster.spec;
@@ -31,7 +46,7 @@ export function foundingAuth(cluster: ClusterFacts, founder: MemberReport): Gran
  * @param isUpdating - some members run an older pod template
  */
 export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: boolean): Step | undefined {
-  const { cluster } = view.observed;
+  const { cluster, refusals } = view.observed;
   const { auth: present, machineVersion } = leader.report;
   const from = present?.mode ?? "off";
   const mode = cluster.spec.access?.mode === undefined ? from : OF_SPEC[cluster.spec.access.mode];
@@ -48,6 +63,12 @@ export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: bool
     mode,
     certificates: { optional, ...(isFirstTime && { user: clientUserName(cluster) }) },
   };
+  const refusal = refusals.find(({ reason, hash }) => reason === "AuthRefused" && hash === contentHash(auth));
+  // Between two tries other steps get their turn: a rollout may be what mends it.
+  if (refusal?.retry === false) {
+    const why = `The cluster refuses the change of auth, which is tried again every minute: ${refusal.message}`;
+    return blocked(REASON, "AuthRefused", why, { terminal: true });
+  }
   const message =
     mode === from
       ? `${optional ? "Accept" : "Refuse"} clients that have only a token`

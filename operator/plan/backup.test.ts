@@ -32,7 +32,13 @@ function observed(parts: {
     cluster:
       "cluster" in parts
         ? undefined
-        : { ...CLUSTER, image: "concord:1", clusterId: CLUSTER_ID, members: ["demo-m1", "demo-m2"] },
+        : {
+            ...CLUSTER,
+            image: "concord:1",
+            clusterId: CLUSTER_ID,
+            members: ["demo-m1", "demo-m2"],
+            tlsSecret: "demo-backup-tls",
+          },
     defaultImage: "concord:operator",
     assignsUserIds: false,
     saving: job(parts.saving),
@@ -55,7 +61,7 @@ describe("a backup", () => {
     expect(text).toContain(`"save","${location}"`);
     expect(text).toContain("https://demo-m1-0.demo-peers.default.svc:2379,https://demo-m2-0.");
     expect(text).toContain('"secretKeyRef":{"name":"s3","key":"AWS_SECRET_ACCESS_KEY"}');
-    expect(text).toContain('"secretName":"demo-admin-tls"');
+    expect(text).toContain('"secretName":"demo-backup-tls"');
   });
 
   it("without a Secret of keys has the identity of a ServiceAccount", () => {

@@ -3,7 +3,7 @@ import { readSavedBackup } from "../../node/contract/saved-backup.ts";
 import { API_VERSION } from "../api/v1alpha1/cluster.ts";
 import { BACKUP_KIND, type ConcordBackupSpec, type ConcordBackupStatus } from "../api/v1alpha1/backup.ts";
 import { newLocation, pathOf, withoutSeal } from "../resources/destination.ts";
-import { adminFlags, buildSnapshotJob, REPORT_FLAG, type SnapshotJob } from "../resources/jobs.ts";
+import { connectionFlags, buildSnapshotJob, REPORT_FLAG, type SnapshotJob } from "../resources/jobs.ts";
 import type { ClusterName } from "../resources/names.ts";
 import type { KubernetesObject } from "../resources/object.ts";
 import { finiteStatus, isOver, type Outcome } from "./backups/finite.ts";
@@ -35,6 +35,8 @@ export interface BackedUpCluster extends ClusterName {
   readonly clusterId: string;
   /** Members with data. */
   readonly members: readonly string[];
+  /** Secret with the certificate for its backups. */
+  readonly tlsSecret: string;
 }
 
 export type BackupAction =
@@ -155,8 +157,14 @@ function savingJob(
   return buildSnapshotJob({
     ...jobOf(backup, backup.name, { image: cluster.image, assignsUserIds }),
     destination,
-    command: ["save", location, ...adminFlags(cluster, cluster.members), REPORT_FLAG, ...(verify ? ["--verify"] : [])],
-    cluster,
+    command: [
+      "save",
+      location,
+      ...connectionFlags(cluster, cluster.members),
+      REPORT_FLAG,
+      ...(verify ? ["--verify"] : []),
+    ],
+    tlsSecret: cluster.tlsSecret,
     timeoutSeconds,
     backoffLimit,
   });

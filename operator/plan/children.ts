@@ -6,6 +6,7 @@ import { buildConfigMap } from "../resources/configuration.ts";
 import { buildIssuedAuthority } from "../resources/issued-authority.ts";
 import { buildPodDisruptionBudget } from "../resources/pdb.ts";
 import { buildShipper } from "../resources/shipper.ts";
+import { secretForBackups } from "./access.ts";
 import { buildServiceAccount } from "../resources/service-account.ts";
 import { buildAnyService, buildClientService, buildPeersService } from "../resources/services.ts";
 import type { ApplyAction, DeleteObjectAction, LabelPodAction } from "./actions.ts";
@@ -74,6 +75,7 @@ function shipperOf(view: View, members: readonly MemberView[]): KubernetesObject
     image: view.spec.image,
     assignsUserIds: view.observed.settings.assignsUserIds,
     members: members.filter(everJoined).map(({ name }) => name),
+    tlsSecret: secretForBackups(cluster),
     ...{ destination, wholePeriodSeconds, retentionSeconds },
     stopped: view.hibernating,
   });

@@ -59,10 +59,10 @@ export interface Observed {
 
 /** The API server does not take an object as it is, or somebody else does not leave it so. */
 export interface Refusal {
-  readonly reason: "ObjectRefused" | "FieldConflict";
+  readonly reason: "ObjectRefused" | "FieldConflict" | "AuthRefused";
   readonly kind: string;
   readonly name: string;
-  /** Of the manifest. */
+  /** Of the manifest, or of the settings of auth. */
   readonly hash: string;
   readonly message: string;
   /** It was so long ago that another try may help. */

@@ -73,6 +73,7 @@ export type InvariantName =
   | "KeepQuorum"
   | "OneDownAtATime"
   | "ReplacementEnabled"
+  | "AuthRefused"
   | "SupportedVersion";
 
 export const act = (reason: StepReason, message: string, action: DecisiveAction): ActStep => ({

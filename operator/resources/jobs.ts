@@ -1,11 +1,11 @@
 import type { BackupDestination } from "../api/v1alpha1/backup.ts";
 import { accessTo, sealFlags } from "./destination.ts";
 import { LABEL, MANAGED_BY } from "./labels.ts";
-import { adminSecretName, clientUrl, type ClusterName } from "./names.ts";
+import { clientUrl, type ClusterName } from "./names.ts";
 import { compact, type KubernetesObject, type OwnerReference } from "./object.ts";
 import { CONTAINER_SECURITY, podSecurity } from "./pod-security.ts";
 
-export const ADMIN_TLS_PATH = "/tls";
+export const TLS_PATH = "/tls";
 const TERMINATION_MESSAGE_PATH = "/dev/termination-log";
 
 const TIMEOUT_SECONDS = 3600;
@@ -28,8 +28,8 @@ export interface SnapshotJob {
   readonly command: readonly string[];
   /** What an older image that does not know it may leave out of account. */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
-  /** Cluster whose admin door it needs, if any. */
-  readonly cluster?: ClusterName | undefined;
+  /** Secret with its certificate, if it connects to members. */
+  readonly tlsSecret?: string | undefined;
   /** For all attempts together. @default 3600 */
   readonly timeoutSeconds?: number | undefined;
   /** Further attempts after a failure. @default 3 */
@@ -63,10 +63,10 @@ function podSpec({
   destination,
   command,
   env = {},
-  cluster,
+  tlsSecret,
 }: SnapshotJob): Record<string, unknown> {
   const access = accessTo(destination);
-  const tls = cluster === undefined ? [] : [{ name: "tls", secret: { secretName: adminSecretName(cluster) } }];
+  const tls = tlsSecret === undefined ? [] : [{ name: "tls", secret: { secretName: tlsSecret } }];
   return {
     restartPolicy: "Never",
     automountServiceAccountToken: false,
@@ -88,7 +88,7 @@ function podSpec({
         securityContext: CONTAINER_SECURITY,
         volumeMounts: [
           ...access.volumeMounts,
-          ...tls.map(({ name }) => ({ name, mountPath: ADMIN_TLS_PATH, readOnly: true })),
+          ...tls.map(({ name }) => ({ name, mountPath: TLS_PATH, readOnly: true })),
         ],
       },
     ],
@@ -97,13 +97,13 @@ function podSpec({
   };
 }
 
-/** Flags that lead a command to members, as the operator itself. */
-export function adminFlags(cluster: ClusterName, members: readonly string[]): readonly string[] {
+/** Flags that lead a command to members, with the certificate of its pod. */
+export function connectionFlags(cluster: ClusterName, members: readonly string[]): readonly string[] {
   return [
     `--endpoints=${members.map((member) => clientUrl(cluster, member)).join(",")}`,
-    `--cacert=${ADMIN_TLS_PATH}/ca.crt`,
-    `--cert=${ADMIN_TLS_PATH}/tls.crt`,
-    `--key=${ADMIN_TLS_PATH}/tls.key`,
+    `--cacert=${TLS_PATH}/ca.crt`,
+    `--cert=${TLS_PATH}/tls.crt`,
+    `--key=${TLS_PATH}/tls.key`,
   ];
 }
 

@@ -64,6 +64,7 @@ export const authoritySecretName = (cluster: ClusterName, authority: Authority):
 export const issuedAuthorityName = (cluster: ClusterName, authority: Authority): string =>
   `${cluster.name}-${authority}-issued-ca`;
 export const adminSecretName = (cluster: ClusterName): string => `${cluster.name}-admin-tls`;
+export const backupSecretName = (cluster: ClusterName): string => `${cluster.name}-backup-tls`;
 export const clientSecretName = (cluster: ClusterName): string => `${cluster.name}-client-tls`;
 /** The name in the certificate of that Secret, and the user that it proves. */
 export const clientUserName = (cluster: Pick<ClusterName, "name">): string => `${cluster.name}-client`;
@@ -84,5 +85,7 @@ export const peerUrl = (cluster: ClusterName, member: string): string =>
 
 /** URI SAN of the operator's own certificate. */
 export const adminUri = (cluster: ClusterName): string => `concord://${cluster.uid}/role/admin`;
+/** URI SAN of the certificate of backup Jobs and the shipper. */
+export const backupUri = (cluster: ClusterName): string => `concord://${cluster.uid}/role/backup`;
 /** URI SAN of a member's peer certificate. */
 export const memberUri = (cluster: ClusterName, member: string): string => `concord://${cluster.uid}/member/${member}`;

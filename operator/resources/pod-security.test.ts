@@ -28,7 +28,13 @@ const made = (assignsUserIds: boolean): readonly (readonly [name: string, pod: P
   );
   const job = buildSnapshotJob({ ...shared, name: "b", namespace: "prod", owner, destination, command: ["save"] });
   const schedule = { wholePeriodSeconds: 3600, retentionSeconds: undefined, stopped: false };
-  const shipper = buildShipper(cluster, { ...shared, ...schedule, members: ["demo-m1"], destination });
+  const shipper = buildShipper(cluster, {
+    ...shared,
+    ...schedule,
+    members: ["demo-m1"],
+    tlsSecret: "tls",
+    destination,
+  });
   return [
     ["member", podSpecOf(member)],
     ["job", podSpecOf(job)],

@@ -1,9 +1,9 @@
 import type { BackupDestination } from "../api/v1alpha1/backup.ts";
 import { accessTo, locationOf, prefixOf, sealFlags } from "./destination.ts";
-import { ADMIN_TLS_PATH, adminFlags } from "./jobs.ts";
+import { TLS_PATH, connectionFlags } from "./jobs.ts";
 import { contentHash } from "./hash.ts";
 import { ANNOTATION, clusterLabels, LABEL, SCRAPED } from "./labels.ts";
-import { adminSecretName, METRICS_PORT, shipperName, type ClusterName } from "./names.ts";
+import { METRICS_PORT, shipperName, type ClusterName } from "./names.ts";
 import { compact, type KubernetesObject } from "./object.ts";
 import { ownerReference } from "./owner.ts";
 import { CONTAINER_SECURITY, podSecurity } from "./pod-security.ts";
@@ -16,6 +16,8 @@ export interface ShipperOptions {
   /** The platform chooses the users of pods. */
   readonly assignsUserIds: boolean;
   readonly members: readonly string[];
+  /** Secret with its certificate. */
+  readonly tlsSecret: string;
   readonly destination: BackupDestination;
   readonly wholePeriodSeconds: number;
   readonly retentionSeconds: number | undefined;
@@ -54,7 +56,7 @@ export function buildShipper(cluster: ClusterName, options: ShipperOptions): Kub
         image: options.image,
         command: ["concord", "snapshot", "ship", continuousLocation(destination, cluster)],
         args: [
-          ...adminFlags(cluster, options.members),
+          ...connectionFlags(cluster, options.members),
           `--whole-every=${options.wholePeriodSeconds}s`,
           ...(retentionSeconds === undefined ? [] : [`--keep=${retentionSeconds}s`]),
           `--metrics-address=:${METRICS_PORT}`,
@@ -68,10 +70,10 @@ export function buildShipper(cluster: ClusterName, options: ShipperOptions): Kub
         securityContext: CONTAINER_SECURITY,
         // What it says at its end tells the condition ContinuousBackup.
         terminationMessagePolicy: "FallbackToLogsOnError",
-        volumeMounts: [...access.volumeMounts, { name: "tls", mountPath: ADMIN_TLS_PATH, readOnly: true }],
+        volumeMounts: [...access.volumeMounts, { name: "tls", mountPath: TLS_PATH, readOnly: true }],
       },
     ],
-    volumes: [...access.volumes, { name: "tls", secret: { secretName: adminSecretName(cluster) } }],
+    volumes: [...access.volumes, { name: "tls", secret: { secretName: options.tlsSecret } }],
     serviceAccountName: access.serviceAccountName,
     tolerations: ["not-ready", "unreachable"].map((state) => ({
       ...{ key: `node.kubernetes.io/${state}`, operator: "Exists", effect: "NoExecute" },

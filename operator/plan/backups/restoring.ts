@@ -1,6 +1,6 @@
 import type { RestoredFrom, Restoration } from "../observed.ts";
-import { adminFlags, buildSnapshotJob } from "../../resources/jobs.ts";
-import { restoreJobName } from "../../resources/names.ts";
+import { connectionFlags, buildSnapshotJob } from "../../resources/jobs.ts";
+import { adminSecretName, restoreJobName } from "../../resources/names.ts";
 import type { KubernetesObject } from "../../resources/object.ts";
 import { ownerReference } from "../../resources/owner.ts";
 import { deleteJob } from "./finite.ts";
@@ -54,7 +54,7 @@ function restoreJob(view: View, founder: MemberView, size: number, source: Resto
     destination: source.destination,
     env: { CONCORD_SHIPPED_BY: source.shippedBy },
     command: [
-      ...["found", source.location, ...adminFlags(cluster, [founder.name])],
+      ...["found", source.location, ...connectionFlags(cluster, [founder.name])],
       `--member-id=${cluster.status.founding?.memberID ?? ""}`,
       `--member-name=${founder.name}`,
       `--cluster-id=${view.clusterId ?? ""}`,
@@ -63,6 +63,6 @@ function restoreJob(view: View, founder: MemberView, size: number, source: Resto
       ...targetFlags(source),
       ...(source.keepRevisions === true ? ["--revision-bump=0"] : []),
     ],
-    cluster,
+    tlsSecret: adminSecretName(cluster),
   });
 }

@@ -2,15 +2,9 @@ import type { ConcordClusterSpec } from "../../api/v1alpha1/cluster.ts";
 import { effectiveSpec, type EffectiveSpec } from "../../api/v1alpha1/defaults.ts";
 import type { ConcordOperationSpec, ConcordOperationStatus } from "../../api/v1alpha1/operation.ts";
 import { ANNOTATION } from "../../resources/labels.ts";
-import {
-  adminSecretName,
-  authoritySecretName,
-  clientSecretName,
-  type ClusterName,
-  issuedAuthorityName,
-  memberSecretName,
-} from "../../resources/names.ts";
+import { authoritySecretName, type ClusterName, issuedAuthorityName, memberSecretName } from "../../resources/names.ts";
 import { buildTlsSecret } from "../../resources/secrets.ts";
+import { identitySecretNames } from "../access.ts";
 import type { Authority, AuthorityChange, IssueAuthorityAction } from "../actions.ts";
 import { discardedMembers } from "../members/discard.ts";
 import type { CertificateFacts, SecretFacts } from "../observed.ts";
@@ -188,7 +182,7 @@ const staying = (view: View): readonly MemberView[] => {
 /** Certificates under one key, in the Secrets of all who hold something of the authority; undefined where there are none. */
 function held(view: View, authority: Authority, what: "leaf" | "trust"): readonly (CertificateFacts | undefined)[] {
   const { cluster } = view.observed;
-  const identities = authority === "client" ? [clientSecretName(cluster), adminSecretName(cluster)] : [];
+  const identities = authority === "client" ? identitySecretNames(cluster) : [];
   return [
     ...staying(view).map(
       ({ name }) => secretOf(view, memberSecretName(name))?.certificates[MEMBER_KEYS[authority][what]],

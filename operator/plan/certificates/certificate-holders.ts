@@ -2,6 +2,8 @@ import {
   adminSecretName,
   adminUri,
   anyServiceName,
+  backupSecretName,
+  backupUri,
   clientSecretName,
   clientServiceName,
   clientUserName,
@@ -78,6 +80,9 @@ export const clientHolder = (view: View): Holder =>
 
 export const adminHolder = (view: View): Holder =>
   identityHolder(view, adminSecretName(view.observed.cluster), "concord-operator", [adminUri(view.observed.cluster)]);
+
+export const backupHolder = (view: View): Holder =>
+  identityHolder(view, backupSecretName(view.observed.cluster), "concord-backup", [backupUri(view.observed.cluster)]);
 
 /** A client certificate in the usual keys, with the CA that a client of the cluster trusts. */
 function identityHolder(view: View, secretName: string, commonName: string, uris: readonly string[]): Holder {

@@ -1,8 +1,9 @@
 import { adminSecretName } from "../../resources/names.ts";
 import { buildMemberSecret, buildTlsSecret } from "../../resources/secrets.ts";
+import { knowsBackupRole } from "../access.ts";
 import type { Authority, IssueAuthorityAction, IssueLeavesAction, LeafRequest } from "../actions.ts";
 import { type AuthorityPlan, type KeyRotation, planAuthority, renewalTime, secretOf } from "./authority.ts";
-import { adminHolder, clientHolder, type Holder, memberHolder } from "./certificate-holders.ts";
+import { adminHolder, backupHolder, clientHolder, type Holder, memberHolder } from "./certificate-holders.ts";
 import type { SecretFacts } from "../observed.ts";
 import type { View } from "../view.ts";
 
@@ -32,6 +33,7 @@ export function planTls(view: View, members: readonly string[], rotation: KeyRot
     ...members.map((member) => memberHolder(view, member, server.usable)),
     clientHolder(view),
     adminHolder(view),
+    ...(knowsBackupRole(view.observed.cluster) ? [backupHolder(view)] : []),
   ];
   // While the certificate that somebody else gives is missing or wrong, what there is stays as long as it can.
   const keep = server.fault !== undefined;
