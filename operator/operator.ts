@@ -1,3 +1,4 @@
+import { AccessReconciler } from "./access-reconciler.ts";
 import { BackupReconciler } from "./backup-reconciler.ts";
 import { ClusterReconciler } from "./cluster-reconciler.ts";
 import type { Failpoint } from "./execute/context.ts";
@@ -6,6 +7,7 @@ import { LastAppliedMemory } from "./observe/last-applied.ts";
 import { MemberDoors, type MemberDoorsOptions } from "./observe/member-doors.ts";
 import { NamedCache } from "./observe/named-cache.ts";
 import { Observer } from "./observe/observer.ts";
+import { ServiceAccountIssuer } from "./observe/service-account-issuer.ts";
 import type { SecretObject } from "./observe/shapes.ts";
 import type { OperatorSettings } from "./plan/observed.ts";
 import type { Connection } from "./runtime/connection.ts";
@@ -19,7 +21,6 @@ import type { Logger } from "./runtime/logger.ts";
 import { Manager } from "./runtime/manager.ts";
 import { OperatorMetrics } from "./runtime/metrics.ts";
 import { RestClient, type RestClientOptions } from "./runtime/rest-client.ts";
-import { UserReconciler } from "./user-reconciler.ts";
 
 export interface OperatorOptions {
   readonly settings: OperatorSettings;
@@ -42,6 +43,8 @@ export interface OperatorOptions {
   readonly failpoint?: Failpoint;
   /** Secrets are read by name, and again after so many milliseconds. @default 300000 */
   readonly secretAgeMsMax?: number;
+  /** The keys for the tokens of ServiceAccounts are read again after so many milliseconds. @default 10000 */
+  readonly issuerAgeMsMax?: number;
   /** In which somebody else has to change the same thing three times to be reported, in milliseconds. @default 60000 */
   readonly conflictWindowMs?: number;
 }
@@ -50,6 +53,7 @@ export interface OperatorOptions {
 const ELECTION_QUERIES_PER_SECOND = 5;
 const ELECTION_BURST = 10;
 const SECRET_AGE_MS_MAX = 300_000;
+const ISSUER_AGE_MS_MAX = 10_000;
 const REPORTING_CONTROLLER = "concord.io/operator";
 
 /** The operator, put together. */
@@ -92,7 +96,10 @@ export class Operator {
     const control = (name: string, kind: "clusters" | "backups" | "schedules", reconcile: Reconcile): Controller =>
       new Controller(reconcile, this.metrics, log, {
         name,
-        generationOf: (key) => caches.in(splitKey(key).namespace)[kind].get(key)?.metadata.generation,
+        generationOf: (key) => {
+          const { namespace } = splitKey(key);
+          return caches.watches(namespace) ? caches.in(namespace)[kind].get(key)?.metadata.generation : undefined;
+        },
         ...(options.concurrency === undefined ? {} : { concurrency: options.concurrency }),
         ...(options.retryMsMax === undefined ? {} : { retryMsMax: options.retryMsMax }),
       });
@@ -111,9 +118,10 @@ export class Operator {
       (key) => backup.queue.add(key),
       (key) => schedule.queue.add(key),
     );
-    const users = new UserReconciler({ ...shared, events: this.#events, failpoint });
-    const user = control("concorduser", "clusters", (key, signal) => users.reconcile(key, signal));
-    caches.onUserChange((key) => user.queue.add(key));
+    const issuer = new ServiceAccountIssuer(client, options.issuerAgeMsMax ?? ISSUER_AGE_MS_MAX);
+    const access = new AccessReconciler({ ...shared, issuer, events: this.#events, failpoint });
+    const user = control("concorduser", "clusters", (key, signal) => access.reconcile(key, signal));
+    caches.onAccessChange((key) => user.queue.add(key));
     this.health = openHealth(options.healthAddress, caches, this.metrics);
     const leader = { name: options.leaderElection?.name ?? REPORTING_CONTROLLER };
     this.metrics.leader.set(leader, 0);

@@ -10,7 +10,7 @@ import {
 } from "../observe/user.ts";
 import { formatTime } from "../plan/time.ts";
 import type { UserAction } from "../plan/user.ts";
-import { userRoleName } from "../resources/names.ts";
+import { userName, userRoleName } from "../resources/names.ts";
 import { buildUserSecret, connectionData } from "../resources/user-secret.ts";
 import { RESOURCES } from "../runtime/kubernetes-object.ts";
 import type { ExecutorParts } from "./context.ts";
@@ -20,33 +20,42 @@ type UserContext = OpenCluster & Pick<ExecutorParts, "client" | "failpoint">;
 /** Carries out one action for a ConcordUser. A user or a Secret that has changed since it was seen is not overwritten. */
 export async function executeForUser(context: UserContext, seen: SeenUser, action: UserAction): Promise<unknown> {
   const { access, signal } = context;
-  const { name } = seen.user;
+  const name = userName(seen.user);
   switch (action.type) {
     case "putRole":
       return access.putRole(userRoleName(name), { permissions: seen.permissions }, { signal });
     case "putUser": {
       const { disabled = false, requestsPerSecond = 0, epoch: ifEpoch = 0 } = seen.stored ?? {};
-      return access.putUser(name, { roles: [userRoleName(name)], disabled, requestsPerSecond }, { signal, ifEpoch });
+      const user = { roles: [userRoleName(name)], subjects: [...action.subjects], disabled, requestsPerSecond };
+      return access.putUser(name, user, { signal, ifEpoch });
     }
     case "restoreToken":
       return createToken(context, name, tokenOf(seen, action.id));
     case "revokeToken":
       return access.tokens.revoke(action.id, { signal });
-    case "writeSecret":
-      return writeUserSecret(context, seen, action);
+    case "writeSecret": {
+      const token = tokenOf(seen, action.token) ?? (await createToken(context, name));
+      return writeUserSecret(context, seen, {
+        token,
+        previous: tokenOf(seen, action.previous) ?? "",
+        rotatedAt: action.rotatedAt,
+      });
+    }
+    case "writeSecretWithoutToken":
+      return writeUserSecret(context, seen, { token: "", previous: "", rotatedAt: Date.now() });
   }
 }
 
 /** Removes the users, roles and tokens of ConcordUsers that are gone. The role goes last, as it marks what is left. */
 export async function removeFormerUsers(
   { access, signal }: OpenCluster,
-  present: ReadonlySet<string>,
+  isPresent: (username: string) => boolean,
 ): Promise<string[]> {
   const removed: string[] = [];
   const prefix = userRoleName("");
   for (const { name: role } of await access.roles({ signal })) {
     const name = role.startsWith(prefix) ? role.slice(prefix.length) : "";
-    if (name === "" || present.has(name)) continue;
+    if (name === "" || isPresent(name)) continue;
     const user = await ifFound(access.user(name, { signal }));
     if (user?.roles.includes(role) === true) await access.deleteUser(name, { signal, ifEpoch: user.epoch });
     await access.deleteRole(role, { signal });
@@ -58,20 +67,19 @@ export async function removeFormerUsers(
 async function writeUserSecret(
   context: UserContext,
   seen: SeenUser,
-  action: Extract<UserAction, { readonly type: "writeSecret" }>,
+  { token, previous, rotatedAt }: { readonly token: string; readonly previous: string; readonly rotatedAt: number },
 ): Promise<unknown> {
   const { client, cluster, clusterId, authorities, signal } = context;
   const { user, secretObject } = seen;
-  const token = tokenOf(seen, action.token) ?? (await createToken(context, user.name));
   await context.failpoint("before:writeUserSecret");
   const values = {
-    ...connectionData(cluster, user.name, authorities),
-    ...{ token, password: token, [PREVIOUS_TOKEN]: tokenOf(seen, action.previous) ?? "" },
+    ...connectionData(cluster, userName(user), authorities),
+    ...{ token, password: token, [PREVIOUS_TOKEN]: previous },
   };
   const data = Object.fromEntries(
     Object.entries(values).map(([key, value]) => [key, Buffer.from(value).toString("base64")]),
   );
-  const secret = buildUserSecret(user, clusterId, formatTime(action.rotatedAt));
+  const secret = buildUserSecret(user, clusterId, formatTime(rotatedAt));
   if (secretObject === undefined) return client.create<SecretObject>({ ...secret, data }, { signal });
   const metadata = { ...secret.metadata, resourceVersion: secretObject.metadata.resourceVersion };
   return client.patchMerge(RESOURCES.secrets, metadata.namespace, metadata.name, { metadata, data }, { signal });

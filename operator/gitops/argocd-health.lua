@@ -1,5 +1,6 @@
--- Health of ConcordClusters, ConcordBackups, ConcordBackupSchedules and ConcordUsers for Argo CD. In the ConfigMap argocd-cm it
--- is the value of resource.customizations.health.concord.io_ConcordCluster, and the same for the other kinds.
+-- Health of ConcordClusters, ConcordBackups, ConcordBackupSchedules, ConcordUsers and ConcordTenants for Argo CD. In the
+-- ConfigMap argocd-cm it is the value of resource.customizations.health.concord.io_ConcordCluster, and the same
+-- for the other kinds.
 local status = obj.status or {}
 if status.observedGeneration ~= obj.metadata.generation then
   return { status = "Progressing", message = "Waiting for the operator" }

@@ -7,6 +7,7 @@ import type {
 import type { ConcordClusterSpec } from "../api/v1alpha1/cluster.ts";
 import type { ConcordClusterStatus } from "../api/v1alpha1/cluster-status.ts";
 import type { ConcordOperationSpec, ConcordOperationStatus } from "../api/v1alpha1/operation.ts";
+import type { ConcordTenantSpec, ConcordTenantStatus } from "../api/v1alpha1/tenant.ts";
 import type { ConcordUserSpec, ConcordUserStatus } from "../api/v1alpha1/user.ts";
 import { LABEL, MANAGED_BY } from "../resources/labels.ts";
 import { keyOf, type KubernetesObject, objectKey, type ResourceType, RESOURCES } from "../runtime/kubernetes-object.ts";
@@ -22,6 +23,7 @@ export type Operation = ClusterObject<ConcordOperationSpec, ConcordOperationStat
   readonly spec: ConcordOperationSpec;
 };
 export type User = ClusterObject<ConcordUserSpec, ConcordUserStatus> & { readonly spec: ConcordUserSpec };
+export type Tenant = ClusterObject<ConcordTenantSpec, ConcordTenantStatus> & { readonly spec: ConcordTenantSpec };
 export type Schedule = ClusterObject<ConcordBackupScheduleSpec, ConcordBackupScheduleStatus>;
 
 /** Index of all child stores: value of the label `concord.io/cluster-uid`. */
@@ -34,6 +36,12 @@ const indexers = {
   },
 };
 
+const specVersion = ({ metadata }: Tenant): string => [metadata.uid, metadata.generation].join();
+const clusterOfTenant = ({ metadata, spec }: Tenant): string =>
+  objectKey(metadata.namespace ?? "", spec.clusterRef.name);
+const clusterOfUser = ({ metadata, spec: { clusterRef } }: User): string =>
+  objectKey(clusterRef.namespace ?? metadata.namespace ?? "", clusterRef.name);
+
 /** The caches of one namespace, or of all when the operator watches all. */
 export interface CacheSet {
   readonly clusters: Store<Cluster>;
@@ -41,6 +49,7 @@ export interface CacheSet {
   readonly schedules: Store<Schedule>;
   readonly operations: Store<Operation>;
   readonly users: Store<User>;
+  readonly tenants: Store<Tenant>;
   readonly pods: Store<PodObject>;
   readonly statefulSets: Store<StatefulSetObject>;
   readonly volumeClaims: Store<VolumeClaimObject>;
@@ -81,7 +90,7 @@ export class Caches {
           namespace,
           labelSelector,
           optional,
-          mayBeForbidden: type === RESOURCES.concordUsers,
+          mayBeForbidden: type === RESOURCES.concordUsers || type === RESOURCES.concordTenants,
         });
         this.#reflectors.push(reflector as unknown as Reflector<never>);
         return store;
@@ -94,6 +103,7 @@ export class Caches {
         schedules: open<Schedule>(RESOURCES.concordBackupSchedules, undefined, true),
         operations: open<Operation>(RESOURCES.concordOperations, undefined, true),
         users: open<User>(RESOURCES.concordUsers, undefined, true),
+        tenants: open<Tenant>(RESOURCES.concordTenants, undefined, true),
         pods: open<PodObject>(RESOURCES.pods, own),
         statefulSets: open<StatefulSetObject>(RESOURCES.statefulSets, own),
         volumeClaims: open<VolumeClaimObject>(RESOURCES.persistentVolumeClaims, own),
@@ -107,6 +117,10 @@ export class Caches {
 
   get watchesAll(): boolean {
     return this.#all;
+  }
+
+  watches(namespace: string): boolean {
+    return this.#all || this.#sets.has(namespace);
   }
 
   /** @throws TypeError for a namespace that is not watched */
@@ -163,17 +177,38 @@ export class Caches {
     }
   }
 
-  /** Calls `enqueue` with the key of the cluster whose users a change concerns. */
-  onUserChange(enqueue: (key: string) => void): void {
-    for (const { clusters, users } of this.#sets.values()) {
+  /** Calls `enqueue` with the key of the cluster whose users or tenants a change concerns. Its namespace may not be watched. */
+  onAccessChange(enqueue: (key: string) => void): void {
+    for (const { clusters, users, tenants } of this.#sets.values()) {
       clusters.onChange(({ object }) => enqueue(keyOf(object)));
-      users.onChange(({ object }) => enqueue(objectKey(object.metadata.namespace ?? "", object.spec.clusterRef.name)));
+      users.onChange(({ object }) => enqueue(clusterOfUser(object)));
+      tenants.onChange((change) => {
+        // Each pass finds another usage of a busy tenant. If writing it brought the next pass, they would never end.
+        const isStatusOnly = change.type === "modified" && specVersion(change.previous) === specVersion(change.object);
+        if (!isStatusOnly) enqueue(clusterOfTenant(change.object));
+      });
     }
   }
 
-  /** False while their CRD is not installed: an empty cache then does not mean that there are none. */
-  hasListedUsers(namespace: string): boolean {
-    return this.in(namespace).users.resourceVersion !== "";
+  /** The users and tenants that name a cluster. */
+  naming(clusterKey: string): { readonly users: readonly User[]; readonly tenants: readonly Tenant[] } {
+    const sets = [...this.#sets.values()];
+    return {
+      users: sets.flatMap(({ users }) => users.values()).filter((user) => clusterOfUser(user) === clusterKey),
+      tenants: sets
+        .flatMap(({ tenants }) => tenants.values())
+        .filter((tenant) => clusterOfTenant(tenant) === clusterKey),
+    };
+  }
+
+  /**
+   * Without the CRD of a kind, or the right to list it, an empty cache does not mean that there are none.
+   *
+   * @returns a test for the watched namespaces in which that is so now. A list that arrives later does not change it.
+   */
+  unlisted(kind: "users" | "tenants"): (namespace: string) => boolean {
+    const names = [...this.#sets].filter(([, set]) => set[kind].resourceVersion === "").map(([name]) => name);
+    return (namespace) => names.includes(this.#all ? "" : namespace);
   }
 
   start(): void {

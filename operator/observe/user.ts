@@ -6,7 +6,7 @@ import type { UserPermission } from "../api/v1alpha1/user.ts";
 import type { AuthSettings } from "../plan/observed.ts";
 import type { ObservedUser, UserFacts, UserSecretFacts } from "../plan/user.ts";
 import { ANNOTATION, LABEL } from "../resources/labels.ts";
-import { type ClusterName, userRoleName } from "../resources/names.ts";
+import { type ClusterName, userName, userRoleName } from "../resources/names.ts";
 import { connectionData } from "../resources/user-secret.ts";
 import { controllerOf } from "../runtime/kubernetes-object.ts";
 import { secretData } from "./facts.ts";
@@ -34,33 +34,44 @@ export interface SeenUser extends ObservedUser {
   readonly secretObject: SecretObject | undefined;
 }
 
+/** @param prefix - of its tenant; empty without one */
 export async function observeUser(
   open: OpenCluster,
   user: UserFacts,
+  prefix: string,
   secretObject: SecretObject | undefined,
 ): Promise<SeenUser> {
   const { access, signal, clusterId, auth } = open;
+  const name = userName(user);
   const [role, stored, tokens = []] = await Promise.all([
-    ifFound(access.role(userRoleName(user.name), { signal })),
-    ifFound(access.user(user.name, { signal })),
-    ifFound(access.tokens.list(user.name, { signal })),
+    ifFound(access.role(userRoleName(name), { signal })),
+    ifFound(access.user(name, { signal })),
+    ifFound(access.tokens.list(name, { signal })),
   ]);
-  const permissions = user.spec.permissions.map(permissionOf);
+  const permissions = user.spec.permissions.filter((each) => liesInside(each, prefix)).map(permissionOf);
+  const index = user.spec.permissions.findIndex((each) => !liesInside(each, prefix));
   return {
     ...{ user, clusterId, auth, stored, permissions, secretObject },
     isRoleAsSpecified: role?.capabilities.length === 0 && isDeepStrictEqual(role.permissions, permissions),
+    outside: index < 0 ? undefined : { index, prefix },
     tokens: tokens.filter(({ description }) => description === TOKEN_DESCRIPTION).map(({ id }) => id),
     expiring: tokens.filter(({ expiresAt }) => expiresAt !== undefined).map(({ id }) => id),
     secret: secretObject && secretFacts(open, user, secretObject),
   };
 }
 
+const NOT_FOUND = [
+  "CONCORD_USER_NOT_FOUND",
+  "CONCORD_ROLE_NOT_FOUND",
+  "CONCORD_TENANT_NOT_FOUND",
+  "CONCORD_ISSUER_NOT_FOUND",
+];
+
 export async function ifFound<T>(answer: Promise<T>): Promise<T | undefined> {
   try {
     return await answer;
   } catch (error) {
-    if (ConcordError.is(error) && ["CONCORD_USER_NOT_FOUND", "CONCORD_ROLE_NOT_FOUND"].includes(error.code))
-      return undefined;
+    if (ConcordError.is(error) && NOT_FOUND.includes(error.code)) return undefined;
     throw error;
   }
 }
@@ -71,7 +82,7 @@ function secretFacts({ cluster, authorities }: OpenCluster, user: UserFacts, sec
   const { labels = {}, annotations = {} } = secret.metadata;
   const data = secretData(secret);
   const owner = controllerOf(secret);
-  const wanted = { ...connectionData(cluster, user.name, authorities), password: data.get("token") };
+  const wanted = { ...connectionData(cluster, userName(user), authorities), password: data.get("token") };
   return {
     // Tools that back up Kubernetes objects bring them back without their owners.
     isForeign: owner === undefined ? labels[LABEL.user] !== user.name : owner.uid !== user.uid,
@@ -81,6 +92,14 @@ function secretFacts({ cluster, authorities }: OpenCluster, user: UserFacts, sec
     rotatedAt: Date.parse(annotations[ANNOTATION.rotatedAt] ?? "") || 0,
     isCurrent: owner !== undefined && Object.entries(wanted).every(([key, value]) => data.get(key) === value),
   };
+}
+
+function liesInside({ prefix, key = "", range }: UserPermission, outer: string): boolean {
+  if (!(prefix ?? range?.start ?? key).startsWith(outer)) return false;
+  if (range === undefined || outer === "") return true;
+  // An end that is not behind the start can mean "all keys from there on".
+  const end = Buffer.from(range.end);
+  return end.compare(Buffer.from(range.start)) > 0 && end.compare(prefixRange(Buffer.from(outer)).rangeEnd) <= 0;
 }
 
 const VERBS = [

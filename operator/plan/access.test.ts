@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { newCluster, NOW, runningCluster, waitingReport } from "../../test/support/operator-observed.ts";
 import type { ConcordClusterSpec } from "../api/v1alpha1/cluster.ts";
+import { contentHash } from "../resources/hash.ts";
 import { foundingAuth } from "./access.ts";
 import { isDecisive } from "./actions.ts";
 import type { MemberReport, Observed } from "./observed.ts";
@@ -49,6 +50,33 @@ test("auth stays on while older pods may let in everybody", () => {
   const spec = { replicas: 3, access: { mode: "Off" } } as const;
   expect(decision({ ...before, cluster: { ...before.cluster, spec } })?.type).not.toBe("setAuth");
   expect(decision(three(spec, withUsers("on")))?.type).toBe("setAuth");
+});
+
+test("a change of auth that the cluster refuses is reported, and lets a rollout pass until the next try", () => {
+  const refused = (retry: boolean, change: ConcordClusterSpec = {}): Observed => {
+    const { cluster, ...rest } = three(ON, UPGRADED);
+    const refusal = { kind: "", name: "", hash: contentHash(withUsers("on").auth), message: "no room", retry };
+    return {
+      ...rest,
+      cluster: { ...cluster, spec: { ...cluster.spec, ...change } },
+      refusals: [{ ...refusal, reason: "AuthRefused" }],
+    };
+  };
+  const update = { podTemplate: { metadata: { annotations: { edit: "1" } } } };
+  expect(plan(refused(false), NOW).blocked?.message).toContain("no room");
+  expect(plan(refused(false, update), NOW).status.conditions).toContainEqual(
+    expect.objectContaining({ type: "Progressing", reason: "RollingUpdate" }),
+  );
+  expect(decision(refused(true, update))?.type).toBe("setAuth");
+});
+
+test.each([
+  [1, "demo-admin-tls"],
+  [2, "demo-backup-tls"],
+])("at machine version %i the shipper has %s", (machineVersion, name) => {
+  const { cluster, ...rest } = three({ continuousBackup: { destination: { s3: { bucket: "b" } } } }, UPGRADED);
+  const { actions } = plan({ ...rest, cluster: { ...cluster, status: { ...cluster.status, machineVersion } } }, NOW);
+  expect(JSON.stringify(actions)).toContain(`"secretName":"${name}"`);
 });
 
 test("an operation raises the machine version once all members can run it", () => {

@@ -1,9 +1,10 @@
 /** What a ConcordUser needs next. Only the ids of tokens get here. */
 import { DAY_SECONDS } from "../api/v1alpha1/parts.ts";
 import { type ConcordUserSpec, type ConcordUserStatus, ROTATION_SECONDS_DEFAULT } from "../api/v1alpha1/user.ts";
-import { clientUserName, userRoleName, userSecretName } from "../resources/names.ts";
+import { clientUserName, serviceAccountSubject, userName, userRoleName, userSecretName } from "../resources/names.ts";
+import { compact } from "../resources/object.ts";
 import type { AuthSettings, ObjectIdentity } from "./observed.ts";
-import { conditionOf, dateConditions } from "./status/status.ts";
+import { authNotOn, type Outcome, outcome, statusAfter } from "./outcome.ts";
 import { formatTime } from "./time.ts";
 
 export interface UserFacts extends ObjectIdentity {
@@ -17,8 +18,11 @@ export interface ObservedUser {
   readonly auth: AuthSettings;
   /** Its role exists, with the permissions of the spec and no more. */
   readonly isRoleAsSpecified: boolean;
+  /** The first permission that the role does not get, because it reaches beyond the prefix of the tenant. */
+  readonly outside: { readonly index: number; readonly prefix: string } | undefined;
   /** The cluster's user of this name. */
-  readonly stored: { readonly roles: readonly string[]; readonly disabled: boolean } | undefined;
+  readonly stored:
+    { readonly roles: readonly string[]; readonly subjects: readonly string[]; readonly disabled: boolean } | undefined;
   /** Those of its tokens in the cluster that the operator made. */
   readonly tokens: readonly string[];
   /** The operator sets no expiry: a person has rotated these by hand. */
@@ -38,7 +42,8 @@ export interface UserSecretFacts {
 }
 
 export type UserAction =
-  | { readonly type: "putRole" | "putUser" }
+  | { readonly type: "putRole" | "writeSecretWithoutToken" }
+  | { readonly type: "putUser"; readonly subjects: readonly string[] }
   | { readonly type: "restoreToken" | "revokeToken"; readonly id: string }
   /** Without `token` a new one is created first. */
   | {
@@ -48,35 +53,14 @@ export type UserAction =
       readonly rotatedAt: number;
     };
 
-/** Nothing is left to do now. */
-export interface UserOutcome {
-  readonly type: "outcome";
-  /** `stalled`: until a person acts. `unseen`: the cluster could not be asked. */
-  readonly state: "ready" | "waiting" | "stalled" | "unseen";
-  readonly reason: string;
-  readonly message: string;
-  readonly token?: { readonly id: string; readonly rotatesAt: number };
-  /** When there is something to do again. */
-  readonly dueAt?: number;
+export interface UserOutcome extends Outcome {
+  /** Present if the Secret is as it should be. */
+  readonly secret?: { readonly token?: { readonly id: string; readonly rotatesAt: number } };
 }
-
-export const outcome = (state: UserOutcome["state"], reason: string, message: string): UserOutcome => ({
-  type: "outcome",
-  state,
-  reason,
-  message,
-});
-
-export const authNotOn = (cluster: string): UserOutcome =>
-  outcome(
-    "waiting",
-    "AuthNotOn",
-    `ConcordCluster ${cluster} does not check tokens and permissions. Set its spec.access.mode to On`,
-  );
 
 export function planUser(observed: ObservedUser, now: number): UserAction | UserOutcome {
   const { user, stored, secret, auth } = observed;
-  const { name } = user;
+  const name = userName(user);
   const isReserved = ["root", clientUserName(user.spec.clusterRef), auth.certificates.user].includes(name);
   if (isReserved) return outcome("stalled", "NameTaken", `The name ${name} is reserved. Choose another one`);
   if (stored?.roles.includes(userRoleName(name)) === false) {
@@ -85,12 +69,30 @@ export function planUser(observed: ObservedUser, now: number): UserAction | User
   }
   // Before the Secret is looked at: whatever is wrong with that, rights can be taken away.
   if (!observed.isRoleAsSpecified) return { type: "putRole" };
-  if (stored?.roles.length !== 1) return { type: "putUser" };
+  const subjects = (user.spec.serviceAccounts ?? []).map((each) => serviceAccountSubject(user.namespace, each));
+  const kept = subjects.filter((subject) => stored?.subjects.includes(subject) === true);
+  if (stored?.roles.length !== 1 || stored.subjects.some((subject) => !kept.includes(subject)))
+    return { type: "putUser", subjects: kept };
   if (secret?.isForeign === true) {
-    const message = `Secret ${userSecretName(name)} exists and does not belong to this ConcordUser. Delete it, or choose another name`;
+    const message = `Secret ${userSecretName(user.name)} exists and does not belong to this ConcordUser. Delete it, or choose another name`;
     return outcome("stalled", "SecretTaken", message);
   }
-  return planTokens(observed, now);
+  const next = hasToken(user) ? planTokens(observed, now) : planNoToken(observed);
+  // Last of all, as it is refused while another user has one of them.
+  return next.type === "outcome" && kept.length < subjects.length ? { type: "putUser", subjects } : next;
+}
+
+const hasToken = ({ spec }: UserFacts): boolean => spec.token?.enabled !== false;
+export const hasServiceAccounts = ({ spec }: UserFacts): boolean => (spec.serviceAccounts ?? []).length > 0;
+
+/** The Secret still has the address and the authorities, which a pod in another namespace finds nowhere else. */
+function planNoToken(observed: ObservedUser): UserAction | UserOutcome {
+  const { secret, tokens } = observed;
+  const [id] = tokens;
+  if (id !== undefined) return { type: "revokeToken", id };
+  if (secret?.isCurrent !== true || (secret.token ?? secret.previous) !== undefined)
+    return { type: "writeSecretWithoutToken" };
+  return { ...usability(observed), secret: {} };
 }
 
 /**
@@ -118,40 +120,36 @@ function planTokens(observed: ObservedUser, now: number): UserAction | UserOutco
   if (now >= overlapEndsAt || missing !== undefined)
     return { type: "writeSecret", token, previous: undefined, rotatedAt };
   if (isMoved || !secret.isCurrent) return { type: "writeSecret", token, previous, rotatedAt };
-  return { ...usability(observed), token: { id: token, rotatesAt }, dueAt: Math.min(rotatesAt, overlapEndsAt) };
-}
-
-function usability({ user: { name, spec }, stored, auth }: ObservedUser): UserOutcome {
-  if (auth.mode !== "on") return authNotOn(spec.clusterRef.name);
-  if (stored?.disabled === true)
-    return outcome("stalled", "Disabled", `Somebody disabled the user. To undo that, run: concord user enable ${name}`);
-  const remark = auth.certificates.optional ? "" : ". The cluster requires a client certificate too";
-  return outcome("ready", "AsSpecified", `The token is in Secret ${userSecretName(name)}${remark}`);
-}
-
-export function userStatus(
-  { name, generation, status }: UserFacts,
-  result: UserOutcome,
-  now: number,
-): ConcordUserStatus {
-  const { state, reason, message, token } = result;
-  const wasReady =
-    status.observedGeneration === generation && conditionOf(status.conditions, "Ready")?.status === "True";
-  // An election changes nothing about a user.
-  if (state === "unseen" && wasReady) return status;
-  const holds = (isTrue: boolean) => ({ status: isTrue ? "True" : "False", reason, message }) as const;
-  const values = [
-    ["Ready", holds(state === "ready")],
-    ["Stalled", holds(state === "stalled")],
-  ] as const;
   return {
-    ...status,
-    observedGeneration: generation,
-    conditions: dateConditions(values, status.conditions ?? [], generation, now),
-    ...(token && {
-      binding: { name: userSecretName(name) },
-      tokenID: token.id,
-      nextRotationTime: formatTime(token.rotatesAt),
-    }),
+    ...usability(observed),
+    secret: { token: { id: token, rotatesAt } },
+    dueAt: Math.min(rotatesAt, overlapEndsAt),
   };
+}
+
+function usability({ user, stored, auth, outside }: ObservedUser): Outcome {
+  if (auth.mode !== "on") return authNotOn(user.spec.clusterRef.name);
+  if (stored?.disabled === true) {
+    const message = `Somebody disabled the user. To undo that, run: concord user enable ${userName(user)}`;
+    return outcome("stalled", "Disabled", message);
+  }
+  if (outside !== undefined) {
+    const message = `spec.permissions[${outside.index}] is not granted, as it reaches beyond the tenant. Limit it to keys that begin with "${outside.prefix}"`;
+    return outcome("stalled", "OutsideTenant", message);
+  }
+  const remark = auth.certificates.optional ? "" : ". The cluster requires a client certificate too";
+  const content = hasToken(user) ? "token" : "address";
+  return outcome("ready", "AsSpecified", `The ${content} is in Secret ${userSecretName(user.name)}${remark}`);
+}
+
+export function userStatus(user: UserFacts, result: UserOutcome, now: number): ConcordUserStatus {
+  const status = statusAfter(user, result, now);
+  if (result.secret === undefined) return status;
+  const { token } = result.secret;
+  return compact({
+    ...status,
+    binding: { name: userSecretName(user.name) },
+    tokenID: token?.id,
+    nextRotationTime: token && formatTime(token.rotatesAt),
+  }) as ConcordUserStatus;
 }

@@ -74,6 +74,39 @@ export const userSecretName = (user: string): string => `${user}-concord`;
 /** The role of a ConcordUser. That a user has it is what makes the user the operator's, also after a restore. */
 export const userRoleName = (user: string): string => `concorduser:${user}`;
 
+/** A role without rights or users. That it exists is what makes a tenant the operator's. */
+export const tenantMarkName = (tenant: string): string => `concordtenant:${tenant}`;
+
+/** What the cluster calls a ConcordUser. No part can contain a slash, so no two objects get the same name. */
+export const userName = ({
+  name,
+  namespace,
+  spec: { tenant },
+}: {
+  readonly name: string;
+  readonly namespace: string;
+  readonly spec: { readonly tenant?: string };
+}): string => (tenant === undefined ? name : `${tenant}/${namespace}/${name}`);
+
+/** The reverse of `userName`. A user without a tenant is in the namespace of its cluster. */
+export function originOfUser(username: string): {
+  readonly name: string;
+  readonly namespace: string | undefined;
+  readonly tenant: string | undefined;
+} {
+  const [name = "", namespace, tenant] = username.split("/").reverse();
+  return { name, namespace, tenant };
+}
+
+/** The API server, among the issuers of a cluster. */
+export const ISSUER_NAME = "kubernetes";
+export const serviceAccountSubject = (namespace: string, name: string): string =>
+  `${ISSUER_NAME}:system:serviceaccount:${namespace}:${name}`;
+
+export const serviceHost = (cluster: ClusterName): string => `${clientServiceName(cluster)}.${cluster.namespace}.svc`;
+/** Where clients connect, and so the audience of their ServiceAccounts' tokens. */
+export const serviceUrl = (cluster: ClusterName): string => `https://${serviceHost(cluster)}:${CLIENT_PORT}`;
+
 /** DNS name of a member, the same for life; the peers Service publishes it even while the pod is not ready. */
 export const memberHost = (cluster: ClusterName, member: string): string =>
   `${podName(member)}.${peersServiceName(cluster)}.${cluster.namespace}.svc`;

@@ -1,7 +1,7 @@
 import { API_VERSION } from "../api/v1alpha1/cluster.ts";
 import { USER_KIND } from "../api/v1alpha1/user.ts";
 import { ANNOTATION, LABEL, MANAGED_BY } from "./labels.ts";
-import { CLIENT_PORT, clientServiceName, type ClusterName, userSecretName } from "./names.ts";
+import { CLIENT_PORT, type ClusterName, serviceHost, serviceUrl, userSecretName } from "./names.ts";
 import type { KubernetesObject } from "./object.ts";
 
 /** The Secret of a ConcordUser without its data. */
@@ -28,7 +28,7 @@ export function buildUserSecret(
 
 /** What that Secret holds besides tokens, under the names of the Service Binding specification. */
 export function connectionData(cluster: ClusterName, username: string, authorities: string): Record<string, string> {
-  const host = `${clientServiceName(cluster)}.${cluster.namespace}.svc`;
+  const host = serviceHost(cluster);
   const port = String(CLIENT_PORT);
-  return { type: "concord", endpoints: `https://${host}:${port}`, host, port, username, "ca.crt": authorities };
+  return { type: "concord", endpoints: serviceUrl(cluster), host, port, username, "ca.crt": authorities };
 }

@@ -71,6 +71,7 @@ export const RESOURCES = {
   concordBackupSchedules: resource("concord.io", "v1alpha1", "concordbackupschedules", "ConcordBackupSchedule"),
   concordOperations: resource("concord.io", "v1alpha1", "concordoperations", "ConcordOperation"),
   concordUsers: resource("concord.io", "v1alpha1", "concordusers", "ConcordUser"),
+  concordTenants: resource("concord.io", "v1alpha1", "concordtenants", "ConcordTenant"),
   jobs: resource("batch", "v1", "jobs", "Job"),
   nodes: resource("", "v1", "nodes", "Node"),
   pods: resource("", "v1", "pods", "Pod"),

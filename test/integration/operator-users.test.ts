@@ -190,7 +190,7 @@ test.for([404, 403])(
   async (status, { onTestFinished }) => {
     const fake = await FakeCluster.open();
     onTestFinished(() => fake.close());
-    fake.server.faults = ({ path }) => (path.includes("concordusers") ? { type: "answer", status } : undefined);
+    fake.server.faults = ({ path }) => (/concord(users|tenants)/.test(path) ? { type: "answer", status } : undefined);
     const { storage } = fake.server;
     const apply = storage.apply.bind(storage);
     storage.apply = (address, object, ...rest) => {

@@ -207,8 +207,8 @@ export const ROOMS: readonly Room[] = [
   {
     folder: "operator/plan/",
     what:
-      "One file decides for each kind of object: `plan.ts` for clusters, `operation.ts`, `user.ts`, `backup.ts` and " +
-      "`backup-schedule.ts`. `invariants.ts` has the limits, and four folders the parts.",
+      "One file decides for each kind of object: `plan.ts` for clusters, `operation.ts`, `user.ts`, `tenant.ts`, " +
+      "`backup.ts` and `backup-schedule.ts`. `invariants.ts` has the limits, and four folders the parts.",
     pure: true,
     imports: ["operator/api/", "operator/resources/", "node/contract/saved-backup.ts", "node/text/cut-text.ts"],
     packages: [],
@@ -230,6 +230,7 @@ export const ROOMS: readonly Room[] = [
       "node/certificates/",
       "node/text/",
       "node/package.ts",
+      "node/security/jwt-keys.ts",
       "node/observability/otlp-endpoint.ts",
       "node/observability/span-sender.ts",
     ],

@@ -56,6 +56,7 @@
     - concord.io
   resources:
     - concordusers
+    - concordtenants
   verbs:
     - list
     - watch
@@ -63,6 +64,7 @@
     - concord.io
   resources:
     - concordusers/status
+    - concordtenants/status
   verbs:
     - patch
 - apiGroups:
@@ -193,6 +195,7 @@
     - concordbackupschedules
     - concordoperations
     - concordusers
+    - concordtenants
     - concordclusters/scale
   verbs:
     - get
@@ -208,6 +211,7 @@
     - concordbackupschedules
     - concordoperations
     - concordusers
+    - concordtenants
     - concordclusters/scale
   verbs:
     - create

@@ -2492,7 +2492,20 @@ spec:
                       minLength: 1
                       maxLength: 253
                       pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
-                      description: ConcordCluster in the same namespace.
+                      description: Name of the ConcordCluster.
+                    namespace:
+                      type: string
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+                      description: Its namespace, if that is another one. This needs `tenant`.
+                tenant:
+                  type: string
+                  minLength: 1
+                  maxLength: 253
+                  pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                  description: >-
+                    ConcordTenant of the cluster that lists this namespace. The user is then called
+                    `<tenant>/<namespace>/<name>`, and its permissions must lie inside the tenant's prefix.
                 permissions:
                   type: array
                   items:
@@ -2549,9 +2562,27 @@ spec:
                   maxItems: 100
                   x-kubernetes-list-type: atomic
                   description: The keys that the user may use. Permissions add up.
+                serviceAccounts:
+                  type: array
+                  items:
+                    type: string
+                    minLength: 1
+                    maxLength: 253
+                    pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                    description: ServiceAccount in this namespace.
+                  maxItems: 32
+                  x-kubernetes-list-type: set
+                  description: >-
+                    Their tokens for the audience `https://<cluster>.<its namespace>.svc:2379` prove this user. A
+                    ServiceAccount can belong to one user of a cluster.
                 token:
                   type: object
                   properties:
+                    enabled:
+                      type: boolean
+                      description: >-
+                        False: the Secret has no token, and the one that it had is revoked at once. For users with
+                        `serviceAccounts`. Default true.
                     rotationPeriodSeconds:
                       type: integer
                       minimum: 60
@@ -2564,13 +2595,17 @@ spec:
                       description: >-
                         How long the previous token stays valid. Applications must read the Secret again within this
                         time. Default: one day, or the period if that is shorter.
-                  description: Rotation of the token in the Secret `<name>-concord`.
+                  description: The token in the Secret `<name>-concord`, and its rotation.
                   x-kubernetes-validations:
                     - rule: self.?overlapSeconds.orValue(0) <= self.?rotationPeriodSeconds.orValue(7776000)
                       message: overlapSeconds must be at most rotationPeriodSeconds (90 days if not given)
               x-kubernetes-validations:
                 - rule: self.clusterRef == oldSelf.clusterRef
                   message: 'clusterRef cannot be changed: create another user'
+                - rule: self.?tenant.orValue('') == oldSelf.?tenant.orValue('')
+                  message: 'tenant cannot be changed: create another user'
+                - rule: self.?token.?enabled.orValue(true) || has(self.serviceAccounts)
+                  message: a user without a token needs serviceAccounts
             status:
               type: object
               properties:
@@ -2656,10 +2691,202 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
+        - name: Tenant
+          type: string
+          jsonPath: .spec.tenant
+          priority: 1
         - name: Rotation
           type: string
           jsonPath: .status.nextRotationTime
           priority: 1
+        - name: Message
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Ready")].message
+          priority: 1
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  {{- if .Values.crds.keep }}
+  annotations:
+    helm.sh/resource-policy: keep
+  {{- end }}
+  name: concordtenants.concord.io
+spec:
+  group: concord.io
+  names:
+    kind: ConcordTenant
+    listKind: ConcordTenantList
+    plural: concordtenants
+    singular: concordtenant
+    shortNames:
+      - ctenant
+  scope: Namespaced
+  versions:
+    - name: v1alpha1
+      served: true
+      storage: true
+      schema:
+        openAPIV3Schema:
+          type: object
+          description: 'A team''s share of a Concord cluster: a prefix, its limits, and the namespaces that may use it.'
+          required:
+            - spec
+          properties:
+            apiVersion:
+              type: string
+            kind:
+              type: string
+            metadata:
+              type: object
+            spec:
+              type: object
+              required:
+                - clusterRef
+                - prefix
+              properties:
+                clusterRef:
+                  type: object
+                  required:
+                    - name
+                  properties:
+                    name:
+                      type: string
+                      minLength: 1
+                      maxLength: 253
+                      pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                      description: ConcordCluster in the same namespace.
+                prefix:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                  description: >-
+                    All keys of the tenant begin with this, such as `shop/`. It must not overlap with that of another
+                    tenant.
+                limits:
+                  type: object
+                  properties:
+                    keys:
+                      type: integer
+                      minimum: 1
+                      maximum: 1000000000
+                      description: Number of keys.
+                    bytes:
+                      x-kubernetes-int-or-string: true
+                      description: Size of all keys and their present values, such as 100Mi.
+                      x-kubernetes-validations:
+                        - rule: string(self).matches('^([1-9][0-9]{0,14}|[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi))$')
+                          message: expected a whole number of bytes, or of Ki, Mi, Gi, k, M or G, such as 100Mi
+                    requestsPerSecond:
+                      type: integer
+                      minimum: 1
+                      maximum: 1000000000
+                      description: Requests of all its users together, at each member.
+                  description: What is left out is not limited. A tenant that is full can still read and delete.
+                namespaces:
+                  type: array
+                  items:
+                    type: string
+                    maxLength: 63
+                    pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+                    description: Name of a namespace.
+                  maxItems: 1000
+                  x-kubernetes-list-type: set
+                  description: >-
+                    Other namespaces that may have ConcordUsers of this tenant. Taking one off the list removes its
+                    users from the cluster.
+              x-kubernetes-validations:
+                - rule: self.clusterRef == oldSelf.clusterRef
+                  message: 'clusterRef cannot be changed: create another tenant'
+                - rule: self.prefix == oldSelf.prefix
+                  message: 'prefix cannot be changed: create another tenant'
+            status:
+              type: object
+              properties:
+                observedGeneration:
+                  type: integer
+                conditions:
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - type
+                      - status
+                      - lastTransitionTime
+                      - reason
+                      - message
+                    properties:
+                      type:
+                        type: string
+                        maxLength: 316
+                      status:
+                        type: string
+                        enum:
+                          - 'True'
+                          - 'False'
+                          - Unknown
+                        description: Whether the condition holds.
+                      observedGeneration:
+                        type: integer
+                        minimum: 0
+                      lastTransitionTime:
+                        type: string
+                        format: date-time
+                      reason:
+                        type: string
+                        minLength: 1
+                        maxLength: 1024
+                      message:
+                        type: string
+                        maxLength: 32768
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - type
+                usage:
+                  type: object
+                  required:
+                    - keys
+                    - bytes
+                  properties:
+                    keys:
+                      type: integer
+                    bytes:
+                      type: integer
+                  description: What counts towards the limits. It is read every 30 seconds.
+              default:
+                observedGeneration: -1
+          x-kubernetes-validations:
+            - rule: size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+              message: >-
+                the name must begin with a letter or digit, consist of lower-case letters, digits and "-", and be at
+                most 63 characters long
+      subresources:
+        status: {}
+      additionalPrinterColumns:
+        - name: Cluster
+          type: string
+          jsonPath: .spec.clusterRef.name
+        - name: Prefix
+          type: string
+          jsonPath: .spec.prefix
+        - name: Ready
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Ready")].status
+        - name: Reason
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Ready")].reason
+        - name: Keys
+          type: integer
+          jsonPath: .status.usage.keys
+        - name: Bytes
+          type: integer
+          jsonPath: .status.usage.bytes
+        - name: Full
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Full")].status
+        - name: Age
+          type: date
+          jsonPath: .metadata.creationTimestamp
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message

@@ -98,6 +98,27 @@ metadata:
               }
             ]
           }
+        },
+        {
+          "apiVersion": "concord.io/v1alpha1",
+          "kind": "ConcordTenant",
+          "metadata": {
+            "name": "shop"
+          },
+          "spec": {
+            "clusterRef": {
+              "name": "demo"
+            },
+            "prefix": "shop/",
+            "limits": {
+              "keys": 100000,
+              "bytes": "100Mi",
+              "requestsPerSecond": 2000
+            },
+            "namespaces": [
+              "shop"
+            ]
+          }
         }
       ]
     capabilities: Deep Insights
@@ -170,6 +191,11 @@ spec:
         version: v1alpha1
         displayName: Concord User
         description: A user of a Concord cluster, with its permissions and a Secret for its application.
+      - name: concordtenants.concord.io
+        kind: ConcordTenant
+        version: v1alpha1
+        displayName: Concord Tenant
+        description: 'A team''s share of a Concord cluster: a prefix, its limits, and the namespaces that may use it.'
   installModes:
     - type: OwnNamespace
       supported: true
@@ -241,6 +267,7 @@ spec:
                 - concord.io
               resources:
                 - concordusers
+                - concordtenants
               verbs:
                 - list
                 - watch
@@ -248,6 +275,7 @@ spec:
                 - concord.io
               resources:
                 - concordusers/status
+                - concordtenants/status
               verbs:
                 - patch
             - apiGroups:

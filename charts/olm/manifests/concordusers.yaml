@@ -46,7 +46,20 @@ spec:
                       minLength: 1
                       maxLength: 253
                       pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
-                      description: ConcordCluster in the same namespace.
+                      description: Name of the ConcordCluster.
+                    namespace:
+                      type: string
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+                      description: Its namespace, if that is another one. This needs `tenant`.
+                tenant:
+                  type: string
+                  minLength: 1
+                  maxLength: 253
+                  pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                  description: >-
+                    ConcordTenant of the cluster that lists this namespace. The user is then called
+                    `<tenant>/<namespace>/<name>`, and its permissions must lie inside the tenant's prefix.
                 permissions:
                   type: array
                   items:
@@ -103,9 +116,27 @@ spec:
                   maxItems: 100
                   x-kubernetes-list-type: atomic
                   description: The keys that the user may use. Permissions add up.
+                serviceAccounts:
+                  type: array
+                  items:
+                    type: string
+                    minLength: 1
+                    maxLength: 253
+                    pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                    description: ServiceAccount in this namespace.
+                  maxItems: 32
+                  x-kubernetes-list-type: set
+                  description: >-
+                    Their tokens for the audience `https://<cluster>.<its namespace>.svc:2379` prove this user. A
+                    ServiceAccount can belong to one user of a cluster.
                 token:
                   type: object
                   properties:
+                    enabled:
+                      type: boolean
+                      description: >-
+                        False: the Secret has no token, and the one that it had is revoked at once. For users with
+                        `serviceAccounts`. Default true.
                     rotationPeriodSeconds:
                       type: integer
                       minimum: 60
@@ -118,13 +149,17 @@ spec:
                       description: >-
                         How long the previous token stays valid. Applications must read the Secret again within this
                         time. Default: one day, or the period if that is shorter.
-                  description: Rotation of the token in the Secret `<name>-concord`.
+                  description: The token in the Secret `<name>-concord`, and its rotation.
                   x-kubernetes-validations:
                     - rule: self.?overlapSeconds.orValue(0) <= self.?rotationPeriodSeconds.orValue(7776000)
                       message: overlapSeconds must be at most rotationPeriodSeconds (90 days if not given)
               x-kubernetes-validations:
                 - rule: self.clusterRef == oldSelf.clusterRef
                   message: 'clusterRef cannot be changed: create another user'
+                - rule: self.?tenant.orValue('') == oldSelf.?tenant.orValue('')
+                  message: 'tenant cannot be changed: create another user'
+                - rule: self.?token.?enabled.orValue(true) || has(self.serviceAccounts)
+                  message: a user without a token needs serviceAccounts
             status:
               type: object
               properties:
@@ -210,6 +245,10 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
+        - name: Tenant
+          type: string
+          jsonPath: .spec.tenant
+          priority: 1
         - name: Rotation
           type: string
           jsonPath: .status.nextRotationTime

@@ -21,6 +21,13 @@ import {
   OPERATION_NAME_LENGTH_MAX,
   OPERATION_PLURAL,
 } from "./operation.ts";
+import {
+  ConcordTenantSpec,
+  ConcordTenantStatus,
+  TENANT_KIND,
+  TENANT_NAME_LENGTH_MAX,
+  TENANT_PLURAL,
+} from "./tenant.ts";
 import { ConcordUserSpec, ConcordUserStatus, USER_KIND, USER_NAME_LENGTH_MAX, USER_PLURAL } from "./user.ts";
 
 type Json = Record<string, unknown>;
@@ -46,7 +53,7 @@ interface Kind {
 
 /** The CustomResourceDefinitions, made from the schemas. */
 export function buildCrds(): readonly Json[] {
-  return [CLUSTER, BACKUP, SCHEDULE, OPERATION, USER].map(buildCrd);
+  return [CLUSTER, BACKUP, SCHEDULE, OPERATION, USER, TENANT].map(buildCrd);
 }
 
 function buildCrd(kind: Kind): Json {
@@ -194,10 +201,32 @@ const USER: Kind = {
     column("Reason", "string", '.status.conditions[?(@.type=="Ready")].reason'),
     column("Secret", "string", ".status.binding.name"),
     column("Age", "date", ".metadata.creationTimestamp"),
+    column("Tenant", "string", ".spec.tenant", 1),
     column("Rotation", "string", ".status.nextRotationTime", 1),
     column("Message", "string", '.status.conditions[?(@.type=="Ready")].message', 1),
   ],
   nameLengthMax: USER_NAME_LENGTH_MAX,
+};
+
+const TENANT: Kind = {
+  kind: TENANT_KIND,
+  plural: TENANT_PLURAL,
+  shortNames: ["ctenant"],
+  description: "A team's share of a Concord cluster: a prefix, its limits, and the namespaces that may use it.",
+  spec: ConcordTenantSpec,
+  status: ConcordTenantStatus,
+  columns: [
+    column("Cluster", "string", ".spec.clusterRef.name"),
+    column("Prefix", "string", ".spec.prefix"),
+    column("Ready", "string", '.status.conditions[?(@.type=="Ready")].status'),
+    column("Reason", "string", '.status.conditions[?(@.type=="Ready")].reason'),
+    column("Keys", "integer", ".status.usage.keys"),
+    column("Bytes", "integer", ".status.usage.bytes"),
+    column("Full", "string", '.status.conditions[?(@.type=="Full")].status'),
+    column("Age", "date", ".metadata.creationTimestamp"),
+    column("Message", "string", '.status.conditions[?(@.type=="Ready")].message', 1),
+  ],
+  nameLengthMax: TENANT_NAME_LENGTH_MAX,
 };
 
 function rootSchema({ description, spec, status, specDefault, nameLengthMax, nameBegins, rules = [] }: Kind): Json {

@@ -12,6 +12,7 @@ const NAMES: Examples = {
   taken: ["demo", "2026-12-17", "my.secret", "a"],
   refused: ["", "Demo", "my_secret", "-a", "a-", "a b", "ns/name"],
 };
+const NAMESPACES: Examples = { taken: ["shop", "team-1", "1"], refused: ["", "Shop", "a.b", "-a", "a/b", "*"] };
 const SCHEDULES: Examples = {
   taken: ["0 2 * * *", "*/15 * * * MON-FRI", "0  2 * * * ", "@daily", "@hourly", "0 2 L * ?"],
   refused: ["", "0 2 * *", "0 0 2 * * *", "@every 1h", "@dialy", "TZ=Europe/Berlin 0 2 * * *", "daily"],
@@ -52,7 +53,11 @@ const FORMS: Readonly<Record<string, Examples>> = {
       "10.0.0.0/8",
     ],
   },
-  "tls.client.copies[].namespace": { taken: ["shop", "team-1", "1"], refused: ["", "Shop", "a.b", "-a", "a/b", "*"] },
+  namespace: NAMESPACES,
+  "namespaces[]": NAMESPACES,
+  tenant: NAMES,
+  "serviceAccounts[]": NAMES,
+  "limits.bytes": { taken: ["1048576", "100Mi", "2G"], refused: ["", "0", "-1", "1MB", "1.5Gi", "100m"] },
   schedule: SCHEDULES,
   "maintenanceWindows[].schedule": SCHEDULES,
   "s3.bucket": {

@@ -47,6 +47,8 @@ export const cronSchedule = (description: string) =>
 
 export const objectName = (description: string) =>
   Type.String({ minLength: 1, maxLength: 253, pattern: "^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$", description });
+export const namespaceName = (description: string) =>
+  Type.String({ maxLength: 63, pattern: "^[a-z0-9]([a-z0-9-]*[a-z0-9])?$", description });
 export const reference = (description: string) => Type.Object({ name: objectName(description) });
 
 export const conditionList = Type.Optional(

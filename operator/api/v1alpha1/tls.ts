@@ -1,5 +1,5 @@
 import { Type, type Static } from "typebox";
-import { choice, DAY_SECONDS, objectName, reference, written } from "./parts.ts";
+import { choice, DAY_SECONDS, namespaceName, objectName, reference, written } from "./parts.ts";
 
 /** Also with a star for its first part, and addresses of both kinds. */
 const HOST_NAME = String.raw`^(\*\.)?[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?(\.[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?)*$|^[0-9A-Fa-f]*:[0-9A-Fa-f:]*:[0-9A-Fa-f:.]*$`;
@@ -68,11 +68,7 @@ export const TlsPeerSpec = Type.Object(side, {
 });
 
 const ClientCopy = Type.Object({
-  namespace: Type.String({
-    maxLength: 63,
-    pattern: "^[a-z0-9]([a-z0-9-]*[a-z0-9])?$",
-    description: "Namespace of the application.",
-  }),
+  namespace: namespaceName("Namespace of the application."),
   secretName: Type.Optional(objectName("Name of the Secret in that namespace. Default `<cluster>-client-tls`.")),
 });
 

@@ -1,5 +1,5 @@
 import { Type, type Static } from "typebox";
-import { choice, conditionList, DAY_SECONDS, reference, time } from "./parts.ts";
+import { choice, conditionList, DAY_SECONDS, namespaceName, objectName, reference, time } from "./parts.ts";
 
 /** ConcordUser, `concord.io/v1alpha1`: the permissions of one application, and a Secret with which it connects. */
 export const USER_KIND = "ConcordUser";
@@ -49,15 +49,37 @@ const seconds = (minimum: number, description: string) =>
 
 export const ConcordUserSpec = Type.Object(
   {
-    clusterRef: reference("ConcordCluster in the same namespace."),
+    clusterRef: Type.Object({
+      name: objectName("Name of the ConcordCluster."),
+      namespace: Type.Optional(namespaceName("Its namespace, if that is another one. This needs `tenant`.")),
+    }),
+    tenant: Type.Optional(
+      objectName(
+        "ConcordTenant of the cluster that lists this namespace. The user is then called `<tenant>/<namespace>/<name>`, and its permissions must lie inside the tenant's prefix.",
+      ),
+    ),
     permissions: Type.Array(UserPermission, {
       maxItems: 100,
       "x-kubernetes-list-type": "atomic",
       description: "The keys that the user may use. Permissions add up.",
     }),
+    serviceAccounts: Type.Optional(
+      Type.Array(objectName("ServiceAccount in this namespace."), {
+        maxItems: 32,
+        "x-kubernetes-list-type": "set",
+        description:
+          "Their tokens for the audience `https://<cluster>.<its namespace>.svc:2379` prove this user. A ServiceAccount can belong to one user of a cluster.",
+      }),
+    ),
     token: Type.Optional(
       Type.Object(
         {
+          enabled: Type.Optional(
+            Type.Boolean({
+              description:
+                "False: the Secret has no token, and the one that it had is revoked at once. For users with `serviceAccounts`. Default true.",
+            }),
+          ),
           rotationPeriodSeconds: seconds(60, "Age at which the token is replaced. Default 90 days."),
           overlapSeconds: seconds(
             0,
@@ -65,7 +87,7 @@ export const ConcordUserSpec = Type.Object(
           ),
         },
         {
-          description: "Rotation of the token in the Secret `<name>-concord`.",
+          description: "The token in the Secret `<name>-concord`, and its rotation.",
           "x-kubernetes-validations": [
             {
               rule: `self.?overlapSeconds.orValue(0) <= self.?rotationPeriodSeconds.orValue(${ROTATION_SECONDS_DEFAULT})`,
@@ -79,6 +101,14 @@ export const ConcordUserSpec = Type.Object(
   {
     "x-kubernetes-validations": [
       { rule: "self.clusterRef == oldSelf.clusterRef", message: "clusterRef cannot be changed: create another user" },
+      {
+        rule: "self.?tenant.orValue('') == oldSelf.?tenant.orValue('')",
+        message: "tenant cannot be changed: create another user",
+      },
+      {
+        rule: "self.?token.?enabled.orValue(true) || has(self.serviceAccounts)",
+        message: "a user without a token needs serviceAccounts",
+      },
     ],
   },
 );

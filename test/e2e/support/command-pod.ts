@@ -1,5 +1,23 @@
 import { apply, get, kubectl, until } from "./kubectl.ts";
 
+interface Connection {
+  readonly env: Readonly<Record<string, string>>;
+  /** Mounted at /tls. */
+  readonly volume: object;
+  readonly readableKey: string;
+}
+
+const withCertificate = (cluster: string): Connection => ({
+  env: {
+    CONCORD_ENDPOINTS: `https://${cluster}:2379`,
+    CONCORD_CACERT: "/tls/ca.crt",
+    CONCORD_CERT: "/tls/tls.crt",
+    CONCORD_KEY: "/tls/tls.key",
+  },
+  volume: { secret: { secretName: `${cluster}-client-tls` } },
+  readableKey: "any",
+});
+
 /** A pod that runs `concord` against one cluster, as an application's pod would. */
 export class CommandPod {
   readonly #namespace: string;
@@ -10,9 +28,14 @@ export class CommandPod {
     this.#name = name;
   }
 
-  static async start(namespace: string, cluster: string, image: string): Promise<CommandPod> {
+  /** @param connection - by default with the client certificate of a cluster in the same namespace */
+  static async start(
+    namespace: string,
+    cluster: string,
+    image: string,
+    connection = withCertificate(cluster),
+  ): Promise<CommandPod> {
     const name = `concord-${cluster}`;
-    const variable = (key: string, value: string) => ({ name: key, value });
     await apply({
       apiVersion: "v1",
       kind: "Pod",
@@ -26,17 +49,12 @@ export class CommandPod {
             image,
             imagePullPolicy: "IfNotPresent",
             command: ["sleep", "7200"],
-            env: [
-              variable("CONCORD_ENDPOINTS", `https://${cluster}:2379`),
-              variable("CONCORD_CACERT", "/tls/ca.crt"),
-              variable("CONCORD_CERT", "/tls/tls.crt"),
-              variable("CONCORD_KEY", "/tls/tls.key"),
-            ],
+            env: Object.entries(connection.env).map(([key, value]) => ({ name: key, value })),
             volumeMounts: [{ name: "tls", mountPath: "/tls" }],
             securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } },
           },
         ],
-        volumes: [{ name: "tls", secret: { secretName: `${cluster}-client-tls` } }],
+        volumes: [{ name: "tls", ...connection.volume }],
       },
     });
     await until(
@@ -46,7 +64,7 @@ export class CommandPod {
     );
     const pod = new CommandPod(namespace, name);
     // That a cluster is ready reaches the network of a node a moment later.
-    await until(`the Service of ${cluster} to answer`, 30_000, () => pod.run("get", "any", "--count"));
+    await until(`the Service of ${cluster} to answer`, 30_000, () => pod.run("get", connection.readableKey, "--count"));
     return pod;
   }
 

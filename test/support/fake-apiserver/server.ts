@@ -29,6 +29,9 @@ export type Fault =
 
 export type FaultPlan = (request: SeenRequest) => Fault | undefined;
 
+/** Kubernetes lets every ServiceAccount read these. */
+const ISSUER_DISCOVERY = ["/.well-known/openid-configuration", "/openid/v1/jwks"];
+
 interface Watcher {
   readonly response: http.ServerResponse;
   readonly matches: (event: StorageEvent) => boolean;
@@ -176,7 +179,7 @@ export class FakeApiServer {
 
   #authorize({ method = "GET", headers }: http.IncomingMessage, url: URL, watch: boolean): void {
     const role = this.roles.get(headers.authorization?.replace("Bearer ", "") ?? "");
-    if (role === undefined) return;
+    if (role === undefined || ISSUER_DISCOVERY.includes(url.pathname)) return;
     const { address, subresource } = parsePath(url.pathname);
     const creates =
       headers["content-type"] === "application/apply-patch+yaml" &&

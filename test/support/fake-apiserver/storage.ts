@@ -275,6 +275,7 @@ function hasStatus(resource: string): boolean {
   return [
     "concord.io/concordclusters",
     "concord.io/concordusers",
+    "concord.io/concordtenants",
     "apps/statefulsets",
     "/pods",
     "/persistentvolumeclaims",

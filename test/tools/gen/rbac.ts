@@ -32,8 +32,8 @@ export const CLUSTER_RULES: readonly PolicyRule[] = [
   rule("concord.io", ["concordbackups/status", "concordbackupschedules/status"], ["patch"]),
   rule("concord.io", ["concordoperations"], ["list", "watch", "delete"]),
   rule("concord.io", ["concordoperations/status"], ["patch"]),
-  rule("concord.io", ["concordusers"], ["list", "watch"]),
-  rule("concord.io", ["concordusers/status"], ["patch"]),
+  rule("concord.io", ["concordusers", "concordtenants"], ["list", "watch"]),
+  rule("concord.io", ["concordusers/status", "concordtenants/status"], ["patch"]),
   rule("batch", ["jobs"], ["get", "create", "delete"]),
   // Owner references with blockOwnerDeletion need this where the admission plugin for them is on.
   rule("concord.io", ["concordclusters/finalizers", "concordbackups/finalizers"], ["update"]),

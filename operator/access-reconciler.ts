@@ -1,0 +1,291 @@
+import { isDeepStrictEqual } from "node:util";
+import { ConcordError } from "../node/client/index.ts";
+import { API_VERSION } from "./api/v1alpha1/cluster.ts";
+import { TENANT_KIND } from "./api/v1alpha1/tenant.ts";
+import { USER_KIND } from "./api/v1alpha1/user.ts";
+import type { ExecutorParts } from "./execute/context.ts";
+import { copyIssuer } from "./execute/issuer.ts";
+import { executeForTenant, removeTenant } from "./execute/tenant.ts";
+import { executeForUser, removeFormerUsers } from "./execute/user.ts";
+import { type AccessObjects, accessObjects } from "./observe/access-objects.ts";
+import { clusterFacts, secretData } from "./observe/facts.ts";
+import type { ServiceAccountIssuer } from "./observe/service-account-issuer.ts";
+import { observeTenants } from "./observe/tenants.ts";
+import { observeUser, type OpenCluster } from "./observe/user.ts";
+import { ACCESS_VERSION } from "./plan/access.ts";
+import type { ClusterFacts } from "./plan/observed.ts";
+import { authNotOn, type Outcome, outcome, type OutcomeStatus } from "./plan/outcome.ts";
+import { isPaused } from "./plan/plan.ts";
+import {
+  exclusion,
+  formerTenants,
+  type ObservedTenants,
+  planTenant,
+  type TenantFacts,
+  type TenantOutcome,
+  tenantStatus,
+} from "./plan/tenant.ts";
+import { hasServiceAccounts, planUser, type UserFacts, type UserOutcome, userStatus } from "./plan/user.ts";
+import { clientSecretName, originOfUser, podName, userName, userSecretName } from "./resources/names.ts";
+import { isAlreadyExists, isConflict, isNamespaceTerminating, isNotFound, isRefused } from "./runtime/api-error.ts";
+import type { ReconcileResult } from "./runtime/controller.ts";
+import type { EventRecorder } from "./runtime/events.ts";
+import { type KubernetesObject, objectKey, splitKey } from "./runtime/kubernetes-object.ts";
+
+export interface AccessReconcilerParts extends Pick<
+  ExecutorParts,
+  "client" | "caches" | "secrets" | "doors" | "failpoint"
+> {
+  readonly events: EventRecorder;
+  readonly issuer: ServiceAccountIssuer;
+}
+
+/** Secrets, the keys of the API server, and what a cluster stores are not watched. */
+const RESTING_MS = 30_000;
+const LOOK_AGAIN_MS = 2_000;
+/** More than any repair needs. */
+const ACTIONS_MAX = 16;
+
+const CONTESTED = outcome(
+  "unseen",
+  "Retrying",
+  "Somebody else has made a change at the same time. The operator tries again",
+);
+const TENANTS_UNLISTED = outcome(
+  "waiting",
+  "TenantsUnavailable",
+  "The operator cannot list ConcordTenants. Install the CRDs and the role of its release",
+);
+const TENANT_NOT_READY = outcome(
+  "waiting",
+  "TenantNotReady",
+  "The ConcordTenant is not ready. Its conditions tell the owner of the cluster why",
+);
+const SERVICE_ACCOUNT_TAKEN = outcome(
+  "stalled",
+  "ServiceAccountTaken",
+  "Another user of the cluster has one of these ServiceAccounts. Remove it from spec.serviceAccounts here or there",
+);
+
+/**
+ * One pass for all ConcordTenants and ConcordUsers of one cluster. It removes the tenants and users whose objects are gone,
+ * whenever it finds them. So neither kind needs a finalizer, and what a restore brings back goes again.
+ */
+export class AccessReconciler {
+  readonly #parts: AccessReconcilerParts;
+
+  constructor(parts: AccessReconcilerParts) {
+    this.#parts = parts;
+  }
+
+  /** @param key - of the cluster */
+  async reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult> {
+    const { namespace, name } = splitKey(key);
+    const { caches } = this.#parts;
+    const objects = accessObjects(caches, key);
+    if (!caches.watches(namespace)) {
+      const message = `The operator does not watch the namespace ${namespace}. One operator has to watch both that and this one`;
+      for (const user of objects.users) await this.#reportUser(user, outcome("stalled", "NotWatched", message), signal);
+      return {};
+    }
+    const object = caches.in(namespace).clusters.get(key);
+    const cluster = object && clusterFacts(object);
+    if (cluster === undefined || cluster.deleting) {
+      const message = `There is no ConcordCluster ${name} in the namespace ${namespace}. Create it, or this object for another one`;
+      const results = await this.#reportAll(objects, outcome("waiting", "NoCluster", message), signal);
+      return results.includes(CONTESTED) ? nextPass(results) : {};
+    }
+    const isUnused = objects.users.length === 0 && (objects.tenants ?? []).length === 0;
+    // An older CRD has no room for the version. Only the members know then whether there are users to remove.
+    if (isUnused && (cluster.status.machineVersion ?? ACCESS_VERSION) < ACCESS_VERSION) return {};
+    const open = await this.#open(cluster, signal).catch(outcomeOfFailure);
+    return nextPass(
+      "access" in open ? await this.#settleAll(open, objects) : await this.#reportAll(objects, open, signal),
+    );
+  }
+
+  async #open(cluster: ClusterFacts, signal: AbortSignal): Promise<OpenCluster | Outcome> {
+    const { caches, doors, secrets } = this.#parts;
+    const { name, namespace, status } = cluster;
+    if (isPaused(cluster))
+      return outcome("unseen", "Paused", `The operator changes nothing while ConcordCluster ${name} is paused`);
+    const unavailable = outcome(
+      "unseen",
+      "WaitingForCluster",
+      `ConcordCluster ${name} is not available: see its conditions`,
+    );
+    const pod = caches.in(namespace).pods.get(objectKey(namespace, podName(status.leader ?? "")));
+    const admin = pod && (await doors.open(cluster, pod, signal));
+    const trust = admin && (await secrets.get(namespace, clientSecretName(cluster), signal));
+    const authorities = trust && secretData(trust).get("ca.crt");
+    if (admin === undefined || authorities === undefined) return unavailable;
+    const { state, clusterId, machineVersion, auth } = await admin.status({ signal });
+    if (state !== "running" || clusterId !== status.clusterID) return unavailable;
+    // The first user would raise the machine version. That cannot be undone, so it is left to the owner of the cluster.
+    if (auth === undefined || machineVersion < ACCESS_VERSION) return authNotOn(name);
+    return { cluster, clusterId, auth, authorities, access: admin.access, signal };
+  }
+
+  /** Access is taken away first, so that nothing that fails later can delay it. */
+  async #settleAll(open: OpenCluster, objects: AccessObjects): Promise<(Outcome | undefined)[]> {
+    const { users, tenants } = objects;
+    const staying = users.filter((user) => [undefined, TENANTS_UNLISTED].includes(obstacleOf(user, objects)));
+    const results = [await this.#removeUsers(open, staying, objects).catch(outcomeOfFailure)];
+    const seen = await removeTenants(open, tenants).catch(outcomeOfFailure);
+    if ("type" in seen) results.push(seen);
+    const ofTenants = new Map<string, TenantOutcome>();
+    for (const tenant of tenants ?? []) {
+      const result = "type" in seen ? seen : await settleTenant(open, tenant, seen).catch(outcomeOfFailure);
+      ofTenants.set(tenant.name, result);
+      results.push(await this.#reportTenant(tenant, result, open.signal));
+    }
+    const ofIssuer = await copyIssuer(open, this.#parts.issuer, staying.some(hasServiceAccounts)).catch(
+      outcomeOfFailure,
+    );
+    for (const user of users) {
+      const result =
+        obstacleOf(user, objects) ?? (await this.#settleUser(open, user, ofTenants).catch(outcomeOfFailure));
+      const needsIssuer = result.state === "ready" && hasServiceAccounts(user);
+      results.push(await this.#reportUser(user, needsIssuer ? { ...result, ...ofIssuer } : result, open.signal));
+    }
+    return results;
+  }
+
+  async #removeUsers(
+    open: OpenCluster,
+    staying: readonly UserFacts[],
+    { mayBeHidden }: AccessObjects,
+  ): Promise<undefined> {
+    const names = new Set(staying.map(userName));
+    for (const removed of await removeFormerUsers(open, (name) => names.has(name) || mayBeHidden(name))) {
+      const { name, namespace = open.cluster.namespace } = originOfUser(removed);
+      this.#parts.secrets.forget(namespace, userSecretName(name));
+    }
+  }
+
+  async #settleUser(
+    open: OpenCluster,
+    user: UserFacts,
+    ofTenants: ReadonlyMap<string, TenantOutcome>,
+  ): Promise<UserOutcome> {
+    const { secrets, client, failpoint } = this.#parts;
+    const tenant = ofTenants.get(user.spec.tenant ?? "");
+    const prefix = user.spec.tenant === undefined ? "" : tenant?.stored?.prefix;
+    if (prefix === undefined) return tenant?.state === "unseen" ? tenant : TENANT_NOT_READY;
+    const place = [user.namespace, userSecretName(user.name), open.signal] as const;
+    // A remembered Secret may show that all is well. Actions need the present one: they revoke what it does not hold.
+    const glance = planUser(await observeUser(open, user, prefix, await secrets.get(...place, RESTING_MS)), Date.now());
+    if (glance.type === "outcome" && glance.state !== "stalled") return glance;
+    for (let count = 0; count < ACTIONS_MAX; count += 1) {
+      const seen = await observeUser(open, user, prefix, await secrets.read(...place));
+      const next = planUser(seen, Date.now());
+      if (next.type === "outcome") return next;
+      await executeForUser({ ...open, client, failpoint }, seen, next);
+    }
+    return CONTESTED;
+  }
+
+  /** @param why - the cluster cannot be worked on */
+  async #reportAll(objects: AccessObjects, why: Outcome, signal: AbortSignal): Promise<Outcome[]> {
+    const results = [why];
+    for (const tenant of objects.tenants ?? []) results.push(await this.#reportTenant(tenant, why, signal));
+    for (const user of objects.users)
+      results.push(await this.#reportUser(user, obstacleOf(user, objects) ?? why, signal));
+    return results;
+  }
+
+  #reportTenant(tenant: TenantFacts, result: TenantOutcome, signal: AbortSignal): Promise<Outcome> {
+    return this.#report(TENANT_KIND, tenant, tenantStatus(tenant, result, Date.now()), result, signal);
+  }
+
+  async #reportUser(user: UserFacts, result: UserOutcome, signal: AbortSignal): Promise<Outcome> {
+    const reported = await this.#report(USER_KIND, user, userStatus(user, result, Date.now()), result, signal);
+    const id = result.secret?.token?.id;
+    if (reported === result && id !== undefined && id !== user.status.tokenID) {
+      const note = `Secret ${userSecretName(user.name)} has the token with the id ${id}`;
+      this.#parts.events.record(objectOf(USER_KIND, user), {
+        type: "Normal",
+        reason: "TokenIssued",
+        action: "Reconcile",
+        note,
+      });
+    }
+    return reported;
+  }
+
+  /** @returns the result, or CONTESTED if the object has changed since it was seen */
+  async #report(
+    kind: string,
+    facts: UserFacts | TenantFacts,
+    status: OutcomeStatus,
+    result: Outcome,
+    signal: AbortSignal,
+  ): Promise<Outcome> {
+    if (isDeepStrictEqual(status, facts.status)) return result;
+    const { client, events } = this.#parts;
+    const object = objectOf(kind, facts);
+    try {
+      await client.apply({ ...object, status }, { subresource: "status", signal });
+    } catch (error) {
+      if (isConflict(error) || isNotFound(error)) return CONTESTED;
+      throw error;
+    }
+    const { state, reason, message } = result;
+    if (state === "stalled") events.record(object, { type: "Warning", reason, action: "Reconcile", note: message });
+    return result;
+  }
+}
+
+const objectOf = (
+  kind: string,
+  { name, namespace, uid, resourceVersion }: UserFacts | TenantFacts,
+): KubernetesObject => ({
+  apiVersion: API_VERSION,
+  kind,
+  metadata: { name, namespace, uid, resourceVersion },
+});
+
+/** While tenants cannot be listed, their users neither get nor lose anything. */
+const obstacleOf = (user: UserFacts, { tenants }: AccessObjects): Outcome | undefined =>
+  tenants === undefined && user.spec.tenant !== undefined ? TENANTS_UNLISTED : exclusion(user, tenants ?? []);
+
+/** @returns what the cluster has afterwards */
+async function removeTenants(open: OpenCluster, wanted: AccessObjects["tenants"]): Promise<ObservedTenants> {
+  const seen = await observeTenants(open);
+  const former = wanted === undefined ? [] : formerTenants(wanted, seen);
+  for (const name of former) await removeTenant(open, name);
+  return former.length === 0 ? seen : observeTenants(open);
+}
+
+/** @param before - may show that all is well. Actions need a new look: an earlier tenant of this pass may have taken the prefix. */
+async function settleTenant(open: OpenCluster, tenant: TenantFacts, before: ObservedTenants): Promise<TenantOutcome> {
+  const glance = planTenant(tenant, before);
+  if (glance.type === "outcome") return glance;
+  for (let count = 0; count < ACTIONS_MAX; count += 1) {
+    const next = planTenant(tenant, await observeTenants(open));
+    if (next.type === "outcome") return next;
+    await executeForTenant(open, tenant, next);
+  }
+  return CONTESTED;
+}
+
+function nextPass(results: readonly (Outcome | undefined)[]): ReconcileResult {
+  const waits = results.map((result) =>
+    result?.state === "unseen" ? LOOK_AGAIN_MS : (result?.dueAt ?? Infinity) - Date.now(),
+  );
+  return { requeueAfterMs: Math.max(1, Math.min(RESTING_MS, ...waits)) };
+}
+
+/** What goes wrong with one object must not hold up the others. */
+function outcomeOfFailure(error: unknown): Outcome {
+  if ([isConflict, isAlreadyExists, isNotFound, isNamespaceTerminating].some((test) => test(error))) return CONTESTED;
+  if (isRefused(error))
+    return outcome("stalled", "SecretRefused", `The API server refuses the Secret: ${error.message}`);
+  if (!ConcordError.is(error)) throw error;
+  if (error.code === "CONCORD_CONDITION_FAILED") return CONTESTED;
+  if (error.code === "CONCORD_SUBJECT_TAKEN") return SERVICE_ACCOUNT_TAKEN;
+  // Without the message, which may differ each time: every new status brings another pass.
+  return error.retryable || error.outcome === "unknown"
+    ? outcome("unseen", "WaitingForCluster", `The cluster is not available (${error.code}): see its conditions`)
+    : outcome("stalled", "Refused", `The cluster refuses the change: ${error.message}`);
+}

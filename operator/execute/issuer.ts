@@ -1,0 +1,47 @@
+import { isDeepStrictEqual } from "node:util";
+import { keysToStore } from "../../node/security/jwt-keys.ts";
+import type { ServiceAccountIssuer, SigningKeys } from "../observe/service-account-issuer.ts";
+import { ifFound, type OpenCluster } from "../observe/user.ts";
+import { type Outcome, outcome } from "../plan/outcome.ts";
+import { ISSUER_NAME, serviceUrl } from "../resources/names.ts";
+import { isForbidden, isNotFound } from "../runtime/api-error.ts";
+
+/**
+ * Makes the cluster trust the keys that the API server has now. If they cannot be read, it keeps those that it has.
+ *
+ * @param isNeeded - by a ConcordUser. A copy that none needs any more stays fresh too: other users may have come to rely on it.
+ * @returns why the copy is not up to date
+ */
+export async function copyIssuer(
+  { access, cluster, signal }: OpenCluster,
+  source: ServiceAccountIssuer,
+  isNeeded: boolean,
+): Promise<Outcome | undefined> {
+  const audiences = [serviceUrl(cluster)];
+  const stored = await ifFound(access.issuer(ISSUER_NAME, { signal }));
+  if (!isNeeded && !isDeepStrictEqual(stored?.audiences, audiences)) return undefined;
+  let signing: SigningKeys;
+  try {
+    signing = await source.get(signal);
+  } catch (error) {
+    return unreadable(error);
+  }
+  // In the form in which members store it, so that the two can be compared.
+  const wanted = { url: signing.url, audiences, keys: keysToStore(signing.keys) };
+  if (!isDeepStrictEqual(stored, { ...wanted, name: ISSUER_NAME, epoch: stored?.epoch }))
+    await access.putIssuer(ISSUER_NAME, wanted, { signal, ifEpoch: stored?.epoch ?? 0 });
+  return undefined;
+}
+
+function unreadable(error: unknown): Outcome {
+  const because = (state: Outcome["state"], why: string): Outcome =>
+    outcome(state, "IssuerUnavailable", `The keys that sign the tokens of ServiceAccounts cannot be read. ${why}`);
+  if (isForbidden(error))
+    return because("stalled", "Give the operator the ClusterRole system:service-account-issuer-discovery");
+  if (isNotFound(error))
+    return because(
+      "stalled",
+      "The API server publishes them only if its --service-account-issuer is an https URL. Change that, or use the token in the Secret",
+    );
+  return because("unseen", "The operator tries again. To see why, run: kubectl get --raw /openid/v1/jwks");
+}

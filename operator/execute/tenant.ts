@@ -1,0 +1,26 @@
+import { ifFound, type OpenCluster } from "../observe/user.ts";
+import type { TenantAction, TenantFacts } from "../plan/tenant.ts";
+import { tenantMarkName } from "../resources/names.ts";
+
+export function executeForTenant(
+  { access, signal }: OpenCluster,
+  { name, spec }: TenantFacts,
+  action: TenantAction,
+): Promise<unknown> {
+  switch (action.type) {
+    case "markTenant":
+      return access.putRole(tenantMarkName(name), { permissions: [] }, { signal });
+    case "putTenant":
+      return access.putTenant(
+        name,
+        { prefix: spec.prefix, limits: action.limits },
+        { signal, ifEpoch: action.ifEpoch },
+      );
+  }
+}
+
+/** Its users go with it, and its keys stay. The mark goes last, so that the next pass finds what a crash has left. */
+export async function removeTenant({ access, signal }: OpenCluster, name: string): Promise<void> {
+  await ifFound(access.deleteTenant(name, { signal }));
+  await access.deleteRole(tenantMarkName(name), { signal });
+}

@@ -1,0 +1,36 @@
+import { listsNamespace, type TenantFacts } from "../plan/tenant.ts";
+import type { UserFacts } from "../plan/user.ts";
+import { originOfUser } from "../resources/names.ts";
+import { splitKey } from "../runtime/kubernetes-object.ts";
+import type { Caches } from "./caches.ts";
+import { identityOf } from "./facts.ts";
+
+/** The ConcordUsers and ConcordTenants that name one cluster, at one moment. */
+export interface AccessObjects {
+  /** Of all namespaces, admitted or not. */
+  readonly users: readonly UserFacts[];
+  /** Undefined: they cannot be listed. */
+  readonly tenants: readonly TenantFacts[] | undefined;
+  /** Whether a user of the cluster may belong to an object that cannot be listed. */
+  readonly mayBeHidden: (username: string) => boolean;
+}
+
+/** @param key - of a cluster */
+export function accessObjects(caches: Caches, key: string): AccessObjects {
+  const { namespace } = splitKey(key);
+  const found = caches.naming(key);
+  const users = found.users
+    .map((each) => ({ ...identityOf(each), spec: each.spec, status: each.status ?? {} }))
+    .filter(({ deleting }) => !deleting);
+  const listed = found.tenants
+    .map((each) => ({ ...identityOf(each), spec: each.spec, status: each.status ?? {} }))
+    .filter(({ deleting }) => !deleting);
+  const tenants = caches.unlisted("tenants")(namespace) ? undefined : listed;
+  const areUsersUnlisted = caches.unlisted("users");
+  const mayBeHidden = (username: string): boolean => {
+    const { tenant, namespace: home = namespace } = originOfUser(username);
+    const isListed = (each: TenantFacts): boolean => each.name === tenant && listsNamespace(each, home);
+    return areUsersUnlisted(home) && (tenant === undefined || (tenants?.some(isListed) ?? true));
+  };
+  return { users, tenants, mayBeHidden };
+}

@@ -1,0 +1,118 @@
+/** What a ConcordTenant needs next, and whom it lets in. */
+import type { ConditionValue } from "../api/v1alpha1/conditions.ts";
+import { bytesOf, type ConcordTenantSpec, type ConcordTenantStatus } from "../api/v1alpha1/tenant.ts";
+import { tenantMarkName } from "../resources/names.ts";
+import type { AuthSettings, ObjectIdentity } from "./observed.ts";
+import { authNotOn, type Outcome, outcome, statusAfter } from "./outcome.ts";
+import type { UserFacts } from "./user.ts";
+
+export interface TenantFacts extends ObjectIdentity {
+  readonly spec: ConcordTenantSpec;
+  readonly status: ConcordTenantStatus;
+}
+
+const LIMITS = ["keys", "bytes", "requestsPerSecond"] as const;
+/** 0: no limit. */
+type Limits = Readonly<Record<(typeof LIMITS)[number], number>>;
+
+interface StoredTenant {
+  readonly name: string;
+  readonly prefix: string;
+  readonly limits: Limits;
+  readonly usage: { readonly keys: number; readonly bytes: number };
+  readonly epoch: number;
+}
+
+/** What a cluster has. */
+export interface ObservedTenants {
+  readonly auth: AuthSettings;
+  readonly tenants: readonly StoredTenant[];
+  readonly roles: readonly string[];
+}
+
+export type TenantAction =
+  { readonly type: "markTenant" } | { readonly type: "putTenant"; readonly limits: Limits; readonly ifEpoch: number };
+
+export interface TenantOutcome extends Outcome {
+  /** Present if the cluster has the tenant as specified. */
+  readonly stored?: StoredTenant;
+}
+
+export function planTenant(
+  { name, spec }: TenantFacts,
+  { auth, tenants, roles }: ObservedTenants,
+): TenantAction | TenantOutcome {
+  const stored = tenants.find((each) => each.name === name);
+  const isMarked = roles.includes(tenantMarkName(name));
+  if (stored === undefined ? name === "root" || roles.includes(name) : !isMarked) {
+    const message = `The cluster has a ${stored === undefined ? "role" : "tenant"} ${name} that does not belong to this object. Choose another name`;
+    return outcome("stalled", "NameTaken", message);
+  }
+  const rival = tenants.find(
+    (each) => each !== stored && (each.prefix.startsWith(spec.prefix) || spec.prefix.startsWith(each.prefix)),
+  );
+  if (rival !== undefined) {
+    const message = `The prefix overlaps with "${rival.prefix}" of the tenant ${rival.name}. Create this object again with another prefix, or delete that tenant`;
+    return outcome("stalled", "PrefixTaken", message);
+  }
+  if (!isMarked) return { type: "markTenant" };
+  const { keys = 0, bytes = 0, requestsPerSecond = 0 } = spec.limits ?? {};
+  const limits = { keys, bytes: bytesOf(bytes), requestsPerSecond };
+  if (stored?.prefix !== spec.prefix || LIMITS.some((limit) => stored.limits[limit] !== limits[limit]))
+    return { type: "putTenant", limits, ifEpoch: stored?.epoch ?? 0 };
+  const ready = outcome("ready", "AsSpecified", `The tenant has the keys that begin with "${spec.prefix}"`);
+  return { ...(auth.mode === "on" ? ready : authNotOn(spec.clusterRef.name)), stored };
+}
+
+/** Names of the operator's tenants whose object is gone. One with another prefix is another object. */
+export function formerTenants(wanted: readonly TenantFacts[], { tenants, roles }: ObservedTenants): string[] {
+  const mark = tenantMarkName("");
+  const marked = roles.filter((role) => role.startsWith(mark)).map((role) => role.slice(mark.length));
+  return marked.filter((name) => {
+    const prefix = wanted.find((each) => each.name === name)?.spec.prefix;
+    return prefix === undefined || tenants.some((each) => each.name === name && each.prefix !== prefix);
+  });
+}
+
+export const listsNamespace = ({ namespace, spec }: TenantFacts, other: string): boolean =>
+  other === namespace || spec.namespaces?.includes(other) === true;
+
+/**
+ * Why a ConcordUser gets nothing from its cluster; undefined if it may have a user. Everybody can create one in a namespace of
+ * their own, so the answer does not tell which clusters and tenants exist.
+ *
+ * @param tenants - those of its cluster
+ */
+export function exclusion({ namespace, spec }: UserFacts, tenants: readonly TenantFacts[]): Outcome | undefined {
+  const { name: cluster, namespace: home = namespace } = spec.clusterRef;
+  if (spec.tenant === undefined) {
+    const message =
+      "A cluster in another namespace can only be used through a tenant. Create this object again with spec.tenant";
+    return home === namespace ? undefined : outcome("stalled", "NotAdmitted", message);
+  }
+  if (tenants.some((tenant) => tenant.name === spec.tenant && listsNamespace(tenant, namespace))) return undefined;
+  const message = `ConcordCluster ${home}/${cluster} has no ConcordTenant ${spec.tenant} with ${namespace} in spec.namespaces. Ask its owner for that`;
+  return outcome("waiting", "NotAdmitted", message);
+}
+
+export function tenantStatus(tenant: TenantFacts, result: TenantOutcome, now: number): ConcordTenantStatus {
+  return {
+    ...statusAfter(tenant, result, now, [["Full", fullness(result)]]),
+    ...(result.stored && { usage: { keys: result.stored.usage.keys, bytes: result.stored.usage.bytes } }),
+  };
+}
+
+/** Writes are refused before the last byte is used, so the condition cannot wait for that. */
+const FULL_FROM = 0.95;
+
+function fullness({ stored, reason, message }: TenantOutcome): ConditionValue {
+  if (stored === undefined) return { status: "Unknown", reason, message };
+  const { usage, limits } = stored;
+  const full = (["keys", "bytes"] as const).find((each) => limits[each] > 0 && usage[each] >= FULL_FROM * limits[each]);
+  if (full === undefined) return { status: "False", reason: "WithinLimits", message: "" };
+  return {
+    status: "True",
+    reason: full === "keys" ? "KeyLimit" : "ByteLimit",
+    message: `The tenant uses ${usage[full]} of ${limits[full]} ${full}, and writes beyond that are refused. Delete keys, or raise spec.limits.${full}`,
+  };
+}
