@@ -156,7 +156,7 @@ spec:
               x-kubernetes-validations:
                 - rule: self.clusterRef == oldSelf.clusterRef
                   message: 'clusterRef cannot be changed: create another user'
-                - rule: self.?tenant.orValue('') == oldSelf.?tenant.orValue('')
+                - rule: has(self.tenant) == has(oldSelf.tenant) && (!has(self.tenant) || self.tenant == oldSelf.tenant)
                   message: 'tenant cannot be changed: create another user'
                 - rule: self.?token.?enabled.orValue(true) || has(self.serviceAccounts)
                   message: a user without a token needs serviceAccounts

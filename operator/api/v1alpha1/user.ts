@@ -102,7 +102,7 @@ export const ConcordUserSpec = Type.Object(
     "x-kubernetes-validations": [
       { rule: "self.clusterRef == oldSelf.clusterRef", message: "clusterRef cannot be changed: create another user" },
       {
-        rule: "self.?tenant.orValue('') == oldSelf.?tenant.orValue('')",
+        rule: "has(self.tenant) == has(oldSelf.tenant) && (!has(self.tenant) || self.tenant == oldSelf.tenant)",
         message: "tenant cannot be changed: create another user",
       },
       {
