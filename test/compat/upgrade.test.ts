@@ -12,17 +12,22 @@ import { freePort } from "../support/free-port.ts";
 import { checkOut, ROOT } from "./released/checkout.ts";
 import { ReleasedProgram, type Result, stopped, until } from "./released/program.ts";
 import { Release } from "./released/release.ts";
+import { type Put, Writers } from "./writers.ts";
 
 // Today's program in one cluster with the real 0.1.0, which runs machine version 1 only.
 
 const TIMEOUT_MS = 600_000;
+const PATIENT = { timeoutMs: 60_000 };
+const TRANSPORTS = ["session", "rest"] as const;
 const directory = mkdtempSync(join(tmpdir(), "concord-upgrade-"));
 const today = new ReleasedProgram(ROOT);
 const hosts: Host[] = [];
 let old: ReleasedProgram;
+let oldClient: { readonly connect: typeof connect };
 
-beforeAll(() => {
+beforeAll(async () => {
   old = new ReleasedProgram(checkOut(new Release("0.1.0"), join(directory, "release")));
+  oldClient = (await import(join(old.checkout, "node/client/connect.ts"))) as typeof oldClient;
 }, TIMEOUT_MS);
 afterEach(() => Promise.all(hosts.splice(0).map((host) => host.stop("SIGKILL"))));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -61,11 +66,23 @@ class Host {
 
   async raiseVersion(): Promise<void> {
     const admin = new AdminClient(this.url);
-    await admin.raiseVersion({ timeoutMs: 60_000 }).finally(() => admin.close());
+    await admin.raiseVersion(PATIENT).finally(() => admin.close());
   }
 
   concord(...argv: string[]): Promise<Result> {
     return today.concord(argv, { url: this.url });
+  }
+
+  /** @returns what the command has printed */
+  async succeeds(line: string): Promise<string> {
+    const { status, out, err } = await this.concord(...line.split(" "));
+    expect(status, err).toBe(0);
+    return out.trim();
+  }
+
+  async wouldDeny(): Promise<number> {
+    const metrics = await (await fetch(`${this.url}/metrics`)).text();
+    return sum([...metrics.matchAll(/^concord_auth_would_deny_total\S* (\d+)/gm)].map((match) => Number(match[1])));
   }
 
   /** Everything but the lock and who held it last. */
@@ -75,6 +92,7 @@ class Host {
   }
 }
 
+const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);
 const newHost = async (name: string): Promise<Host> => new Host(name, await freePort(), await freePort());
 const listOf = (...all: Host[]): string =>
   `--initial-cluster=${all.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()}`;
@@ -99,59 +117,128 @@ async function expectNoWayBack(host: Host): Promise<void> {
   expect(host.contents()).toEqual(before);
 }
 
-test(
-  "no write fails or is lost in an upgrade, a rollback, another upgrade and the raise",
-  { timeout: TIMEOUT_MS },
-  async () => {
-    const all = await found(old, old, old);
-    const [a, b, c] = all;
-    await using store = await connect({ endpoints: all.map(({ url }) => url) });
-    const written: string[] = [];
-    const failures: unknown[] = [];
-    const end = new AbortController();
-    const load = (async (): Promise<void> => {
-      for (let count = 0; !end.signal.aborted; count += 1) {
-        const key = `load/${count}`;
-        await store.put(key, key, { timeoutMs: 60_000 }).then(
-          () => written.push(key),
-          (error: unknown) => failures.push(error),
-        );
-      }
-    })();
-    const install = async (program: ReleasedProgram, on: readonly Host[]): Promise<void> => {
-      for (const host of on) {
-        await host.run(program);
-        const wanted = written.length + 20;
-        await until(() => Promise.resolve(written.length >= wanted));
-      }
-    };
-    try {
-      await install(today, all);
-      // So much log that each member writes a checkpoint, which the old release must read.
-      for (let count = 0; count < 40; count += 1)
-        await store.put("large", randomBytes(1_000_000), { timeoutMs: 60_000 });
-      await install(old, all);
-      await install(today, [a, b]);
-      for (const leader of [b, c]) {
-        expect(await a.concord("members", "transfer-leadership", leader.name)).toMatchObject({ status: 0 });
-        await expect(a.raiseVersion()).rejects.toThrow('Member "c" runs an older release');
-      }
-      await install(today, [c]);
-      expect(await a.version()).toBe(1);
-      await c.raiseVersion();
-      for (const host of all) {
-        await until(async () => (await host.version()) === 2);
-        await expectNoWayBack(host);
-        await install(today, [host]);
-      }
-    } finally {
-      end.abort();
-      await load;
+/** Applications that write until they are disposed of: one for each transport and each member to begin with. */
+async function applications(writers: Writers, open: typeof connect, token?: string): Promise<AsyncDisposableStack> {
+  await using stack = new AsyncDisposableStack();
+  const urls = hosts.map(({ url }) => url);
+  const puts: Put[] = [];
+  for (const transport of TRANSPORTS) {
+    for (const first of urls) {
+      const endpoints = [first, ...urls.filter((url) => url !== first)];
+      const credentials = token === undefined ? {} : { credentials: { token } };
+      const store = stack.use(await open({ endpoints, transport, ...credentials, ...PATIENT }));
+      puts.push((key, value) => store.put(key, value));
     }
-    expect(failures).toEqual([]);
-    for (const key of written) expect((await store.get(key))?.text()).toBe(key);
-  },
-);
+  }
+  stack.use(writers.start(puts));
+  return stack.move();
+}
+
+async function install(program: ReleasedProgram, on: readonly Host[], writers: Writers): Promise<void> {
+  for (const host of on) {
+    await host.run(program);
+    await writers.progress();
+  }
+}
+
+async function upgradeWithRollback(all: readonly [Host, Host, Host], writers: Writers): Promise<void> {
+  const [a, b, c] = all;
+  await install(today, all, writers);
+  // So much log that each member writes a checkpoint, which the old release must read.
+  await using store = await connect({ endpoints: all.map(({ url }) => url), ...PATIENT });
+  for (let count = 0; count < 40; count += 1) await store.put("large", randomBytes(1_000_000));
+  await writers.endPhase("upgrade");
+
+  await install(old, all, writers);
+  await writers.endPhase("rollback");
+
+  await install(today, [a, b], writers);
+  for (const leader of [b, c]) {
+    await a.succeeds(`members transfer-leadership ${leader.name}`);
+    await expect(a.raiseVersion()).rejects.toThrow('Member "c" runs an older release');
+  }
+  await install(today, [c], writers);
+  expect(await a.version()).toBe(1);
+  await writers.endPhase("second upgrade");
+
+  await c.raiseVersion();
+  for (const host of all) {
+    await until(async () => (await host.version()) === 2);
+    await expectNoWayBack(host);
+    await install(today, [host], writers);
+  }
+  await writers.endPhase("raise, rollback refused");
+}
+
+/** @returns the token of the applications */
+async function createUsers(host: Host): Promise<string> {
+  await host.succeeds("user add root --no-password --roles root");
+  await host.succeeds("token create root");
+  await host.succeeds("role add load");
+  await host.succeeds(`role grant-permission load read,write ${Writers.PREFIX} --prefix`);
+  await host.succeeds("user add app --no-password --roles load");
+  return host.succeeds("token create app");
+}
+
+/** Acknowledged writes that this member lacks, and those that it has applied more than once. */
+async function damageAt({ url }: Host, token: string, writers: Writers): Promise<{ lost: number; repeated: number }> {
+  await using store = await connect({ endpoints: [url], credentials: { token }, ...PATIENT });
+  const lost = new Set(writers.acknowledged);
+  let repeated = 0;
+  for (const row of await store.list({ prefix: Writers.PREFIX })) {
+    if (row.text() === row.key) lost.delete(row.text());
+    if (row.version > 1) repeated += 1;
+  }
+  return { lost: lost.size, repeated };
+}
+
+/** A client of the old release cannot send a token, so it must at least learn why it is refused. */
+async function expectOldClientsRefused({ url }: Host): Promise<void> {
+  const put = async (transport: (typeof TRANSPORTS)[number]): Promise<void> => {
+    await using store = await oldClient.connect({ endpoints: [url], transport });
+    await store.put("anonymous", "");
+  };
+  await expect(put("session")).rejects.toMatchObject({ code: "CONCORD_UNAUTHENTICATED" });
+  await expect(put("rest")).rejects.toThrow("401");
+}
+
+test("no write fails or is lost on the way from the old release to auth", { timeout: TIMEOUT_MS }, async () => {
+  const all = await found(old, old, old);
+  const [a] = all;
+  const wouldDeny = async (): Promise<number> => sum(await Promise.all(all.map((host) => host.wouldDeny())));
+  const writers = new Writers();
+  await using anonymous = await applications(writers, oldClient.connect);
+  await writers.endPhase("old release");
+  await upgradeWithRollback(all, writers);
+
+  // The steps of docs/enabling-auth.md.
+  const token = await createUsers(a);
+  await writers.endPhase("users created");
+  await a.succeeds("auth observe");
+  await until(async () => (await wouldDeny()) > 0);
+  expect((await a.concord("auth", "enable")).err).toContain("add --yes to go on");
+  await using withToken = await applications(writers, connect, token);
+  await anonymous.disposeAsync();
+  const observed = await wouldDeny();
+  await writers.endPhase("auth observed");
+  expect(await wouldDeny()).toBe(observed);
+
+  await a.succeeds("auth enable --yes");
+  await expectOldClientsRefused(a);
+  await install(today, all, writers);
+  await withToken.disposeAsync();
+  await writers.endPhase("auth on, members restarted");
+
+  const damage = await Promise.all(all.map((host) => damageAt(host, token, writers)));
+  const [lost, repeated] = [sum(damage.map((each) => each.lost)), sum(damage.map((each) => each.repeated))];
+  const { acknowledged, failures, phases } = writers;
+  console.table(phases);
+  console.log(
+    `${acknowledged.length} writes acknowledged, ${failures.length} failed, ${lost} lost, ${repeated} applied twice; ` +
+      `${observed} requests without credentials observed`,
+  );
+  expect({ failures, lost, repeated }).toEqual({ failures: [], lost: 0, repeated: 0 });
+});
 
 test("a founding with members of both releases begins at version 1", { timeout: TIMEOUT_MS }, async () => {
   for (const all of [await found(today, old, today), await found(old, today, today)])

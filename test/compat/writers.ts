@@ -1,0 +1,63 @@
+import { until } from "./released/program.ts";
+
+/** Rejects if the application would see the write fail. */
+export type Put = (key: string, value: string) => Promise<unknown>;
+
+/** Applications that each put one new key after the other, and note what they were told. */
+export class Writers {
+  static readonly PREFIX = "load/";
+  /** The value of each is the key itself. */
+  readonly acknowledged: string[] = [];
+  readonly failures: unknown[] = [];
+  /** What each phase has added. */
+  readonly phases: { phase: string; acknowledged: number; failed: number; slowestMs: number }[] = [];
+  readonly #running = new Set<{ count: number }>();
+  #current = { acknowledged: 0, failed: 0, slowestMs: 0 };
+  #nextKey = 0;
+
+  /** Starts a writer for each. Disposing of the result stops them once their last writes are answered. */
+  start(puts: readonly Put[]): AsyncDisposable {
+    const end = new AbortController();
+    const ended = Promise.all(puts.map((put) => this.#write(put, end.signal)));
+    return {
+      [Symbol.asyncDispose]: async () => {
+        end.abort();
+        await ended;
+      },
+    };
+  }
+
+  /** Waits for twenty more answers to every writer, so that none sits out a state of the cluster. */
+  async progress(): Promise<void> {
+    const goals = [...this.#running].map((writer) => ({ writer, goal: writer.count + 20 }));
+    await until(() => Promise.resolve(goals.every(({ writer, goal }) => writer.count >= goal)));
+  }
+
+  async endPhase(phase: string): Promise<void> {
+    await this.progress();
+    this.phases.push({ phase, ...this.#current });
+    this.#current = { acknowledged: 0, failed: 0, slowestMs: 0 };
+  }
+
+  async #write(put: Put, end: AbortSignal): Promise<void> {
+    const writer = { count: 0 };
+    this.#running.add(writer);
+    for (; !end.aborted; writer.count += 1) {
+      const key = `${Writers.PREFIX}${this.#nextKey++}`;
+      const at = performance.now();
+      try {
+        await put(key, key);
+      } catch (error) {
+        this.failures.push(error);
+        this.#current.failed += 1;
+        // One failure decides the test, and a client that fails at once would never let it go on.
+        writer.count = Infinity;
+        break;
+      }
+      this.acknowledged.push(key);
+      this.#current.acknowledged += 1;
+      this.#current.slowestMs = Math.max(this.#current.slowestMs, Math.round(performance.now() - at));
+    }
+    this.#running.delete(writer);
+  }
+}
