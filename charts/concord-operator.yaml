@@ -2759,6 +2759,7 @@ spec:
                       description: Number of keys.
                     bytes:
                       x-kubernetes-int-or-string: true
+                      maxLength: 16
                       description: Size of all keys and their present values, such as 100Mi.
                       x-kubernetes-validations:
                         - rule: string(self).matches('^([1-9][0-9]{0,14}|[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi))$')

@@ -31,6 +31,7 @@ export const ConcordTenantSpec = Type.Object(
           keys: limit("Number of keys."),
           bytes: Type.Optional(
             intOrString({
+              maxLength: 16,
               description: "Size of all keys and their present values, such as 100Mi.",
               "x-kubernetes-validations": [
                 {
