@@ -11,7 +11,7 @@ import { type AccessObjects, accessObjects } from "./observe/access-objects.ts";
 import { clusterFacts, secretData } from "./observe/facts.ts";
 import type { ServiceAccountIssuer } from "./observe/service-account-issuer.ts";
 import { observeTenants } from "./observe/tenants.ts";
-import { observeUser, type OpenCluster } from "./observe/user.ts";
+import { observeUser, type OpenCluster, type SeenUser, withSecret } from "./observe/user.ts";
 import { ACCESS_VERSION } from "./plan/access.ts";
 import type { ClusterFacts } from "./plan/observed.ts";
 import { authNotOn, type Outcome, outcome, type OutcomeStatus } from "./plan/outcome.ts";
@@ -25,18 +25,21 @@ import {
   type TenantOutcome,
   tenantStatus,
 } from "./plan/tenant.ts";
-import { hasServiceAccounts, planUser, type UserFacts, type UserOutcome, userStatus } from "./plan/user.ts";
+import { hasServiceAccounts, planRights, planUser, type UserFacts, type UserOutcome, userStatus } from "./plan/user.ts";
 import { clientSecretName, originOfUser, podName, userName, userSecretName } from "./resources/names.ts";
 import { isAlreadyExists, isConflict, isNamespaceTerminating, isNotFound, isRefused } from "./runtime/api-error.ts";
 import type { ReconcileResult } from "./runtime/controller.ts";
+import { NotLeaderError } from "./runtime/errors.ts";
 import type { EventRecorder } from "./runtime/events.ts";
 import { type KubernetesObject, objectKey, splitKey } from "./runtime/kubernetes-object.ts";
+import type { Logger } from "./runtime/logger.ts";
 
 export interface AccessReconcilerParts extends Pick<
   ExecutorParts,
   "client" | "caches" | "secrets" | "doors" | "failpoint"
 > {
   readonly events: EventRecorder;
+  readonly log: Logger;
   readonly issuer: ServiceAccountIssuer;
 }
 
@@ -50,6 +53,11 @@ const CONTESTED = outcome(
   "unseen",
   "Retrying",
   "Somebody else has made a change at the same time. The operator tries again",
+);
+const FAILED = outcome(
+  "unseen",
+  "Retrying",
+  "A request has failed, and the log of the operator says why. It tries again",
 );
 const TENANTS_UNLISTED = outcome(
   "waiting",
@@ -93,12 +101,14 @@ export class AccessReconciler {
     if (cluster === undefined || cluster.deleting) {
       const message = `There is no ConcordCluster ${name} in the namespace ${namespace}. Create it, or this object for another one`;
       const results = await this.#reportAll(objects, outcome("waiting", "NoCluster", message), signal);
-      return results.includes(CONTESTED) ? nextPass(results) : {};
+      return results.some(({ state }) => state === "unseen") ? nextPass(results) : {};
     }
     const isUnused = objects.users.length === 0 && (objects.tenants ?? []).length === 0;
     // An older CRD has no room for the version. Only the members know then whether there are users to remove.
     if (isUnused && (cluster.status.machineVersion ?? ACCESS_VERSION) < ACCESS_VERSION) return {};
-    const open = await this.#open(cluster, signal).catch(outcomeOfFailure);
+    const open = await this.#open(cluster, signal).catch(
+      (error: unknown) => outcomeOfFailure(error) ?? this.#unexpected(error, signal),
+    );
     return nextPass(
       "access" in open ? await this.#settleAll(open, objects) : await this.#reportAll(objects, open, signal),
     );
@@ -129,24 +139,28 @@ export class AccessReconciler {
   /** Access is taken away first, so that nothing that fails later can delay it. */
   async #settleAll(open: OpenCluster, objects: AccessObjects): Promise<(Outcome | undefined)[]> {
     const { users, tenants } = objects;
+    const failed = (error: unknown): Outcome => outcomeOfFailure(error) ?? this.#unexpected(error, open.signal);
     const staying = users.filter((user) => [undefined, TENANTS_UNLISTED].includes(obstacleOf(user, objects)));
-    const results = [await this.#removeUsers(open, staying, objects).catch(outcomeOfFailure)];
-    const seen = await removeTenants(open, tenants).catch(outcomeOfFailure);
+    const results = [await this.#removeUsers(open, staying, objects).catch(failed)];
+    const seen = await removeTenants(open, tenants).catch(failed);
     if ("type" in seen) results.push(seen);
     const ofTenants = new Map<string, TenantOutcome>();
     for (const tenant of tenants ?? []) {
-      const result = "type" in seen ? seen : await settleTenant(open, tenant, seen).catch(outcomeOfFailure);
+      const result = "type" in seen ? seen : await settleTenant(open, tenant, seen).catch(failed);
       ofTenants.set(tenant.name, result);
       results.push(await this.#reportTenant(tenant, result, open.signal));
     }
-    const ofIssuer = await copyIssuer(open, this.#parts.issuer, staying.some(hasServiceAccounts)).catch(
-      outcomeOfFailure,
-    );
-    for (const user of users) {
-      const result =
-        obstacleOf(user, objects) ?? (await this.#settleUser(open, user, ofTenants).catch(outcomeOfFailure));
-      const needsIssuer = result.state === "ready" && hasServiceAccounts(user);
-      results.push(await this.#reportUser(user, needsIssuer ? { ...result, ...ofIssuer } : result, open.signal));
+    const ofIssuer = await copyIssuer(open, this.#parts.issuer, staying.some(hasServiceAccounts)).catch(failed);
+    // The rights of all come before the Secret of any: a namespace can make requests about its objects fail, or hang.
+    const begun = new Map<UserFacts, SeenUser | Outcome>();
+    for (const user of users)
+      begun.set(
+        user,
+        obstacleOf(user, objects) ?? (await this.#settleRights(open, user, ofTenants, ofIssuer).catch(failed)),
+      );
+    for (const [user, soFar] of begun) {
+      const result = "type" in soFar ? soFar : await this.#settleUser(open, soFar).catch(failed);
+      results.push(await this.#reportUser(user, result, open.signal));
     }
     return results;
   }
@@ -163,21 +177,34 @@ export class AccessReconciler {
     }
   }
 
-  async #settleUser(
+  async #settleRights(
     open: OpenCluster,
     user: UserFacts,
     ofTenants: ReadonlyMap<string, TenantOutcome>,
-  ): Promise<UserOutcome> {
-    const { secrets, client, failpoint } = this.#parts;
+    issuerFault: Outcome | undefined,
+  ): Promise<SeenUser | Outcome> {
+    const { client, failpoint } = this.#parts;
     const tenant = ofTenants.get(user.spec.tenant ?? "");
     const prefix = user.spec.tenant === undefined ? "" : tenant?.stored?.prefix;
     if (prefix === undefined) return tenant?.state === "unseen" ? tenant : TENANT_NOT_READY;
-    const place = [user.namespace, userSecretName(user.name), open.signal] as const;
+    for (let count = 0; count < ACTIONS_MAX; count += 1) {
+      const seen = await observeUser(open, { user, prefix, issuerFault });
+      const next = planRights(seen);
+      if (next === undefined || next.type === "outcome") return next ?? seen;
+      await executeForUser({ ...open, client, failpoint }, seen, next);
+    }
+    return CONTESTED;
+  }
+
+  async #settleUser(open: OpenCluster, before: SeenUser): Promise<UserOutcome> {
+    const { secrets, client, failpoint } = this.#parts;
+    const place = [before.user.namespace, userSecretName(before.user.name), open.signal] as const;
     // A remembered Secret may show that all is well. Actions need the present one: they revoke what it does not hold.
-    const glance = planUser(await observeUser(open, user, prefix, await secrets.get(...place, RESTING_MS)), Date.now());
+    const glance = planUser(withSecret(open, before, await secrets.get(...place, RESTING_MS)), Date.now());
     if (glance.type === "outcome" && glance.state !== "stalled") return glance;
     for (let count = 0; count < ACTIONS_MAX; count += 1) {
-      const seen = await observeUser(open, user, prefix, await secrets.read(...place));
+      const secret = await secrets.read(...place);
+      const seen = withSecret(open, await observeUser(open, before), secret);
       const next = planUser(seen, Date.now());
       if (next.type === "outcome") return next;
       await executeForUser({ ...open, client, failpoint }, seen, next);
@@ -213,7 +240,7 @@ export class AccessReconciler {
     return reported;
   }
 
-  /** @returns the result, or CONTESTED if the object has changed since it was seen */
+  /** @returns the result, or why it was not written */
   async #report(
     kind: string,
     facts: UserFacts | TenantFacts,
@@ -227,12 +254,18 @@ export class AccessReconciler {
     try {
       await client.apply({ ...object, status }, { subresource: "status", signal });
     } catch (error) {
-      if (isConflict(error) || isNotFound(error)) return CONTESTED;
-      throw error;
+      return isConflict(error) || isNotFound(error) ? CONTESTED : this.#unexpected(error, signal);
     }
     const { state, reason, message } = result;
     if (state === "stalled") events.record(object, { type: "Warning", reason, action: "Reconcile", note: message });
     return result;
+  }
+
+  /** What goes wrong with one object must not hold up the others. Only the end of the pass is thrown. */
+  #unexpected(error: unknown, signal: AbortSignal): Outcome {
+    if (signal.aborted || error instanceof NotLeaderError) throw error;
+    this.#parts.log.warn({ err: error }, "Request for a user or a tenant failed");
+    return FAILED;
   }
 }
 
@@ -276,12 +309,12 @@ function nextPass(results: readonly (Outcome | undefined)[]): ReconcileResult {
   return { requeueAfterMs: Math.max(1, Math.min(RESTING_MS, ...waits)) };
 }
 
-/** What goes wrong with one object must not hold up the others. */
-function outcomeOfFailure(error: unknown): Outcome {
+/** Undefined for an error that is not expected. */
+function outcomeOfFailure(error: unknown): Outcome | undefined {
   if ([isConflict, isAlreadyExists, isNotFound, isNamespaceTerminating].some((test) => test(error))) return CONTESTED;
   if (isRefused(error))
     return outcome("stalled", "SecretRefused", `The API server refuses the Secret: ${error.message}`);
-  if (!ConcordError.is(error)) throw error;
+  if (!ConcordError.is(error)) return undefined;
   if (error.code === "CONCORD_CONDITION_FAILED") return CONTESTED;
   if (error.code === "CONCORD_SUBJECT_TAKEN") return SERVICE_ACCOUNT_TAKEN;
   // Without the message, which may differ each time: every new status brings another pass.

@@ -119,7 +119,7 @@ export class Operator {
       (key) => schedule.queue.add(key),
     );
     const issuer = new ServiceAccountIssuer(client, options.issuerAgeMsMax ?? ISSUER_AGE_MS_MAX);
-    const access = new AccessReconciler({ ...shared, issuer, events: this.#events, failpoint });
+    const access = new AccessReconciler({ ...shared, issuer, log, events: this.#events, failpoint });
     const user = control("concorduser", "clusters", (key, signal) => access.reconcile(key, signal));
     caches.onAccessChange((key) => user.queue.add(key));
     this.health = openHealth(options.healthAddress, caches, this.metrics);

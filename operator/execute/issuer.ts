@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
+import type { IssuerRequest } from "../../node/client/index.ts";
 import { keysToStore } from "../../node/security/jwt-keys.ts";
 import type { ServiceAccountIssuer, SigningKeys } from "../observe/service-account-issuer.ts";
 import { ifFound, type OpenCluster } from "../observe/user.ts";
 import { type Outcome, outcome } from "../plan/outcome.ts";
+import { ISSUER_TAKEN } from "../plan/user.ts";
 import { ISSUER_NAME, serviceUrl } from "../resources/names.ts";
 import { isForbidden, isNotFound } from "../runtime/api-error.ts";
 
@@ -28,9 +30,20 @@ export async function copyIssuer(
   }
   // In the form in which members store it, so that the two can be compared.
   const wanted = { url: signing.url, audiences, keys: keysToStore(signing.keys) };
+  if (stored !== undefined && !isCopy(stored, wanted)) return ISSUER_TAKEN;
   if (!isDeepStrictEqual(stored, { ...wanted, name: ISSUER_NAME, epoch: stored?.epoch }))
     await access.putIssuer(ISSUER_NAME, wanted, { signal, ifEpoch: stored?.epoch ?? 0 });
   return undefined;
+}
+
+/**
+ * Made for this cluster, or for the one in the same Kubernetes that it was restored from. The URL does not tell: most API servers
+ * have the same.
+ */
+function isCopy({ audiences, keys }: IssuerRequest, wanted: IssuerRequest): boolean {
+  if (isDeepStrictEqual(audiences, wanted.audiences)) return true;
+  const isForService = /^https:\/\/[a-z0-9.-]+\.svc:\d+$/.test(audiences.join());
+  return isForService && keys.some((key) => wanted.keys.some((each) => isDeepStrictEqual(each, key)));
 }
 
 function unreadable(error: unknown): Outcome {

@@ -10,7 +10,7 @@ import {
 } from "../observe/user.ts";
 import { formatTime } from "../plan/time.ts";
 import type { UserAction } from "../plan/user.ts";
-import { userName, userRoleName } from "../resources/names.ts";
+import { userName, userOfRole, userRoleName } from "../resources/names.ts";
 import { buildUserSecret, connectionData } from "../resources/user-secret.ts";
 import { RESOURCES } from "../runtime/kubernetes-object.ts";
 import type { ExecutorParts } from "./context.ts";
@@ -52,10 +52,9 @@ export async function removeFormerUsers(
   isPresent: (username: string) => boolean,
 ): Promise<string[]> {
   const removed: string[] = [];
-  const prefix = userRoleName("");
   for (const { name: role } of await access.roles({ signal })) {
-    const name = role.startsWith(prefix) ? role.slice(prefix.length) : "";
-    if (name === "" || isPresent(name)) continue;
+    const name = userOfRole(role);
+    if (name === undefined || isPresent(name)) continue;
     const user = await ifFound(access.user(name, { signal }));
     if (user?.roles.includes(role) === true) await access.deleteUser(name, { signal, ifEpoch: user.epoch });
     await access.deleteRole(role, { signal });

@@ -30,16 +30,16 @@ export interface OpenCluster {
 /** With what the plan does not need, and its actions do. */
 export interface SeenUser extends ObservedUser {
   readonly stored: UserInfo | undefined;
+  /** Of its tenant; empty without one. */
+  readonly prefix: string;
   readonly permissions: Permission[];
   readonly secretObject: SecretObject | undefined;
 }
 
-/** @param prefix - of its tenant; empty without one */
+/** Without its Secret, which `withSecret` adds. */
 export async function observeUser(
   open: OpenCluster,
-  user: UserFacts,
-  prefix: string,
-  secretObject: SecretObject | undefined,
+  { user, prefix, issuerFault }: Pick<SeenUser, "user" | "prefix" | "issuerFault">,
 ): Promise<SeenUser> {
   const { access, signal, clusterId, auth } = open;
   const name = userName(user);
@@ -51,14 +51,21 @@ export async function observeUser(
   const permissions = user.spec.permissions.filter((each) => liesInside(each, prefix)).map(permissionOf);
   const index = user.spec.permissions.findIndex((each) => !liesInside(each, prefix));
   return {
-    ...{ user, clusterId, auth, stored, permissions, secretObject },
+    ...{ user, clusterId, auth, stored, permissions, prefix, issuerFault },
     isRoleAsSpecified: role?.capabilities.length === 0 && isDeepStrictEqual(role.permissions, permissions),
     outside: index < 0 ? undefined : { index, prefix },
     tokens: tokens.filter(({ description }) => description === TOKEN_DESCRIPTION).map(({ id }) => id),
     expiring: tokens.filter(({ expiresAt }) => expiresAt !== undefined).map(({ id }) => id),
-    secret: secretObject && secretFacts(open, user, secretObject),
+    secret: undefined,
+    secretObject: undefined,
   };
 }
+
+export const withSecret = (open: OpenCluster, seen: SeenUser, secretObject: SecretObject | undefined): SeenUser => ({
+  ...seen,
+  secretObject,
+  secret: secretObject && secretFacts(open, seen.user, secretObject),
+});
 
 const NOT_FOUND = [
   "CONCORD_USER_NOT_FOUND",

@@ -1,7 +1,14 @@
 /** What a ConcordUser needs next. Only the ids of tokens get here. */
 import { DAY_SECONDS } from "../api/v1alpha1/parts.ts";
 import { type ConcordUserSpec, type ConcordUserStatus, ROTATION_SECONDS_DEFAULT } from "../api/v1alpha1/user.ts";
-import { clientUserName, serviceAccountSubject, userName, userRoleName, userSecretName } from "../resources/names.ts";
+import {
+  clientUserName,
+  ISSUER_NAME,
+  serviceAccountSubject,
+  userName,
+  userRoleName,
+  userSecretName,
+} from "../resources/names.ts";
 import { compact } from "../resources/object.ts";
 import type { AuthSettings, ObjectIdentity } from "./observed.ts";
 import { authNotOn, type Outcome, outcome, statusAfter } from "./outcome.ts";
@@ -16,6 +23,8 @@ export interface ObservedUser {
   readonly user: UserFacts;
   readonly clusterId: string;
   readonly auth: AuthSettings;
+  /** Why the cluster may not have the present keys of the API server. */
+  readonly issuerFault: Outcome | undefined;
   /** Its role exists, with the permissions of the spec and no more. */
   readonly isRoleAsSpecified: boolean;
   /** The first permission that the role does not get, because it reaches beyond the prefix of the tenant. */
@@ -53,13 +62,23 @@ export type UserAction =
       readonly rotatedAt: number;
     };
 
+export const ISSUER_TAKEN = outcome(
+  "stalled",
+  "IssuerTaken",
+  `The cluster has an issuer ${ISSUER_NAME} that is not this operator's. Its owner can move that to another name, and run: concord issuer delete ${ISSUER_NAME}`,
+);
+
 export interface UserOutcome extends Outcome {
   /** Present if the Secret is as it should be. */
   readonly secret?: { readonly token?: { readonly id: string; readonly rotatesAt: number } };
 }
 
-export function planUser(observed: ObservedUser, now: number): UserAction | UserOutcome {
-  const { user, stored, secret, auth } = observed;
+/**
+ * All that can take rights away. It does not look at the Secret, so nothing that is wrong with that can hold it up. The role comes
+ * late for the same reason: a larger one may be refused.
+ */
+export function planRights(observed: Omit<ObservedUser, "secret">): UserAction | Outcome | undefined {
+  const { user, stored, tokens, auth } = observed;
   const name = userName(user);
   const isReserved = ["root", clientUserName(user.spec.clusterRef), auth.certificates.user].includes(name);
   if (isReserved) return outcome("stalled", "NameTaken", `The name ${name} is reserved. Choose another one`);
@@ -67,29 +86,40 @@ export function planUser(observed: ObservedUser, now: number): UserAction | User
     const message = `The cluster has a user ${name} that the operator did not create. Choose another name, or run: concord user delete ${name}`;
     return outcome("stalled", "NameTaken", message);
   }
-  // Before the Secret is looked at: whatever is wrong with that, rights can be taken away.
+  // The ServiceAccounts of another Kubernetes have the same names.
+  const allowed = observed.issuerFault === ISSUER_TAKEN ? [] : subjectsOf(user);
+  const subjects = (stored?.subjects ?? []).filter((subject) => allowed.includes(subject));
+  if (stored !== undefined && (stored.roles.length > 1 || stored.subjects.length > subjects.length))
+    return { type: "putUser", subjects };
+  const [id] = hasToken(user) ? [] : tokens;
+  if (id !== undefined) return { type: "revokeToken", id };
   if (!observed.isRoleAsSpecified) return { type: "putRole" };
-  const subjects = (user.spec.serviceAccounts ?? []).map((each) => serviceAccountSubject(user.namespace, each));
-  const kept = subjects.filter((subject) => stored?.subjects.includes(subject) === true);
-  if (stored?.roles.length !== 1 || stored.subjects.some((subject) => !kept.includes(subject)))
-    return { type: "putUser", subjects: kept };
+  return stored === undefined ? { type: "putUser", subjects } : undefined;
+}
+
+export function planUser(observed: ObservedUser, now: number): UserAction | UserOutcome {
+  const { user, stored, secret, issuerFault } = observed;
+  const first = planRights(observed);
+  if (first !== undefined) return first;
   if (secret?.isForeign === true) {
     const message = `Secret ${userSecretName(user.name)} exists and does not belong to this ConcordUser. Delete it, or choose another name`;
     return outcome("stalled", "SecretTaken", message);
   }
   const next = hasToken(user) ? planTokens(observed, now) : planNoToken(observed);
   // Last of all, as it is refused while another user has one of them.
-  return next.type === "outcome" && kept.length < subjects.length ? { type: "putUser", subjects } : next;
+  const subjects = subjectsOf(user);
+  const isIncomplete = issuerFault === undefined && stored?.subjects.length !== subjects.length;
+  return next.type === "outcome" && isIncomplete ? { type: "putUser", subjects } : next;
 }
 
+const subjectsOf = ({ namespace, spec }: UserFacts): string[] =>
+  (spec.serviceAccounts ?? []).map((name) => serviceAccountSubject(namespace, name));
 const hasToken = ({ spec }: UserFacts): boolean => spec.token?.enabled !== false;
 export const hasServiceAccounts = ({ spec }: UserFacts): boolean => (spec.serviceAccounts ?? []).length > 0;
 
 /** The Secret still has the address and the authorities, which a pod in another namespace finds nowhere else. */
 function planNoToken(observed: ObservedUser): UserAction | UserOutcome {
-  const { secret, tokens } = observed;
-  const [id] = tokens;
-  if (id !== undefined) return { type: "revokeToken", id };
+  const { secret } = observed;
   if (secret?.isCurrent !== true || (secret.token ?? secret.previous) !== undefined)
     return { type: "writeSecretWithoutToken" };
   return { ...usability(observed), secret: {} };
@@ -127,7 +157,7 @@ function planTokens(observed: ObservedUser, now: number): UserAction | UserOutco
   };
 }
 
-function usability({ user, stored, auth, outside }: ObservedUser): Outcome {
+function usability({ user, stored, auth, outside, issuerFault }: ObservedUser): Outcome {
   if (auth.mode !== "on") return authNotOn(user.spec.clusterRef.name);
   if (stored?.disabled === true) {
     const message = `Somebody disabled the user. To undo that, run: concord user enable ${userName(user)}`;
@@ -137,6 +167,7 @@ function usability({ user, stored, auth, outside }: ObservedUser): Outcome {
     const message = `spec.permissions[${outside.index}] is not granted, as it reaches beyond the tenant. Limit it to keys that begin with "${outside.prefix}"`;
     return outcome("stalled", "OutsideTenant", message);
   }
+  if (issuerFault !== undefined && hasServiceAccounts(user)) return issuerFault;
   const remark = auth.certificates.optional ? "" : ". The cluster requires a client certificate too";
   const content = hasToken(user) ? "token" : "address";
   return outcome("ready", "AsSpecified", `The ${content} is in Secret ${userSecretName(user.name)}${remark}`);

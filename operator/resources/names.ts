@@ -71,8 +71,17 @@ export const clientUserName = (cluster: Pick<ClusterName, "name">): string => `$
 export const memberSecretName = (member: string): string => `${member}-tls`;
 export const userSecretName = (user: string): string => `${user}-concord`;
 
-/** The role of a ConcordUser. That a user has it is what makes the user the operator's, also after a restore. */
-export const userRoleName = (user: string): string => `concorduser:${user}`;
+/**
+ * The role of a ConcordUser. That a user has it is what makes the user the operator's, also after a restore. The name of a
+ * tenant stays in front, so that the role takes up that tenant's room and not everybody's.
+ */
+export const userRoleName = (user: string): string => user.replace(/^([^/]*\/)?/, "$1concorduser:");
+
+/** The reverse; undefined for any other role. */
+export function userOfRole(role: string): string | undefined {
+  const user = role.replace("concorduser:", "");
+  return user !== "" && userRoleName(user) === role ? user : undefined;
+}
 
 /** A role without rights or users. That it exists is what makes a tenant the operator's. */
 export const tenantMarkName = (tenant: string): string => `concordtenant:${tenant}`;

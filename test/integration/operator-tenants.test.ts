@@ -128,6 +128,7 @@ test("the certificate for backups may do nothing else", async () => {
 test("objects of one name in two namespaces are two users", async () => {
   expect([await whoIs(tokenIn("a")), await whoIs(tokenIn("b"))]).toEqual(["shop/a/web", "shop/b/web"]);
   expect(value("web-concord", "username", "a")).toBe("shop/a/web");
+  expect((await admin.access.user("shop/a/web")).roles).toEqual(["shop/concorduser:a/web"]);
 });
 
 test("the limits follow the spec, and the status shows the usage", async () => {
@@ -216,6 +217,31 @@ test("a ServiceAccount belongs to one user, and two users can swap theirs", asyn
   expect(await subjects()).toEqual([]);
   change(user("a"), { serviceAccounts: ["two"] });
   await soon(subjects).toEqual(["kubernetes:system:serviceaccount:a:one"]);
+});
+
+test("the issuer of another Kubernetes stays and proves no ConcordUser, while that of a restored cluster is replaced", async () => {
+  const { keys } = await admin.access.issuer("kubernetes");
+  const other = { url: ISSUER, audiences: ["https://former.default.svc:2379"] };
+  const key = { ...generateKeyPairSync("ed25519").publicKey.export({ format: "jwk" }), kty: "OKP" };
+  const foreign = await admin.access.putIssuer("kubernetes", { ...other, keys: [key] });
+  await reaches(user("a"), "IssuerTaken");
+  expect((await admin.access.user("shop/a/web")).subjects).toEqual([]);
+  expect(await admin.access.issuer("kubernetes")).toEqual(foreign);
+  await admin.access.putIssuer("kubernetes", { ...other, keys });
+  await reaches(user("a"), "AsSpecified");
+});
+
+test("while the Secrets and the status of one namespace fail, its users still lose rights, and others are served", async () => {
+  fake.server.faults = ({ path }) => (path.includes("/namespaces/a/") ? { type: "answer", status: 500 } : undefined);
+  const token = value("job-concord", "token", "a");
+  change(user("a"), { permissions: [] });
+  change(user("a", "job"), { serviceAccounts: [], token: { enabled: false } });
+  change(user("c"), { permissions: [] });
+  await reaches(user("c"), "AsSpecified");
+  expect((await admin.access.role("shop/concorduser:a/web")).permissions).toEqual([]);
+  expect((await admin.access.user("shop/a/job")).subjects).toEqual([]);
+  await expect(whoIs(token)).rejects.toMatchObject(INVALID);
+  fake.server.faults = () => undefined;
 });
 
 test("a namespace that is taken off the list loses its access", async () => {
