@@ -142,7 +142,10 @@ test.each(["session", "rest"] as const)("a %s client goes on through new keys an
   await passes("ci/a");
   expect(await ok("issuer refresh id")).toContain("are the same");
   published = ["old", "next"];
+  const early = await jwt({}, "next");
+  expect((await put(early, "other")).status).toBe(401);
   expect(await ok("issuer refresh id")).toContain("were replaced");
+  expect((await put(early, "other")).status).toBe(403);
   await passes("ci/b");
   later(HOUR_MS);
   saved("jwt", await jwt({}, "next"));

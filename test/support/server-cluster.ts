@@ -64,7 +64,7 @@ export class ServerCluster {
       const told = async (): Promise<unknown> =>
         (await admin.storeStatus()).health?.members.flatMap((each) => each.clientUrls);
       await vi.waitFor(async () => expect(await told()).toHaveLength(this.urls.length), 60_000);
-      admin.close();
+      await admin.close();
     }
   }
 

@@ -4,7 +4,7 @@ import { sizeOf } from "./object-fields.ts";
 import { type AccessChange, type AccessCommand, type AccessObject, AUTH_SETTING, ROOT } from "./objects.ts";
 import { ACCESS_LIMITS } from "./shape.ts";
 import type { AccessTable } from "./table.ts";
-import { newTenants, roleOfTenant, tenantConflict, tenantOfObject } from "./tenants.ts";
+import { markOfTenant, newTenants, roleOfTenant, tenantConflict, tenantOfObject } from "./tenants.ts";
 
 const DAY_MS = 86_400_000;
 /** Logins survive one restart of the member that signed them. */
@@ -68,8 +68,8 @@ function withBelongings(table: AccessTable, change: AccessChange): AccessChange 
     const tenant = kind === "tenant" ? table.get(kind, name) : undefined;
     return tenant === undefined ? [] : [roleOfTenant(tenant), ...table.objectsOf(name)];
   });
-  const roles = newTenants(table, change.puts).map(roleOfTenant);
-  return { puts: [...change.puts, ...roles], deletes: [...change.deletes, ...belongings] };
+  const added = newTenants(table, change.puts).flatMap((tenant) => [roleOfTenant(tenant), markOfTenant(tenant)]);
+  return { puts: [...change.puts, ...added], deletes: [...change.deletes, ...belongings] };
 }
 
 type Lookup = <K extends AccessObject["kind"]>(

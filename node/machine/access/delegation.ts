@@ -2,7 +2,7 @@
 import { type AccessChange, type AccessObject, type Actor, CERTIFICATE_USER_SETTING, type User } from "./objects.ts";
 import { Rights, rightsOfRole, type RoleRights, ROOT_RIGHTS } from "./rights.ts";
 import type { AccessTable } from "./table.ts";
-import { roleOfTenant, tenantOfName, tenantOfObject, tenantOfUser } from "./tenants.ts";
+import { isTenantsName, roleOfTenant, tenantOfName, tenantOfObject } from "./tenants.ts";
 
 /**
  * Nobody can give away rights that they do not have, nor change anybody who has more: setting root's password would be
@@ -10,21 +10,22 @@ import { roleOfTenant, tenantOfName, tenantOfObject, tenantOfUser } from "./tena
  */
 export function mayChange(table: AccessTable, actor: Actor, rights: Rights, { puts, deletes }: AccessChange): boolean {
   if (rights.isRoot) return true;
-  // Each role is compared once, however many of the users have it.
-  const included = new Set<RoleRights>();
-  const isIncluded = (role: RoleRights): boolean => {
-    if (!included.has(role) && rights.includes(role)) included.add(role);
-    return included.has(role);
-  };
+  const isIncluded = inclusionIn(rights);
   const isWithin = (object: AccessObject | undefined): boolean =>
     object === undefined || rolesBehind(table, object).every(isIncluded);
+  const isOfOwnTenant = membershipIn(table, rights);
+  const administers = (old: AccessObject | undefined, next: AccessObject | undefined): boolean => {
+    // A JWT that fits two users is refused, so a new subject could lock out anybody.
+    if (next?.kind === "user" && !areSame(old?.kind === "user" ? old.subjects : [], next.subjects)) return false;
+    if (rights.manages()) return true;
+    const both = [old, next].filter((object) => object !== undefined);
+    return both.length > 0 && both.every(isOfOwnTenant);
+  };
   const mayReplace = (old: AccessObject | undefined, next: AccessObject | undefined): boolean =>
-    isSelfService(actor, old, next) || (administers(table, rights, old, next) && isWithin(old) && isWithin(next));
+    isSelfService(actor, old, next) || (administers(old, next) && isWithin(old) && isWithin(next));
   // The certificate of a deleted user proves this one instead, unless it has the name of a tenant's user.
   const heir = table.get("user", table.get("setting", CERTIFICATE_USER_SETTING)?.value ?? "");
-  const bequeaths = deletes.some(
-    ({ kind, name }) => kind === "tenant" || (kind === "user" && tenantOfUser(table, name) === undefined),
-  );
+  const bequeaths = deletes.some(({ kind, name }) => kind === "user" && !isTenantsName(table, name));
   if (bequeaths && !isWithin(heir)) return false;
   return (
     puts.every((object) => mayReplace(table.get(object.kind, object.name), object)) &&
@@ -32,28 +33,30 @@ export function mayChange(table: AccessTable, actor: Actor, rights: Rights, { pu
   );
 }
 
-function administers(
-  table: AccessTable,
-  rights: Rights,
-  old: AccessObject | undefined,
-  next: AccessObject | undefined,
-): boolean {
-  if (rights.manages()) return true;
-  // Subjects are unique in the cluster, so a tenant could take those of other people.
-  if (next?.kind === "user" && !areSame(old?.kind === "user" ? old.subjects : [], next.subjects)) return false;
-  const both = [old, next].filter((object) => object !== undefined);
-  return both.length > 0 && both.every((object) => isInManagedTenant(table, rights, object));
+/** Compares each role once, however many users and tokens have it. */
+function inclusionIn(rights: Rights): (role: RoleRights) => boolean {
+  const included = new Set<RoleRights>();
+  return (role) => {
+    if (!included.has(role) && rights.includes(role)) included.add(role);
+    return included.has(role);
+  };
 }
 
-/** The object has a tenant's name, only roles of that tenant, and no right that reaches beyond it. */
-function isInManagedTenant(table: AccessTable, rights: Rights, object: AccessObject): boolean {
-  const tenant = table.get("tenant", tenantOfObject(object) ?? "");
-  if (tenant === undefined || !rights.manages(tenant.name)) return false;
-  const user = object.kind === "token" ? table.get("user", object.user) : object;
-  // By name, so that the answer does not tell which other roles exist.
-  if (user?.kind === "user" && user.roles.some((role) => (tenantOfName(role) ?? role) !== tenant.name)) return false;
-  const bounds = new Rights([rightsOfRole({ ...roleOfTenant(tenant), capabilities: ["access"] })]);
-  return rolesBehind(table, object).every((role) => bounds.includes(role));
+/** Whether an object has the name of a tenant that the rights manage, only its roles, and no right that reaches beyond it. */
+function membershipIn(table: AccessTable, rights: Rights): (object: AccessObject) => boolean {
+  const bounds = new Map<string, (role: RoleRights) => boolean>();
+  return (object) => {
+    const tenant = table.get("tenant", tenantOfObject(object) ?? "");
+    if (tenant === undefined || !rights.manages(tenant.name)) return false;
+    const user = object.kind === "token" ? table.get("user", object.user) : object;
+    // By name, so that the answer does not tell which other roles exist.
+    if (user?.kind === "user" && user.roles.some((role) => (tenantOfName(role) ?? role) !== tenant.name)) return false;
+    const isInside =
+      bounds.get(tenant.name) ??
+      inclusionIn(new Rights([rightsOfRole({ ...roleOfTenant(tenant), capabilities: ["access"] })]));
+    bounds.set(tenant.name, isInside);
+    return rolesBehind(table, object).every(isInside);
+  };
 }
 
 /** Roles and users that the same change puts are judged as objects of their own. */

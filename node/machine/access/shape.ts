@@ -12,7 +12,7 @@ import {
 } from "./objects.ts";
 
 export const ACCESS_LIMITS = {
-  objects: { user: 100_000, role: 10_000, token: 100_000, setting: 1_000, issuer: 32, tenant: 1_000 },
+  objects: { user: 100_000, role: 10_000, token: 100_000, setting: 100_000, issuer: 32, tenant: 1_000 },
   permissionsOfRole: 1_000,
   rolesOfUser: 100,
   subjectsOfUser: 100,
@@ -99,6 +99,7 @@ function flawOfTenant({ name, prefix, limits }: Tenant): string | undefined {
   if (!Object.values(limits).every(isNatural)) return "A limit is out of range";
   return (
     tooMany("requests per second", limits.requestsPerSecond, ACCESS_LIMITS.requestsPerSecond) ??
+    flawOfName(`${name}/`) ??
     flawOfText("prefix", prefix)
   );
 }

@@ -31,6 +31,10 @@ it("a subject has one user, and can move in one change", () => {
   expect(at.verdict(verified(at, "bob"), put("a", ""))).toBe("ok");
 });
 
-it("people cannot give themselves a subject", () => {
-  expect(withAnn().change({ puts: [having("ann", "id:1", "id:2")] }, login("ann"))).toBe("beyondOwnRights");
+it("only root gives a subject to a user", () => {
+  const at = withAnn();
+  at.add([role("app", [allow("a", "c")], ["access"])]);
+  expect(at.change({ puts: [having("bob")] }, login("ann"))).toBe("ok");
+  expect(at.change({ puts: [having("bob", "id:2")] }, login("ann"))).toBe("beyondOwnRights");
+  expect(at.change({ puts: [having("ann", "id:1", "id:2")] }, login("ann"))).toBe("beyondOwnRights");
 });

@@ -1,6 +1,14 @@
 /** What belongs to a tenant: the keys under its prefix, the role of its name, and the users and roles called `<name>/…`. */
 import type { KeyRange } from "../commands.ts";
-import { type AccessChange, type AccessObject, type LoginKeys, type Role, type Tenant, VERBS } from "./objects.ts";
+import {
+  type AccessChange,
+  type AccessObject,
+  type LoginKeys,
+  type Role,
+  type Setting,
+  type Tenant,
+  VERBS,
+} from "./objects.ts";
 import type { AccessView } from "./table.ts";
 
 /** The tenant that the name of a user or a role points to. It need not exist. */
@@ -29,6 +37,17 @@ export function rangeOfTenant({ prefix }: Tenant): KeyRange {
 export function roleOfTenant(tenant: Tenant): Role {
   const permissions = [{ verbs: VERBS, ...rangeOfTenant(tenant) }];
   return { kind: "role", name: tenant.name, permissions, capabilities: [] };
+}
+
+/** Stays when the tenant is deleted, because certificates with the names of its users may still be valid. */
+export function markOfTenant({ name }: Tenant): Setting {
+  return { kind: "setting", name: `${name}/`, value: "" };
+}
+
+/** Whether a user of this name belongs to a tenant, or to one that was deleted. */
+export function isTenantsName(access: AccessView, user: string): boolean {
+  const tenant = tenantOfName(user);
+  return tenant !== undefined && access.get("setting", `${tenant}/`) !== undefined;
 }
 
 export function newTenants(access: AccessView, puts: readonly AccessObject[]): Tenant[] {

@@ -1,15 +1,14 @@
-import { expect, test } from "vitest";
-import { AccessFixture, tenant } from "../../../test/model/access/fixture.ts";
+import { expect, it } from "vitest";
+import { AccessFixture, AUTH_ON, user } from "../../../test/model/access/fixture.ts";
+import { CERTIFICATE_USER_SETTING, type Tenant } from "../../machine/access/objects.ts";
 import { userOfCertificate } from "./certificates.ts";
 
-test("a certificate with the name of a tenant's user never counts as the user of unknown certificates", () => {
-  const { machine } = new AccessFixture([
-    tenant("shop", "s/"),
-    { kind: "setting", name: "certificateUser", value: "all" },
-  ]);
-  expect(["shop/gone", "other/gone", "shop"].map((name) => userOfCertificate(machine.access, name))).toEqual([
-    "shop/gone",
-    "all",
-    "all",
-  ]);
+it("the certificates of a deleted tenant do not count as the user of unknown certificates", () => {
+  const limits = { keys: 0, bytes: 0, requestsPerSecond: 0 };
+  const shop: Tenant = { kind: "tenant", name: "shop", prefix: "shop/", limits };
+  const at = new AccessFixture([...AUTH_ON, { kind: "setting", name: CERTIFICATE_USER_SETTING, value: "client" }]);
+  at.add([shop, user("shop/web")]);
+  expect(at.change({ deletes: [shop] })).toBe("ok");
+  expect(userOfCertificate(at.machine.access, "shop/web")).toBe("shop/web");
+  expect(userOfCertificate(at.machine.access, "team/web")).toBe("client");
 });

@@ -13,15 +13,15 @@ import {
 } from "../../machine/access/objects.ts";
 import { ALL_KEYS } from "../../machine/access/rights.ts";
 import type { AccessView } from "../../machine/access/table.ts";
-import { tenantOfUser } from "../../machine/access/tenants.ts";
+import { isTenantsName } from "../../machine/access/tenants.ts";
 import { authSetting, newUser } from "./changes.ts";
 
 const OPTIONAL_SETTING = "certificatesOptional";
 
 /** @param name - the common name of a client certificate */
 export function userOfCertificate(access: AccessView, name: string): string {
-  // Else a tenant's administrator would widen the rights of a certificate by deleting its user.
-  if (tenantOfUser(access, name) !== undefined) return name;
+  // Else deleting a tenant, or one of its users, would widen the rights of a certificate.
+  if (isTenantsName(access, name)) return name;
   return access.get("user", name)?.name ?? access.get("setting", CERTIFICATE_USER_SETTING)?.value ?? name;
 }
 

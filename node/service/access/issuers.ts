@@ -6,6 +6,7 @@ import { keysToStore } from "../../security/jwt-keys.ts";
 import { BoundedMap } from "./bounded-map.ts";
 
 const VERIFIED_MAX = 10_000;
+const FORGED_MAX = 1_000;
 
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` */
 export function newIssuer(name: string, request: IssuerRequest): Issuer {
@@ -21,6 +22,8 @@ export function definitionOf({ definition }: Issuer): IssuerRequest {
 export class Issuers {
   /** Saves the signature check until an issuer changes. Times and users are looked up for every request. */
   readonly #verified = new BoundedMap<string, JwtClaims | JwtFlaw>(VERIFIED_MAX);
+  /** A request is judged several times before it is refused. Apart, so that strangers push no valid token out. */
+  readonly #forged = new BoundedMap<string, true>(FORGED_MAX);
   #verifiers = new Map<Issuer, JwtVerifier>();
   #seen: { readonly access: AccessView; readonly epoch: number } | undefined;
 
@@ -54,11 +57,12 @@ export class Issuers {
     if (issuers.length === known.size && issuers.every((issuer) => known.has(issuer))) return;
     this.#verifiers = new Map(issuers.map((each) => [each, known.get(each) ?? new JwtVerifier(definitionOf(each))]));
     this.#verified.clear();
+    this.#forged.clear();
   }
 
   /** Several issuers may have one URL, to read different claims. The token then has the subjects of all of them. */
   #verify(text: string): JwtClaims | JwtFlaw | undefined {
-    const jwt = this.#verifiers.size === 0 ? undefined : parseJwt(text);
+    const jwt = this.#verifiers.size === 0 || this.#forged.has(text) ? undefined : parseJwt(text);
     if (jwt === undefined) return undefined;
     let found: JwtClaims | JwtFlaw | undefined;
     const subjects: string[] = [];
@@ -69,7 +73,8 @@ export class Issuers {
       subjects.push(...claims.subjects.map((subject) => `${name}:${subject}`));
       found = { ...claims, subjects };
     }
-    if (found !== undefined) this.#verified.set(text, found);
+    if (found === undefined) this.#forged.set(text, true);
+    else this.#verified.set(text, found);
     return found;
   }
 }

@@ -53,7 +53,7 @@ export const MUTANTS = {
     mutant("access is never limited", "delegation", "if (rights.manages())", 'if (rights.has("access"))'),
     mutant("any tenant will do", "delegation", " || !rights.manages(tenant.name)", ""),
     mutant("foreign roles are granted", "delegation", "(tenantOfName(role) ?? role) !== tenant.name", "false"),
-    mutant("own rights leave the tenant", "delegation", "bounds.includes(role)", "true"),
+    mutant("own rights leave the tenant", "delegation", "every(isInside)", "every(() => true)"),
     mutant("tenants choose subjects", "delegation", 'next?.kind === "user" && !areSame', "false && !areSame"),
     mutant("foreign objects are replaced", "delegation", "both.every((object) => isIn", "both.some((object) => isIn"),
   ],
