@@ -24,8 +24,6 @@ const OTHERWISE: Readonly<Record<string, string>> = {
   // The user is refused and root gets the snapshot, but then etcdutl is asked to read it.
   TestCtlV3AuthSnapshot: "Error: invalid database",
   TestCtlV3AuthSnapshotJWT: "Error: invalid database",
-  // A certificate without a common name is refused in other words.
-  TestCurlV3AuthClientTLSCertAuth: "failed to put without token",
 };
 
 const { Dir: sources } = JSON.parse(go("mod", "download", "-json", MODULE)) as { readonly Dir: string };

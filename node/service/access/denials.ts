@@ -11,6 +11,8 @@ export function unproven(principal: Principal, flaw = "The token is unknown, exp
   if (principal.token !== undefined) return new ConcordError("CONCORD_TOKEN_INVALID", flaw);
   if (principal.kind === "anonymous")
     return new ConcordError("CONCORD_CREDENTIALS_MISSING", "Auth is on, and the request has no token or certificate");
+  if (principal.name === "")
+    return new ConcordError("CONCORD_CREDENTIALS_MISSING", "Auth is on, and the client certificate has no common name");
   return denied(principal.name, "is the name in the client certificate, but no user that is enabled");
 }
 
