@@ -309,6 +309,7 @@ export async function collect(body: Readable, bytesMax = ANSWER_BYTES_MAX): Prom
 }
 
 interface ProblemFields {
+  readonly type?: unknown;
   readonly code?: unknown;
   readonly title?: unknown;
   readonly detail?: unknown;
@@ -327,8 +328,10 @@ export function problemError(status: number, body: string, url: string): Concord
   } catch {
     return undefined;
   }
-  const { code, title, detail, compactRevision } = problem;
-  if (!isErrorCode(code)) return undefined;
+  const { type, title, detail, compactRevision } = problem;
+  // The type ends with the exact code: see `generalCode`.
+  const code = [typeof type === "string" ? type.split(":").at(-1) : undefined, problem.code].find(isErrorCode);
+  if (code === undefined) return undefined;
   const details = { status, ...(compactRevision === undefined ? {} : { compactRevision }) };
   const sentence = typeof detail === "string" ? detail : undefined;
   const message = title === REFUSED_CONNECTION ? `${url} refused the connection: ${sentence ?? code}` : sentence;

@@ -192,6 +192,14 @@ export function isErrorCode(text: unknown): text is ErrorCode {
   return typeof text === "string" && Object.hasOwn(ERROR_TABLE, text);
 }
 
+/**
+ * What answers have as their code; the exact one travels beside it. Clients of 0.1.0 take a code that they do not know for a
+ * broken server, and they will meet this one.
+ */
+export function generalCode(code: ErrorCode): ErrorCode {
+  return code === "CONCORD_CREDENTIALS_MISSING" ? "CONCORD_UNAUTHENTICATED" : code;
+}
+
 const BRAND = Symbol.for("concord.error");
 
 /** A failed operation. Branch on `code`, never on the message. */

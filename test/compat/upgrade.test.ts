@@ -198,8 +198,8 @@ async function expectOldClientsRefused({ url }: Host): Promise<void> {
     await using store = await oldClient.connect({ endpoints: [url], transport });
     await store.put("anonymous", "");
   };
-  await expect(put("session")).rejects.toMatchObject({ code: "CONCORD_UNAUTHENTICATED" });
-  await expect(put("rest")).rejects.toThrow("401");
+  for (const transport of TRANSPORTS)
+    await expect(put(transport)).rejects.toMatchObject({ code: "CONCORD_UNAUTHENTICATED" });
 }
 
 test("no write fails or is lost on the way from the old release to auth", { timeout: TIMEOUT_MS }, async () => {

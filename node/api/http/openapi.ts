@@ -2,7 +2,7 @@ import { STATUS_CODES } from "node:http";
 import type { TSchema } from "typebox";
 import * as access from "../../contract/access.ts";
 import * as admin from "../../contract/admin.ts";
-import { ERROR_TABLE, type ErrorCode } from "../../contract/errors.ts";
+import { ERROR_TABLE, type ErrorCode, generalCode } from "../../contract/errors.ts";
 import * as rest from "../../contract/rest.ts";
 import {
   ANSWER_HEADERS,
@@ -188,7 +188,10 @@ class Components {
       content: {
         "application/problem+json": {
           schema: {
-            allOf: [this.refer(Problem), { properties: { status: { const: status }, code: { enum: codes } } }],
+            allOf: [
+              this.refer(Problem),
+              { properties: { status: { const: status }, code: { enum: codes.map(generalCode) } } },
+            ],
           },
         },
       },

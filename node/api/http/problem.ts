@@ -1,11 +1,11 @@
 import type { ServerResponse } from "node:http";
 import { type Static, Type } from "typebox";
 import { adviceFor } from "../../contract/advice.ts";
-import { ConcordError, ERROR_TABLE, type ErrorCode } from "../../contract/errors.ts";
+import { ConcordError, ERROR_TABLE, type ErrorCode, generalCode } from "../../contract/errors.ts";
 
 /** What a failure says in an answer: one sentence and a code, never a stack or a cause. */
 export const Problem = Type.Object({
-  type: Type.String({ description: "A URN that contains the code" }),
+  type: Type.String({ description: "A URN that contains the code, or a more exact one" }),
   title: Type.String(),
   status: Type.Integer(),
   code: Type.Enum(Object.keys(ERROR_TABLE) as ErrorCode[]),
@@ -28,7 +28,7 @@ export function problemOf(error: unknown): Problem {
     type: `urn:concord:error:${known.code}`,
     title: row.message,
     status: row.http,
-    code: known.code,
+    code: generalCode(known.code),
     detail: known.message,
     retryable: row.retryable,
     outcome: row.outcome,
@@ -61,7 +61,7 @@ export function sendProblem(response: ServerResponse, error: unknown): void {
     "cache-control": "no-store",
     "x-content-type-options": "nosniff",
     ...(problem.retryable ? { "retry-after": String(retryAfterSeconds(error)) } : {}),
-    ...(problem.status === 401 ? { "www-authenticate": challengeOf(problem.code) } : {}),
+    ...(ConcordError.is(error) && problem.status === 401 ? { "www-authenticate": challengeOf(error.code) } : {}),
   });
   response.end(body);
 }

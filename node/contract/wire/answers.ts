@@ -1,4 +1,4 @@
-import { ERROR_TABLE, isErrorCode } from "../errors.ts";
+import { ERROR_TABLE, generalCode, isErrorCode } from "../errors.ts";
 import {
   READ_LEVELS,
   WATCH_ENDS,
@@ -56,8 +56,7 @@ export function writeServerMessage(writer: WireWriter, message: ServerMessage): 
         return;
       case "error": {
         const { retryable, outcome } = ERROR_TABLE[message.code];
-        // Clients of 0.1.0 take a code that they do not know for a bug of the server, and they will meet this one.
-        const general = message.code === "CONCORD_CREDENTIALS_MISSING" ? "CONCORD_UNAUTHENTICATED" : message.code;
+        const general = generalCode(message.code);
         fields.text(1, general).text(2, message.message);
         fields.number(3, message.revision).number(4, message.compactRevision);
         fields.flag(5, retryable).flag(6, outcome === "unknown");

@@ -89,7 +89,8 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
     "Permission",
     {
       CONCORD_UNAUTHENTICATED: "",
-      CONCORD_CREDENTIALS_MISSING: "Auth is on, and the request has neither a token nor a certificate.",
+      CONCORD_CREDENTIALS_MISSING:
+        "Auth is on, and the request has neither a token nor a certificate. REST has it in `type`, with the `code` `CONCORD_UNAUTHENTICATED`.",
       CONCORD_TOKEN_INVALID: "It is unknown, expired or revoked, or its user is disabled.",
       CONCORD_LOGIN_FAILED: "",
       CONCORD_TOO_MANY_LOGINS: "See [Wrong passwords](users.md#wrong-passwords).",
