@@ -34,7 +34,12 @@ export function nameOf(bytes: Buffer): string {
 }
 
 export function nameQuery(description: string): QueryParameter<string> {
-  return { description, schema: Name, read: (_name, bytes) => nameOf(bytes) };
+  const read = (parameter: string, bytes: Buffer): string => {
+    const name = nameOf(bytes);
+    if (name !== "" && name.length <= ACCESS_LIMITS.textLength) return name;
+    throw badRequest(`${parameter} has ${name.length} characters, expected 1 to ${ACCESS_LIMITS.textLength}`);
+  };
+  return { description, schema: Name, read };
 }
 
 export const PAGE_QUERY = {
