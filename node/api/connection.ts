@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 import { type PeerCertificate, TLSSocket } from "node:tls";
 import { certificateFault } from "../certificates/tls-failure.ts";
 import { certificateIdentity } from "../security/identity.ts";
+import { commonName } from "../security/verdict.ts";
 import type { CertificateFacts, ConnectionFacts } from "../service/principal.ts";
 
 /**
@@ -50,8 +51,7 @@ export function inspectConnection(
   const reason = judge(certificate);
   if (reason !== undefined) return { refused: reason };
   const plain = socket.getPeerCertificate();
-  const name: string | string[] | undefined = plain.subject.CN;
-  remembered.set(plain, { subject: (Array.isArray(name) ? name[0] : name) ?? "", identity: found.identity });
+  remembered.set(plain, { subject: commonName(certificate), identity: found.identity });
   // REST asks for it at every request: it gets the same object each time.
   socket.getPeerCertificate = (() => plain) as TLSSocket["getPeerCertificate"];
   return {};

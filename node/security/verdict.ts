@@ -65,7 +65,7 @@ export function revokedReason(certificate: X509Certificate, revocations: Revocat
 }
 
 /** The last one, where there are several, as in etcd. */
-function commonName(certificate: X509Certificate): string {
+export function commonName(certificate: X509Certificate): string {
   const name: string | string[] | undefined = certificate.toLegacyObject().subject.CN;
   return (Array.isArray(name) ? name.at(-1) : name) ?? "";
 }

@@ -197,4 +197,5 @@ export class AccessService {
 
 const BEYOND_OWN_RIGHTS =
   "may not make this change. It needs the capability access and every right that the change concerns, " +
-  "or, for its own password and tokens, a login with its password. The administrator of a tenant stays inside it";
+  "or, for its own password and tokens, a login with its password. The administrator of a tenant stays inside it, " +
+  "and only root changes issuers and subjects";
