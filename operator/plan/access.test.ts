@@ -67,6 +67,7 @@ test("a change of auth that the cluster refuses is reported, and lets a rollout 
   expect(plan(refused(false, update), NOW).status.conditions).toContainEqual(
     expect.objectContaining({ type: "Progressing", reason: "RollingUpdate" }),
   );
+  expect(plan(refused(false, OPTIONAL), NOW).blocked?.message).toContain("no room");
   expect(decision(refused(true, update))?.type).toBe("setAuth");
 });
 

@@ -76,4 +76,11 @@ export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: bool
   return act(REASON, message, { type: "setAuth", leader: leader.target, from, auth });
 }
 
+/** New pods would let in clients without a certificate, while the auth that is to keep those from the keys is still off. */
+export function holdsRollout({ observed }: View, step: Step | undefined): boolean {
+  const { access, tls } = observed.cluster.spec;
+  const reliesOnAuth = access?.mode === "On" && tls?.client?.clientAuthentication === "Optional";
+  return reliesOnAuth && step?.type === "blocked" && step.invariant === "AuthRefused";
+}
+
 const isTokenEnough = ({ tls }: ConcordClusterSpec): boolean => tls?.client?.clientAuthentication !== "Required";

@@ -1,7 +1,7 @@
 import type { ConcordClusterStatus } from "../api/v1alpha1/cluster-status.ts";
 import { ANNOTATION } from "../resources/labels.ts";
 import { memberName } from "../resources/names.ts";
-import { accessStep } from "./access.ts";
+import { accessStep, holdsRollout } from "./access.ts";
 import { isDecisive, type Action } from "./actions.ts";
 import { invariant } from "./assert.ts";
 import { keyRotation } from "./certificates/authority.ts";
@@ -132,6 +132,7 @@ function nextStep(view: View, asked: Step | undefined): Step | undefined {
   if (urgent?.reason === "WaitingForPods" && rollout !== undefined && rollout.type !== "held") return rollout;
   const access = view.founded ? view.leader && accessStep(view, view.leader, rollout !== undefined) : undefined;
   if (access?.type === "act" && urgent?.type !== "act") return access;
+  if (holdsRollout(view, access)) return urgent ?? asked ?? access;
   return urgent ?? asked ?? rollout ?? supportedVersion(view) ?? access ?? reloadStep(view) ?? spreadStep(view);
 }
 
