@@ -9,7 +9,7 @@ import { connectionFacts, inspectConnection } from "./connection.ts";
 test("of several common names the last is the user, as it is the one that has to be allowed [C25]", async () => {
   const signingAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
   const keys = await webcrypto.subtle.generateKey(signingAlgorithm, true, ["sign", "verify"]);
-  const options = { name: "CN=root, CN=web", notBefore: new Date(0), keys, signingAlgorithm };
+  const options = { name: "CN=root, CN=web", keys, signingAlgorithm };
   const cert = (await x509Library().X509CertificateGenerator.createSelfSigned(options)).toString("pem");
   const tls = { cert, ca: cert, key: KeyObject.from(keys.privateKey).export({ type: "pkcs8", format: "pem" }) };
   const server = createServer({ ...tls, requestCert: true }).listen(0, "127.0.0.1");

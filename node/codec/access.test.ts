@@ -35,6 +35,15 @@ it.each([
     token("t", "u", { roles: [], hash: "h", createdMs: 1, expiresMs: 2, lastUsedMs: 3 }),
     "02 0100000074 0100000075 01 00000000 0100000068 00000000 00 0100000000000000 0200000000000000 0300000000000000",
   ],
+  [
+    user("u", [], { passwordHash: "", loginId: "l", subjects: ["i:s"] }),
+    "01 0100000075 00000000 00000000 010000006c 02 00000000 01000000 03000000693a73",
+  ],
+  [{ kind: "issuer", name: "i", definition: "{}" } as const, "05 0100000069 020000007b7d"],
+  [
+    { kind: "tenant", name: "t", prefix: "p", limits: { keys: 1, bytes: 2, requestsPerSecond: 3 } } as const,
+    "06 0100000074 0100000070 0100000000000000 0200000000000000 03000000",
+  ],
   [auth("on"), "03 0400000061757468 020000006f6e"],
 ])("object %# keeps the bytes of machine version 2", (object, hex) => {
   const writer = new ByteWriter();

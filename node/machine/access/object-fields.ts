@@ -1,9 +1,13 @@
 /** Users, roles and tokens as bytes. Log entries and pages use the same layout: u8 kind │ name │ the fields of the kind. */
 import { type FieldReader, FieldWriter } from "../fields.ts";
-import { type AccessObject, CAPABILITIES, type Kind, type LoginKeys, type Token, VERBS } from "./objects.ts";
+import { type AccessObject, CAPABILITIES, type Kind, type LoginKeys, type Token, type User, VERBS } from "./objects.ts";
 
 /** The place in this list is stored: append only. */
 export const KINDS: readonly Kind[] = ["role", "user", "token", "setting", "loginKeys", "issuer", "tenant"];
+
+/** Flags of a user. */
+const DISABLED = 1;
+const HAS_SUBJECTS = 2;
 
 export function writeObject(writer: FieldWriter, object: AccessObject | LoginKeys): void {
   writer.u8(KINDS.indexOf(object.kind)).string(object.name);
@@ -14,10 +18,7 @@ export function writeObject(writer: FieldWriter, object: AccessObject | LoginKey
         writer.u32(bitsOf(verbs, VERBS)).bytes(key).bytes(rangeEnd);
       return;
     case "user":
-      writeNames(writer, object.roles);
-      writeNames(writer, object.subjects);
-      writer.string(object.passwordHash).string(object.loginId);
-      writer.u8(Number(object.disabled)).u32(object.requestsPerSecond);
+      writeUser(writer, object);
       return;
     case "token":
       writer.string(object.user).u8(Number(object.roles !== undefined));
@@ -59,16 +60,7 @@ export function readObject(reader: FieldReader): AccessObject | LoginKeys {
       return { kind, name, capabilities, permissions };
     }
     case "user":
-      return {
-        kind,
-        name,
-        roles: readNames(reader),
-        subjects: readNames(reader),
-        passwordHash: reader.string(),
-        loginId: reader.string(),
-        disabled: readBoolean(reader),
-        requestsPerSecond: reader.u32(),
-      };
+      return readUser(reader, name);
     case "token":
       return readToken(reader, name);
     case "tenant": {
@@ -87,6 +79,24 @@ export function readObject(reader: FieldReader): AccessObject | LoginKeys {
     case "loginKeys":
       return { kind, name, keys: readNames(reader) };
   }
+}
+
+function writeUser(writer: FieldWriter, user: User): void {
+  const hasSubjects = user.subjects.length > 0;
+  writeNames(writer, user.roles);
+  writer.string(user.passwordHash).string(user.loginId);
+  writer.u8((user.disabled ? DISABLED : 0) | (hasSubjects ? HAS_SUBJECTS : 0)).u32(user.requestsPerSecond);
+  if (hasSubjects) writeNames(writer, user.subjects);
+}
+
+function readUser(reader: FieldReader, name: string): User {
+  const head = { roles: readNames(reader), passwordHash: reader.string(), loginId: reader.string() };
+  const flags = reader.u8();
+  if (flags > (DISABLED | HAS_SUBJECTS)) reader.fail(`has a user with the unknown flags ${flags}`);
+  const requestsPerSecond = reader.u32();
+  const subjects = flags & HAS_SUBJECTS ? readNames(reader) : [];
+  if (flags & HAS_SUBJECTS && subjects.length === 0) reader.fail("has an empty list of subjects");
+  return { kind: "user", name, ...head, disabled: (flags & DISABLED) !== 0, requestsPerSecond, subjects };
 }
 
 function readToken(reader: FieldReader, name: string): Token {
