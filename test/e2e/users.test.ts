@@ -91,7 +91,9 @@ scenario(
     // A run before this one may still be deleting it.
     await kubectl("delete", "namespace", namespace, "--ignore-not-found");
     await apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: namespace } });
-    onTestFinished(async () => void (await kubectl("delete", "namespace", namespace, "--wait=false")));
+    onTestFinished(async () => {
+      await kubectl("delete", "namespace", namespace, "--wait=false");
+    });
     await applyTenant({ namespaces: [namespace] });
     await expect(applyTenant({ prefix: "other/" })).rejects.toThrow("prefix cannot be changed");
     await expect(applyTenant({ limits: { bytes: "1MB" } })).rejects.toThrow("limits.bytes");

@@ -42,7 +42,7 @@ export const MUTANTS = {
   delegation: [
     mutant("anybody can be replaced", "delegation", " && isWithin(old)", ""),
     mutant("anything can be given", "delegation", " && isWithin(next)", ""),
-    mutant("everybody administers", "delegation", "administers(table, rights, old, next) && ", ""),
+    mutant("everybody administers", "delegation", "administers(old, next) && ", ""),
     mutant("settings are free", "delegation", "[ROOT_RIGHTS]", "[]"),
     mutant("users choose their roles", "delegation", " && haveSameRights(old, next)", ""),
     mutant("users take over tokens", "delegation", "both.every((object) => object", "both.some((object) => object"),
@@ -55,7 +55,7 @@ export const MUTANTS = {
     mutant("foreign roles are granted", "delegation", "(tenantOfName(role) ?? role) !== tenant.name", "false"),
     mutant("own rights leave the tenant", "delegation", "every(isInside)", "every(() => true)"),
     mutant("tenants choose subjects", "delegation", 'next?.kind === "user" && !areSame', "false && !areSame"),
-    mutant("foreign objects are replaced", "delegation", "both.every((object) => isIn", "both.some((object) => isIn"),
+    mutant("foreign objects are replaced", "delegation", "both.every(isOf", "both.some(isOf"),
   ],
   limits: [
     mutant(
