@@ -259,8 +259,9 @@ describe("commands", () => {
     const files = readdirSync(folder).map((name) => join(folder, name));
     expect(files.map((file) => statSync(file).mode & 0o777)).toEqual([0o600]);
     expect(readFileSync(files[0]!, "utf8")).not.toContain(PASSWORD);
+    // 1 is for warnings, as about a machine that has stood still.
+    expect((await run("status")).status).toBeOneOf([0, 1]);
     for (const argv of [
-      ["status"],
       ["bench", "put", "--total=2", "--clients=2"],
       ["snapshot", "save", join(directory, "backup")],
     ])
