@@ -15,7 +15,7 @@ const NO_FAULTS = {
   corruptProbability: 0,
 };
 
-test("a machine that stands still for twice as long as a request may take fails none", () => {
+function runningCluster() {
   const clock = new SimClock();
   const prng = new Prng(1);
   const network = new SimNetwork(clock, prng.fork("network"), NO_FAULTS);
@@ -25,10 +25,29 @@ test("a machine that stands still for twice as long as a request may take fails 
     for (const end = clock.now + 60_000; !holds(); clock.step()) expect(clock.now).toBeLessThan(end);
   };
   until(() => members.every(({ isRunning }) => isRunning) && members.some(({ leads }) => leads));
+  return { clock, members, until };
+}
 
+test("a machine that stands still for twice as long as a request may take fails none", () => {
+  const { members, until } = runningCluster();
   const results: Settled<Outcome>[] = [];
   for (const { replica } of members) replica.propose(put("k", "v"), 5_000, (result) => results.push(result));
   for (const member of members) member.pause(10_000);
   until(() => results.length === members.length);
   expect(results).toEqual(members.map(() => expect.objectContaining({ ok: true }) as unknown));
+});
+
+test("requests still time out at a member that stands still again and again", () => {
+  const { clock, members, until } = runningCluster();
+  const leader = members.find(({ leads }) => leads)!;
+  for (const member of members) if (member !== leader) member.pause(3_600_000);
+  const stutter = (): void => {
+    leader.pause(2_000);
+    clock.schedule(4_000, stutter);
+  };
+  const results: Settled<Outcome>[] = [];
+  leader.replica.propose(put("k", "v"), 5_000, (result) => results.push(result));
+  stutter();
+  until(() => results.length > 0);
+  expect(results).toMatchObject([{ ok: false }]);
 });

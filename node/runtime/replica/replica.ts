@@ -79,7 +79,7 @@ export class Replica {
   #stopped = false;
   #cancelTick: () => void = () => undefined;
   /** After the process stood still, no request times out before this: its answer may be on its way. */
-  #patientUntil = 0;
+  #patientUntil: number | undefined;
 
   constructor(options: ReplicaOptions) {
     this.#options = options;
@@ -417,14 +417,16 @@ export class Replica {
       const now = this.environment.now();
       this.events.ticked(now - dueAt, this.#core);
       this.#sender.expire(now);
-      if (now > dueAt + STOOD_STILL_MS) this.#patientUntil = now + PATIENCE_MS;
-      if (now >= this.#patientUntil) this.#expireRequests(now);
+      // Further pauses do not prolong it, or nothing would ever time out on a machine that keeps stalling.
+      if (now > dueAt + STOOD_STILL_MS) this.#patientUntil ??= now + PATIENCE_MS;
+      if (now >= (this.#patientUntil ?? now)) this.#expireRequests(now);
       this.#expiry.tick();
       if (!this.#receiver.switching) this.step({ type: "tick" });
     });
   }
 
   #expireRequests(now: number): void {
+    this.#patientUntil = undefined;
     const situation = this.#quorum.look(now);
     this.proposals.expire(now, situation);
     this.reads.expire(now, situation);
