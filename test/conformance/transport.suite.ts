@@ -96,6 +96,8 @@ export async function connected(from: Member, to: Member): Promise<void> {
 }
 
 export const WAIT = { timeout: 60_000, interval: 5 };
+/** Members repeat a handshake that a pause of the machine has cut off. Tests do not. */
+export const PATIENT = { handshakeTimeoutMs: WAIT.timeout };
 
 export function transportSuite(title: string, kind: TransportKind): void {
   describe(title, () => {

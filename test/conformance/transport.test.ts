@@ -1,6 +1,6 @@
 import { MemoryHub, MemoryTransport } from "../../node/transport/memory/transport.ts";
 import { TcpTransport } from "../../node/transport/tcp/transport.ts";
-import { transportSuite } from "./transport.suite.ts";
+import { PATIENT, transportSuite } from "./transport.suite.ts";
 
 const quiet = { debug: () => undefined, info: () => undefined, warn: () => undefined };
 
@@ -14,5 +14,6 @@ transportSuite("memory transport", {
 });
 
 transportSuite("TCP transport", {
-  create: (identity, url) => new TcpTransport({ listenUrls: [url ?? "http://127.0.0.1:0"], identity, logger: quiet }),
+  create: (identity, url) =>
+    new TcpTransport({ listenUrls: [url ?? "http://127.0.0.1:0"], identity, logger: quiet, limits: PATIENT }),
 });

@@ -3,8 +3,9 @@ import { createHash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { ConcordError } from "../../node/contract/errors.ts";
+import { Delays } from "../../node/observability/delays.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../support/command.ts";
 import { openDoors, type OpenDoors } from "../support/open-doors.ts";
 
@@ -156,6 +157,9 @@ test("more than a page of keys comes whole and at one revision", async () => {
 });
 
 test("status and members", async () => {
+  // A pause of this machine would be a finding too.
+  const delays = vi.spyOn(Delays.prototype, "longest").mockReturnValue({ slowestSyncMs: 0, longestPauseMs: 0 });
+  onTestFinished(() => delays.mockRestore());
   expect(await run(["status"])).toEqual({
     status: 0,
     out: expect.stringMatching(

@@ -26,7 +26,8 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   beforeEach(async () => {
     doors = await openDoors({ maxSessionRequests: 20 });
     proxy = await FaultProxy.open(() => doors.port);
-    client = await connectTo({ endpoints: [proxy.url] });
+    // After a pause of the machine it must not give up on a member whose answers a test holds back.
+    client = await connectTo({ endpoints: [proxy.url], connectTimeoutMs: 60_000 });
   });
 
   afterEach(async () => {

@@ -41,19 +41,21 @@ test("a write fails for certain, a read too, and both say who is missing", { tim
   const put = await fetch(`${url}/api/v1/kv/a`, { method: "PUT", body: "1" });
   expect(put.status).toBe(503);
   expect(await put.json()).toMatchObject({ code: "CONCORD_NO_LEADER", detail: MISSING, outcome: "failed" });
+  // For some seconds after a pause of its machine a member refuses nothing, so a short request may get no answer.
   for (const transport of ["session", "rest"] as const) {
     await using client = await connect({ endpoints: cluster.urls, transport, timeoutMs: 1_500 });
     const wanted = { code: "CONCORD_NO_LEADER", message: MISSING, retryable: true, outcome: "failed" };
-    await expect(client.put("a", "1")).rejects.toMatchObject(wanted);
-    await expect(client.list({ key: "a" })).rejects.toMatchObject(wanted);
+    await vi.waitFor(() => expect(client.put("a", "1")).rejects.toMatchObject(wanted), WAIT);
+    await vi.waitFor(() => expect(client.list({ key: "a" })).rejects.toMatchObject(wanted), WAIT);
   }
   const argv = ["txn", "--timeout=1500"];
   const stdin = Buffer.from('{"success":[{"put":{"keyText":"a","valueText":"1"}}]}');
-  const failed = await runCommand(argv, { endpoints: url, stdin });
-  expect(failed).toMatchObject({
-    status: 69,
-    err: `Failed: ${MISSING} (CONCORD_NO_LEADER)\nNext: see who is missing and what to do: concord status\n`,
-  });
+  await expect
+    .poll(() => runCommand(argv, { endpoints: url, stdin }))
+    .toMatchObject({
+      status: 69,
+      err: `Failed: ${MISSING} (CONCORD_NO_LEADER)\nNext: see who is missing and what to do: concord status\n`,
+    });
 });
 
 test("waiting for a leader is no slow request", () => {

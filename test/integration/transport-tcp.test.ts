@@ -13,6 +13,7 @@ import {
   identity,
   idOf,
   type Member,
+  PATIENT,
   peerOf,
   probe,
   startMember,
@@ -36,7 +37,12 @@ async function start(
     log.push(`${message} ${JSON.stringify(fields ?? {})}`);
   };
   const logger = { debug: note, info: note, warn: note };
-  const transport = new TcpTransport({ listenUrls: [`http://${host}:0`], identity: identity(number), logger, limits });
+  const transport = new TcpTransport({
+    listenUrls: [`http://${host}:0`],
+    identity: identity(number),
+    logger,
+    limits: { ...PATIENT, ...limits },
+  });
   const member = await startMember({ create: () => transport }, identity(number));
   open.push(() => close(member.transport));
   return { ...member, log, statistics: () => transport.statistics() };

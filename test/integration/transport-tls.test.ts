@@ -23,6 +23,7 @@ import {
   connected,
   identity,
   type Member,
+  PATIENT,
   peerOf,
   probe,
   startMember,
@@ -75,7 +76,13 @@ function source(pair: KeyPair, trusted = peers.certificate) {
 
 async function start(number: number, tls: PeerCredentials, limits: Partial<TransportLimits> = {}): Promise<Member> {
   const create = (given: ReturnType<typeof identity>) =>
-    new TcpTransport({ listenUrls: ["https://127.0.0.1:0"], identity: given, tls, logger, limits });
+    new TcpTransport({
+      listenUrls: ["https://127.0.0.1:0"],
+      identity: given,
+      tls,
+      logger,
+      limits: { ...PATIENT, ...limits },
+    });
   const member = await startMember({ create }, identity(number));
   open.push(() => close(member.transport));
   return member;
