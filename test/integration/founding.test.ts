@@ -1,12 +1,13 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { LOGGER_OFF } from "../../node/api/embed/options.ts";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
 import { loadConfiguration } from "../../node/config/load.ts";
 import { ConfigurationSource } from "../../node/config/source.ts";
+import { systemEnvironment } from "../../node/runtime/system-environment.ts";
 import { NodeServer } from "../../node/server.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
 import { freePort } from "../support/free-port.ts";
@@ -60,6 +61,9 @@ test("a write waits for the founding, at every door", async () => {
   // What is asked later is answered: these wait, and nothing else does.
   await Promise.all([session.read("k"), rest.read("k"), etcd.list("k", WAIT_MS), gateway("range", { key: btoa("k") })]);
   expect(answered).toEqual([]);
+  // For the members it is as if their machine had stood still.
+  const paused = vi.spyOn(systemEnvironment, "now").mockImplementation(() => performance.now() + 10_000);
+  onTestFinished(() => paused.mockRestore());
   // Who completes the list is promoted by the founder.
   await admin.addLearner({ name: "b", peerUrls: [second.peer] });
   await Promise.all(writes);

@@ -5,6 +5,8 @@ import type { RequestOptions } from "../node-api.ts";
 
 /** Between two looks; all who wait look together. */
 const LOOK_MS = 5;
+/** No look counts for more, so that a pause of the machine does not use up the time of a write. */
+const LOOK_MAX_MS = 500;
 /** What is left of the time of a write for its answer, at most half: it has to come before the client gives up. */
 const ANSWER_MS = 1_000;
 
@@ -33,15 +35,17 @@ export class FoundingGate {
    */
   async opened(timeoutMs: number, { signal }: RequestOptions): Promise<void> {
     const { environment } = this.#member.options;
-    const deadline = environment.now() + timeoutMs - Math.min(ANSWER_MS, timeoutMs / 2);
+    let leftMs = timeoutMs - Math.min(ANSWER_MS, timeoutMs / 2);
     for (;;) {
       const { replica } = this.#member;
       if (this.#stopped || replica === undefined || replica.stopped) throw new ConcordError("CONCORD_STOPPED");
       const { machine } = replica;
       if (machine.founding.complete) return;
       if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");
-      if (environment.now() >= deadline) throw new ConcordError("CONCORD_FOUNDING", whatIsMissing(machine));
+      if (leftMs <= 0) throw new ConcordError("CONCORD_FOUNDING", whatIsMissing(machine));
+      const lookedAt = environment.now();
       await this.#nextLook();
+      leftMs -= Math.min(environment.now() - lookedAt, LOOK_MAX_MS);
     }
   }
 

@@ -412,14 +412,15 @@ export class Replica {
     this.#cancelTick = this.environment.timer(TICK_MS, () => {
       if (this.#stopped) return;
       this.#scheduleTick();
-      this.watches.tick();
-      this.#machine.sweep(SWEEP_UNITS);
       const now = this.environment.now();
       this.events.ticked(now - dueAt, this.#core);
       this.#sender.expire(now);
       // Further pauses do not prolong it, or nothing would ever time out on a machine that keeps stalling.
       if (now > dueAt + STOOD_STILL_MS) this.#patientUntil ??= now + PATIENCE_MS;
-      if (now >= (this.#patientUntil ?? now)) this.#expireRequests(now);
+      const isPatient = now < (this.#patientUntil ?? now);
+      this.watches.tick({ isPatient });
+      this.#machine.sweep(SWEEP_UNITS);
+      if (!isPatient) this.#expireRequests(now);
       this.#expiry.tick();
       if (!this.#receiver.switching) this.step({ type: "tick" });
     });

@@ -187,6 +187,8 @@ describe("a watch", () => {
     expect(machine.sweep(1000)).toBe(false);
     expect(late.end).toBeUndefined();
     turns.nowMs += 1;
+    hub.tick({ isPatient: true });
+    expect(late.end).toBeUndefined();
     hub.tick();
     expect(machine.sweep(1000)).toBe(true);
     expect(seen(late)).toEqual(["ended compacted 3"]);

@@ -126,13 +126,17 @@ export class WatchHub {
     if (isCompacted) this.#holdChanges();
   }
 
-  /** Before changes that were compacted are given back: ends the watches that had time enough to read them. */
-  tick(): void {
+  /**
+   * Before changes that were compacted are given back: ends the watches that had time enough to read them.
+   *
+   * @param options.isPatient - the process has just stood still, so they could not use that time
+   */
+  tick({ isPatient = false } = {}): void {
     if (this.#hold === undefined) return;
     const now = this.#environment.now();
     for (const [cursor, until] of this.#overtaken) {
       if (cursor.position >= this.#live) this.#overtaken.delete(cursor);
-      else if (now >= until) this.#end(cursor, "compacted");
+      else if (now >= until && !isPatient) this.#end(cursor, "compacted");
     }
     this.#holdChanges();
   }
