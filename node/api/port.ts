@@ -29,7 +29,9 @@ export interface PortOptions {
   readonly http1: (socket: Socket) => void;
 }
 
-/** For the handshake and, without TLS, the first bytes. */
+/** Node.js counts a pause of the machine too, so it is longer than the wait for the first bytes. */
+const TLS_TIMEOUT_MS = 15_000;
+/** For the first bytes. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 const HANDSHAKE_STEP_MS = 1_000;
 /** What every HTTP/2 connection begins with (RFC 9113, section 3.4); three bytes tell it from any HTTP/1.1 method here. */
@@ -66,7 +68,7 @@ export class Port {
         requestCert: options.certificates !== "none",
         // Verified all the same, in `#acceptSecure`: a client that does not fit is told why.
         rejectUnauthorized: false,
-        handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+        handshakeTimeout: TLS_TIMEOUT_MS,
       });
       this.#detach = tls.attach(this.#secure);
       this.#secure.on("secureConnection", (socket) => this.#acceptSecure(socket, tls));

@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { type ConcordError, ERROR_TABLE } from "../contract/errors.ts";
 import { REFUSED_CONNECTION } from "../client/http-connection.ts";
+import { PatientTimeout } from "../client/patient-timeout.ts";
 import type { Logger } from "../observability/log.ts";
 import { statusHeaders } from "./grpc/headers.ts";
 import { refusalText } from "./http/problem.ts";
@@ -19,8 +20,8 @@ const WINDOW_BYTES = 128 * 1024;
  * ends would leave people without the cause. Nothing of what it sends is looked at.
  */
 export function refuseConnection(socket: Socket, refusal: ConcordError): void {
-  const giveUp = setTimeout(() => socket.destroy(), REFUSAL_MS);
-  socket.once("close", () => clearTimeout(giveUp));
+  const giveUp = new PatientTimeout(() => socket.destroy(), REFUSAL_MS);
+  socket.once("close", () => giveUp.clear());
   if (socket instanceof TLSSocket && socket.alpnProtocol === "h2") {
     const status = statusHeaders({ code: ERROR_TABLE[refusal.code].grpc, details: refusal.message });
     new Connection(socket, {

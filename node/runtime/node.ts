@@ -340,10 +340,11 @@ export class ConcordNode implements NodeApi {
   ): Promise<Outcome> {
     const { environment } = this.#member.options;
     const { timeoutMs = TIMEOUT_MS } = options;
-    const leftMs = (): number => Math.max(1, timeoutMs - (environment.now() - beganAt));
+    let deadline = beganAt + timeoutMs;
+    const leftMs = (): number => Math.max(1, deadline - environment.now());
     let waits = this.#founding.isShut && isClientWrite(command);
     for (;;) {
-      if (waits) await this.#founding.opened(leftMs(), options);
+      if (waits) deadline += await this.#founding.opened(leftMs(), options);
       const replica = this.#replica();
       const outcome = await this.#settle<Outcome>(options, "write", (_, done) => begin(replica, leftMs(), done));
       if (outcome.ok || outcome.reason !== "founding") return outcome;

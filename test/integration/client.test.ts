@@ -159,6 +159,13 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       await balancer.close();
     });
 
+    test("connects although this process stands still for longer than that may take", async () => {
+      const connecting = connectTo({ endpoints: [doors.url], connectTimeoutMs: 1_000 });
+      await new Promise(setImmediate);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_100);
+      await expect(connecting).resolves.toBeDefined();
+    });
+
     test("goes on to the next one where nobody listens", async () => {
       const nobody = `http://127.0.0.1:${await freePort()}`;
       const found = await connectTo({ endpoints: [nobody, nobody, doors.url] });

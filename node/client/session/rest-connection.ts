@@ -1,6 +1,7 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { isRefusal } from "../credentials.ts";
 import { type Call, collect, HttpConnection, neverSent, problemError } from "../http-connection.ts";
+import { PatientTimeout } from "../patient-timeout.ts";
 import type { StoreStatus } from "../../contract/rest.ts";
 import { jsonBytesMax, requestTooLarge } from "../../contract/rest-limits.ts";
 import type { ErrorMessage, RequestSettings, SessionRequest, WatchRequest } from "../../contract/wire/types.ts";
@@ -58,9 +59,10 @@ export class RestConnection implements MemberConnection {
    */
   static async open(url: string, settings: ConnectionSettings): Promise<RestConnection> {
     const http = new HttpConnection(url, { tls: settings.tls, connectionsMax: REQUESTS_MAX }, settings.tokens);
+    const late = new AbortController();
+    const timeout = new PatientTimeout(() => late.abort(), settings.connectTimeoutMs);
     try {
-      const signal = AbortSignal.timeout(settings.connectTimeoutMs);
-      const answer = await http.send({ method: "GET", path: "/api/v1/status" }, signal);
+      const answer = await http.send({ method: "GET", path: "/api/v1/status" }, late.signal);
       const body = (await collect(answer.body)).toString("utf8");
       const status = answer.statusCode;
       if (status >= 400)
@@ -69,6 +71,8 @@ export class RestConnection implements MemberConnection {
     } catch (error) {
       await http.close();
       throw ConcordError.is(error) ? error : unreachable(url, error);
+    } finally {
+      timeout.clear();
     }
   }
 

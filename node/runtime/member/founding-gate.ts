@@ -31,21 +31,23 @@ export class FoundingGate {
   /**
    * Resolves when the founding is complete, as far as this member has heard.
    *
+   * @returns for how many ms the process stood still meanwhile
    * @throws ConcordError `CONCORD_FOUNDING` with whom it waits for, `CONCORD_CANCELLED`, `CONCORD_STOPPED`
    */
-  async opened(timeoutMs: number, { signal }: RequestOptions): Promise<void> {
+  async opened(timeoutMs: number, { signal }: RequestOptions): Promise<number> {
     const { environment } = this.#member.options;
-    let leftMs = timeoutMs - Math.min(ANSWER_MS, timeoutMs / 2);
+    let pausedMs = 0;
+    const deadline = environment.now() + timeoutMs - Math.min(ANSWER_MS, timeoutMs / 2);
     for (;;) {
       const { replica } = this.#member;
       if (this.#stopped || replica === undefined || replica.stopped) throw new ConcordError("CONCORD_STOPPED");
       const { machine } = replica;
-      if (machine.founding.complete) return;
+      if (machine.founding.complete) return pausedMs;
       if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");
-      if (leftMs <= 0) throw new ConcordError("CONCORD_FOUNDING", whatIsMissing(machine));
+      if (environment.now() >= deadline + pausedMs) throw new ConcordError("CONCORD_FOUNDING", whatIsMissing(machine));
       const lookedAt = environment.now();
       await this.#nextLook();
-      leftMs -= Math.min(environment.now() - lookedAt, LOOK_MAX_MS);
+      pausedMs += Math.max(0, environment.now() - lookedAt - LOOK_MAX_MS);
     }
   }
 
