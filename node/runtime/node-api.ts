@@ -2,6 +2,7 @@
  * What the services (and through them every door) see of a running member. `ConcordNode` implements it; nothing above the
  * runtime reaches further down.
  */
+import type { Match } from "../contract/wire/query-types.ts";
 import type { AccessObject, Actor } from "../machine/access/objects.ts";
 import type { Command, Member, Outcome, ChangeEvent, KeyRange, ReadOperation } from "../machine/commands.ts";
 import type { Idempotency, Lease, Machine, ReadResult } from "../machine/machine.ts";
@@ -55,11 +56,15 @@ export interface WatchRequest extends KeyRange {
   readonly previous: boolean;
   readonly filterPut: boolean;
   readonly filterDelete: boolean;
+  /** JSON text: only changes of rows that fit before or after them. */
+  readonly where?: string | undefined;
 }
 
 export interface WatchedEvent {
   readonly event: ChangeEvent;
   readonly previous: ChangeEvent["row"] | undefined;
+  /** Only in a watch with `where`. */
+  readonly match?: Match;
 }
 
 /** Changes of whole revisions, or a part of a large one. Watches of the same changes get the same object. */

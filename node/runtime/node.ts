@@ -26,6 +26,7 @@ import type {
   WatchRequest,
 } from "./node-api.ts";
 import { requireSpace } from "./no-space.ts";
+import { FIRST_UNITS } from "./read-turns.ts";
 import type { Replica } from "./replica/replica.ts";
 import type { Done } from "./settled.ts";
 import { RunningWatch } from "./watches/running-watch.ts";
@@ -38,8 +39,6 @@ const HAND_OVER_MS = 2_500;
 
 /** Longer than a transfer takes on a machine that does other things. */
 const TRANSFER_TRY_MS = 1_000;
-/** Keys of a read in one slice: about 1 ms. */
-const SLICE_KEYS = 1_000;
 
 /** The promises that doors and embedding programs use, over a member that speaks in completions. */
 export class ConcordNode implements NodeApi {
@@ -158,17 +157,11 @@ export class ConcordNode implements NodeApi {
     }
     const task = machine.read(operation);
     try {
-      for (;;) {
-        const result = task.advance(SLICE_KEYS);
-        if (result?.ok) {
-          replica.events.activity.done(result.reply);
-          const reply = this.#values.plain(result.reply);
-          return { ...result, reply: reply instanceof Promise ? await reply : reply, freshness };
-        }
-        if (result !== undefined) return { ...result, freshness };
-        await this.#turn();
-        if (options.signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");
-      }
+      const result = task.advance(FIRST_UNITS) ?? (await replica.turns.finish(untilAborted(task, options)));
+      if (!result.ok) return { ...result, freshness };
+      replica.events.activity.done(result.reply);
+      const reply = this.#values.plain(result.reply);
+      return { ...result, reply: reply instanceof Promise ? await reply : reply, freshness };
     } finally {
       task.close();
     }
@@ -241,17 +234,12 @@ export class ConcordNode implements NodeApi {
     revision: number,
     options: Parameters<NodeApi["hash"]>[1] = {},
   ): Promise<{ revision: number; compactRevision: number; hash: string }> {
-    const { machine } = this.#replica();
+    const { machine, turns } = this.#replica();
     if (revision !== 0 && revision < machine.compactRevision) throw new ConcordError("CONCORD_COMPACTED");
     if (revision > machine.revision) throw new ConcordError("CONCORD_FUTURE_REVISION");
     const task = machine.hash(revision, { history: options.history === true });
     try {
-      for (;;) {
-        const result = task.advance(SLICE_KEYS);
-        if (result !== undefined) return result;
-        await this.#turn();
-        if (options.signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");
-      }
+      return await turns.finish(untilAborted(task, options), "background");
     } finally {
       task.close();
     }
@@ -384,6 +372,13 @@ export class ConcordNode implements NodeApi {
   async #turn(): Promise<void> {
     return new Promise((resolve) => this.#member.options.environment.defer(resolve));
   }
+}
+
+function untilAborted<T>(task: { advance(units: number): T }, { signal }: RequestOptions): (units: number) => T {
+  return (units) => {
+    if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");
+    return task.advance(units);
+  };
 }
 
 /** Captured in the request's async context, because the loop runs outside it. */

@@ -21,6 +21,7 @@ import { RunningWatch } from "../../node/runtime/watches/running-watch.ts";
 import { snapshotChunks } from "../../node/runtime/replica/snapshot-chunks.ts";
 import { systemEnvironment } from "../../node/runtime/system-environment.ts";
 import { ValueCompression } from "../../node/runtime/value-compression.ts";
+import { ReadTurns } from "../../node/runtime/read-turns.ts";
 import { WatchHub } from "../../node/runtime/watches/watch-hub.ts";
 
 const OWN_ID = "00000000000000a1";
@@ -49,6 +50,7 @@ export class LocalNode implements NodeApi {
     state: "running",
     nextWriteFails: undefined,
   };
+  readonly #turns = new ReadTurns(systemEnvironment);
   #hub: WatchHub;
   readonly #quotaBytes: number;
   #passedMs = 0;
@@ -73,7 +75,7 @@ export class LocalNode implements NodeApi {
       quotaBytes: this.#quotaBytes,
       decompress: decompressValue,
     });
-    this.#hub = new WatchHub(() => this.machine, systemEnvironment);
+    this.#hub = new WatchHub(() => this.machine, systemEnvironment, this.#turns);
     const founder: Member = {
       id: OWN_ID,
       name: "a",
@@ -274,7 +276,7 @@ export class LocalNode implements NodeApi {
   /** Those that begin later run: where several doors open on one node, the others stand for members that stay. */
   endWatches(): void {
     const hub = this.#hub;
-    this.#hub = new WatchHub(() => this.machine, systemEnvironment);
+    this.#hub = new WatchHub(() => this.machine, systemEnvironment, this.#turns);
     hub.stop();
   }
 

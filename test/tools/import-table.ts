@@ -62,6 +62,13 @@ export const ROOMS: readonly Room[] = [
     packages: ["node:"],
   },
   {
+    folder: "node/query/",
+    what: "What is asked of a value: `where`, JSON paths, the order of scalars, merge patches.",
+    pure: true,
+    imports: ["node/machine/commands.ts", "node/contract/errors.ts", "node/text/json-text.ts"],
+    packages: ["node:buffer", "node:module", "re2js"],
+  },
+  {
     folder: "node/certificates/",
     what: "Certificates and keys: read, made, revoked, and what a failed TLS handshake means.",
     imports: ["node/contract/", "node/text/"],
@@ -100,7 +107,7 @@ export const ROOMS: readonly Room[] = [
   {
     folder: "node/runtime/watches/",
     what: "Which watches a change concerns, and how far each of them is.",
-    imports: ["node/machine/", "node/contract/", "node/runtime/*"],
+    imports: ["node/machine/", "node/query/", "node/contract/", "node/runtime/*"],
     packages: [],
   },
   {
@@ -116,6 +123,7 @@ export const ROOMS: readonly Room[] = [
       "node/storage/*",
       "node/transport/*",
       "node/runtime/watches/",
+      "node/runtime/queries/",
       "node/runtime/*",
     ],
     packages: [],
@@ -124,6 +132,7 @@ export const ROOMS: readonly Room[] = [
     folder: "node/runtime/",
     what: "`ConcordNode`, what services see of a running member; `member/`: its life, from founding to repair.",
     imports: [
+      "node/query/",
       "node/raft/",
       "node/machine/",
       "node/codec/",
@@ -155,6 +164,7 @@ export const ROOMS: readonly Room[] = [
       "node/machine/",
       "node/codec/",
       "node/contract/",
+      "node/query/",
       "node/client/store/",
       "node/security/",
       "node/config/",

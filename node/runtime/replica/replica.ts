@@ -26,6 +26,7 @@ import { ReadRequests } from "./read-requests.ts";
 import { ReplicaEvents } from "./replica-events.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
+import { ReadTurns } from "../read-turns.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
@@ -52,6 +53,7 @@ const PATIENCE_MS = 5_000;
 export class Replica {
   readonly proposals: Proposals;
   readonly reads: ReadRequests;
+  readonly turns: ReadTurns;
   readonly watches: WatchHub;
   readonly membership: MembershipRequests;
   readonly renewals: LeaseRenewals;
@@ -90,7 +92,8 @@ export class Replica {
     this.proposals = new Proposals(firstRequestNumber(options.environment));
     this.reads = new ReadRequests(firstRequestNumber(options.environment));
     const machine = (): Machine => this.#machine;
-    this.watches = new WatchHub(machine, options.environment);
+    this.turns = new ReadTurns(options.environment);
+    this.watches = new WatchHub(machine, options.environment, this.turns);
     this.#applyQueue = new ApplyQueue(machine, {
       applied: (entry, result) => this.#onApplied(entry, result),
       configurationApplied: (entry) => this.#onConfigurationApplied(entry),

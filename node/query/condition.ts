@@ -1,0 +1,94 @@
+import { type Encoded, type Interval, isWithin, textOf } from "./order.ts";
+import type { Pattern } from "./pattern.ts";
+import type { Place, Subject } from "./subject.ts";
+
+/** Longest text that `contains` and `matches` search. */
+export const SEARCHED_BYTES_MAX = 4096;
+/** Steps of all searches in one row, about 10 ms at worst. A text that would take more is not judged. */
+const SEARCH_STEPS_MAX = 160_000;
+const STEPS_PER_UNIT = 64;
+/** `contains` is that much quicker than one instruction of a pattern. */
+const BYTES_PER_STEP = 8;
+/** What beginning a search with a pattern costs. */
+const PATTERN_STEPS = 32;
+
+/** Undefined is unknown, and combines as NULL does in SQL. */
+export type Verdict = boolean | undefined;
+
+/** A `where`, parsed. */
+export type Condition =
+  | { readonly type: "and" | "or"; readonly of: readonly Condition[] }
+  | { readonly type: "not"; readonly of: Condition }
+  | { readonly type: "exists"; readonly place: Place }
+  | Comparison;
+
+/** Holds if one value at the place passes all of it. */
+export interface Comparison {
+  readonly type: "comparison";
+  readonly place: Place;
+  /** What `eq`, `startsWith` and the bounds leave. */
+  readonly interval: Interval;
+  readonly among: ReadonlySet<Encoded> | undefined;
+  /** In the form of `textOf`. */
+  readonly contains: string | undefined;
+  readonly pattern: Pattern | undefined;
+}
+
+/** One test of one row. */
+export class Evaluation {
+  readonly #subject: Subject;
+  #steps = 0;
+
+  constructor(subject: Subject) {
+    this.#subject = subject;
+  }
+
+  of(condition: Condition): Verdict {
+    switch (condition.type) {
+      case "and":
+      case "or": {
+        const decisive = condition.type === "or";
+        let combined: Verdict = !decisive;
+        for (const each of condition.of) {
+          const verdict = this.of(each);
+          if (verdict === decisive) return decisive;
+          if (verdict === undefined) combined = undefined;
+        }
+        return combined;
+      }
+      case "not": {
+        const verdict = this.of(condition.of);
+        return verdict === undefined ? undefined : !verdict;
+      }
+      case "exists":
+        return this.#subject.at(condition.place).exists;
+      case "comparison":
+        return this.#compare(condition);
+    }
+  }
+
+  #compare(comparison: Comparison): Verdict {
+    const { scalars, isIncomplete } = this.#subject.at(comparison.place);
+    this.#subject.units += Math.floor(scalars.length / STEPS_PER_UNIT);
+    let isUnknown = isIncomplete;
+    for (const scalar of scalars) {
+      if (!isWithin(scalar, comparison.interval) || comparison.among?.has(scalar) === false) continue;
+      const verdict = this.#search(scalar, comparison);
+      if (verdict === true) return true;
+      isUnknown ||= verdict === undefined;
+    }
+    return isUnknown ? undefined : false;
+  }
+
+  #search(scalar: Encoded, { contains, pattern }: Comparison): Verdict {
+    if (contains === undefined && pattern === undefined) return true;
+    const text = textOf(scalar);
+    if (text === undefined) return false;
+    const { length } = text;
+    const steps = pattern === undefined ? length / BYTES_PER_STEP : PATTERN_STEPS + (length + 1) * pattern.instructions;
+    if (length > SEARCHED_BYTES_MAX || this.#steps + steps > SEARCH_STEPS_MAX) return undefined;
+    this.#steps += steps;
+    this.#subject.units += Math.floor(steps / STEPS_PER_UNIT);
+    return text.includes(contains ?? "") && (pattern?.test(Buffer.from(text, "latin1").toString()) ?? true);
+  }
+}

@@ -1,0 +1,77 @@
+/** What a test compares with, and what an index or a sort orders. */
+export type Scalar = null | boolean | number | string;
+
+/**
+ * A scalar as a byte for its type and bytes for its value, one byte in each character (Latin-1). `<` and a comparison of
+ * the bytes give the same order: null, false, true, numbers, strings by their UTF-8 bytes. Tests, sorts and indexes all
+ * compare this form, so they cannot disagree.
+ */
+export type Encoded = string;
+
+/** From `low` up to `high`, which is not part of it. */
+export interface Interval {
+  readonly low: Encoded;
+  readonly high: Encoded;
+}
+
+const NULL = "\x01";
+const BOOLEAN = "\x02";
+const NUMBER = "\x03";
+const TEXT = "\x04";
+const SIGN_BIT = 0x80;
+const double = new DataView(new ArrayBuffer(8));
+
+export function encodeScalar(scalar: Scalar): Encoded {
+  if (scalar === null) return NULL;
+  if (typeof scalar === "boolean") return BOOLEAN + (scalar ? "\x01" : "\x00");
+  return typeof scalar === "number" ? encodeNumber(scalar) : encodeText(Buffer.from(scalar));
+}
+
+/** Bytes as a string. They need not be UTF-8. */
+export function encodeText(bytes: Buffer, start = 0, end = bytes.length): Encoded {
+  return TEXT + bytes.toString("latin1", start, end);
+}
+
+/** The bytes of a string, one in each character. Undefined for the other types. */
+export function textOf(encoded: Encoded): string | undefined {
+  return encoded.startsWith(TEXT) ? encoded.slice(1) : undefined;
+}
+
+/** The bits of a double sort as its value once the sign is flipped, and for a negative number all other bits too. */
+function encodeNumber(number: number): Encoded {
+  // Adding 0 turns −0 into 0.
+  double.setFloat64(0, number + 0);
+  const flipped = number < 0 ? 0xff : 0;
+  let encoded = NUMBER + String.fromCharCode(double.getUint8(0) ^ (flipped | SIGN_BIT));
+  for (let at = 1; at < double.byteLength; at += 1) encoded += String.fromCharCode(double.getUint8(at) ^ flipped);
+  return encoded;
+}
+
+/** Beyond it a double confuses neighbouring integers. */
+export function isComparable(number: number): boolean {
+  return Math.abs(number) <= Number.MAX_SAFE_INTEGER;
+}
+
+export const EVERYTHING: Interval = { low: "", high: "\xff" };
+
+export function only(encoded: Encoded): Interval {
+  return { low: encoded, high: `${encoded}\x00` };
+}
+
+/** @param prefix - a type, or a string in UTF-8: neither ends with the byte 255 */
+export function beginningWith(prefix: Encoded): Interval {
+  const last = prefix.length - 1;
+  return { low: prefix, high: prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1) };
+}
+
+export function sameType(encoded: Encoded): Interval {
+  return beginningWith(encoded.charAt(0));
+}
+
+export function intersection(a: Interval, b: Interval): Interval {
+  return { low: a.low > b.low ? a.low : b.low, high: a.high < b.high ? a.high : b.high };
+}
+
+export function isWithin(encoded: Encoded, { low, high }: Interval): boolean {
+  return encoded >= low && encoded < high;
+}

@@ -1,0 +1,63 @@
+import { type JsonDocument, ROOT, type Token } from "./json-document.ts";
+import type { Encoded } from "./order.ts";
+import type { Pointer } from "./pointer.ts";
+
+/** Members and elements that are looked at for one path. It bounds the time for a row, and its entries in an index. */
+export const VISITS_MAX = 10_000;
+
+/** What a row has at one place. */
+export interface Found {
+  /** Also true for an object or an empty array, which have no scalars. Undefined: the value was not read. */
+  readonly exists: boolean | undefined;
+  /** Several if arrays were searched; in no particular order, and not distinct. */
+  readonly scalars: readonly Encoded[];
+  /** There may be more than `scalars`, so a test that none of them passes is unknown. */
+  readonly isIncomplete: boolean;
+  /** Members and elements that were looked at. */
+  readonly visits: number;
+}
+
+export const MISSING: Found = { exists: false, scalars: [], isIncomplete: false, visits: 0 };
+export const UNREAD: Found = { exists: undefined, scalars: [], isIncomplete: true, visits: 0 };
+const TOO_MANY: Found = { ...UNREAD, visits: VISITS_MAX };
+
+/**
+ * Finds the values of a path. In an array, a step that is a number picks that element; any other step, and the end of
+ * the path, stands for every element. Of two members with one name the last counts, as for `JSON.parse`.
+ */
+export function scanPath(document: JsonDocument, { steps }: Pointer): Found {
+  const scalars: Encoded[] = [];
+  let exists = false;
+  let isIncomplete = false;
+  let visits = 0;
+  const pending = [{ token: ROOT, depth: 0 }];
+  for (let place = pending.pop(); place !== undefined; place = pending.pop()) {
+    const { token, depth } = place;
+    const step = steps.at(depth);
+    const kind = document.kindOf(token);
+    const end = document.next(token);
+    exists ||= step === undefined;
+    if (kind === "array") {
+      for (let each = document.first(token), index = 0; each < end; each = document.next(each), index += 1) {
+        if ((visits += 1) > VISITS_MAX) return TOO_MANY;
+        if (step?.index === undefined) pending.push({ token: each, depth });
+        else if (step.index === index) {
+          pending.push({ token: each, depth: depth + 1 });
+          break;
+        }
+      }
+    } else if (kind === "object" && step !== undefined) {
+      let value: Token | undefined;
+      for (let name = document.first(token); name < end; name = document.next(document.next(name))) {
+        if ((visits += 1) > VISITS_MAX) return TOO_MANY;
+        if (document.isName(name, step)) value = document.next(name);
+      }
+      if (value !== undefined) pending.push({ token: value, depth: depth + 1 });
+    } else if (kind === "scalar" && step === undefined) {
+      const encoded = document.encoded(token);
+      if (encoded === undefined) isIncomplete = true;
+      else scalars.push(encoded);
+    }
+  }
+  return { exists, scalars, isIncomplete, visits };
+}

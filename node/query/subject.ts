@@ -1,0 +1,67 @@
+import type { KeyValue } from "../machine/commands.ts";
+import { bufferOf, JSON_BYTES_MAX, JsonDocument } from "./json-document.ts";
+import { type Encoded, encodeScalar, encodeText } from "./order.ts";
+import { type Found, MISSING, scanPath, UNREAD } from "./path-scanner.ts";
+import type { Pointer } from "./pointer.ts";
+
+export const TEXT_FIELDS = ["key", "value", "contentType"] as const;
+export const NUMBER_FIELDS = ["createRevision", "modRevision", "version"] as const;
+
+/** What a test looks at: a field of the row, or a place in the JSON of its value. */
+export type Place = (typeof TEXT_FIELDS)[number] | (typeof NUMBER_FIELDS)[number] | Pointer;
+
+/** What takes about a microsecond, and so counts as one unit of a `Budget`. */
+const BYTES_PER_UNIT = 256;
+const TOKENS_PER_UNIT = 16;
+
+/** A row that is tested, sorted or indexed. Its JSON is read once, and only if somebody asks for a path. */
+export class Subject {
+  /** What the row has cost so far, in units of a `Budget`. */
+  units = 1;
+  readonly #row: KeyValue;
+  #document: JsonDocument | Found | undefined;
+  readonly #known: { readonly name: string; readonly found: Found }[] = [];
+
+  /** @param row - with a plain value. One that is still `compressed` could not be read, and is not judged. */
+  constructor(row: KeyValue) {
+    this.#row = row;
+  }
+
+  at(place: Place): Found {
+    const name = typeof place === "string" ? place : place.text;
+    for (const known of this.#known) if (known.name === name) return known.found;
+    const found = typeof place === "string" ? this.#field(place) : this.#path(place);
+    this.#known.push({ name, found });
+    return found;
+  }
+
+  #field(field: Exclude<Place, Pointer>): Found {
+    if (field === "value" && this.#row.compressed) return UNREAD;
+    const value = this.#row[field];
+    if (value === undefined) return MISSING;
+    if (typeof value !== "object") return one(encodeScalar(value));
+    this.units += Math.floor(value.length / BYTES_PER_UNIT);
+    return one(encodeText(bufferOf(value)));
+  }
+
+  #path(pointer: Pointer): Found {
+    this.#document ??= this.#read();
+    if (!(this.#document instanceof JsonDocument)) return this.#document;
+    const found = scanPath(this.#document, pointer);
+    this.units += Math.floor(found.visits / TOKENS_PER_UNIT + found.scalars.length / 2);
+    return found;
+  }
+
+  /** The document, or else what every path finds. */
+  #read(): JsonDocument | Found {
+    const { value, compressed } = this.#row;
+    if (compressed || value.length > JSON_BYTES_MAX) return UNREAD;
+    const document = JsonDocument.of(value);
+    this.units += Math.ceil(value.length / BYTES_PER_UNIT + (document?.size ?? 0) / TOKENS_PER_UNIT);
+    return document ?? MISSING;
+  }
+}
+
+function one(scalar: Encoded): Found {
+  return { exists: true, scalars: [scalar], isIncomplete: false, visits: 0 };
+}

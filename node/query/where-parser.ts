@@ -1,0 +1,195 @@
+import { ConcordError } from "../contract/errors.ts";
+import type { Comparison, Condition } from "./condition.ts";
+import { JsonDocument, ROOT, type Token } from "./json-document.ts";
+import {
+  beginningWith,
+  type Encoded,
+  encodeScalar,
+  EVERYTHING,
+  intersection,
+  type Interval,
+  isComparable,
+  only,
+  sameType,
+  type Scalar,
+  textOf,
+} from "./order.ts";
+import { compilePattern, type Pattern, PATTERN_SIZE_MAX, sizeOf } from "./pattern.ts";
+import { parsePointer } from "./pointer.ts";
+import { NUMBER_FIELDS, type Place, TEXT_FIELDS } from "./subject.ts";
+
+const WHERE_BYTES_MAX = 4096;
+const TESTS_MAX = 64;
+const LEVELS_MAX = 8;
+const IN_VALUES_MAX = 100;
+const SHOWN_MAX = 40;
+const FIELDS = [...TEXT_FIELDS, ...NUMBER_FIELDS];
+const OPERATORS = "eq, in, gt, gte, lt, lte, startsWith, contains, exists or matches";
+
+/** A value in the `where`, and how a message names it: `where.or[1]["/port"].gt`. */
+interface Part {
+  readonly token: Token;
+  readonly at: string;
+}
+
+/** @throws ConcordError `CONCORD_INVALID_ARGUMENT`, with the place in the JSON. */
+export function parseCondition(text: string): Condition {
+  const document = JsonDocument.ofArgument(Buffer.from(text), "where", WHERE_BYTES_MAX);
+  return new Parser(document).object({ token: ROOT, at: "where" }, 1);
+}
+
+class Parser {
+  readonly #json: JsonDocument;
+  #tests = 0;
+  #patternSize = 0;
+
+  constructor(json: JsonDocument) {
+    this.#json = json;
+  }
+
+  object(part: Part, level: number): Condition {
+    if (level > LEVELS_MAX) throw invalid(part, `is nested more than ${LEVELS_MAX} levels deep`);
+    if (this.#json.kindOf(part.token) !== "object") throw this.#unexpected(part, 'an object such as {"/env": "prod"}');
+    return { type: "and", of: [...this.#members(part)].map(([name, value]) => this.#member(name, value, level)) };
+  }
+
+  #member(name: string, part: Part, level: number): Condition {
+    if (name === "not") return { type: "not", of: this.object(part, level + 1) };
+    if (name === "and" || name === "or")
+      return { type: name, of: this.#elements(part, "a list of objects").map((each) => this.object(each, level + 1)) };
+    this.#tests += 1;
+    if (this.#tests > TESTS_MAX) throw invalid(part, `is one test too many, at most ${TESTS_MAX} are allowed`);
+    return this.#test(placeOf(name, part), part);
+  }
+
+  #test(place: Place, part: Part): Condition {
+    const kind = this.#json.kindOf(part.token);
+    if (kind === "array") throw this.#unexpected(part, 'a scalar or operators; for one of several use {"in": […]}');
+    const operators = kind === "object" ? this.#members(part) : new Map([["eq", part]]);
+    if (operators.size === 0) throw invalid(part, `has no operator, expected ${OPERATORS}`);
+    const exists = operators.get("exists");
+    operators.delete("exists");
+    const all: Condition[] = exists === undefined ? [] : [this.#exists(place, exists)];
+    if (operators.size > 0) all.push(this.#comparison(place, operators));
+    return { type: "and", of: all };
+  }
+
+  #exists(place: Place, part: Part): Condition {
+    const source = this.#json.source(part.token);
+    if (source !== "true" && source !== "false") throw this.#unexpected(part, "true or false");
+    const exists = { type: "exists", place } as const;
+    return source === "true" ? exists : { type: "not", of: exists };
+  }
+
+  #comparison(place: Place, operators: ReadonlyMap<string, Part>): Comparison {
+    let interval = EVERYTHING;
+    let among, contains, pattern;
+    for (const [operator, part] of operators) {
+      if (operator === "in") among = this.#among(place, part);
+      else if (operator === "contains") contains = textOf(encodeScalar(this.#text(place, part)));
+      else if (operator === "matches") pattern = this.#pattern(this.#text(place, part), part);
+      else interval = intersection(interval, this.#interval(place, operator, part));
+    }
+    return { type: "comparison", place, interval, among, contains, pattern };
+  }
+
+  #interval(place: Place, operator: string, part: Part): Interval {
+    if (operator === "eq") return only(encodeScalar(this.#scalar(place, part)));
+    if (operator === "startsWith") return beginningWith(encodeScalar(this.#text(place, part)));
+    if (!["gt", "gte", "lt", "lte"].includes(operator))
+      throw invalid(part, `is no operator, expected ${OPERATORS}${hintFor(operator)}`);
+    const bound = this.#scalar(place, part);
+    if (typeof bound !== "number" && typeof bound !== "string") throw this.#unexpected(part, "a number or a string");
+    const itself = only(encodeScalar(bound));
+    const edge = operator === "gt" || operator === "lte" ? itself.high : itself.low;
+    const { low, high } = sameType(itself.low);
+    return operator.startsWith("g") ? { low: edge, high } : { low, high: edge };
+  }
+
+  #among(place: Place, part: Part): Set<Encoded> {
+    const values = this.#elements(part, "a list of scalars");
+    if (values.length > IN_VALUES_MAX)
+      throw invalid(part, `has ${values.length} values, at most ${IN_VALUES_MAX} are allowed`);
+    return new Set(values.map((each) => encodeScalar(this.#scalar(place, each))));
+  }
+
+  #pattern(source: string, part: Part): Pattern {
+    this.#patternSize += sizeOf(source);
+    if (this.#patternSize > PATTERN_SIZE_MAX)
+      throw invalid(
+        part,
+        `is too large: with their repetitions written out, the patterns of a where may have ${PATTERN_SIZE_MAX} parts`,
+      );
+    const pattern = compilePattern(source);
+    if (typeof pattern === "string") throw invalid(part, `is no pattern in RE2 syntax: ${pattern}`);
+    return pattern;
+  }
+
+  #text(place: Place, part: Part): string {
+    if (typeOf(place) === "number") throw invalid(part, "tests a string, and this field is a number");
+    const text = this.#scalar(place, part);
+    if (typeof text !== "string") throw this.#unexpected(part, "a string");
+    return text;
+  }
+
+  #scalar(place: Place, part: Part): Scalar {
+    if (this.#json.kindOf(part.token) !== "scalar") throw this.#unexpected(part, "a string, number, boolean or null");
+    const scalar = this.#json.scalar(part.token);
+    const type = typeOf(place);
+    if (type !== undefined && typeof scalar !== type) throw this.#unexpected(part, `a ${type}`);
+    if (typeof scalar === "number" && !isComparable(scalar))
+      throw this.#unexpected(part, "a number within ±(2^53 − 1): store and compare it as a string");
+    return scalar;
+  }
+
+  #members({ token, at }: Part): Map<string, Part> {
+    const members = new Map<string, Part>();
+    for (const [name, value] of this.#json.members(token)) {
+      const part = { token: value, at: /^[a-z$]+$/i.test(name) ? `${at}.${name}` : `${at}[${JSON.stringify(name)}]` };
+      // JSON.parse would keep the last one, and a delete would then select more rows than its author meant.
+      if (members.has(name)) throw invalid(part, 'occurs twice; put both tests into one object, or into "and"');
+      members.set(name, part);
+    }
+    return members;
+  }
+
+  #elements(part: Part, expected: string): Part[] {
+    if (this.#json.kindOf(part.token) !== "array") throw this.#unexpected(part, expected);
+    return this.#json.elements(part.token).map((token, index) => ({ token, at: `${part.at}[${index}]` }));
+  }
+
+  #unexpected(part: Part, expected: string): ConcordError {
+    const source = this.#json.source(part.token).replace(/\s+/g, " ");
+    return invalid(
+      part,
+      `is ${source.length > SHOWN_MAX ? `${source.slice(0, SHOWN_MAX)}…` : source}, expected ${expected}`,
+    );
+  }
+}
+
+function placeOf(name: string, part: Part): Place {
+  if (name === "" || name.startsWith("/")) return parsePointer(name, part.at);
+  const field = FIELDS.find((each) => each === name);
+  if (field !== undefined) return field;
+  const path = name.startsWith("$") ? "/env" : `/${name.replaceAll(".", "/")}`;
+  throw invalid(
+    part,
+    `is not known, expected a path such as ${JSON.stringify(path)}, or one of and, or, not, ${FIELDS.join(", ")}`,
+  );
+}
+
+/** Undefined: a path can have any type. */
+function typeOf(place: Place): "string" | "number" | undefined {
+  if (typeof place !== "string") return undefined;
+  return TEXT_FIELDS.some((field) => field === place) ? "string" : "number";
+}
+
+/** For habits from other databases. */
+function hintFor(operator: string): string {
+  if (/^\$?(ne|neq|nin|not)$/.test(operator)) return '; to negate a test, write {"not": {"/env": "prod"}}';
+  return operator.startsWith("$") ? '; operators have no "$"' : "";
+}
+
+function invalid({ at }: Part, problem: string): ConcordError {
+  return new ConcordError("CONCORD_INVALID_ARGUMENT", `${at} ${problem}`);
+}

@@ -1,0 +1,81 @@
+import type { Environment } from "./environment.ts";
+
+/** Units of a `Budget` that a read may spend before it waits for its turn. Most reads need no more. */
+export const FIRST_UNITS = 100;
+/** What all waiting reads get in one turn of the event loop together. */
+const TURN_UNITS = 4_000;
+/** Units are estimates, and one row can cost more than a whole slice, so the clock ends a turn too. */
+const TURN_MS = 2;
+const SLICE_UNITS = 500;
+
+/** Spends about `units`, and returns whether it is done. It must not throw. */
+export type Work = (units: number) => boolean;
+
+/**
+ * `background` is for work that no request waits for, or that takes seconds anyway: hashes and the builds of indexes.
+ * It gets one slice in each turn, which is nearly all the time of an idle member and little of a busy one.
+ */
+export type Priority = "read" | "background";
+
+/** Shares a fixed part of each turn of the event loop among long reads, so that any number of them delays a write alike. */
+export class ReadTurns {
+  readonly #environment: Pick<Environment, "now" | "defer">;
+  /** A set keeps its order, and gives its first element back in constant time. */
+  readonly #queues = { read: new Set<Work>(), background: new Set<Work>() };
+  #isScheduled = false;
+
+  constructor(environment: Pick<Environment, "now" | "defer">) {
+    this.#environment = environment;
+  }
+
+  get waiting(): number {
+    return this.#queues.read.size;
+  }
+
+  /** Calls `work` in later turns, a slice at a time and in turn with all other work, until it is done. */
+  add(work: Work, priority: Priority = "read"): void {
+    this.#queues[priority].add(work);
+    this.#schedule();
+  }
+
+  /** Resolves with the first result of `advance`, or rejects with what it throws. */
+  finish<T>(advance: (units: number) => T | undefined, priority: Priority = "read"): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.add((units) => {
+        try {
+          const result = advance(units);
+          if (result === undefined) return false;
+          resolve(result);
+        } catch (error) {
+          reject(error instanceof Error ? error : new Error(String(error)));
+        }
+        return true;
+      }, priority);
+    });
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#environment.defer(() => this.#turn());
+  }
+
+  #turn(): void {
+    const { read, background } = this.#queues;
+    this.#isScheduled = false;
+    this.#serve(read, TURN_UNITS);
+    this.#serve(background, SLICE_UNITS);
+    if (read.size + background.size > 0) this.#schedule();
+  }
+
+  #serve(queue: Set<Work>, units: number): void {
+    const until = this.#environment.now() + TURN_MS;
+    let left = units;
+    for (const work of queue) {
+      queue.delete(work);
+      if (!work(SLICE_UNITS)) queue.add(work);
+      left -= SLICE_UNITS;
+      if (left <= 0 || this.#environment.now() >= until) return;
+    }
+  }
+}
