@@ -73,11 +73,11 @@ describe("a watch in process", () => {
 
   beforeAll(async () => {
     store = await Concord.open({ memory: true });
-    const put = async (key: string): Promise<number> => (await store.put(key, "1")).revision;
+    const put = async (key: string): Promise<number> => (await store.put(key, "1", { timeoutMs: TIMEOUT_MS })).revision;
     writer = {
       put,
       putAll: async (keys) => Promise.all(keys.map(put)),
-      compact: async (revision) => store.compact(revision),
+      compact: async (revision) => store.compact(revision, { timeoutMs: TIMEOUT_MS }),
       deleteAll: async () => store.delete({ prefix: WATCHED_PREFIX }, { timeoutMs: TIMEOUT_MS }),
     };
     door = {

@@ -1,0 +1,124 @@
+import { describe, expect, test } from "vitest";
+import type { KeyValue } from "../machine/commands.ts";
+import { JSON_BYTES_MAX } from "./json-document.ts";
+import { encodeScalar, only } from "./order.ts";
+import { VISITS_MAX } from "./path-scanner.ts";
+import { parseWhere, Subject } from "./where.ts";
+
+const ROW = { key: Buffer.from("web-eu7"), createRevision: 2, modRevision: 5, version: 3, lease: 0n };
+const subjectOf = (value: string, more?: Partial<KeyValue>): Subject =>
+  new Subject({ ...ROW, value: Buffer.from(value), ...more });
+const verdict = (where: object, value: string, more?: Partial<KeyValue>): boolean | undefined =>
+  parseWhere(JSON.stringify(where)).test(subjectOf(value, more));
+const BIG = '{"id": 9007199254740993, "a": 1}';
+
+test.each<[object, string, boolean | undefined]>([
+  [{}, "anything", true],
+  [{ "/a": 1 }, '{"a": 1.0e0}', true],
+  [{ "/a": 0 }, '{"a": -0}', true],
+  [{ "/a": null }, "{}", false],
+  [{ "/a": { gt: 80 } }, '{"a": "8080"}', false],
+  [{ "/a": { lt: 80 } }, '{"a": null}', false],
+  [{ "/a": { gte: -2, lte: -2 } }, '{"a": -2}', true],
+  [{ "/a": { gt: 1, lt: 5 } }, '{"a": [1, 5]}', false],
+  [{ and: [{ "/a": { gt: 1 } }, { "/a": { lt: 5 } }] }, '{"a": [1, 5]}', true],
+  [{ "/a": { gt: "\uffff" } }, '{"a": "😀"}', true],
+  [{ "/a/b": "x" }, '{"a": [{"b": "y"}, [{"b": ["x"]}]]}', true],
+  [{ "/a/1": "x" }, '{"a": ["x", "y"]}', false],
+  [{ "/a~1b/~0": "é" }, '{"a\\/b": {"\\u007e": "\\u00e9"}}', true],
+  [{ "/a": 1 }, '{"a": 1, "a": 2}', false],
+  [{ "/a": 1 }, '\ufeff{"a": 1}\r\n', true],
+  [{ "/a": 1 }, '{"a": 1', false],
+  [{ "/a": { exists: false } }, "no JSON", true],
+  [{ "/a": { exists: true } }, '{"a": []}', true],
+  [{ "/__proto__": { exists: true } }, "{}", false],
+  [{ "": { in: [true, 7] } }, "7", true],
+  [{ or: [] }, "7", false],
+  [{ key: { matches: "-eu[0-9]+$", startsWith: "web" }, version: 3 }, "", true],
+  [{ value: { contains: "ß", matches: "^stra.e$" } }, "straße", true],
+  [{ contentType: { exists: false } }, "", true],
+  [{ "/id": { gt: 1 } }, BIG, undefined],
+  [{ not: { "/id": 1 } }, BIG, undefined],
+  [{ "/id": 1, "/a": 2 }, BIG, false],
+  [{ or: [{ "/id": 1 }, { "/a": 1 }] }, BIG, true],
+])("%j on %s is %s", (where, value, expected) => expect(verdict(where, value)).toBe(expected));
+
+describe("is unknown", () => {
+  test("for JSON beyond its limit, and for a value that could not be decompressed", () => {
+    expect(verdict({ "/a": 1 }, '{"a": 1}'.padEnd(JSON_BYTES_MAX))).toBe(true);
+    expect(verdict({ "/a": 1 }, '{"a": 1}'.padEnd(JSON_BYTES_MAX + 1))).toBeUndefined();
+    expect(verdict({ "/a": { exists: false } }, "x", { compressed: true })).toBeUndefined();
+    expect(verdict({ value: "x" }, "x", { compressed: true })).toBeUndefined();
+  });
+
+  test("for a path through too many values, however deep they are nested", () => {
+    const nested = (levels: number): string => `${"[".repeat(levels)}1${"]".repeat(levels)}`;
+    expect(verdict({ "": 1 }, nested(VISITS_MAX))).toBe(true);
+    expect(verdict({ "": 1 }, nested(VISITS_MAX + 1))).toBeUndefined();
+  });
+
+  test("for a search that would take too long; (a*)*b is decided on 4 KiB", () => {
+    expect(verdict({ value: { matches: "(a*)*b$" } }, `b${"a".repeat(4095)}`)).toBe(false);
+    expect(verdict({ value: { contains: "b" } }, "a".repeat(4097))).toBeUndefined();
+    expect(verdict({ value: { matches: "a[ab]{250}c" } }, "a".repeat(4096))).toBeUndefined();
+  });
+});
+
+test("a row costs more units the longer it is, and its JSON is read once", () => {
+  const [short, long] = [subjectOf('{"a": 1}'), subjectOf('{"a": 1}'.padEnd(100_000))];
+  for (const subject of [short, long]) parseWhere('{"/a": 1}').test(subject);
+  const { units } = long;
+  parseWhere('{"/b": 1}').test(long);
+  expect(units).toBeGreaterThan(100 * short.units);
+  expect(long.units).toBe(units);
+});
+
+test("an index may rely only on comparisons outside of or and not", () => {
+  const where = {
+    and: [{ "/a": { in: [3, 1, 2, 3], gt: 1 } }],
+    or: [{ "/b": 1 }],
+    not: { "/c": 1 },
+    "/d": { contains: "" },
+  };
+  expect(parseWhere(JSON.stringify(where)).bounds).toEqual([
+    { path: "/a", intervals: [2, 3].map(encodeScalar).map(only) },
+  ]);
+});
+
+const matching = (pattern: string): string => JSON.stringify({ key: { matches: pattern } });
+
+test.each([
+  ["where is not JSON in line 1, column 2", "{env: 1}"],
+  ["where is [], expected an object", "[]"],
+  ['expected a path such as "/spec/image"', '{"spec.image": 1}'],
+  ['where["/a~"] is no JSON Pointer', '{"/a~": 1}'],
+  ['where.or[1]["/a"].$gt is no operator', '{"or": [{}, {"/a": {"$gt": 1}}]}'],
+  ["to negate a test", '{"/a": {"ne": 1}}'],
+  ['where["/a"] has no operator', '{"/a": {}}'],
+  ['where["/a"] occurs twice', '{"/a": {"gt": 1}, "/a": {"lt": 5}}'],
+  ['where["/a"] is 9007199254740993, expected a number within', '{"/a": 9007199254740993}'],
+  ['where.version is "1", expected a number', '{"version": "1"}'],
+  ['where["/a"].in has 101 values', JSON.stringify({ "/a": { in: Array<number>(101).fill(1) } })],
+  ['where.or[64][""] is one test too many', JSON.stringify({ or: Array<object>(65).fill({ "": 1 }) })],
+  ["more than 8 levels", `${'{"not":'.repeat(8)}{}${"}".repeat(8)}`],
+  ["where has 4097 bytes", "{}".padEnd(4097)],
+  ["where.key.matches is no pattern in RE2 syntax", matching("(a)\\1")],
+])("refuses: %s", (message, text) => expect(() => parseWhere(text)).toThrow(message));
+
+test.each([
+  "(abc){500}",
+  "((ab){30}){30}",
+  "(abc)\\Q\\E{500}",
+  "(abc)(?i){500}",
+  "(abcd[(]){300}",
+  "(?i)[b-\\x{1e900}]",
+  "\\pL{100}",
+])("the pattern %s is refused before it is compiled", (pattern) =>
+  expect(() => parseWhere(matching(pattern))).toThrow("is too large"),
+);
+
+test.each([
+  "^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\\.){1,8}[a-z]{2,63}$",
+  "(?i)^[а-я\\pN]+$",
+  "^(\\d{1,3}\\.){3}\\d{1,3}$",
+])("the everyday pattern %s is accepted", (pattern) => expect(verdict({ key: { matches: pattern } }, "")).toBe(false));
