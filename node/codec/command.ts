@@ -47,11 +47,12 @@ const FOUND_WITH_VERSION = 18;
 const ACCESS = 19;
 const LOGIN_KEY = 20;
 const TOKENS_USED = 21;
+const ADD = 22;
 
 const SORT_TARGETS: readonly SortTarget[] = ["key", "version", "create", "mod", "value"];
 const SORT_ORDERS: readonly SortOrder[] = ["none", "ascend", "descend"];
 const COMPARE_RESULTS: readonly CompareResult[] = ["equal", "greater", "less", "notEqual"];
-const COMPARE_TARGETS = ["version", "create", "mod", "lease", "value"] as const;
+const COMPARE_TARGETS = ["version", "create", "mod", "lease", "value", "count"] as const;
 const ALARM_ACTIONS = ["set", "clear"] as const;
 const ALARMS = ["noSpace"] as const;
 
@@ -72,6 +73,7 @@ export function decodeCommand(bytes: Uint8Array): Command {
 export function writeCommand(writer: ByteWriter, command: Command): void {
   switch (command.type) {
     case "put":
+    case "add":
     case "range":
     case "delete":
     case "touch":
@@ -142,6 +144,7 @@ export function readCommand(reader: ByteReader): Command {
   const type = reader.u8();
   switch (type) {
     case PUT:
+    case ADD:
     case RANGE:
     case DELETE:
     case TXN:
@@ -191,7 +194,7 @@ export function readCommand(reader: ByteReader): Command {
     case EXPIRE_ROWS:
       return { type: "expireRows", rows: readList(reader, (from) => ({ key: from.bytes(), endMs: from.u53() })) };
     default:
-      throw new CodecError(`Command has type ${type}, this member knows 1 to ${TOKENS_USED}`);
+      throw new CodecError(`Command has type ${type}, this member knows 1 to ${ADD}`);
   }
 }
 
@@ -226,6 +229,9 @@ function writeOperation(writer: ByteWriter, operation: Operation, depth: number)
       writePut(writer, operation);
       return;
     }
+    case "add":
+      writer.u8(ADD).bytes(operation.key).i64(operation.delta);
+      return;
     case "range": {
       writeRange(writer, operation);
       return;
@@ -249,6 +255,8 @@ function readOperationOf(reader: ByteReader, type: number, depth: number): Opera
   switch (type) {
     case PUT:
       return readPut(reader);
+    case ADD:
+      return { type: "add", key: reader.bytes(), delta: reader.i64() };
     case RANGE:
       return readRange(reader);
     case DELETE:
@@ -258,7 +266,7 @@ function readOperationOf(reader: ByteReader, type: number, depth: number): Opera
     case TOUCH:
       return { type: "touch", key: reader.bytes(), ttlMs: reader.u53() };
     default:
-      throw new CodecError(`Operation has type ${type}, this member knows 1 to ${TXN}`);
+      throw new CodecError(`Operation has type ${type}, this member knows 1 to ${TXN}, ${TOUCH} and ${ADD}`);
   }
 }
 
@@ -268,7 +276,9 @@ const PUT_IGNORE_LEASE = 4;
 const PUT_TTL = 8;
 const PUT_CONTENT_TYPE = 16;
 const PUT_COMPRESSED = 32;
-const PUT_FLAGS = PUT_PREVIOUS | PUT_IGNORE_VALUE | PUT_IGNORE_LEASE | PUT_TTL | PUT_CONTENT_TYPE | PUT_COMPRESSED;
+const PUT_KEEP_TTL = 64;
+const PUT_FLAGS =
+  PUT_PREVIOUS | PUT_IGNORE_VALUE | PUT_IGNORE_LEASE | PUT_TTL | PUT_CONTENT_TYPE | PUT_COMPRESSED | PUT_KEEP_TTL;
 
 function writePut(writer: ByteWriter, put: PutOperation): void {
   const flags =
@@ -277,7 +287,8 @@ function writePut(writer: ByteWriter, put: PutOperation): void {
     (put.ignoreLease ? PUT_IGNORE_LEASE : 0) |
     (put.ttlMs === undefined ? 0 : PUT_TTL) |
     (put.contentType === undefined ? 0 : PUT_CONTENT_TYPE) |
-    (put.compressed ? PUT_COMPRESSED : 0);
+    (put.compressed ? PUT_COMPRESSED : 0) |
+    (put.keepTtl ? PUT_KEEP_TTL : 0);
   writer.u8(PUT).u8(flags).i64(put.lease).bytes(put.key).bytes(put.value);
   if (put.ttlMs !== undefined) writer.u53(put.ttlMs);
   if (put.contentType !== undefined) writer.string(put.contentType);
@@ -301,6 +312,7 @@ function readPut(reader: ByteReader): PutOperation {
     ...(flags & PUT_TTL ? { ttlMs: reader.u53() } : {}),
     ...(flags & PUT_CONTENT_TYPE ? { contentType: reader.string() } : {}),
     ...(flags & PUT_COMPRESSED ? { compressed: true } : {}),
+    ...(flags & PUT_KEEP_TTL ? { keepTtl: true } : {}),
   };
 }
 

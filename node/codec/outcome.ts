@@ -22,6 +22,7 @@ const REPLIES = [
   "leaseKeepAlive",
   "leaseTimeToLive",
   "touch",
+  "add",
 ] as const;
 
 /** The place in this list is the number on the wire: append only. */
@@ -67,6 +68,9 @@ const REASONS: readonly RefusedReason[] = [
   "subjectTaken",
   "tenantFull",
   "tenantConflict",
+  "ttlProvided",
+  "notCounter",
+  "counterOverflow",
 ];
 
 export function encodeOutcome(outcome: Outcome): Uint8Array {
@@ -114,6 +118,9 @@ function writeReply(writer: ByteWriter, reply: Reply, depth: number): void {
     case "put":
       writer.u8(reply.previous === undefined ? 0 : 1);
       if (reply.previous !== undefined) writeRow(writer, reply.previous);
+      return;
+    case "add":
+      writer.i64(reply.sum);
       return;
     case "range":
       writer.u53(reply.count).u8(Number(reply.more));
@@ -163,6 +170,8 @@ function readReply(reader: ByteReader, depth: number): Reply {
   switch (type) {
     case "put":
       return { type, previous: readFlags(reader, 1) === 0 ? undefined : readRow(reader) };
+    case "add":
+      return { type, sum: reader.i64() };
     case "range": {
       const count = reader.u53();
       const more = readFlags(reader, 1) !== 0;

@@ -1,22 +1,24 @@
 import { ACCESS_VERSION } from "./access/objects.ts";
 import type { Command, Operation } from "./commands.ts";
 
-/** Whether a command only reads. A txn only reads when no branch of it, nested ones included, puts, deletes or touches. */
+/** The machine version that brings `add`, the compare `count` and `keepTtl`. */
+export const COUNTERS_VERSION = 2;
+
+/** Whether a command only reads. A txn only reads when no branch of it, nested ones included, writes. */
 export function isReadOnly(command: Command): boolean {
   return command.type === "range" || (command.type === "txn" && !hasOperation(command, isWrite));
 }
 
-/** Whether a command may put or grant, which takes room. */
+/** Whether a command may put, add or grant, which takes room. */
 export function mayPut(command: Command): boolean {
-  return (
-    command.type === "put" || command.type === "leaseGrant" || (command.type === "txn" && hasOperation(command, isPut))
-  );
+  return isPut(command) || command.type === "leaseGrant" || (command.type === "txn" && hasOperation(command, isPut));
 }
 
 /** Commands that wait for the founding: what changes keys, their history or who may use them. */
 export function isClientWrite(command: Command): boolean {
   switch (command.type) {
     case "put":
+    case "add":
     case "delete":
     case "touch":
     case "compact":
@@ -33,16 +35,27 @@ export function isClientWrite(command: Command): boolean {
 }
 
 /** The first machine version that knows a command. A member of an older release would stop at its entry. */
-export function versionOf({ type }: Command): number {
-  return type === "access" || type === "loginKey" || type === "tokensUsed" ? ACCESS_VERSION : 1;
+export function versionOf(command: Command): number {
+  const { type } = command;
+  if (type === "access" || type === "loginKey" || type === "tokensUsed") return ACCESS_VERSION;
+  return needsCounters(command) ? COUNTERS_VERSION : 1;
+}
+
+function needsCounters(command: Command): boolean {
+  if (command.type === "put") return command.keepTtl === true;
+  if (command.type !== "txn") return command.type === "add";
+  const { compares, success, failure } = command;
+  return (
+    compares.some(({ target }) => target === "count") || success.some(needsCounters) || failure.some(needsCounters)
+  );
 }
 
 function isWrite(operation: Operation): boolean {
-  return operation.type === "put" || operation.type === "delete" || operation.type === "touch";
+  return isPut(operation) || operation.type === "delete" || operation.type === "touch";
 }
 
-function isPut(operation: Operation): boolean {
-  return operation.type === "put";
+function isPut({ type }: Command): boolean {
+  return type === "put" || type === "add";
 }
 
 function hasOperation(operation: Operation, wanted: (operation: Operation) => boolean): boolean {

@@ -23,10 +23,19 @@ export interface PutOperation extends KeyOnly {
   readonly ignoreLease: boolean;
   /** How long the row lives, ms of the cluster's time; left out, it has no end. */
   readonly ttlMs?: number;
+  /** In place of `ttlMs`: the row ends when it would have ended without this put. */
+  readonly keepTtl?: true;
   /** What the value is, as a media type: printable ASCII, at most `CONTENT_TYPE_MAX` characters. Left out, nothing is said. */
   readonly contentType?: string;
   /** The value is compressed, see compressed-value.ts. The put's proposer decides. */
   readonly compressed?: true;
+}
+
+/** Adds to a counter (see counter.ts); a missing row counts as 0. Keeps the lease, the time to live and the content type. */
+export interface AddOperation extends KeyOnly {
+  readonly type: "add";
+  /** Signed, 64 bits. */
+  readonly delta: bigint;
 }
 
 /** Sets how long a row lives from now on, and changes nothing else: no revision, no event. */
@@ -72,7 +81,7 @@ export interface TxnOperation {
   readonly failure: readonly Operation[];
 }
 
-export type Operation = PutOperation | RangeOperation | DeleteOperation | TouchOperation | TxnOperation;
+export type Operation = PutOperation | AddOperation | RangeOperation | DeleteOperation | TouchOperation | TxnOperation;
 
 /** What became of one key since the last compaction, newest first. No command: only a member's memory is asked. */
 export interface HistoryOperation extends KeyOnly {
@@ -94,6 +103,8 @@ export type Compare = KeyRange & {
   readonly result: CompareResult;
 } & (
     | { readonly target: "version" | "create" | "mod"; readonly operand: number }
+    /** How many keys the range has. */
+    | { readonly target: "count"; readonly operand: number }
     | { readonly target: "lease"; readonly operand: bigint }
     | { readonly target: "value"; readonly operand: Bytes }
   );
@@ -188,6 +199,7 @@ export interface KeyValue {
 
 export type Reply =
   | { readonly type: "put"; readonly previous: KeyValue | undefined }
+  | { readonly type: "add"; readonly sum: bigint }
   | { readonly type: "range"; readonly rows: readonly KeyValue[]; readonly count: number; readonly more: boolean }
   | { readonly type: "delete"; readonly deleted: number; readonly previous: readonly KeyValue[] }
   /** False: there is no such row. */
@@ -229,6 +241,9 @@ export type RefusedReason =
   | "leaseNotFound"
   | "leaseProvided"
   | "valueProvided"
+  | "ttlProvided"
+  | "notCounter"
+  | "counterOverflow"
   | "contentTypeInvalid"
   | "compacted"
   | "futureRevision"
@@ -242,7 +257,7 @@ export type RefusedReason =
   | "leaseTtlTooLarge"
   | "tooManyLeases"
   | "ttlTooLarge"
-  /** No whole number between −(2^53 − 1) and 2^53 − 1. */
+  /** No whole number between −(2^53 − 1) and 2^53 − 1, or a `delta` beyond 64 bits. */
   | "numberInvalid"
   /** Another request had the same idempotency key. */
   | "idempotencyConflict"

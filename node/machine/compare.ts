@@ -2,15 +2,20 @@ import { unreachable } from "./assert.ts";
 import type { Budget, Sliced } from "./budget.ts";
 import type { Compare, CompareResult } from "./commands.ts";
 import { isSingleKey } from "./key-range.ts";
-import { rangeVersions } from "./range.ts";
+import { countRange, rangeVersions } from "./range.ts";
 import type { Store, View } from "./store.ts";
 import { compareValue } from "./value-order.ts";
 
 /**
  * Whether a compare holds: for its key, or for every key that exists in its range. A key that is not there, or a range
  * without keys, has 0 for every number and no value at all: a compare of the value then never holds.
+ * Only `count` is about the range as a whole.
  */
 export function* evaluateCompare(store: Store, view: View, compare: Compare, budget: Budget): Sliced<boolean> {
+  if (compare.target === "count") {
+    if (budget.spend()) yield;
+    return ordered((yield* countRange(store, view, compare, budget)) - compare.operand, compare.result);
+  }
   if (isSingleKey(compare)) {
     if (budget.spend()) yield;
     return holds(store, store.find(view, compare.key), compare, budget);
@@ -24,7 +29,7 @@ export function* evaluateCompare(store: Store, view: View, compare: Compare, bud
   return true;
 }
 
-function holds(store: Store, version: number, compare: Compare, budget: Budget): boolean {
+function holds(store: Store, version: number, compare: Exclude<Compare, { target: "count" }>, budget: Budget): boolean {
   const { versions } = store;
   switch (compare.target) {
     case "value":

@@ -14,6 +14,7 @@ const MS_PER_SECOND = 1000;
 export function isKeyed(command: Command): command is KeyedCommand {
   switch (command.type) {
     case "put":
+    case "add":
     case "delete":
     case "touch":
     case "compact":

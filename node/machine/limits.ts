@@ -3,6 +3,7 @@ import { InvariantError, unreachable } from "./assert.ts";
 import type { Bytes, Command, Compare, Operation, RangeOperation, ReadOperation, RefusedReason } from "./commands.ts";
 import { plainLength } from "./compressed-value.ts";
 import { isContentType } from "./content-type.ts";
+import { isInt64 } from "./counter.ts";
 import { LEASE_TTL_MAX_SECONDS } from "./tables/leases.ts";
 import { EMPTY as NO_END } from "./key-range.ts";
 import { hasDuplicateKey } from "./txn-keys.ts";
@@ -51,6 +52,7 @@ export function checkLimits(limits: MachineLimits): void {
 export function checkCommand(command: Command, limits: MachineLimits): RefusedReason | undefined {
   switch (command.type) {
     case "put":
+    case "add":
     case "range":
     case "delete":
     case "touch":
@@ -109,7 +111,12 @@ function checkOperation(
         return "valueProvided";
       if (operation.contentType !== undefined && !isContentType(operation.contentType)) return "contentTypeInvalid";
       if (operation.ignoreLease && operation.lease !== 0n) return "leaseProvided";
+      if (operation.keepTtl && operation.ttlMs !== undefined) return "ttlProvided";
       return (operation.ttlMs ?? 1) > ROW_TTL_MS_MAX ? "ttlTooLarge" : undefined;
+    case "add":
+      if (operation.key.length === 0) return "keyEmpty";
+      if (operation.key.length > limits.keyBytesMax) return "keyTooLong";
+      return isInt64(operation.delta) ? undefined : "numberInvalid";
     case "touch":
       if (operation.ttlMs > ROW_TTL_MS_MAX) return "ttlTooLarge";
       return checkRangeKey(operation.key, NO_END, limits);

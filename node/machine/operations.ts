@@ -21,7 +21,7 @@ export function rangeOf(
 
 export function putOf(
   options: Pick<PutOperation, "key" | "value" | "lease" | "ttlMs" | "contentType"> &
-    Partial<Pick<PutOperation, "previous" | "ignoreValue" | "ignoreLease">>,
+    Partial<Pick<PutOperation, "previous" | "ignoreValue" | "ignoreLease" | "keepTtl">>,
 ): PutOperation {
   return { type: "put", previous: false, ignoreValue: false, ignoreLease: false, ...options };
 }

@@ -78,7 +78,9 @@ function* collectRange(
   return { versions, count };
 }
 
-function* countRange(store: Store, view: View, range: KeyRange, budget: Budget): Sliced<number> {
+/** How many keys the view shows in the range. */
+export function* countRange(store: Store, view: View, range: KeyRange, budget: Budget): Sliced<number> {
+  if (isSingleKey(range)) return Number(store.find(view, range.key) !== 0);
   if (view.counted) return countLive(store, view, range);
   return (yield* collectRange(store, view, range, 0, budget)).count;
 }

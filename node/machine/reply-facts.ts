@@ -25,7 +25,8 @@ export type KeyedCommand = Extract<
 
 /**
  * What a reply says that cannot be read from the store later: which branches of txns ran, how many keys were deleted,
- * the id and time to live of a lease. Rows that it showed are not in here; they are read again at the write's revision.
+ * the sum of an add, the id and time to live of a lease. Rows that it showed are not in here; they are read again
+ * at the write's revision.
  */
 export function factsOf(reply: Reply): Uint8Array {
   if (reply.type === "put" || reply.type === "compact") return EMPTY;
@@ -39,6 +40,9 @@ function writeFacts(writer: FieldWriter, reply: Reply): void {
     case "put":
     case "range":
     case "compact":
+      return;
+    case "add":
+      writer.i64(reply.sum);
       return;
     case "delete":
     case "leaseRevoke":
@@ -82,6 +86,7 @@ export function* replyAgain(
     case "leaseRevoke":
       return { type: "leaseRevoke", deleted: facts.u32() };
     case "put":
+    case "add":
     case "range":
     case "delete":
     case "touch":
@@ -99,6 +104,9 @@ export function* replyAgain(
 function changesOf(operation: Operation, facts: FactsReader): number {
   switch (operation.type) {
     case "put":
+      return 1;
+    case "add":
+      facts.i64();
       return 1;
     case "range":
       return 0;
@@ -134,6 +142,9 @@ class Replay {
     switch (operation.type) {
       case "put":
         return this.#put(operation);
+      case "add":
+        this.#changes += 1;
+        return { type: "add", sum: facts.i64() };
       case "range":
         return yield* this.#range(operation);
       case "delete":

@@ -4,6 +4,7 @@ import { compareBytes, isOpenEnd, isSingleKey } from "./key-range.ts";
 /**
  * A key may change once in a txn. True when some way through the branches puts a key twice, or puts it and deletes it.
  * The two branches of one txn exclude each other, so they may touch the same key; a key deleted twice is deleted once.
+ * An add counts as a put.
  *
  * etcd's `checkIntervals`, but for two txns side by side, of which the second deletes what the first puts: etcd looks
  * at them in one order only and lets them pass.
@@ -51,7 +52,7 @@ function collectBranch(operations: readonly Operation[]): Touched | undefined {
   const deletes: Delete[] = [];
   let owner = OWN;
   for (const operation of operations)
-    if (operation.type === "put") puts.push({ key: operation.key, owner: OWN });
+    if (operation.type === "put" || operation.type === "add") puts.push({ key: operation.key, owner: OWN });
     else if (operation.type === "delete") pushDelete(deletes, operation);
     else if (operation.type === "txn") {
       owner += 1;

@@ -3,18 +3,18 @@ import { unreachable } from "./assert.ts";
 import { atOnce, Budget, type Sliced } from "./budget.ts";
 import { evaluateCompare } from "./compare.ts";
 import type {
+  AddOperation,
   DeleteOperation,
   KeyValue,
   Operation,
   PutOperation,
-  RangeOperation,
   RefusedReason,
   Reply,
-  TouchOperation,
   TxnOperation,
 } from "./commands.ts";
 import { contentTypeBytes } from "./content-type.ts";
-import { isSingleKey } from "./key-range.ts";
+import { checkAdd, counterBytes, sumOf } from "./counter.ts";
+import { EMPTY, isSingleKey } from "./key-range.ts";
 import { readRange, rangeVersions } from "./range.ts";
 import { STAMP_GRAIN_MS, type Store, type View } from "./store.ts";
 
@@ -29,7 +29,7 @@ export interface Views {
   viewAt(revision: number): View;
 }
 
-type SingleOperation = PutOperation | RangeOperation | DeleteOperation | TouchOperation;
+type SingleOperation = Exclude<Operation, TxnOperation>;
 
 /** A txn with its branches chosen; `nested` are the plans of the txns among `operations`, in their order. */
 export interface Plan {
@@ -57,9 +57,11 @@ export function* operate(store: Store, operation: Operation, budget: Budget): Sl
   const refused = checkApplicable(store, store, operation);
   if (refused !== undefined) return refused;
   if (hasTenants && (yield* overfills(store, [operation], budget))) return "tenantFull";
-  store.begin(operation.type === "put");
-  const reply =
-    operation.type === "put" ? applyPut(store, operation) : yield* applyOperation(store, store, operation, budget);
+  store.begin(operation.type === "put" || operation.type === "add");
+  let reply: Reply;
+  if (operation.type === "put") reply = applyPut(store, operation);
+  else if (operation.type === "add") reply = applyAdd(store, operation);
+  else reply = yield* applyOperation(store, store, operation, budget);
   store.commit();
   return reply;
 }
@@ -70,7 +72,7 @@ function isShort({ operations, nested }: Plan): boolean {
   let bytes = 0;
   for (const operation of operations) {
     if (operation.type === "put") bytes += operation.value.length;
-    else if (operation.type !== "touch" && !(operation.type !== "txn" && isSingleKey(operation))) return false;
+    else if ((operation.type === "range" || operation.type === "delete") && !isSingleKey(operation)) return false;
   }
   return bytes <= SHORT_BYTES_MAX;
 }
@@ -84,6 +86,11 @@ function operationsOf({ operations, nested }: Plan): Operation[] {
 
 function endAfter({ nowMs }: Store, ttlMs: number): number {
   return nowMs + STAMP_GRAIN_MS + ttlMs;
+}
+
+/** When the row of a live version ends, an earlier `touch` of the same txn included. 0: never, or there is no row. */
+function endOf({ ends, versions }: Store, version: number): number {
+  return version === 0 ? 0 : ends.working(versions.key(version));
 }
 
 /** Evaluates all compares, those of nested txns included, on the state before the txn. */
@@ -125,6 +132,9 @@ export function checkApplicable(
       if ((operation.ignoreValue || operation.ignoreLease) && store.find(store.committed, operation.key) === 0)
         return "keyNotFound";
       return operation.lease === 0n || store.leases.has(operation.lease) ? undefined : "leaseNotFound";
+    case "add":
+      // A txn changes a key once, so the row is still the same when its turn comes.
+      return checkAdd(store, store.find(store.committed, operation.key), operation.delta);
     case "range":
       return checkRevision(bounds, operation.revision);
     case "delete":
@@ -159,6 +169,11 @@ export function* applyOperation(store: Store, views: Views, operation: SingleOpe
       if (budget.spendBytes(operation.value.length)) yield;
       return reply;
     }
+    case "add": {
+      const reply = applyAdd(store, operation);
+      if (budget.spend()) yield;
+      return reply;
+    }
     case "range":
       return yield* readRange(store, views.viewAt(operation.revision), operation, budget);
     case "delete":
@@ -175,7 +190,8 @@ export function* applyOperation(store: Store, views: Views, operation: SingleOpe
 export function applyPut(store: Store, put: PutOperation): Reply {
   let { value, lease, compressed = false } = put;
   let contentType = contentTypeBytes(put.contentType);
-  if (put.ignoreValue || put.ignoreLease) {
+  let endMs = put.ttlMs === undefined ? 0 : endAfter(store, put.ttlMs);
+  if (put.ignoreValue || put.ignoreLease || put.keepTtl) {
     const version = store.find(store.working, put.key);
     if (put.ignoreValue) {
       value = store.versions.value(version);
@@ -183,10 +199,19 @@ export function applyPut(store: Store, put: PutOperation): Reply {
       compressed = store.versions.isCompressed(version);
     }
     if (put.ignoreLease) lease = store.versions.lease(version);
+    if (put.keepTtl) endMs = endOf(store, version);
   }
-  const endMs = put.ttlMs === undefined ? 0 : endAfter(store, put.ttlMs);
   const before = store.put(put.key, value, lease, endMs, contentType, compressed);
   return { type: "put", previous: put.previous && before !== 0 ? store.row(before) : undefined };
+}
+
+function applyAdd(store: Store, add: AddOperation): Reply {
+  const version = store.find(store.working, add.key);
+  const sum = sumOf(store, version, add.delta);
+  const lease = version === 0 ? 0n : store.versions.lease(version);
+  const contentType = version === 0 ? EMPTY : store.versions.contentType(version);
+  store.put(add.key, counterBytes(sum), lease, endOf(store, version), contentType);
+  return { type: "add", sum };
 }
 
 /** Deletes in key order. The keys are collected first, because every delete changes the tree. */

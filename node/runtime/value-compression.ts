@@ -111,8 +111,9 @@ export class ValueCompression {
 
   async #plainBatch(batch: WatchBatch): Promise<WatchBatch> {
     const events: WatchedEvent[] = [];
-    for (const { event, previous } of batch.events)
+    for (const { event, previous, ...rest } of batch.events)
       events.push({
+        ...rest,
         event: { ...event, row: await this.#plainRow(event.row) },
         previous: previous && (await this.#plainRow(previous)),
       });

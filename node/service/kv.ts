@@ -1,6 +1,7 @@
 import { requestTooLarge } from "../contract/rest-limits.ts";
 import { accessesOf } from "../machine/access/accesses.ts";
 import type {
+  AddOperation,
   Command,
   DeleteOperation,
   HistoryOperation,
@@ -11,7 +12,14 @@ import type {
   TouchOperation,
   TxnOperation,
 } from "../machine/commands.ts";
-import type { NodeApi, ReadAnswer, ReadLevel, ReadOptions, RequestOptions } from "../runtime/node-api.ts";
+import type {
+  NodeApi,
+  ProposeOptions,
+  ReadAnswer,
+  ReadLevel,
+  ReadOptions,
+  RequestOptions,
+} from "../runtime/node-api.ts";
 import { isReadOnly } from "../machine/command-kind.ts";
 import type { Authority } from "./access/authority.ts";
 import { type IdempotencyKeys, keyDigest, type WriteOptions } from "./idempotency.ts";
@@ -63,6 +71,10 @@ export class KvService {
     return this.#written(await this.#write(principal, operation, options), "put");
   }
 
+  async add(principal: Principal, operation: AddOperation, options?: WriteOptions): Promise<Answer<"add">> {
+    return answerOf(await this.#write(principal, operation, options), "add");
+  }
+
   async delete(principal: Principal, operation: DeleteOperation, options?: WriteOptions): Promise<Answer<"delete">> {
     return answerOf(await this.#write(principal, operation, options), "delete");
   }
@@ -108,8 +120,16 @@ export class KvService {
 
   #write(principal: Principal, command: Command, options?: WriteOptions): Promise<Outcome> {
     return this.#authority.writing(principal, command, (identity) =>
-      this.#node.propose(command, this.#keys.options(principal, identity, command, options)),
+      this.#propose(command, this.#keys.options(principal, identity, command, options)),
     );
+  }
+
+  async #propose(command: Command, options: ProposeOptions): Promise<Outcome> {
+    const outcome = await this.#node.propose(command, options);
+    if (outcome.ok || outcome.reason !== "unknownVersion") return outcome;
+    // The version may have been raised by an entry that this member has not applied yet.
+    await this.#node.barrier(options);
+    return this.#node.propose(command, options);
   }
 
   /** A refusal that the client can do something about says what. */

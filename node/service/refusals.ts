@@ -15,6 +15,9 @@ const CODE_OF_REASON: Readonly<Record<RefusedReason, ErrorCode>> = {
   leaseNotFound: "CONCORD_LEASE_NOT_FOUND",
   leaseProvided: "CONCORD_LEASE_PROVIDED",
   valueProvided: "CONCORD_VALUE_PROVIDED",
+  ttlProvided: "CONCORD_INVALID_ARGUMENT",
+  notCounter: "CONCORD_CONDITION_FAILED",
+  counterOverflow: "CONCORD_CONDITION_FAILED",
   contentTypeInvalid: "CONCORD_INVALID_ARGUMENT",
   numberInvalid: "CONCORD_INVALID_ARGUMENT",
   compacted: "CONCORD_COMPACTED",
@@ -24,7 +27,7 @@ const CODE_OF_REASON: Readonly<Record<RefusedReason, ErrorCode>> = {
   notFounded: "CONCORD_WAITING",
   alreadyFounded: "CONCORD_ALREADY_FOUNDED",
   unknownMember: "CONCORD_MEMBER_NOT_FOUND",
-  unknownVersion: "CONCORD_INVALID_ARGUMENT",
+  unknownVersion: "CONCORD_UNIMPLEMENTED",
   leaseExists: "CONCORD_LEASE_EXISTS",
   leaseTtlTooLarge: "CONCORD_LEASE_TTL_TOO_LARGE",
   ttlTooLarge: "CONCORD_TTL_TOO_LARGE",
@@ -48,8 +51,17 @@ const CODE_OF_REASON: Readonly<Record<RefusedReason, ErrorCode>> = {
   rootRequired: "CONCORD_ROOT_REQUIRED",
 };
 
+/** Where the text of the code would not tell the cause. */
+const MESSAGE_OF_REASON: Readonly<Partial<Record<RefusedReason, string>>> = {
+  ttlProvided: "The put has both keepTtl and a time to live, expected one of them",
+  notCounter: "Cannot add to a value that is not a 64-bit decimal integer such as 42 or -7; put one, or delete the row",
+  counterOverflow: "The sum would not fit in a signed 64-bit integer; add a smaller amount, or reset the counter",
+  unknownVersion:
+    "The request needs a newer machine version than the cluster runs; upgrade all members, then run `concord raise-version`",
+};
+
 export function refusalOf(reason: RefusedReason, details: Record<string, unknown> = {}): ConcordError {
-  return new ConcordError(CODE_OF_REASON[reason], undefined, { details });
+  return new ConcordError(CODE_OF_REASON[reason], MESSAGE_OF_REASON[reason], { details });
 }
 
 export interface Answer<T extends ReadReply["type"]> {

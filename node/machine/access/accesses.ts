@@ -20,6 +20,7 @@ export type Access =
 export function accessesOf(command: Command | HistoryOperation): readonly Access[] {
   switch (command.type) {
     case "put":
+    case "add":
     case "range":
     case "delete":
     case "touch":
@@ -73,6 +74,11 @@ function collect(operation: Operation, into: Access[]): Access[] {
       if (operation.previous || operation.ignoreValue) into.push({ type: "read", range });
       if (operation.lease !== 0n || operation.ttlMs !== undefined) into.push({ type: "delete", range });
       if (operation.lease !== 0n) into.push(owning(operation.lease));
+      return into;
+    }
+    case "add": {
+      const range = { key: operation.key, rangeEnd: EMPTY };
+      into.push({ type: "write", range }, { type: "read", range });
       return into;
     }
     case "delete":

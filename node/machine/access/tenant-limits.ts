@@ -1,7 +1,8 @@
 /** Counts what tenants use, and finds the writes that would take one beyond its limits. */
 import type { Budget, Sliced } from "../budget.ts";
-import type { KeyRange, Operation, PutOperation } from "../commands.ts";
+import type { AddOperation, KeyRange, Operation, PutOperation } from "../commands.ts";
 import { plainLength } from "../compressed-value.ts";
+import { counterBytes, sumOf } from "../counter.ts";
 import { compareBytes, isOpenEnd } from "../key-range.ts";
 import type { Store } from "../store.ts";
 import { KeyCursor } from "../tables/tree-node.ts";
@@ -27,7 +28,7 @@ export function* countTenants(store: Store, tenants: readonly Tenant[], budget: 
 export function* overfills(store: Store, operations: readonly Operation[], budget: Budget): Sliced<boolean> {
   const growths = new Map<Account, Usage>();
   for (const operation of operations) {
-    if (operation.type !== "put" || operation.ignoreValue) continue;
+    if (operation.type !== "add" && (operation.type !== "put" || operation.ignoreValue)) continue;
     const account = store.access.ledger.accountOf(operation.key);
     if (account !== undefined) growths.set(account, plus(growths.get(account) ?? NO_USAGE, growthBy(store, operation)));
     if (budget.spend()) yield;
@@ -44,9 +45,20 @@ export function* overfills(store: Store, operations: readonly Operation[], budge
   return false;
 }
 
-function growthBy(store: Store, { key, value, compressed, contentType = "" }: PutOperation): Usage {
-  const bytes = key.length + (compressed ? plainLength(value) : value.length) + contentType.length;
-  return minus({ keys: 1, bytes }, usageOfVersion(store, store.find(store.committed, key)));
+function growthBy(store: Store, operation: PutOperation | AddOperation): Usage {
+  const version = store.find(store.committed, operation.key);
+  const bytes = operation.key.length + contentAfter(store, version, operation);
+  return minus({ keys: 1, bytes }, usageOfVersion(store, version));
+}
+
+/** Bytes of the plain value and the content type that replace those of `version`. */
+function contentAfter(store: Store, version: number, operation: PutOperation | AddOperation): number {
+  if (operation.type === "add") {
+    const typeLength = version === 0 ? 0 : store.versions.typeLength(version);
+    return counterBytes(sumOf(store, version, operation.delta)).length + typeLength;
+  }
+  const { value, compressed, contentType = "" } = operation;
+  return (compressed ? plainLength(value) : value.length) + contentType.length;
 }
 
 /** What does not grow always fits, so a tenant whose limit was lowered can work its way down. */

@@ -42,6 +42,7 @@ export class Activity {
   done(reply: Reply | ReadReply): number {
     switch (reply.type) {
       case "put":
+      case "add":
         this.puts += 1;
         return 1;
       case "delete":

@@ -65,7 +65,7 @@ export const MUTANTS = {
       "after[what] < limits[what]",
     ),
     mutant("a full tenant cannot overwrite", "tenant-limits", "growth[what] <= 0", "growth[what] < 0"),
-    mutant("an overwrite counts in full", "tenant-limits", "store.find(store.committed, key)", "0"),
+    mutant("an overwrite counts in full", "tenant-limits", "usageOfVersion(store, version)", "NO_USAGE"),
     mutant("a kept value counts as empty", "tenant-limits", " || operation.ignoreValue", ""),
     mutant("puts do not add up", "tenant-limits", "growths.get(account) ?? ", ""),
     mutant("deletes make no room", "tenant-limits", "of deleted", "of []"),
