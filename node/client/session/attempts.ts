@@ -112,10 +112,16 @@ export class Attempts implements Disposable {
   }
 }
 
-/** Writes that are done again when they are sent again. A renewal and a lock on a lease are as good twice as once. */
+/**
+ * Writes that are done again when they are sent again. A renewal and a lock on a lease are as good twice as once, and
+ * so are a delete with a `where` and a revert, which test the rows anew.
+ */
 function takesKey(request: SessionRequest): boolean {
   switch (request.type) {
     case "put":
+    case "putWhere":
+    case "merge":
+    case "add":
     case "delete":
     case "touch":
     case "compact":
@@ -137,5 +143,5 @@ function writes(operation: Operation): boolean {
 
 /** Nothing is left of it when nobody heard the answer. A lock or a lead that was not heard of ends with its lease. */
 function isRead(request: SessionRequest): boolean {
-  return !takesKey(request) && !["leaseKeepAlive", "unlock", "resign"].includes(request.type);
+  return !takesKey(request) && !["leaseKeepAlive", "unlock", "resign", "deleteWhere", "revert"].includes(request.type);
 }

@@ -68,6 +68,11 @@ export class RemoteWatch implements BackendWatch {
     }
   }
 
+  async progress(): Promise<number> {
+    await this.started;
+    return (this.#queue[0]?.[0]?.row.modRevision ?? this.#next) - 1;
+  }
+
   cancel(): void {
     if (this.#over) return;
     this.#connection?.cancel(this.#id);
@@ -123,7 +128,7 @@ export class RemoteWatch implements BackendWatch {
         this.#next = Math.max(this.#next, message.revision + 1);
         return;
       case "changes":
-        this.#partial.push(...message.changes);
+        for (const change of message.changes) this.#partial.push(change);
         if (!message.fragment) this.#deliver(connection, message.revision);
         return;
       case "ended":

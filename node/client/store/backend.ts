@@ -35,6 +35,11 @@ export interface BackendWatch {
   next(): Promise<readonly WireChange[] | undefined>;
   /** Whether more changes of the last revision follow what `next` gave last; never when there are none. */
   readonly isPartial: boolean;
+  /**
+   * A revision up to which `next` has given everything. It advances while nothing changes for this watch: at a member
+   * elsewhere, whenever that member reports how far the watch has come.
+   */
+  progress(): Promise<number>;
   cancel(): void;
 }
 

@@ -107,6 +107,12 @@ export function textOf(name: string, value: string): string {
   throw unexpected(name, value, "text");
 }
 
+/** Half of a surrogate pair would reach a member elsewhere as another character. */
+export function unicodeOf(name: string, value: string): string {
+  if (textOf(name, value).isWellFormed()) return value;
+  throw unexpected(name, value, "well-formed Unicode");
+}
+
 export function objectOf<T extends object>(name: string, value: T, expected = "an object"): T {
   if (typeof value === "object" && (value as unknown) !== null) return value;
   throw unexpected(name, value, expected);

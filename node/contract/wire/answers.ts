@@ -23,6 +23,7 @@ import {
   writeRow,
   type OtherField,
 } from "./operations.ts";
+import { isDataReply, readDataReply, writeDataReply } from "./query-replies.ts";
 import { readFrame, REQUEST_KIND, type WireRecord } from "./requests.ts";
 
 /** Added to the kind of a request, it is the kind of its answer. */
@@ -116,6 +117,10 @@ function writeFreshness(fields: WireWriter, { level, term, stalenessMs }: Freshn
 function writeReply(fields: WireWriter, reply: SessionReply): void {
   if (isContestReply(reply)) {
     writeContestReply(fields, reply);
+    return;
+  }
+  if (isDataReply(reply)) {
+    writeDataReply(fields, reply);
     return;
   }
   switch (reply.type) {
@@ -273,8 +278,8 @@ function readAnswer(fields: WireReader, kind: number, id: number): ServerMessage
 
 function readReply(fields: WireReader, kind: number, other: OtherField): SessionReply | undefined {
   if (Object.values<number>(OPERATION_KIND).includes(kind)) return readOperationReply(fields, kind, other);
-  const contest = readContestReply(fields, kind, other);
-  if (contest !== undefined) return contest;
+  const reply = readContestReply(fields, kind, other) ?? readDataReply(fields, kind, other);
+  if (reply !== undefined) return reply;
   let [number, lease] = [0, 0n];
   let optional: number | undefined;
   switch (kind) {

@@ -8,11 +8,13 @@ import {
   type KeyValue,
   type Operation,
   type OperationReply,
+  type PutOperation,
 } from "./types.ts";
 import { WireError, type WireReader, type WireWriter } from "./fields.ts";
+import { type Match, MATCHES } from "./query-types.ts";
 
 /** What a record is, and what an operation inside a txn is: the answer to a request has the same kind plus `ANSWER`. */
-export const OPERATION_KIND = { range: 0x01, put: 0x02, delete: 0x03, touch: 0x04, txn: 0x05 } as const;
+export const OPERATION_KIND = { range: 0x01, put: 0x02, delete: 0x03, touch: 0x04, txn: 0x05, add: 0x0a } as const;
 
 /** Deeper txns are refused by the store; this only keeps the reader's stack bounded. */
 export const TXN_DEPTH_MAX = 64;
@@ -40,6 +42,10 @@ export function writeOperation(writer: WireWriter, operation: Operation): void {
       writer.bytes(1, operation.key).bytes(3, operation.value).id(4, operation.lease);
       writer.flag(5, operation.previous).flag(6, operation.ignoreValue).flag(7, operation.ignoreLease);
       writer.optional(8, operation.ttlMs).optionalText(9, operation.contentType);
+      writer.flag(10, operation.keepTtl === true);
+      return;
+    case "add":
+      writer.bytes(1, operation.key).id(3, operation.delta);
       return;
     case "delete":
       writer.bytes(1, operation.key).bytes(2, operation.rangeEnd).flag(3, operation.previous);
@@ -88,6 +94,8 @@ export function readOperation(
       return readDelete(reader, other);
     case OPERATION_KIND.touch:
       return readTouch(reader, other);
+    case OPERATION_KIND.add:
+      return readAdd(reader, other);
     case OPERATION_KIND.txn:
       return readTxn(reader, budget, other, depth);
     default:
@@ -120,9 +128,9 @@ function readRange(reader: WireReader, other: OtherField): Operation {
   return { type: "range", key, rangeEnd, limit, revision, sortTarget, sortOrder, keysOnly, countOnly, ...revisions };
 }
 
-function readPut(reader: WireReader, other: OtherField): Operation {
+export function readPut(reader: WireReader, other: OtherField): PutOperation {
   let [key, value, lease] = [EMPTY, EMPTY, 0n];
-  let [previous, ignoreValue, ignoreLease] = [false, false, false];
+  let [previous, ignoreValue, ignoreLease, keepTtl] = [false, false, false, false];
   let ttlMs: number | undefined;
   let contentType: string | undefined;
   while (reader.next()) {
@@ -134,10 +142,11 @@ function readPut(reader: WireReader, other: OtherField): Operation {
     else if (reader.tag === 7) ignoreLease = reader.flag();
     else if (reader.tag === 8) ttlMs = reader.number();
     else if (reader.tag === 9) contentType = reader.text();
+    else if (reader.tag === 10) keepTtl = reader.flag();
     else other(reader);
   }
   const put = { type: "put", key, value, lease, previous, ignoreValue, ignoreLease } as const;
-  return { ...put, ...given({ ttlMs, contentType }) };
+  return { ...put, ...given({ ttlMs, contentType }), ...(keepTtl ? { keepTtl } : {}) };
 }
 
 function readDelete(reader: WireReader, other: OtherField): Operation {
@@ -159,6 +168,16 @@ function readTouch(reader: WireReader, other: OtherField): Operation {
     else other(reader);
   }
   return { type: "touch", key, ttlMs };
+}
+
+function readAdd(reader: WireReader, other: OtherField): Operation {
+  let [key, delta] = [EMPTY, 0n];
+  while (reader.next()) {
+    if (reader.tag === 1) key = reader.bytes();
+    else if (reader.tag === 3) delta = reader.id();
+    else other(reader);
+  }
+  return { type: "add", key, delta };
 }
 
 function readTxn(reader: WireReader, budget: Budget, other: OtherField, depth: number): Operation {
@@ -241,25 +260,28 @@ function given(fields: { readonly ttlMs: number | undefined; readonly contentTyp
   return { ...(ttlMs === undefined ? {} : { ttlMs }), ...(contentType === undefined ? {} : { contentType }) };
 }
 
-export function writeChange(writer: WireWriter, { type, row, previous }: Change): void {
+export function writeChange(writer: WireWriter, { type, row, previous, match }: Change): void {
   writer.flag(1, type === "delete").nested(2, (inner) => writeRow(inner, row));
   if (previous !== undefined) writer.nested(3, (inner) => writeRow(inner, previous));
+  if (match !== undefined) writer.present(4, MATCHES.indexOf(match));
 }
 
 export function readChange(reader: WireReader): Change {
   let type: Change["type"] = "put";
   let row: KeyValue | undefined;
   let previous: KeyValue | undefined;
+  let match: Match | undefined;
   while (reader.next()) {
     if (reader.tag === 1) {
       reader.flag();
       type = "delete";
     } else if (reader.tag === 2) row = readRow(reader.nested());
     else if (reader.tag === 3) previous = readRow(reader.nested());
+    else if (reader.tag === 4) match = reader.code(MATCHES);
     else reader.unknown();
   }
   if (row === undefined) throw new WireError("A change has no row");
-  return { type, row, previous };
+  return match === undefined ? { type, row, previous } : { type, row, previous, match };
 }
 
 /** The reply to an operation, behind the revision (field 1) of an answer. */
@@ -280,6 +302,9 @@ export function writeOperationReply(writer: WireWriter, reply: OperationReply): 
       return;
     case "touch":
       writer.flag(2, reply.touched);
+      return;
+    case "add":
+      writer.id(2, reply.sum);
       return;
     case "txn":
       writer.flag(2, reply.succeeded);
@@ -327,6 +352,13 @@ export function readOperationReply(
         if (reader.tag === 2) touched = reader.flag();
         else other(reader);
       return { type: "touch", touched };
+    }
+    case OPERATION_KIND.add: {
+      let sum = 0n;
+      while (reader.next())
+        if (reader.tag === 2) sum = reader.id();
+        else other(reader);
+      return { type: "add", sum };
     }
     case OPERATION_KIND.txn:
       return readTxnReply(reader, other);

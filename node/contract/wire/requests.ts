@@ -10,6 +10,7 @@ import {
 import { CONTEST_KIND, isContestRequest, readContest, writeContest } from "./contests.ts";
 import { WireError, WireReader, WireWriter } from "./fields.ts";
 import { OPERATION_KIND, readOperation, TXN_PARTS_MAX, writeOperation, type OtherField } from "./operations.ts";
+import { DATA_KIND, isDataRequest, readDataRequest, writeDataRequest } from "./query-requests.ts";
 
 /** Version of the protocol: the first message of both sides says it. */
 export const PROTOCOL_VERSION = 1;
@@ -22,6 +23,7 @@ export const SESSION_PATH = "/api/v1/session";
 export const REQUEST_KIND = {
   ...OPERATION_KIND,
   ...CONTEST_KIND,
+  ...DATA_KIND,
   hello: 0x40,
   compact: 0x06,
   writeRevision: 0x07,
@@ -94,11 +96,16 @@ export function encodeClientMessages(messages: readonly ClientMessage[]): Uint8A
 function writeWatch(fields: WireWriter, watch: WatchRequest): void {
   fields.bytes(1, watch.key).bytes(2, watch.rangeEnd).number(3, watch.startRevision).flag(4, watch.previous);
   fields.flag(5, watch.filterPut).flag(6, watch.filterDelete).flag(7, watch.fragment);
+  fields.text(8, watch.where ?? "");
 }
 
 function writeRequest(fields: WireWriter, request: SessionRequest): void {
   if (isContestRequest(request)) {
     writeContest(fields, request);
+    return;
+  }
+  if (isDataRequest(request)) {
+    writeDataRequest(fields, request);
     return;
   }
   switch (request.type) {
@@ -175,7 +182,7 @@ export function decodeClientMessages(frame: Uint8Array): readonly ClientMessage[
 }
 
 function readWatch(fields: WireReader): WatchRequest {
-  let [key, rangeEnd, startRevision] = [EMPTY, EMPTY, 0];
+  let [key, rangeEnd, startRevision, where] = [EMPTY, EMPTY, 0, ""];
   let [previous, filterPut, filterDelete, fragment] = [false, false, false, false];
   while (fields.next()) {
     // Copies: a watch lives on, its frame need not.
@@ -186,13 +193,18 @@ function readWatch(fields: WireReader): WatchRequest {
     else if (fields.tag === 5) filterPut = fields.flag();
     else if (fields.tag === 6) filterDelete = fields.flag();
     else if (fields.tag === 7) fragment = fields.flag();
+    else if (fields.tag === 8) where = fields.text();
     else fields.unknown();
   }
-  return { key, rangeEnd, startRevision, previous, filterPut, filterDelete, fragment };
+  const watch = { key, rangeEnd, startRevision, previous, filterPut, filterDelete, fragment };
+  return where === "" ? watch : { ...watch, where };
 }
 
 function readRequest(fields: WireReader, kind: number, other: OtherField): SessionRequest {
-  const request = readOperation(fields, kind, { parts: TXN_PARTS_MAX }, other) ?? readContest(fields, kind, other);
+  const request =
+    readOperation(fields, kind, { parts: TXN_PARTS_MAX }, other) ??
+    readContest(fields, kind, other) ??
+    readDataRequest(fields, kind, other);
   if (request !== undefined) return request;
   let [number, bytes, lease] = [0, EMPTY, 0n];
   let [keys, ttlSeconds, toRevision, limit] = [false, 0, 0, 0];

@@ -3,6 +3,7 @@
  * (node/machine/commands.ts), field for field: a server hands them on as they come.
  */
 import type { ErrorCode } from "../errors.ts";
+import type { DataReply, DataRequest, Match } from "./query-types.ts";
 
 /** `rangeEnd` empty = only `key`; one zero byte = everything from `key` on; else [key, rangeEnd). */
 export interface KeyRange {
@@ -23,6 +24,16 @@ export interface PutOperation {
   readonly ttlMs?: number;
   /** What the value is, as a media type: printable ASCII. Left out, nothing is said. */
   readonly contentType?: string;
+  /** The row keeps the time to live that it has. */
+  readonly keepTtl?: true;
+}
+
+/** Adds to a row whose whole value is a decimal integer. A missing row counts as 0. */
+export interface AddOperation {
+  readonly type: "add";
+  readonly key: Uint8Array;
+  /** Signed, 64 bits. */
+  readonly delta: bigint;
 }
 
 /** Sets how long a row lives from now on, and changes nothing else: no revision, no event. */
@@ -67,7 +78,7 @@ export interface TxnOperation {
   readonly failure: readonly Operation[];
 }
 
-export type Operation = PutOperation | RangeOperation | DeleteOperation | TouchOperation | TxnOperation;
+export type Operation = PutOperation | RangeOperation | DeleteOperation | TouchOperation | AddOperation | TxnOperation;
 
 /** What became of one key since the last compaction, newest first. */
 export interface HistoryOperation {
@@ -83,10 +94,10 @@ export interface HistoryOperation {
 
 export const COMPARE_RESULTS = ["equal", "greater", "less", "notEqual"] as const;
 export type CompareResult = (typeof COMPARE_RESULTS)[number];
-export const COMPARE_TARGETS = ["version", "create", "mod", "value", "lease"] as const;
+export const COMPARE_TARGETS = ["version", "create", "mod", "value", "lease", "count"] as const;
 
 export type Compare = KeyRange & { readonly result: CompareResult } & (
-    | { readonly target: "version" | "create" | "mod"; readonly operand: number }
+    | { readonly target: "version" | "create" | "mod" | "count"; readonly operand: number }
     | { readonly target: "lease"; readonly operand: bigint }
     | { readonly target: "value"; readonly operand: Uint8Array }
   );
@@ -113,6 +124,7 @@ export type OperationReply =
   | { readonly type: "delete"; readonly deleted: number; readonly previous: readonly KeyValue[] }
   /** False: there is no such row. */
   | { readonly type: "touch"; readonly touched: boolean }
+  | { readonly type: "add"; readonly sum: bigint }
   | { readonly type: "txn"; readonly succeeded: boolean; readonly replies: readonly OperationReply[] };
 
 /** A wish to be the first of those who want the same: on a lease of the caller's, or (`lease` 0) on one that is granted for it. */
@@ -136,6 +148,7 @@ export interface Leading {
 export type SessionRequest =
   | Operation
   | HistoryOperation
+  | DataRequest
   | { readonly type: "compact"; readonly revision: number }
   /** `id` 0 has one chosen. */
   | { readonly type: "leaseGrant"; readonly id: bigint; readonly ttlSeconds: number }
@@ -194,6 +207,8 @@ export interface WatchRequest extends KeyRange {
   readonly previous: boolean;
   readonly filterPut: boolean;
   readonly filterDelete: boolean;
+  /** JSON text: only changes of rows that fit before or after them. */
+  readonly where?: string;
   /** The changes of a large revision may come in several messages. */
   readonly fragment: boolean;
 }
@@ -241,6 +256,7 @@ export interface FirstPlace {
 /** What a request gives. */
 export type SessionReply =
   | OperationReply
+  | DataReply
   /** From the newest to the oldest; version 0 marks a delete. */
   | { readonly type: "history"; readonly rows: readonly KeyValue[]; readonly more: boolean }
   | { readonly type: "compact" }
@@ -280,6 +296,8 @@ export interface Change {
   readonly type: "put" | "delete";
   readonly row: KeyValue;
   readonly previous: KeyValue | undefined;
+  /** Only in a watch with a `where`. */
+  readonly match?: Match;
 }
 
 export const WATCH_ENDS = ["cancelled", "compacted", "slow", "stopped"] as const;
