@@ -371,6 +371,7 @@ export class Machine {
     if (refused !== undefined) return this.#refusal(refused);
     switch (command.type) {
       case "put":
+      case "add":
       case "range":
       case "delete":
       case "touch":
