@@ -5,8 +5,12 @@ import { BACKSLASH, END, NEXT, OPEN_ARRAY, OPEN_OBJECT, QUOTE, START, TOKEN, tok
 import { type Encoded, encodeScalar, encodeText, isComparable, type Scalar } from "./order.ts";
 import type { Step } from "./pointer.ts";
 
-/** Longer JSON is not read: one value must not keep a member from its other work. */
+/** Larger JSON is not read: one value must not keep a member from its other work. */
 export const JSON_BYTES_MAX = 1024 * 1024;
+export const TOKENS_MAX = 50_000;
+export const TOO_LARGE = `has more than ${JSON_BYTES_MAX} bytes, or more than ${TOKENS_MAX} names and values`;
+/** Several paths can lead to the same values. In a longer document it pays to encode them once. */
+const SHORT_BYTES = 2048;
 
 /** `\u0041` stands for one byte. */
 const LONGEST_ESCAPE = 6;
@@ -22,6 +26,7 @@ export const ROOT: Token = 0;
 export class JsonDocument {
   readonly #bytes: Buffer;
   readonly #tokens: readonly number[];
+  #encoded: (Encoded | false | undefined)[] | undefined;
   #names: Map<Token, Scalar> | undefined;
 
   private constructor(bytes: Buffer, tokens: readonly number[]) {
@@ -30,10 +35,12 @@ export class JsonDocument {
   }
 
   /** Undefined: the bytes are not JSON in UTF-8. A byte order mark, which some editors write, is skipped. */
-  static of(bytes: Uint8Array): JsonDocument | undefined {
+  static of(bytes: Uint8Array): JsonDocument | "tooLarge" | undefined {
+    if (bytes.length > JSON_BYTES_MAX) return "tooLarge";
     const buffer = bufferOf(bytes);
     const hasMark = buffer[0] === 0xef && buffer[1] === 0xbb && buffer[2] === 0xbf;
-    const tokens = tokensOf(buffer, hasMark ? 3 : 0);
+    const tokens = tokensOf(buffer, hasMark ? 3 : 0, TOKENS_MAX);
+    if (tokens === "tooLarge") return tokens;
     return tokens !== undefined && isUtf8(buffer) ? new JsonDocument(buffer, tokens) : undefined;
   }
 
@@ -47,6 +54,7 @@ export class JsonDocument {
     if (bytes.length > bytesMax)
       throw new ConcordError(code, `${name} has ${bytes.length} bytes, at most ${bytesMax} are allowed`);
     const document = JsonDocument.of(bytes);
+    if (document === "tooLarge") throw new ConcordError(code, `${name} ${TOO_LARGE}`);
     if (document !== undefined) return document;
     if (isUtf8(bytes)) parseJson(new TextDecoder().decode(bytes), name, code);
     throw new ConcordError(code, `${name} is not JSON in UTF-8`);
@@ -93,15 +101,21 @@ export class JsonDocument {
     return JSON.parse(this.source(token)) as Scalar;
   }
 
-  /** Undefined for a number that cannot be compared. */
-  encoded(token: Token): Encoded | undefined {
+  /** False for a number that cannot be compared. */
+  encoded(token: Token): Encoded | false {
+    if (this.#bytes.length <= SHORT_BYTES) return this.#encode(token);
+    this.#encoded ??= new Array<undefined>(this.size);
+    return (this.#encoded[token / TOKEN] ??= this.#encode(token));
+  }
+
+  #encode(token: Token): Encoded | false {
     const start = this.#start(token);
     if (this.#bytes[start] === QUOTE) {
       const text = encodeText(this.#bytes, start + 1, this.#end(token) - 1);
       if (!text.includes("\\")) return text;
     }
     const scalar = this.scalar(token);
-    return typeof scalar === "number" && !isComparable(scalar) ? undefined : encodeScalar(scalar);
+    return typeof scalar === "number" && !isComparable(scalar) ? false : encodeScalar(scalar);
   }
 
   /** Compares the bytes as they are, unless the name is written with escapes. */

@@ -30,7 +30,7 @@ const WRONG = -1;
 const TOP_LEVEL = -1;
 
 /** The tokens in the order of the text, each name before its value. Undefined: the bytes are not JSON. */
-export function tokensOf(bytes: Uint8Array, from: number): number[] | undefined {
+export function tokensOf(bytes: Uint8Array, from: number, tokensMax: number): number[] | "tooLarge" | undefined {
   const tokens: number[] = [];
   // While an array or object is open, its NEXT holds the one around it.
   let open = TOP_LEVEL;
@@ -39,6 +39,7 @@ export function tokensOf(bytes: Uint8Array, from: number): number[] | undefined 
   for (;;) {
     if (bracket === OPEN_OBJECT) at = afterName(bytes, at, tokens);
     if (at === WRONG) return undefined;
+    if (tokens.length >= tokensMax * TOKEN) return "tooLarge";
     const first = bytes[at];
     if (first === OPEN_OBJECT || first === OPEN_ARRAY) {
       open = tokens.push(at, 0, open) - TOKEN;

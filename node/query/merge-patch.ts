@@ -1,5 +1,5 @@
 import { ConcordError } from "../contract/errors.ts";
-import { JSON_BYTES_MAX, JsonDocument, ROOT, type Token } from "./json-document.ts";
+import { JSON_BYTES_MAX, JsonDocument, ROOT, type Token, TOO_LARGE } from "./json-document.ts";
 
 const LEVELS_MAX = 64;
 /** Of the objects of a patch, and of those that it changes in a value: a merge is done without a pause. */
@@ -34,8 +34,8 @@ export function parsePatch(bytes: Uint8Array): Patch {
  * @throws ConcordError `CONCORD_CONDITION_FAILED` if the value cannot be merged.
  */
 export function applyPatch(value: Uint8Array | undefined, patch: Patch): Uint8Array {
-  if (value !== undefined && value.length > JSON_BYTES_MAX) throw unfit(`is longer than ${JSON_BYTES_MAX} bytes`);
   const document = JsonDocument.of(value ?? Buffer.from("null"));
+  if (document === "tooLarge") throw unfit(TOO_LARGE);
   if (document === undefined) throw unfit("is not JSON");
   const membersOf = memberReader(document, () => unfit(`has more than ${MEMBERS_MAX} members where the patch applies`));
   const merge = (token: Token | undefined, change: Patch): string => {

@@ -42,9 +42,9 @@ function encodeNumber(number: number): Encoded {
   // Adding 0 turns −0 into 0.
   double.setFloat64(0, number + 0);
   const flipped = number < 0 ? 0xff : 0;
-  let encoded = NUMBER + String.fromCharCode(double.getUint8(0) ^ (flipped | SIGN_BIT));
-  for (let at = 1; at < double.byteLength; at += 1) encoded += String.fromCharCode(double.getUint8(at) ^ flipped);
-  return encoded;
+  const byte = (at: number): number => double.getUint8(at) ^ flipped;
+  const first = double.getUint8(0) ^ (flipped | SIGN_BIT);
+  return NUMBER + String.fromCharCode(first, byte(1), byte(2), byte(3), byte(4), byte(5), byte(6), byte(7));
 }
 
 /** Beyond it a double confuses neighbouring integers. */

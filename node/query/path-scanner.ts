@@ -55,7 +55,7 @@ export function scanPath(document: JsonDocument, { steps }: Pointer): Found {
       if (value !== undefined) pending.push({ token: value, depth: depth + 1 });
     } else if (kind === "scalar" && step === undefined) {
       const encoded = document.encoded(token);
-      if (encoded === undefined) isIncomplete = true;
+      if (encoded === false) isIncomplete = true;
       else scalars.push(encoded);
     }
   }

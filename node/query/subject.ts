@@ -1,5 +1,5 @@
 import type { KeyValue } from "../machine/commands.ts";
-import { bufferOf, JSON_BYTES_MAX, JsonDocument } from "./json-document.ts";
+import { bufferOf, JsonDocument, TOKENS_MAX } from "./json-document.ts";
 import { type Encoded, encodeScalar, encodeText } from "./order.ts";
 import { type Found, MISSING, scanPath, UNREAD } from "./path-scanner.ts";
 import type { Pointer } from "./pointer.ts";
@@ -55,10 +55,11 @@ export class Subject {
   /** The document, or else what every path finds. */
   #read(): JsonDocument | Found {
     const { value, compressed } = this.#row;
-    if (compressed || value.length > JSON_BYTES_MAX) return UNREAD;
+    if (compressed) return UNREAD;
     const document = JsonDocument.of(value);
-    this.units += Math.ceil(value.length / BYTES_PER_UNIT + (document?.size ?? 0) / TOKENS_PER_UNIT);
-    return document ?? MISSING;
+    const tokens = document === "tooLarge" ? TOKENS_MAX : (document?.size ?? 0);
+    this.units += Math.ceil(value.length / BYTES_PER_UNIT + tokens / TOKENS_PER_UNIT);
+    return document === "tooLarge" ? UNREAD : (document ?? MISSING);
   }
 }
 

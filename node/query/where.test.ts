@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { KeyValue } from "../machine/commands.ts";
-import { JSON_BYTES_MAX } from "./json-document.ts";
+import { JSON_BYTES_MAX, TOKENS_MAX } from "./json-document.ts";
 import { encodeScalar, only } from "./order.ts";
 import { VISITS_MAX } from "./path-scanner.ts";
 import { parseWhere, Subject } from "./where.ts";
@@ -47,6 +47,8 @@ describe("is unknown", () => {
   test("for JSON beyond its limit, and for a value that could not be decompressed", () => {
     expect(verdict({ "/a": 1 }, '{"a": 1}'.padEnd(JSON_BYTES_MAX))).toBe(true);
     expect(verdict({ "/a": 1 }, '{"a": 1}'.padEnd(JSON_BYTES_MAX + 1))).toBeUndefined();
+    expect(verdict({ "/0": 1 }, JSON.stringify(Array(TOKENS_MAX - 1).fill(1)))).toBe(true);
+    expect(verdict({ "/0": 1 }, JSON.stringify(Array(TOKENS_MAX).fill(1)))).toBeUndefined();
     expect(verdict({ "/a": { exists: false } }, "x", { compressed: true })).toBeUndefined();
     expect(verdict({ value: "x" }, "x", { compressed: true })).toBeUndefined();
   });
