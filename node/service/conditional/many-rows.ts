@@ -1,0 +1,73 @@
+/** What a delete with `where` and a revert decide. Nothing here waits, so the simulator runs the same code. */
+import { requestTooLarge } from "../../contract/rest-limits.ts";
+import type { RowDifference } from "../../contract/wire/query-types.ts";
+import type { DeleteOperation, KeyValue, Outcome, PutOperation, TxnOperation } from "../../machine/commands.ts";
+import { EMPTY } from "../../machine/key-range.ts";
+import { putOf } from "../../machine/operations.ts";
+import { answerOf } from "../refusals.ts";
+import { canKeepTtl, ifUnchanged, type WriteLimits } from "./guard.ts";
+
+/** Every member accepts 500 operations, whatever `--max-txn-ops` allows etcd's clients. */
+const TXN_ROWS_MAX = 400;
+/** Of keys and values. A larger row has a txn of its own. */
+const TXN_BYTES_MAX = 1024 * 1024;
+
+export interface RowChange {
+  /** Of the version that was tested; 0 for a missing row. */
+  readonly modRevision: number;
+  readonly operation: PutOperation | DeleteOperation;
+}
+
+export function deletionOf({ key, modRevision }: KeyValue): RowChange {
+  return { modRevision, operation: { type: "delete", key, rangeEnd: EMPTY, previous: false } };
+}
+
+/** Such a row stands for something that runs, such as the holder of a lock, and a revert cannot bring that back. */
+export function isAlive({ before, after }: RowDifference): boolean {
+  return [before, after].some((row) => row !== undefined && (row.lease !== 0n || row.ttlMs !== undefined));
+}
+
+/** @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` if the limit was lowered since the value was written. */
+export function reversalOf({ before, after }: RowDifference, limits: WriteLimits): RowChange {
+  if (before === undefined) return deletionOf(after as KeyValue);
+  const { key, value, contentType } = before;
+  if (value.length > limits.valueBytesMax) throw requestTooLarge("A value to bring back", limits.valueBytesMax);
+  const put = putOf({ key, value, lease: 0n, ...(contentType === undefined ? {} : { contentType }) });
+  if (after === undefined) return { modRevision: 0, operation: put };
+  // A touch can give the row a time to live, and the compare would not notice.
+  return { modRevision: after.modRevision, operation: canKeepTtl(limits) ? { ...put, keepTtl: true } : put };
+}
+
+/** Each batch is for one txn. */
+export function batchesOf(changes: readonly RowChange[]): RowChange[][] {
+  const batches: RowChange[][] = [];
+  let bytes = 0;
+  for (const change of changes) {
+    const { operation } = change;
+    const size = operation.key.length + (operation.type === "put" ? operation.value.length : 0);
+    const last = batches.at(-1);
+    bytes += size;
+    if (last !== undefined && last.length < TXN_ROWS_MAX && bytes <= TXN_BYTES_MAX) last.push(change);
+    else {
+      batches.push([change]);
+      bytes = size;
+    }
+  }
+  return batches;
+}
+
+/** Each row has a nested txn, so one that has changed does not hold up the others. */
+export function txnOf(batch: readonly RowChange[]): TxnOperation {
+  const success = batch.map(({ modRevision, operation }) => ifUnchanged(modRevision, operation));
+  return { type: "txn", compares: [], success, failure: [] };
+}
+
+/**
+ * The changes that were not made, because another writer was faster.
+ *
+ * @throws ConcordError if the txn was refused.
+ */
+export function missedOf(batch: readonly RowChange[], outcome: Outcome): RowChange[] {
+  const succeeded = answerOf(outcome, "txn").reply.replies.map((reply) => reply.type === "txn" && reply.succeeded);
+  return batch.filter((_, index) => succeeded[index] !== true);
+}

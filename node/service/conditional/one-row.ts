@@ -1,0 +1,119 @@
+/**
+ * What a put with `where` and a merge decide: read the row linearizably, `attemptOn` it, propose the txn, and ask
+ * `resultOf` the outcome whether to begin again. Nothing here waits, so the simulator runs the same code.
+ *
+ * All txns of a request carry its idempotency key or session number, and a member reads a recorded outcome by the shape
+ * of the txn that meets it. So they all have one shape: a single put in `success`, and at most a read in `failure`.
+ */
+import { ConcordError } from "../../contract/errors.ts";
+import { requestTooLarge } from "../../contract/rest-limits.ts";
+import type { MergeRequest, PutWhereRequest } from "../../contract/wire/query-types.ts";
+import type { KeyValue, Operation, Outcome, PutOperation, TxnOperation } from "../../machine/commands.ts";
+import { EMPTY } from "../../machine/key-range.ts";
+import { checkCommand, LIMIT_CEILINGS } from "../../machine/limits.ts";
+import { putOf, rangeOf } from "../../machine/operations.ts";
+import { applyPatch, parsePatch, type Patch } from "../../query/merge-patch.ts";
+import { parseWhere, Subject, type Where } from "../../query/where.ts";
+import { type Answer, answerOf, refusalOf } from "../refusals.ts";
+import { canKeepTtl, ifUnchanged, type WriteLimits } from "./guard.ts";
+
+/** A mod revision that no row has, not even a missing one. */
+const NEVER = -1;
+
+export type RowRequest = PutWhereRequest | MergeRequest;
+
+export interface RowWrite {
+  readonly put: PutOperation;
+  readonly where: Where;
+  readonly patch: Patch | undefined;
+}
+
+export interface Attempt {
+  readonly txn: TxnOperation;
+  /**
+   * Why the row is not written. A request without an idempotency key or session number ends with it. Any other still
+   * proposes `txn`, which changes no row, because the reason may be its own earlier attempt.
+   */
+  readonly refusal: ConcordError | undefined;
+}
+
+/** The request as the client sent it, without its `where`. The value of a merge is its patch. */
+export function askedPut(request: RowRequest): PutOperation {
+  if (request.type === "putWhere") return request.put;
+  const { key, patch, ttlMs } = request;
+  return putOf({ key, value: patch, lease: 0n, ...(ttlMs === 0 ? {} : { ttlMs }) });
+}
+
+/** @throws ConcordError for a request that is wrong whatever the row is. */
+export function parseRowWrite(request: RowRequest, { valueBytesMax }: WriteLimits): RowWrite {
+  const put = askedPut(request);
+  if (put.value.length > valueBytesMax) throw requestTooLarge("A value", valueBytesMax);
+  if (put.ttlMs !== undefined && !(Number.isInteger(put.ttlMs) && put.ttlMs > 0))
+    throw new ConcordError("CONCORD_INVALID_ARGUMENT", `ttlMs is ${put.ttlMs}, expected a whole number above 0`);
+  const reason = checkCommand(put, LIMIT_CEILINGS);
+  if (reason !== undefined) throw refusalOf(reason);
+  return { put, where: parseWhere(request.where), patch: request.type === "merge" ? parsePatch(put.value) : undefined };
+}
+
+/** @param row - with a plain value; undefined if the key has none */
+export function attemptOn({ put, where, patch }: RowWrite, row: KeyValue | undefined, limits: WriteLimits): Attempt {
+  const { key, previous } = put;
+  // The machine refuses a txn that reads the future, and records nothing: the key or number is free for another attempt.
+  const unrecorded: Operation[] = [rangeOf({ key, rangeEnd: EMPTY, revision: Number.MAX_SAFE_INTEGER })];
+  try {
+    requireFit(where, row);
+    const next = patch === undefined ? put : merged(put, patch, row, limits);
+    return { txn: ifUnchanged(row?.modRevision ?? 0, next, unrecorded), refusal: undefined };
+  } catch (refusal) {
+    if (!ConcordError.is(refusal)) throw refusal;
+    // A failed condition is recorded, so an attempt that is still on its way cannot succeed after this answer.
+    const failure = refusal.code === "CONCORD_CONDITION_FAILED" ? [] : unrecorded;
+    return { txn: ifUnchanged(NEVER, putOf({ key, value: EMPTY, lease: 0n, previous }), failure), refusal };
+  }
+}
+
+/**
+ * @returns undefined if another writer was faster: read the row again
+ * @throws ConcordError if the request has failed.
+ */
+export function resultOf({ refusal }: Attempt, outcome: Outcome): Answer<"put"> | undefined {
+  if (!outcome.ok && outcome.reason === "futureRevision") {
+    if (refusal !== undefined) throw refusal;
+    return undefined;
+  }
+  const answer = answerOf(outcome, "txn");
+  const [reply] = answer.reply.replies;
+  if (reply?.type === "put") return { ...answer, reply };
+  if (refusal !== undefined && !answer.replayed) throw refusal;
+  throw unfit("The row did not fit when this request was first sent; a new attempt needs a new idempotency key");
+}
+
+function requireFit(where: Where, row: KeyValue | undefined): void {
+  if (where.text === "") return;
+  if (row === undefined) throw unfit("The key has no row, and a missing row fits no where");
+  const fits = where.test(new Subject(row));
+  if (fits === false) throw unfit("The row does not fit the where");
+  if (fits === undefined)
+    throw unfit("The where cannot judge the row: its value, or a text or number in it, is too large");
+}
+
+function merged(put: PutOperation, patch: Patch, row: KeyValue | undefined, limits: WriteLimits): PutOperation {
+  const value = applyPatch(row?.value, patch);
+  if (value.length > limits.valueBytesMax) throw requestTooLarge("The merged value", limits.valueBytesMax);
+  if (row === undefined) return { ...put, value, contentType: "application/json" };
+  const { contentType } = row;
+  // Naming the lease would require the right to delete all of its keys.
+  const next = { ...put, value, ignoreLease: true, ...(contentType === undefined ? {} : { contentType }) };
+  if (put.ttlMs !== undefined) return next;
+  // Also for a row without a time to live: a touch can give it one, and the compare would not notice.
+  if (canKeepTtl(limits)) return { ...next, keepTtl: true };
+  if (row.ttlMs === undefined) return next;
+  throw new ConcordError(
+    "CONCORD_UNIMPLEMENTED",
+    "The row has a time to live, which machine version 1 cannot keep. Give the merge a new one, or run: concord upgrade finish",
+  );
+}
+
+function unfit(message: string): ConcordError {
+  return new ConcordError("CONCORD_CONDITION_FAILED", message);
+}
