@@ -10,6 +10,7 @@ import {
   TTL_SECONDS_MAX,
   TXN_OPERATIONS_MAX,
 } from "./rest-limits.ts";
+import { MATCHES } from "./wire/query-types.ts";
 
 /**
  * What the REST door takes and gives in JSON; `api/http/openapi.json` says at which paths. Keys and values are bytes: they
@@ -136,7 +137,7 @@ export type RenewedLease = Static<typeof RenewedLease>;
 export const TxnCompare = request({
   ...RangeFields,
   ...ValueFields,
-  target: Type.Enum(["version", "createRevision", "modRevision", "value", "lease", "exists"]),
+  target: Type.Enum(["version", "createRevision", "modRevision", "value", "lease", "exists", "count"]),
   result: Type.Optional(Type.Enum(["equal", "notEqual", "greater", "less"], { default: "equal" })),
   version: Type.Optional(Revision),
   createRevision: Type.Optional(Revision),
@@ -145,6 +146,9 @@ export const TxnCompare = request({
     Type.String({ pattern: "^[0-9a-f]{16}$", description: "16 hex digits; all zeros means no lease" }),
   ),
   exists: Type.Optional(Type.Boolean()),
+  count: Type.Optional(
+    Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER, description: "Number of keys in the range" }),
+  ),
 });
 export type TxnCompare = Static<typeof TxnCompare>;
 
@@ -168,7 +172,16 @@ export const TxnPut = request({
   previous: Type.Optional(Type.Boolean()),
   keepValue: Type.Optional(Type.Boolean({ description: "Keeps the current value; do not give a value" })),
   keepLease: Type.Optional(Type.Boolean({ description: "Keeps the current lease; do not give a lease" })),
+  keepTtl: Type.Optional(Type.Boolean({ description: "Keeps the current TTL; do not give ttlSeconds" })),
 });
+/** As text: most readers of JSON round numbers beyond 2^53. */
+const Int64 = Type.String({ pattern: "^-?[0-9]{1,19}$", description: "A signed 64-bit integer, in decimal" });
+/** Adds to a row whose value is a decimal integer; a missing row starts at 0. */
+export const TxnAdd = request({
+  ...KeyFields,
+  delta: Type.Union([Type.Integer({ minimum: Number.MIN_SAFE_INTEGER, maximum: Number.MAX_SAFE_INTEGER }), Int64]),
+});
+export type TxnAdd = Static<typeof TxnAdd>;
 export const TxnGet = request({
   ...RangeFields,
   revision: Type.Optional(Revision),
@@ -213,6 +226,7 @@ export const TxnRequest = Type.Cyclic(
         get: Type.Optional(TxnGet),
         delete: Type.Optional(TxnDelete),
         touch: Type.Optional(TouchItem),
+        add: Type.Optional(TxnAdd),
         txn: Type.Optional(Type.Ref("TxnRequest")),
       },
       oneProperty,
@@ -231,6 +245,7 @@ export interface TxnOperation {
   readonly get?: Static<typeof TxnGet>;
   readonly delete?: Static<typeof TxnDelete>;
   readonly touch?: TouchItem;
+  readonly add?: TxnAdd;
   readonly txn?: TxnRequest;
 }
 export interface TxnRequest {
@@ -249,6 +264,7 @@ export const TxnAnswer = Type.Cyclic(
         get: Type.Optional(Type.Object({ items: Type.Array(Row), count: Type.Integer(), more: Type.Boolean() })),
         delete: Type.Optional(Type.Object({ deleted: Type.Integer(), previous: Type.Array(Row) })),
         touch: Type.Optional(Type.Object({ touched: Type.Boolean() })),
+        add: Type.Optional(Type.Object({ sum: Int64 })),
         txn: Type.Optional(Type.Object({ succeeded: Type.Boolean(), results: Results })),
       },
       oneProperty,
@@ -262,6 +278,7 @@ export interface TxnResult {
   readonly get?: { readonly items: readonly Row[]; readonly count: number; readonly more: boolean };
   readonly delete?: { readonly deleted: number; readonly previous: readonly Row[] };
   readonly touch?: { readonly touched: boolean };
+  readonly add?: { readonly sum: string };
   readonly txn?: { readonly succeeded: boolean; readonly results: readonly TxnResult[] };
 }
 export interface TxnAnswer {
@@ -289,10 +306,13 @@ export type BulkDelete = Static<typeof BulkDelete>;
 export const BulkRows = Type.Object({ revision: Revision, items: Type.Array(Type.Union([Row, Type.Null()])) });
 export type BulkRows = Static<typeof BulkRows>;
 
+const match = Type.Optional(
+  Type.Enum([...MATCHES], { description: "With `where`: whether the row begins, continues or ceases to fit" }),
+);
 /** What happened to one key. A delete has the key alone; `previous` comes when it was asked for. */
 export const WatchChange = Type.Union([
-  Type.Object({ type: Type.Literal("put"), row: Row, previous: Type.Optional(Row) }),
-  Type.Object({ type: Type.Literal("delete"), ...KeyName.properties, previous: Type.Optional(Row) }),
+  Type.Object({ type: Type.Literal("put"), row: Row, previous: Type.Optional(Row), match }),
+  Type.Object({ type: Type.Literal("delete"), ...KeyName.properties, previous: Type.Optional(Row), match }),
 ]);
 export type WatchChange = Static<typeof WatchChange>;
 export const WatchChanges = Type.Object(

@@ -16,6 +16,7 @@ import type { DoorContext } from "./endpoint.ts";
 import { ENDPOINT_GROUPS } from "./endpoints.ts";
 import type { OwnPages } from "./own-page.ts";
 import { sendProblem } from "./problem.ts";
+import { refuseWhereAtGateway } from "./query/where.ts";
 import { hangUp, Refusals } from "./refusals.ts";
 import { carryOut, Router } from "./router.ts";
 
@@ -127,7 +128,10 @@ export class HttpDoor {
     const route = this.#router.find(exchange.path);
     const gateway = this.#options.healthOnly ? undefined : this.#options.gateway;
     if (route === undefined && gateway !== undefined && isGatewayPath(exchange.path)) {
-      await this.#serve(exchange, "gateway", () => gateway.handle(exchange));
+      await this.#serve(exchange, "gateway", () => {
+        refuseWhereAtGateway(exchange);
+        return gateway.handle(exchange);
+      });
       return;
     }
     // A name that no client can choose.

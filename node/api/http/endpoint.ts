@@ -80,6 +80,8 @@ export interface QueryParameter<T> {
   readonly description: string;
   readonly schema: TSchema;
   readonly required?: boolean;
+  /** For text with spaces, which curl and `URLSearchParams` write as plus signs. In keys a plus sign is itself. */
+  readonly plusIsSpace?: boolean;
   /**
    * @param bytes - after percent-decoding.
    * @throws ConcordError `CONCORD_INVALID_ARGUMENT`

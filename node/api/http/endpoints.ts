@@ -11,6 +11,7 @@ import { IDEMPOTENCY } from "./idempotency.ts";
 import { KV } from "./kv.ts";
 import { LEASE } from "./lease.ts";
 import { LOCK } from "./lock.ts";
+import { INDEXES } from "./query/indexes.ts";
 import { SESSION } from "./session.ts";
 import { STATUS } from "./status.ts";
 import type { EndpointGroup } from "./endpoint.ts";
@@ -21,6 +22,7 @@ import { WATCH } from "./watch.ts";
 export const ENDPOINT_GROUPS: readonly EndpointGroup[] = [
   KV,
   HISTORY,
+  INDEXES,
   BULK,
   TXN,
   IDEMPOTENCY,

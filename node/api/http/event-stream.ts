@@ -168,8 +168,11 @@ function textsOf(batch: WatchBatch): readonly RevisionText[] {
   return found;
 }
 
-function changeOf({ event: { type, row }, previous }: WatchedEvent): WatchChange {
-  const before = previous === undefined ? {} : { previous: rowJson(previous, false) };
-  if (type === "put") return { type, row: rowJson(row, false), ...before };
-  return { type, ...keyJson(row.key), ...before };
+function changeOf({ event: { type, row }, previous, match }: WatchedEvent): WatchChange {
+  const details = {
+    ...(previous === undefined ? {} : { previous: rowJson(previous, false) }),
+    ...(match === undefined ? {} : { match }),
+  };
+  if (type === "put") return { type, row: rowJson(row, false), ...details };
+  return { type, ...keyJson(row.key), ...details };
 }

@@ -11,7 +11,8 @@ import { presentedToken } from "../presented-token.ts";
 import { screen, UNSCREENED_BYTES_MAX } from "../screening.ts";
 import { requestFacts } from "./own-page.ts";
 
-export const URL_BYTES_MAX = 8192;
+/** Room for a `where`, two keys and a cursor, even if every byte is escaped. */
+export const URL_BYTES_MAX = 24 * 1024;
 export const HEADER_BYTES_MAX = 16 * 1024;
 export const HEADERS_MAX = 100;
 const JSON_BODY_BYTES_MAX = 64 * 1024;
@@ -114,24 +115,26 @@ export class Exchange {
   }
 
   /**
-   * The query parameters, raw bytes after percent-decoding (a plus sign is a plus sign).
+   * The query parameters, raw bytes after percent-decoding.
    *
    * @throws ConcordError for one that is unknown or given twice.
    */
-  query<const Name extends string>(...names: readonly Name[]): Partial<Record<Name, Buffer>> {
+  query(known: Readonly<Record<string, { readonly plusIsSpace?: boolean }>> = {}): Partial<Record<string, Buffer>> {
+    const names = Object.keys(known);
     const found = new Map<string, Buffer>();
     for (const pair of this.#query.split("&")) {
       if (pair === "") continue;
       const equalsAt = pair.indexOf("=");
       const name = percentDecode(equalsAt < 0 ? pair : pair.slice(0, equalsAt), "query").toString("latin1");
-      if (!(names as readonly string[]).includes(name)) {
+      if (!names.includes(name)) {
         const expected = names.length === 0 ? "none" : names.join(", ");
         throw badRequest(`Unknown query parameter "${printable(name)}", expected ${expected}`);
       }
       if (found.has(name)) throw badRequest(`The query parameter "${name}" is given twice`);
-      found.set(name, percentDecode(equalsAt < 0 ? "" : pair.slice(equalsAt + 1), "query"));
+      const text = equalsAt < 0 ? "" : pair.slice(equalsAt + 1);
+      found.set(name, percentDecode(known[name]?.plusIsSpace === true ? text.replaceAll("+", " ") : text, "query"));
     }
-    return Object.fromEntries(found) as Partial<Record<Name, Buffer>>;
+    return Object.fromEntries(found);
   }
 
   /** Whether the client may take as long as it likes to send the body. */
@@ -179,9 +182,13 @@ export class Exchange {
   }
 
   /** The bytes of a JSON body. Other content types are refused, so that no web page can send one unasked. */
-  async jsonBytes(bytesMax = JSON_BODY_BYTES_MAX, tooLarge?: () => ConcordError): Promise<Buffer> {
+  async jsonBytes(
+    bytesMax = JSON_BODY_BYTES_MAX,
+    tooLarge?: () => ConcordError,
+    types: readonly string[] = ["application/json"],
+  ): Promise<Buffer> {
     const type = (this.request.headers["content-type"] ?? "").split(";", 1)[0]?.trim().toLowerCase();
-    if (type !== "application/json") throw unsupported("The content type must be application/json");
+    if (!types.includes(type ?? "")) throw unsupported(`The content type must be ${types.join(" or ")}`);
     const body = await this.body(bytesMax, tooLarge);
     if (body.length > UNSCREENED_BYTES_MAX) await screen(this.services.authority, this.principal());
     return body;

@@ -12,6 +12,7 @@ import {
   READ_HEADERS,
 } from "./endpoint.ts";
 import { KEY_PARAMETER, READ_QUERY, readMode, wholeNumber } from "./parameters.ts";
+import { diff, revert } from "./query/differences.ts";
 import { pathKey } from "./row.ts";
 import { later, sendRows } from "./row-answer.ts";
 
@@ -75,7 +76,7 @@ const compact = endpoint({
 export const HISTORY: EndpointGroup = {
   name: "history",
   description: "Earlier versions of keys, and compaction",
-  endpoints: [show, compact],
+  endpoints: [show, diff, revert, compact],
 };
 
 function historyJson(row: KeyValue): HistoryRow {

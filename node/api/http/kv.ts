@@ -1,10 +1,10 @@
 import { ConcordError } from "../../contract/errors.ts";
-import { Deleted, RowPage, RowRead, Touched, Written } from "../../contract/rest.ts";
-import { CONTENT_TYPE_MAX, KEY_BYTES_MAX, LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from "../../contract/rest-limits.ts";
+import { RowRead, Touched } from "../../contract/rest.ts";
+import { CONTENT_TYPE_MAX } from "../../contract/rest-limits.ts";
+import { DeletedPage, RowWritten } from "../../contract/rest-query.ts";
 import { rowJson } from "../../contract/rest-row.ts";
-import type { Compare, Operation, Reply } from "../../machine/commands.ts";
+import type { Compare, KeyRange, KeyValue, Operation, PutOperation, Reply } from "../../machine/commands.ts";
 import { putOf, rangeOf } from "../../machine/operations.ts";
-import { prefixRange } from "../../client/store/prefix-range.ts";
 import { badRequest, printable, type Exchange } from "./exchange.ts";
 import {
   BYTES,
@@ -13,81 +13,41 @@ import {
   type EndpointGroup,
   PROBLEMS_OF_READS,
   PROBLEMS_OF_WRITES,
+  type QueryValues,
   READ_HEADERS,
   VALUE_BODY,
 } from "./endpoint.ts";
 import {
-  bytes,
   flag,
   KEY_PARAMETER,
   LEASE_QUERY,
   READ_QUERY,
   readMode,
+  REVISION_QUERY,
   seconds,
-  wholeNumber,
+  text,
   WRITE_QUERY,
 } from "./parameters.ts";
+import { deleteWhere } from "./query/delete.ts";
+import { fittingRow, list } from "./query/list.ts";
+import { merge } from "./query/merge.ts";
+import { PAGES_QUERY } from "./query/pages.ts";
+import { refuseConditionHeaders, refuseWhereInBody, whereParameter } from "./query/where.ts";
 import { queriedRange, RANGE_QUERY } from "./range-query.ts";
 import { NO_BYTES, pathKey } from "./row.ts";
-import { rowsJson, sendRows } from "./row-answer.ts";
 
 const OCTET_STREAM = "application/octet-stream";
 /** Values are data: a stored HTML page must not be able to run scripts. */
 const SANDBOX = { "content-security-policy": "default-src 'none'; sandbox" };
-const ZERO_BYTE = new Uint8Array(1);
-/** A version, a revision and a key in base64url. */
-const CURSOR_BYTES_MAX = Math.ceil(((9 + KEY_BYTES_MAX) * 4) / 3);
 const KEY_PATH = { path: "/api/v1/kv/{key}", parameters: { key: KEY_PARAMETER } } as const;
 const WRITE_HEADERS = ["Idempotency-Key", "If-Match", "If-None-Match"] as const;
 const WRITTEN_HEADERS = ["Concord-Revision", "Concord-Replayed"] as const;
 const PROBLEMS_OF_KEY_WRITES = ["CONCORD_KEY_EMPTY", "CONCORD_CONDITION_FAILED", ...PROBLEMS_OF_WRITES] as const;
-const PAST = wholeNumber("Revision to read at; 0: the newest");
-
-const list = endpoint({
-  id: "listKeys",
-  method: "GET",
-  path: "/api/v1/kv",
-  summary: "Lists the rows with a key prefix, in key order, with pagination",
-  description: "All pages are read at the revision of the first page.",
-  query: {
-    prefix: bytes("Key prefix (empty or absent: every key)", 0, KEY_BYTES_MAX),
-    limit: wholeNumber(`Maximum number of rows per page; default: ${LIST_LIMIT_DEFAULT}`, {
-      minimum: 1,
-      maximum: LIST_LIMIT_MAX,
-    }),
-    cursor: bytes("The previous page's `cursor`; use the same prefix and omit `revision`", 1, CURSOR_BYTES_MAX),
-    revision: PAST,
-    keysOnly: flag("Returns rows without their values"),
-    ...READ_QUERY,
-  },
-  answers: [json("A page", RowPage, READ_HEADERS)],
-  problems: PROBLEMS_OF_READS,
-  async handle(exchange, { query }) {
-    const { prefix = Buffer.alloc(0), limit = LIST_LIMIT_DEFAULT, keysOnly = false } = query;
-    if (query.cursor !== undefined && query.revision !== undefined)
-      throw badRequest("cursor and revision exclude each other");
-    const cursor = query.cursor === undefined ? undefined : decodeCursor(query.cursor, prefix);
-    const range = rangeOf({
-      ...prefixRange(prefix),
-      ...(cursor === undefined ? {} : { key: cursor.key }),
-      revision: cursor?.revision ?? query.revision ?? 0,
-      limit,
-      keysOnly,
-    });
-    const { level, options } = readMode(query);
-    const { revision, reply } = exchange.read(
-      await exchange.services.kv.range(exchange.principal(), range, level, options),
-    );
-    const shown = range.revision === 0 ? revision : range.revision;
-    const last = reply.rows.at(-1);
-    await sendRows(exchange, {
-      items: rowsJson(reply.rows, keysOnly),
-      count: reply.count,
-      revision: shown,
-      ...(reply.more && last !== undefined ? { cursor: encodeCursor(shown, last.key) } : {}),
-    } satisfies RowPage);
-  },
-});
+const GET_QUERY = {
+  revision: REVISION_QUERY,
+  where: whereParameter("A row that does not fit is not found"),
+  ...READ_QUERY,
+};
 
 const get = endpoint({
   id: "getKey",
@@ -96,7 +56,7 @@ const get = endpoint({
   summary: "Reads a key",
   description:
     "With `Accept: application/octet-stream`, returns the raw value with the content type it was written with.",
-  query: { revision: PAST, ...READ_QUERY },
+  query: GET_QUERY,
   answers: [
     {
       description: "The row",
@@ -106,13 +66,8 @@ const get = endpoint({
   ],
   problems: ["CONCORD_KEY_EMPTY", "CONCORD_KEY_NOT_FOUND", ...PROBLEMS_OF_READS],
   async handle(exchange, { path, query }) {
-    const range = rangeOf({ key: pathKey(path.key), rangeEnd: NO_BYTES, revision: query.revision ?? 0 });
-    const { level, options } = readMode(query);
-    const { revision, reply } = exchange.read(
-      await exchange.services.kv.range(exchange.principal(), range, level, options),
-    );
-    const [row] = reply.rows;
-    if (row === undefined) throw new ConcordError("CONCORD_KEY_NOT_FOUND");
+    const read = query.where === undefined ? plainRow : fittingRow;
+    const { revision, row } = await read(exchange, pathKey(path.key), query);
     const headers = { etag: `"${row.modRevision}"`, "concord-revision": String(revision) };
     if (exchange.request.headers.accept === OCTET_STREAM) {
       exchange.sendBytes(row.value, { "content-type": row.contentType ?? OCTET_STREAM, ...SANDBOX, ...headers });
@@ -133,25 +88,40 @@ const put = endpoint({
   query: {
     lease: LEASE_QUERY,
     ttlSeconds: seconds("The row is deleted this many seconds after the write; default: never", { minimum: 0.001 }),
+    where: whereParameter("Writes only if the row exists and fits; not with If-Match or If-None-Match"),
+    previous: flag("Returns the row as it was before"),
+    keepValue: flag("Keeps the current value; send an empty body"),
+    keepLease: flag("Keeps the current lease; do not give a lease"),
+    keepTtl: flag("Keeps the current TTL; do not give ttlSeconds"),
+    contentType: text("Stored in place of the Content-Type, even if it is a generic type"),
     ...WRITE_QUERY,
   },
   headers: WRITE_HEADERS,
   body: VALUE_BODY,
-  answers: [json("Written", Written, ["ETag", ...WRITTEN_HEADERS])],
-  problems: ["CONCORD_LEASE_NOT_FOUND", ...PROBLEMS_OF_KEY_WRITES],
+  answers: [json("Written", RowWritten, ["ETag", ...WRITTEN_HEADERS])],
+  problems: ["CONCORD_LEASE_NOT_FOUND", "CONCORD_KEY_NOT_FOUND", "CONCORD_UNIMPLEMENTED", ...PROBLEMS_OF_KEY_WRITES],
   async handle(exchange, { path, query, body }) {
     const key = pathKey(path.key);
     const compare = condition(exchange, key);
-    const { lease = 0n, ttlSeconds: ttlMs, compress } = query;
+    const { lease = 0n, ttlSeconds: ttlMs, where, compress } = query;
     const command = putOf({
       key,
       value: await body(),
       lease,
       ...(ttlMs === undefined ? {} : { ttlMs }),
-      ...contentType(exchange),
+      previous: query.previous === true,
+      ignoreValue: query.keepValue === true,
+      ignoreLease: query.keepLease === true,
+      ...(query.keepTtl === true ? { keepTtl: true } : {}),
+      ...contentType(exchange, query.contentType),
     });
-    const { revision } = await write(exchange, command, compare, compress);
-    exchange.send({ revision } satisfies Written, { etag: `"${revision}"`, "concord-revision": String(revision) });
+    const { revision, reply } = await (where === undefined
+      ? write(exchange, command, compare, compress)
+      : putWhere(exchange, command, where, compress));
+    const previous = reply.type === "put" ? reply.previous : undefined;
+    const written: RowWritten =
+      previous === undefined ? { revision } : { revision, previous: rowJson(previous, false) };
+    exchange.send(written, { etag: `"${revision}"`, "concord-revision": String(revision) });
   },
 });
 
@@ -180,16 +150,20 @@ const remove = endpoint({
   method: "DELETE",
   ...KEY_PATH,
   summary: "Deletes a key; a missing key is not an error",
+  query: {
+    where: whereParameter("Deletes the row only if it fits; not with If-Match, If-None-Match or Idempotency-Key"),
+  },
   headers: WRITE_HEADERS,
-  answers: [json("Deleted, or the key did not exist", Deleted, WRITTEN_HEADERS)],
+  answers: [json("Deleted, or the key did not exist or fit", DeletedPage, WRITTEN_HEADERS)],
   problems: PROBLEMS_OF_KEY_WRITES,
-  async handle(exchange, { path }) {
+  async handle(exchange, { path, query: { where } }) {
     const key = pathKey(path.key);
-    const command: Operation = { type: "delete", key, rangeEnd: NO_BYTES, previous: false };
-    const { revision, reply } = await write(exchange, command, condition(exchange, key));
-    exchange.send({ revision, deleted: reply.type === "delete" ? reply.deleted : 0 } satisfies Deleted, {
-      "concord-revision": String(revision),
-    });
+    const range = { key, rangeEnd: NO_BYTES };
+    await refuseWhereInBody(exchange);
+    const page = await (where === undefined
+      ? deleteAll(exchange, range, condition(exchange, key))
+      : deleteWhere(exchange, range, where));
+    exchange.send(page, { "concord-revision": String(page.revision) });
   },
 });
 
@@ -198,16 +172,21 @@ const removeRange = endpoint({
   method: "DELETE",
   path: "/api/v1/kv",
   summary: "Deletes all keys with a prefix or in a range, at one revision",
-  query: RANGE_QUERY,
+  description:
+    "With `where`, the rows are deleted page by page, in several revisions: continue as long as there is a `cursor`. " +
+    "That is safe to repeat, and takes no Idempotency-Key.",
+  query: { ...RANGE_QUERY, where: whereParameter("Deletes only the rows that fit"), ...PAGES_QUERY },
   headers: ["Idempotency-Key"],
-  answers: [json("Deleted; `deleted` is the number of keys", Deleted, WRITTEN_HEADERS)],
+  answers: [json("Deleted; `deleted` is the number of keys", DeletedPage, WRITTEN_HEADERS)],
   problems: ["CONCORD_KEY_EMPTY", ...PROBLEMS_OF_WRITES],
   async handle(exchange, { query }) {
-    const command = { type: "delete", ...queriedRange(query), previous: false } as const;
-    const { revision, reply } = await write(exchange, command, undefined);
-    exchange.send({ revision, deleted: reply.type === "delete" ? reply.deleted : 0 } satisfies Deleted, {
-      "concord-revision": String(revision),
-    });
+    const { where, cursor, timeoutMs } = query;
+    if (where === undefined && (cursor ?? timeoutMs) !== undefined)
+      throw badRequest("cursor and timeoutMs are for a delete with where; send the where with every page");
+    const range = queriedRange(query);
+    await refuseWhereInBody(exchange);
+    const page = await (where === undefined ? deleteAll(exchange, range) : deleteWhere(exchange, range, where, query));
+    exchange.send(page, { "concord-revision": String(page.revision) });
   },
 });
 
@@ -215,12 +194,47 @@ const removeRange = endpoint({
 export const KV: EndpointGroup = {
   name: "kv",
   description: "Keys and values",
-  endpoints: [get, put, touch, remove, list, removeRange],
+  endpoints: [get, put, merge, touch, remove, list, removeRange],
 };
 
-function contentType(exchange: Exchange): { readonly contentType?: string } {
-  const type = exchange.request.headers["content-type"];
-  if (type === undefined || type === OCTET_STREAM || type === "application/x-www-form-urlencoded") return {};
+async function plainRow(
+  exchange: Exchange,
+  key: Uint8Array,
+  query: QueryValues<typeof GET_QUERY>,
+): Promise<{ readonly revision: number; readonly row: KeyValue }> {
+  const range = rangeOf({ key, rangeEnd: NO_BYTES, revision: query.revision ?? 0 });
+  const { level, options } = readMode(query);
+  const { revision, reply } = exchange.read(
+    await exchange.services.kv.range(exchange.principal(), range, level, options),
+  );
+  const [row] = reply.rows;
+  if (row === undefined) throw new ConcordError("CONCORD_KEY_NOT_FOUND");
+  return { revision, row };
+}
+
+async function putWhere(
+  exchange: Exchange,
+  put: PutOperation,
+  where: string,
+  compress: boolean | undefined,
+): Promise<{ readonly revision: number; readonly reply: Reply }> {
+  refuseConditionHeaders(exchange);
+  const request = { type: "putWhere", put, where } as const;
+  const options = { ...exchange.writeOptions(), compress };
+  return exchange.written(await exchange.services.conditional.put(exchange.principal(), request, options));
+}
+
+async function deleteAll(exchange: Exchange, range: KeyRange, compare?: Compare): Promise<DeletedPage> {
+  const { revision, reply } = await write(exchange, { type: "delete", ...range, previous: false }, compare);
+  return { revision, deleted: reply.type === "delete" ? reply.deleted : 0 };
+}
+
+/** @param named - in the address */
+function contentType(exchange: Exchange, named: string | undefined): { readonly contentType?: string } {
+  const header = exchange.request.headers["content-type"];
+  const isGeneric = header === OCTET_STREAM || header === "application/x-www-form-urlencoded";
+  const type = named ?? (isGeneric ? undefined : header);
+  if (type === undefined) return {};
   if (type.length <= CONTENT_TYPE_MAX && /^[\x20-\x7e]+$/.test(type)) return { contentType: type };
   throw badRequest(
     `Content-Type is "${printable(type)}", expected 1 to ${CONTENT_TYPE_MAX} printable ASCII characters`,
@@ -266,26 +280,4 @@ function condition(exchange: Exchange, key: Buffer): Compare | undefined {
     throw badRequest(`If-Match is ${printable(ifMatch)}, expected a mod revision in quotes, or *`);
   }
   return { ...shared, target: "mod", result: "equal", operand: revision };
-}
-
-const CURSOR_VERSION = 1;
-
-/** Revision and last key seen. It gives nothing that the query itself could not ask for, so it needs no signature. */
-function encodeCursor(revision: number, lastKey: Uint8Array): string {
-  const head = Buffer.alloc(9);
-  head.writeUInt8(CURSOR_VERSION);
-  head.writeBigUInt64BE(BigInt(revision), 1);
-  return Buffer.concat([head, lastKey]).toString("base64url");
-}
-
-/** @returns The key to resume from: the smallest one after the last key seen. */
-function decodeCursor(text: Buffer, prefix: Buffer): { readonly revision: number; readonly key: Buffer } {
-  const raw = text.toString("latin1");
-  const bytes = Buffer.from(raw, "base64url");
-  const known = /^[A-Za-z0-9_-]*$/.test(raw) && bytes.length > 9 && bytes[0] === CURSOR_VERSION;
-  const revision = known ? Number(bytes.readBigUInt64BE(1)) : 0;
-  if (!known || !Number.isSafeInteger(revision) || revision < 1) throw badRequest("The cursor is not one of this list");
-  const lastKey = bytes.subarray(9);
-  if (!lastKey.subarray(0, prefix.length).equals(prefix)) throw badRequest("The cursor belongs to another prefix");
-  return { revision, key: Buffer.concat([lastKey, ZERO_BYTE]) };
 }

@@ -68,7 +68,7 @@ export function choice<const T extends string>(description: string, choices: rea
   };
 }
 
-/** Any text, for clients that send more than is understood. */
+/** Any text: the handler judges it, or has no use for it. */
 export function text(description: string): QueryParameter<string> {
   return { description, schema: Type.String(), read: (_name, value) => value.toString("latin1") };
 }
@@ -114,6 +114,8 @@ export const READ_QUERY = {
     "For an eventual read: the result includes every write acknowledged at least this many milliseconds ago",
   ),
 };
+
+export const REVISION_QUERY = wholeNumber("Revision to read at; 0: the newest");
 
 /** Parameter of everything that writes values. */
 export const WRITE_QUERY = {

@@ -22,6 +22,7 @@ export function putItem(
     ignoreLease: keepLease,
     ...(item.contentType === undefined ? {} : { contentType: item.contentType }),
     ...(item.ttlSeconds === undefined ? {} : { ttlMs: msOf(item.ttlSeconds) }),
+    ...(item.keepTtl === true ? { keepTtl: true } : {}),
   });
 }
 

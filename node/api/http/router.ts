@@ -58,7 +58,7 @@ export async function carryOut({ place, segments }: Route, exchange: Exchange, c
 }
 
 function readQuery(parameters: Query, exchange: Exchange): Readonly<Record<string, unknown>> {
-  const given = exchange.query(...Object.keys(parameters));
+  const given = exchange.query(parameters);
   const values: Record<string, unknown> = {};
   for (const [name, parameter] of Object.entries(parameters)) {
     const bytes = given[name];

@@ -1,5 +1,12 @@
 import { ConcordError } from "../../contract/errors.ts";
-import { TxnRequest, TxnAnswer, type TxnCompare, type TxnOperation, type TxnResult } from "../../contract/rest.ts";
+import {
+  TxnRequest,
+  TxnAnswer,
+  type TxnAdd,
+  type TxnCompare,
+  type TxnOperation,
+  type TxnResult,
+} from "../../contract/rest.ts";
 import { LIST_LIMIT_DEFAULT } from "../../contract/rest-limits.ts";
 import { rowJson } from "../../contract/rest-row.ts";
 import type { Compare, Operation, Reply, TxnOperation as MachineTxn } from "../../machine/commands.ts";
@@ -16,7 +23,7 @@ import {
 } from "./endpoint.ts";
 import { leaseId, READ_QUERY, readMode, WRITE_QUERY } from "./parameters.ts";
 import { putItem, touchItem } from "./put-item.ts";
-import { bytesOf, keyRangeOf } from "./row.ts";
+import { bytesOf, keyOf, keyRangeOf } from "./row.ts";
 import { rowsJson, sendRows } from "./row-answer.ts";
 
 const carryOut = endpoint({
@@ -38,6 +45,8 @@ const carryOut = endpoint({
     "CONCORD_DUPLICATE_KEY",
     "CONCORD_TOO_MANY_OPERATIONS",
     "CONCORD_LEASE_NOT_FOUND",
+    "CONCORD_CONDITION_FAILED",
+    "CONCORD_UNIMPLEMENTED",
     ...PROBLEMS_OF_READS,
     ...PROBLEMS_OF_WRITES,
   ],
@@ -72,14 +81,15 @@ function txnOperation(where: string, request: TxnRequest): MachineTxn {
 
 /** The schema saw to it that it is exactly one of them. */
 function operationOf(where: string, operation: TxnOperation): Operation {
-  const { put, get, delete: remove, touch, txn } = operation;
+  const { put, get, delete: remove, touch, add, txn } = operation;
   if (put !== undefined) return putItem(`${where}/put`, put);
   if (touch !== undefined) return touchItem(`${where}/touch`, touch);
+  if (add !== undefined) return addOperation(`${where}/add`, add);
   if (txn !== undefined) return txnOperation(`${where}/txn`, txn);
   if (remove !== undefined) {
     return { type: "delete", ...keyRangeOf(`${where}/delete`, remove), previous: remove.previous === true };
   }
-  if (get === undefined) throw badRequest(`${where}: expected put, get, delete, touch or txn`);
+  if (get === undefined) throw badRequest(`${where}: expected put, get, delete, touch, add or txn`);
   const { revision = 0, limit = LIST_LIMIT_DEFAULT, sortBy = "key", sortOrder = "none" } = get;
   const { keysOnly = false, countOnly = false, minModRevision = 0, maxModRevision = 0 } = get;
   const { minCreateRevision = 0, maxCreateRevision = 0 } = get;
@@ -98,9 +108,15 @@ function operationOf(where: string, operation: TxnOperation): Operation {
   });
 }
 
-const OPERANDS = ["version", "createRevision", "modRevision", "lease", "exists"] as const;
+function addOperation(where: string, add: TxnAdd): Operation {
+  const delta = BigInt(add.delta);
+  if (BigInt.asIntN(64, delta) === delta) return { type: "add", key: keyOf(where, add), delta };
+  throw badRequest(`${where}: delta is ${delta}, expected a signed integer of 64 bits`);
+}
+
+const OPERANDS = ["version", "createRevision", "modRevision", "lease", "exists", "count"] as const;
 const NUMBER_TARGETS = { version: "version", createRevision: "create", modRevision: "mod" } as const;
-const SORT_TARGETS = { key: "key", value: "value", ...NUMBER_TARGETS } as const;
+export const SORT_TARGETS = { key: "key", value: "value", ...NUMBER_TARGETS } as const;
 
 function compareOf(where: string, compare: TxnCompare): Compare {
   const { target, result = "equal" } = compare;
@@ -118,6 +134,8 @@ function compareOf(where: string, compare: TxnCompare): Compare {
       // No lease is the id 0, which can be compared with although it can be none.
       return { ...shared, target, operand: /^0+$/.test(lease) ? 0n : leaseId(`${where}: lease`, lease) };
     }
+    case "count":
+      return { ...shared, target, operand: compare.count ?? missing(where, target) };
     case "exists": {
       const exists = compare.exists ?? missing(where, target);
       if (result !== "equal") throw badRequest(`${where}: exists can only be compared by equal`);
@@ -145,6 +163,8 @@ function resultOf(operation: Operation | undefined, reply: Reply): TxnResult {
       return { delete: { deleted: reply.deleted, previous: rowsJson(reply.previous, false) } };
     case "touch":
       return { touch: { touched: reply.touched } };
+    case "add":
+      return { add: { sum: String(reply.sum) } };
     case "txn":
       return { txn: { succeeded: reply.succeeded, results: resultsOf(operation, reply) } };
     default:

@@ -5,6 +5,7 @@ import { EventStream } from "./event-stream.ts";
 import { endpoint, type EndpointGroup, REQUEST_HEADERS } from "./endpoint.ts";
 import { choice, flag, wholeNumber } from "./parameters.ts";
 import { Problem } from "./problem.ts";
+import { whereParameter } from "./query/where.ts";
 import { queriedRange, RANGE_QUERY } from "./range-query.ts";
 
 /** What stands between closes connections that are silent for long, often after a minute. */
@@ -34,6 +35,7 @@ const watch = endpoint({
   ].join("\n"),
   query: {
     ...RANGE_QUERY,
+    where: whereParameter("Reports only rows that fit before or after a change; `match` says which"),
     revision: wholeNumber("Revision to start from; 0: the next change"),
     previous: flag("Includes the previous row in each change"),
     filter: choice("Omits puts or deletes", ["noput", "nodelete"]),
@@ -60,6 +62,7 @@ const watch = endpoint({
       previous: query.previous ?? false,
       filterPut: query.filter === "noput",
       filterDelete: query.filter === "nodelete",
+      ...(query.where === undefined ? {} : { where: query.where }),
     };
     const principal = exchange.principal();
     await exchange.services.watch.admit(principal, wanted);

@@ -64,6 +64,7 @@ function messageOf(event: string, data: unknown): EventMessage {
 
 function changeOf(change: WatchChange, modRevision: number): Change {
   const previous = change.previous && keyValue(change.previous);
-  if (change.type === "put") return { type: "put", row: keyValue(change.row), previous };
-  return { type: "delete", row: keyValue({ key: change.key, modRevision }), previous };
+  const match = change.match === undefined ? {} : { match: change.match };
+  if (change.type === "put") return { type: "put", row: keyValue(change.row), previous, ...match };
+  return { type: "delete", row: keyValue({ key: change.key, modRevision }), previous, ...match };
 }

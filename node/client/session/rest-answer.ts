@@ -1,4 +1,13 @@
 import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
+import { decodeCursor, type RequestWithPages } from "../../contract/rest-cursor.ts";
+import type {
+  DeletedPage,
+  DiffPage,
+  IndexList,
+  QueryPage,
+  RevertedPage,
+  RowWritten,
+} from "../../contract/rest-query.ts";
 import { bytesOf, keyValue, leaseOf } from "../../contract/rest-row.ts";
 import type {
   AcquiredLock,
@@ -30,6 +39,20 @@ export function replyOf(request: SessionRequest, body: Body): SessionReply {
     case "delete":
       if ("results" in (body as object)) return onlyReply(body as TxnAnswer);
       return { type: "delete", deleted: (body as Deleted).deleted, previous: [] };
+    case "add":
+      return onlyReply(body as TxnAnswer);
+    case "putWhere":
+    case "merge":
+      return operationReply({ put: body as RowWritten });
+    case "query":
+    case "deleteWhere":
+    case "diff":
+    case "revert":
+      return pageReply(request, body);
+    case "indexes": {
+      const indexes = (body as IndexList).items.map(({ entries, bytes, ...index }) => ({ ...index, entries, bytes }));
+      return { type: "indexes", indexes };
+    }
     case "touch":
       return { type: "touch", touched: true };
     case "txn": {
@@ -91,16 +114,43 @@ export function freshnessOf(headers: Headers): Freshness | undefined {
   return { level: level as ReadLevel, term: Number(term), stalenessMs };
 }
 
+function pageReply(request: RequestWithPages, body: Body): SessionReply {
+  const { cursor, unread = 0 } = body as QueryPage | DeletedPage | DiffPage | RevertedPage;
+  const page = { unread, cursor: cursor === undefined ? undefined : decodeCursor(request, cursor).lastKey };
+  switch (request.type) {
+    case "query": {
+      const { items, count, revision: readRevision, explanation: how } = body as QueryPage;
+      const explanation = how && { ...how, index: how.index, entries: how.entries };
+      return { type: "query", ...page, rows: items.map(keyValue), count, readRevision, explanation };
+    }
+    case "deleteWhere":
+      return { type: "deleteWhere", ...page, deleted: (body as DeletedPage).deleted };
+    case "diff": {
+      const { items, to } = body as DiffPage;
+      const differences = items.map(({ before, after }) => ({
+        before: before && keyValue(before),
+        after: after && keyValue(after),
+      }));
+      return { type: "diff", ...page, differences, toRevision: to };
+    }
+    case "revert": {
+      const { until, revisions, reverted, skippedChanged, skippedAlive } = body as RevertedPage;
+      return { type: "revert", ...page, until, revisions, reverted, skippedChanged, skippedAlive };
+    }
+  }
+}
+
 function onlyReply({ results }: TxnAnswer): OperationReply {
   const [result] = results;
   if (result !== undefined) return operationReply(result);
   throw new ConcordError("CONCORD_INTERNAL", "An operation was answered without a result");
 }
 
-function operationReply({ put, get, delete: remove, touch, txn }: TxnResult): OperationReply {
+function operationReply({ put, get, delete: remove, touch, add, txn }: TxnResult): OperationReply {
   if (put !== undefined) return { type: "put", previous: put.previous && keyValue(put.previous) };
   if (get !== undefined) return { type: "range", rows: get.items.map(keyValue), count: get.count, more: get.more };
   if (remove !== undefined) return { type: "delete", deleted: remove.deleted, previous: remove.previous.map(keyValue) };
   if (touch !== undefined) return { type: "touch", touched: touch.touched };
+  if (add !== undefined) return { type: "add", sum: BigInt(add.sum) };
   return { type: "txn", succeeded: txn?.succeeded === true, replies: (txn?.results ?? []).map(operationReply) };
 }

@@ -14,6 +14,7 @@ import {
   type WatchListener,
 } from "./member-connection.ts";
 import { freshnessOf, replyOf, replyOfNothing } from "./rest-answer.ts";
+import { blameOlderMember } from "./rest-older-member.ts";
 import { callOf, watchCallOf } from "./rest-request.ts";
 
 /** Requests at a time; further ones wait. */
@@ -162,7 +163,7 @@ export class RestConnection implements MemberConnection {
     const error = problemError(status, body, this.url);
     if (error === undefined) return this.#strange(id, status);
     const reply = replyOfNothing(request, error.code);
-    if (reply === undefined) return refusal(id, error);
+    if (reply === undefined) return refusal(id, blameOlderMember(error, this.url));
     return { type: "answer", id, revision: 0, reply, replayed: false, freshness: undefined };
   }
 
@@ -204,7 +205,7 @@ export class RestConnection implements MemberConnection {
         const body = (await collect(answer.body)).toString("utf8");
         const error = problemError(answer.statusCode, body, this.url);
         if (error === undefined) throw new Error(`HTTP status ${answer.statusCode} instead of a watch`);
-        this.#tellEnd(id, refusal(id, error));
+        this.#tellEnd(id, refusal(id, blameOlderMember(error, this.url)));
         return;
       }
       async function* heard(): AsyncGenerator<Uint8Array> {

@@ -1,5 +1,6 @@
 import type { Call } from "../http-connection.ts";
 import { base64, escapeBytes, idempotencyHeader, isHeaderText, queryOf, writeSessionHeader } from "../rest-call.ts";
+import { encodeCursor, type RequestWithPages } from "../../contract/rest-cursor.ts";
 import { leaseText } from "../../contract/rest-row.ts";
 import type { TxnCompare, TxnOperation, TxnRequest } from "../../contract/rest.ts";
 import type {
@@ -29,11 +30,13 @@ export function callOf(request: SessionRequest, settings: RequestSettings): Call
   return { ...call, headers };
 }
 
-export function watchCallOf({ key, rangeEnd, startRevision, previous, filterPut, filterDelete }: WatchRequest): Call {
+export function watchCallOf(watch: WatchRequest): Call {
+  const { startRevision, previous, filterPut, filterDelete, where = "" } = watch;
   const query = queryOf({
-    ...rangeQuery({ key, rangeEnd }),
+    ...rangeQuery(watch),
+    ...whereQuery(where),
     revision: startRevision === 0 ? undefined : startRevision,
-    previous: previous ? "true" : undefined,
+    previous: flag(previous),
     filter: filterPut ? "noput" : filterDelete ? "nodelete" : undefined,
   });
   return { method: "GET", path: `/api/v1/watch${query}` };
@@ -49,6 +52,22 @@ function plainCallOf(request: SessionRequest, settings: RequestSettings): Call {
       return { method: "DELETE", path: `/api/v1/kv${queryOf(rangeQuery(request))}` };
     case "touch":
       return { method: "PATCH", path: `${keyPath(request.key)}${queryOf({ ttlSeconds: request.ttlMs / 1000 })}` };
+    case "putWhere":
+      return putCall(request.put, settings, { where: escapeBytes(request.where) });
+    case "merge": {
+      const { key, where, ttlMs, patch: body } = request;
+      const ttlSeconds = ttlMs === 0 ? undefined : ttlMs / 1000;
+      const query = queryOf({ ...whereQuery(where), ttlSeconds, ...writeQuery(settings) });
+      return { ...post(`/api/v1/merge/${escapeBytes(key)}${query}`), body };
+    }
+    case "query":
+    case "deleteWhere":
+    case "diff":
+    case "revert":
+      return pageCallOf(request, settings);
+    case "indexes":
+      return { method: "GET", path: "/api/v1/indexes" };
+    case "add":
     case "range":
       return txnCall({ success: [operationJson(request)] }, settings);
     case "txn":
@@ -78,6 +97,46 @@ function plainCallOf(request: SessionRequest, settings: RequestSettings): Call {
       return { method: "GET", path: "/api/v1/leases" };
     default:
       return contestCallOf(request);
+  }
+}
+
+function pageCallOf(request: RequestWithPages, settings: RequestSettings): Call {
+  const { cursor: lastKey } = request;
+  /** @param revision - that all pages keep to */
+  const pageQuery = (revision: number, others: Query): string =>
+    queryOf({
+      ...whereQuery(request.where),
+      ...rangeQuery(request),
+      ...others,
+      cursor: lastKey.length === 0 ? undefined : encodeCursor(request, { revision, lastKey }),
+      timeoutMs: settings.timeoutMs,
+    });
+  switch (request.type) {
+    case "query": {
+      const { revision, limit, sortBy } = request;
+      const query = pageQuery(revision, {
+        revision,
+        limit,
+        sortBy: Object.entries(TARGETS).find(([target]) => target === sortBy)?.[1] ?? escapeBytes(sortBy),
+        sortOrder: request.descending ? "descend" : undefined,
+        keysOnly: flag(request.keysOnly),
+        countOnly: flag(request.countOnly),
+        explain: flag(request.explain),
+        ...readQuery(settings),
+      });
+      return { method: "GET", path: `/api/v1/kv${query}` };
+    }
+    case "deleteWhere":
+      // Even an empty one is sent: without it, this would be a plain delete.
+      return { method: "DELETE", path: `/api/v1/kv${pageQuery(0, { where: escapeBytes(request.where) })}` };
+    case "diff": {
+      const { fromRevision: from, toRevision: to, limit } = request;
+      return { method: "GET", path: `/api/v1/diff${pageQuery(to, { from, to, limit, ...readQuery(settings) })}` };
+    }
+    case "revert": {
+      const { revision, until } = request;
+      return { method: "POST", path: `/api/v1/revert${pageQuery(until, { revision, until })}` };
+    }
   }
 }
 
@@ -120,6 +179,8 @@ function txnCall(request: TxnRequest, settings: RequestSettings): Call {
 
 const keyPath = (key: Uint8Array): string => `/api/v1/kv/${escapeBytes(key)}`;
 const leasePath = (id: bigint): string => `/api/v1/leases/${leaseText(id)}`;
+const flag = (isSet: boolean | undefined): string | undefined => (isSet === true ? "true" : undefined);
+const whereQuery = (where: string): Query => (where === "" ? {} : { where: escapeBytes(where) });
 
 function rangeQuery({ key, rangeEnd }: KeyRange): Query {
   return { key: escapeBytes(key), rangeEnd: rangeEnd.length === 0 ? undefined : escapeBytes(rangeEnd) };
@@ -136,19 +197,29 @@ function writeQuery({ compress }: RequestSettings): Query {
 /** Media types that say nothing to the door: it takes them for those that programs send unasked. */
 const MUTE_TYPES = ["application/octet-stream", "application/x-www-form-urlencoded"];
 
-/** Whether a put is a value and what the address and the headers can say of it. */
-function isPlain({ previous, ignoreValue, ignoreLease, contentType }: PutOperation): boolean {
-  const sayable = contentType === undefined || (isHeaderText(contentType) && !MUTE_TYPES.includes(contentType));
-  return !previous && !ignoreValue && !ignoreLease && sayable;
+const fitsHeader = (contentType: string): boolean => isHeaderText(contentType) && !MUTE_TYPES.includes(contentType);
+
+/** Whether members of every release take it as a PUT. */
+function isPlain({ previous, ignoreValue, ignoreLease, keepTtl, contentType }: PutOperation): boolean {
+  const sayable = contentType === undefined || fitsHeader(contentType);
+  return !previous && !ignoreValue && !ignoreLease && keepTtl !== true && sayable;
 }
 
-function putCall({ key, value, lease, ttlMs, contentType }: PutOperation, settings: RequestSettings): Call {
+function putCall(put: PutOperation, settings: RequestSettings, condition: Query = {}): Call {
+  const { key, value, lease, ttlMs, contentType } = put;
+  const inHeader = contentType !== undefined && fitsHeader(contentType);
   const query = queryOf({
+    ...condition,
     ...writeQuery(settings),
     lease: lease === 0n ? undefined : leaseText(lease),
     ttlSeconds: ttlMs === undefined ? undefined : ttlMs / 1000,
+    previous: flag(put.previous),
+    keepValue: flag(put.ignoreValue),
+    keepLease: flag(put.ignoreLease),
+    keepTtl: flag(put.keepTtl),
+    contentType: inHeader || contentType === undefined ? undefined : escapeBytes(contentType),
   });
-  const headers = contentType === undefined ? {} : { "content-type": contentType };
+  const headers = inHeader ? { "content-type": contentType } : {};
   return { method: "PUT", path: keyPath(key) + query, headers, body: value };
 }
 
@@ -181,6 +252,8 @@ function compareJson(compare: Compare): TxnCompare {
       return { ...shared, target: "value", value: base64(compare.operand) };
     case "lease":
       return { ...shared, target: "lease", lease: leaseText(compare.operand) };
+    case "count":
+      return { ...shared, target: "count", count: compare.operand };
     default: {
       const target = TARGETS[compare.target];
       return { ...shared, target, [target]: compare.operand };
@@ -202,6 +275,7 @@ function operationJson(operation: Operation): TxnOperation {
           previous,
           keepValue: ignoreValue,
           keepLease: ignoreLease,
+          ...(operation.keepTtl === true ? { keepTtl: true } : {}),
         },
       };
     }
@@ -217,6 +291,8 @@ function operationJson(operation: Operation): TxnOperation {
       return { delete: { ...rangeJson(operation), previous: operation.previous } };
     case "touch":
       return { touch: { key: base64(operation.key), ttlSeconds: operation.ttlMs / 1000 } };
+    case "add":
+      return { add: { key: base64(operation.key), delta: String(operation.delta) } };
     case "txn":
       return { txn: txnJson(operation) };
   }

@@ -1,0 +1,25 @@
+import type { DeletedPage } from "../../../contract/rest-query.ts";
+import type { KeyRange } from "../../../machine/commands.ts";
+import { whileConnected } from "../contest.ts";
+import type { QueryValues } from "../endpoint.ts";
+import type { Exchange } from "../exchange.ts";
+import { NO_BYTES } from "../row.ts";
+import { pageJson, type PAGES_QUERY, positionOf } from "./pages.ts";
+import { refuseConditionHeaders } from "./where.ts";
+
+/** Deletes the rows of one page that fit. */
+export async function deleteWhere(
+  exchange: Exchange,
+  range: KeyRange,
+  where: string,
+  { cursor, timeoutMs }: QueryValues<typeof PAGES_QUERY> = {},
+): Promise<DeletedPage> {
+  refuseConditionHeaders(exchange);
+  const first = { type: "deleteWhere", ...range, where, cursor: NO_BYTES } as const;
+  const request = { ...first, cursor: positionOf(first, cursor).lastKey };
+  const options = { ...exchange.writeOptions(), timeoutMs };
+  const { revision, reply } = await whileConnected(exchange, (signal) =>
+    exchange.services.conditional.delete(exchange.principal(), request, { ...options, signal }),
+  );
+  return { revision, deleted: reply.deleted, ...pageJson(request, reply) };
+}

@@ -1,0 +1,100 @@
+import { LIST_LIMIT_DEFAULT } from "../../../contract/rest-limits.ts";
+import { type Difference, DiffPage, RevertedPage } from "../../../contract/rest-query.ts";
+import { rowJson } from "../../../contract/rest-row.ts";
+import type { RowDifference } from "../../../contract/wire/query-types.ts";
+import { whileConnected } from "../contest.ts";
+import { endpoint, json, PROBLEMS_OF_READS, PROBLEMS_OF_WRITES, READ_HEADERS } from "../endpoint.ts";
+import { badRequest } from "../exchange.ts";
+import { READ_QUERY, readMode, wholeNumber } from "../parameters.ts";
+import { queriedRange, RANGE_QUERY } from "../range-query.ts";
+import { NO_BYTES } from "../row.ts";
+import { later, sendRows } from "../row-answer.ts";
+import { pageJson, PAGES_QUERY, positionOf } from "./pages.ts";
+import { refuseConditionHeaders, refuseWhereInBody, whereParameter } from "./where.ts";
+
+const SELECTION = { ...RANGE_QUERY, where: whereParameter("Selects the rows that fit at either revision") };
+
+export const diff = endpoint({
+  id: "diff",
+  method: "GET",
+  path: "/api/v1/diff",
+  summary: "Lists the keys whose value or content type differs between two revisions",
+  description: "Give either `key` or `prefix`. A page may be empty: continue as long as there is a `cursor`.",
+  query: {
+    ...SELECTION,
+    from: { ...wholeNumber("The revision of `before`"), required: true },
+    to: wholeNumber("The revision of `after`; 0: the newest at the first page"),
+    limit: wholeNumber(`Maximum number of items; 0: as many as a page holds; default: ${LIST_LIMIT_DEFAULT}`),
+    ...PAGES_QUERY,
+    ...READ_QUERY,
+  },
+  answers: [json("A page", DiffPage, READ_HEADERS)],
+  problems: PROBLEMS_OF_READS,
+  async handle(exchange, { query }) {
+    const { from: fromRevision, to: toRevision = 0, where = "", limit = LIST_LIMIT_DEFAULT, timeoutMs } = query;
+    if (fromRevision === undefined) throw badRequest("Expected from, the revision to compare with");
+    const range = queriedRange(query);
+    const first = { type: "diff", ...range, where, cursor: NO_BYTES, fromRevision, toRevision, limit } as const;
+    const position = positionOf(first, query.cursor, toRevision);
+    const request = { ...first, toRevision: position.revision, cursor: position.lastKey };
+    const { level, options } = readMode(query);
+    const answer = await whileConnected(exchange, (signal) =>
+      exchange.services.query.diff(exchange.principal(), request, level, { ...options, timeoutMs, signal }),
+    );
+    const { revision, reply } = exchange.read(answer);
+    await sendRows(exchange, {
+      items: reply.differences.map((each) => later(() => differenceJson(each))),
+      revision,
+      to: reply.toRevision,
+      ...pageJson(request, reply, reply.toRevision),
+    } satisfies DiffPage);
+  },
+});
+
+export const revert = endpoint({
+  id: "revert",
+  method: "POST",
+  path: "/api/v1/revert",
+  summary: "Brings back the rows of an earlier revision, as new writes",
+  description:
+    "Give either `key` or `prefix`, and continue as long as there is a `cursor`. With `until` the request is safe " +
+    "to repeat, so it takes no Idempotency-Key.",
+  query: {
+    ...SELECTION,
+    revision: { ...wholeNumber("The revision to bring back"), required: true },
+    until: wholeNumber("Rows that changed after this revision stay as they are; 0: the newest at the first page"),
+    ...PAGES_QUERY,
+  },
+  answers: [json("What was done on this page", RevertedPage, ["Concord-Revision"])],
+  problems: [...PROBLEMS_OF_READS, ...PROBLEMS_OF_WRITES],
+  async handle(exchange, { query }) {
+    const { revision: past, until = 0, where = "", timeoutMs } = query;
+    if (past === undefined) throw badRequest("Expected revision, the one to bring back");
+    refuseConditionHeaders(exchange);
+    await refuseWhereInBody(exchange);
+    const first = { type: "revert", ...queriedRange(query), where, cursor: NO_BYTES, revision: past, until } as const;
+    const position = positionOf(first, query.cursor, until);
+    const request = { ...first, until: position.revision, cursor: position.lastKey };
+    const options = { ...exchange.writeOptions(), timeoutMs };
+    const { revision, reply } = await whileConnected(exchange, (signal) =>
+      exchange.services.conditional.revert(exchange.principal(), request, { ...options, signal }),
+    );
+    const page: RevertedPage = {
+      revision,
+      until: reply.until,
+      revisions: [...reply.revisions],
+      reverted: reply.reverted,
+      skippedChanged: reply.skippedChanged,
+      skippedAlive: reply.skippedAlive,
+      ...pageJson(request, reply, reply.until),
+    };
+    exchange.send(page, { "concord-revision": String(revision) });
+  },
+});
+
+function differenceJson({ before, after }: RowDifference): Difference {
+  return {
+    ...(before === undefined ? {} : { before: rowJson(before, false) }),
+    ...(after === undefined ? {} : { after: rowJson(after, false) }),
+  };
+}

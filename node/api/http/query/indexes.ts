@@ -1,0 +1,37 @@
+import { INDEX_PREFIX } from "../../../contract/reserved-keys.ts";
+import { type IndexInfo, IndexList } from "../../../contract/rest-query.ts";
+import type { IndexStatus } from "../../../contract/wire/query-types.ts";
+import { endpoint, type EndpointGroup, json, PROBLEMS_OF_CLUSTER } from "../endpoint.ts";
+
+const list = endpoint({
+  id: "listIndexes",
+  method: "GET",
+  path: "/api/v1/indexes",
+  summary: "Lists the indexes, with their state at this member",
+  description:
+    `To create an index, put \`{"prefix": "services/", "path": "/env"}\` into the key \`${INDEX_PREFIX}<name>\`. ` +
+    "To remove it, delete that key.",
+  answers: [json("The indexes", IndexList)],
+  problems: PROBLEMS_OF_CLUSTER,
+  async handle(exchange) {
+    const { revision, reply } = await exchange.services.query.indexes(exchange.principal(), {});
+    exchange.send({ items: reply.indexes.map(indexJson), revision } satisfies IndexList);
+  },
+});
+
+export const INDEXES: EndpointGroup = {
+  name: "indexes",
+  description: "Indexes, which make queries fast",
+  endpoints: [list],
+};
+
+function indexJson({ name, prefix, path, state, reason, entries, bytes }: IndexStatus): IndexInfo {
+  return {
+    name,
+    prefix,
+    path,
+    state,
+    reason,
+    ...(entries === undefined || bytes === undefined ? {} : { entries, bytes }),
+  };
+}

@@ -1,0 +1,162 @@
+import { Type } from "typebox";
+import { ConcordError } from "../../../contract/errors.ts";
+import type { RowPage } from "../../../contract/rest.ts";
+import { decodeCursor, encodeCursor } from "../../../contract/rest-cursor.ts";
+import { LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from "../../../contract/rest-limits.ts";
+import { QueryPage } from "../../../contract/rest-query.ts";
+import type { Explanation, QueryRequest } from "../../../contract/wire/query-types.ts";
+import type { KeyRange, KeyValue } from "../../../machine/commands.ts";
+import { rangeOf } from "../../../machine/operations.ts";
+import { whileConnected } from "../contest.ts";
+import { endpoint, json, PROBLEMS_OF_READS, type QueryParameter, type QueryValues, READ_HEADERS } from "../endpoint.ts";
+import { badRequest, type Exchange, printable } from "../exchange.ts";
+import { choice, flag, READ_QUERY, readMode, REVISION_QUERY, wholeNumber } from "../parameters.ts";
+import { queriedRange, RANGE_QUERY } from "../range-query.ts";
+import { NO_BYTES } from "../row.ts";
+import { rowsJson, sendRows } from "../row-answer.ts";
+import { SORT_TARGETS } from "../txn.ts";
+import { pageJson, PAGES_QUERY, positionOf } from "./pages.ts";
+import { utf8Of, whereParameter } from "./where.ts";
+
+const ZERO_BYTE = new Uint8Array(1);
+const SORT_NAMES = Object.keys(SORT_TARGETS).join(", ");
+
+const SORT_BY: QueryParameter<string> = {
+  description:
+    `One of ${SORT_NAMES}, or a JSON Pointer into the value; default: key. Only key has pages: any other order ` +
+    `returns its first \`limit\` rows, at most ${LIST_LIMIT_MAX}`,
+  schema: Type.String({ examples: ["/port"] }),
+  plusIsSpace: true,
+  read(name, bytes) {
+    const text = utf8Of(name, bytes);
+    if (text === "" || text.startsWith("/")) return text;
+    const target = Object.entries(SORT_TARGETS).find(([known]) => known === text)?.[1];
+    if (target !== undefined) return target;
+    throw badRequest(`${name} is "${printable(text)}", expected ${SORT_NAMES}, or a path such as /port`);
+  },
+};
+
+/** Each of them makes a query of a list. */
+const QUERY_OPTIONS = {
+  key: RANGE_QUERY.key,
+  rangeEnd: RANGE_QUERY.rangeEnd,
+  where: whereParameter("Returns only the rows that fit"),
+  sortBy: SORT_BY,
+  sortOrder: choice("Direction of the order; default: ascend", ["ascend", "descend"]),
+  countOnly: flag("Returns the number of rows that fit in the whole range, and no rows"),
+  explain: flag("Adds how the answer was found"),
+};
+
+const LIST_QUERY = {
+  prefix: RANGE_QUERY.prefix,
+  limit: wholeNumber(
+    `Maximum number of rows per page; default: ${LIST_LIMIT_DEFAULT}. Plain list: 1 to ${LIST_LIMIT_MAX}. ` +
+      "Query: 0 means as many as a page holds",
+  ),
+  revision: REVISION_QUERY,
+  keysOnly: flag("Returns rows without their values"),
+  ...QUERY_OPTIONS,
+  ...PAGES_QUERY,
+  ...READ_QUERY,
+};
+type ListQuery = QueryValues<typeof LIST_QUERY>;
+
+export const list = endpoint({
+  id: "listKeys",
+  method: "GET",
+  path: "/api/v1/kv",
+  summary: "Lists, filters, sorts or counts the rows of a prefix or a range, with pagination",
+  description:
+    "Without `prefix` and `key`, it covers every key. All pages are read at the revision of the first page. With any " +
+    `of ${Object.keys(QUERY_OPTIONS).join(", ")} the list is a query, whose pages may be empty: continue as long as ` +
+    "there is a `cursor`. A plain list takes no `revision` with a cursor.",
+  query: LIST_QUERY,
+  answers: [json("A page", QueryPage, READ_HEADERS)],
+  problems: PROBLEMS_OF_READS,
+  async handle(exchange, { query }) {
+    const range = queriedRange((query.key ?? query.rangeEnd) === undefined ? { prefix: Buffer.of(), ...query } : query);
+    const isQuery = Object.keys(QUERY_OPTIONS).some((name) => name in query);
+    await sendRows(exchange, await (isQuery ? queryPage(exchange, range, query) : plainPage(exchange, range, query)));
+  },
+});
+
+/** The row of one key, if it fits. @throws ConcordError `CONCORD_KEY_NOT_FOUND` */
+export async function fittingRow(
+  exchange: Exchange,
+  key: Uint8Array,
+  query: ListQuery,
+): Promise<{ readonly revision: number; readonly row: KeyValue }> {
+  const { level, options } = readMode(query);
+  const request = firstRequest({ key, rangeEnd: NO_BYTES }, query);
+  const { revision, reply } = exchange.read(
+    await exchange.services.query.query(exchange.principal(), request, level, options),
+  );
+  const [row] = reply.rows;
+  if (row !== undefined) return { revision, row };
+  throw new ConcordError(
+    "CONCORD_KEY_NOT_FOUND",
+    reply.unread > 0
+      ? "The where cannot judge the row: its value, or a number in it, is too large. Read it without a where"
+      : "The key has no row that fits the where",
+  );
+}
+
+async function plainPage(exchange: Exchange, range: KeyRange, query: ListQuery): Promise<RowPage> {
+  const { prefix = Buffer.of(), limit = LIST_LIMIT_DEFAULT, keysOnly = false, timeoutMs } = query;
+  if (limit < 1 || limit > LIST_LIMIT_MAX)
+    throw badRequest(`limit is "${limit}", expected a whole number from 1 to ${LIST_LIMIT_MAX}`);
+  if (query.cursor !== undefined && query.revision !== undefined)
+    throw badRequest("cursor and revision exclude each other");
+  const after = query.cursor === undefined ? undefined : decodeCursor("list", query.cursor);
+  if (after !== undefined && !prefix.equals(after.lastKey.subarray(0, prefix.length)))
+    throw badRequest("The cursor belongs to another prefix");
+  const request = rangeOf({
+    ...range,
+    ...(after === undefined ? {} : { key: Buffer.concat([after.lastKey, ZERO_BYTE]) }),
+    revision: after?.revision ?? query.revision ?? 0,
+    limit,
+    keysOnly,
+  });
+  const { level, options } = readMode(query);
+  const { revision: newest, reply } = exchange.read(
+    await exchange.services.kv.range(exchange.principal(), request, level, { ...options, timeoutMs }),
+  );
+  const revision = request.revision === 0 ? newest : request.revision;
+  const lastKey = reply.rows.at(-1)?.key;
+  return {
+    items: rowsJson(reply.rows, keysOnly),
+    count: reply.count,
+    revision,
+    ...(reply.more && lastKey !== undefined ? { cursor: encodeCursor("list", { revision, lastKey }) } : {}),
+  };
+}
+
+async function queryPage(exchange: Exchange, range: KeyRange, query: ListQuery): Promise<QueryPage> {
+  const first = firstRequest(range, query);
+  const { revision, lastKey } = positionOf(first, query.cursor, first.revision);
+  const request = { ...first, revision, cursor: lastKey };
+  const { level, options } = readMode(query);
+  const { timeoutMs } = query;
+  const answer = await whileConnected(exchange, (signal) =>
+    exchange.services.query.query(exchange.principal(), request, level, { ...options, timeoutMs, signal }),
+  );
+  const { reply } = exchange.read(answer);
+  return {
+    items: rowsJson(reply.rows, request.keysOnly),
+    count: reply.count,
+    revision: reply.readRevision,
+    ...pageJson(request, reply, reply.readRevision),
+    ...(reply.explanation === undefined ? {} : { explanation: explanationJson(reply.explanation) }),
+  };
+}
+
+function firstRequest(range: KeyRange, query: ListQuery): QueryRequest {
+  const { where = "", revision = 0, limit = LIST_LIMIT_DEFAULT, sortBy = "key" } = query;
+  const { keysOnly = false, countOnly = false, explain = false } = query;
+  const flags = { descending: query.sortOrder === "descend", keysOnly, countOnly, explain };
+  return { type: "query", ...range, where, cursor: NO_BYTES, revision, limit, sortBy, ...flags };
+}
+
+function explanationJson({ index, entries, ...counts }: Explanation): NonNullable<QueryPage["explanation"]> {
+  return { ...(index === undefined ? {} : { index }), ...(entries === undefined ? {} : { entries }), ...counts };
+}

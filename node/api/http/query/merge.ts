@@ -1,0 +1,48 @@
+import { Type } from "typebox";
+import { Written } from "../../../contract/rest.ts";
+import { requestTooLarge } from "../../../contract/rest-limits.ts";
+import { type BodyForm, endpoint, json, PROBLEMS_OF_WRITES } from "../endpoint.ts";
+import { KEY_PARAMETER, seconds, WRITE_QUERY } from "../parameters.ts";
+import { pathKey } from "../row.ts";
+import { refuseConditionHeaders, whereParameter } from "./where.ts";
+
+/** It stays text: parsing it here would round its large numbers. */
+const PATCH_BODY: BodyForm<Buffer> = {
+  contentType: "application/json",
+  schema: Type.Unknown({ description: "A JSON merge patch; may also be sent as `application/merge-patch+json`" }),
+  read: (exchange, { configuration: { maxRequestBytes } }) =>
+    exchange.jsonBytes(maxRequestBytes, () => requestTooLarge("The patch", maxRequestBytes), [
+      "application/json",
+      "application/merge-patch+json",
+    ]),
+};
+
+/** Not a PATCH of the key: older members would take that for a touch, and ignore its body. */
+export const merge = endpoint({
+  id: "mergeKey",
+  method: "POST",
+  path: "/api/v1/merge/{key}",
+  parameters: { key: KEY_PARAMETER },
+  summary: "Changes parts of a JSON value with a merge patch (RFC 7396)",
+  description:
+    "`null` removes a member. The row keeps its lease and content type. A missing row is created, unless there is a " +
+    "`where`.",
+  query: {
+    where: whereParameter("Merges only if the row fits"),
+    ttlSeconds: seconds("A new TTL; default: the row keeps the one it has", { minimum: 0.001 }),
+    ...WRITE_QUERY,
+  },
+  headers: ["Idempotency-Key"],
+  body: PATCH_BODY,
+  answers: [json("Written", Written, ["ETag", "Concord-Revision", "Concord-Replayed"])],
+  problems: ["CONCORD_KEY_EMPTY", "CONCORD_CONDITION_FAILED", "CONCORD_UNIMPLEMENTED", ...PROBLEMS_OF_WRITES],
+  async handle(exchange, { path, query, body }) {
+    refuseConditionHeaders(exchange);
+    const { where = "", ttlSeconds: ttlMs = 0, compress } = query;
+    const request = { type: "merge", key: pathKey(path.key), patch: await body(), where, ttlMs } as const;
+    const options = { ...exchange.writeOptions(), compress };
+    const { conditional } = exchange.services;
+    const { revision } = exchange.written(await conditional.merge(exchange.principal(), request, options));
+    exchange.send({ revision } satisfies Written, { etag: `"${revision}"`, "concord-revision": String(revision) });
+  },
+});

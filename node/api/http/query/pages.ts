@@ -1,0 +1,37 @@
+import { decodeCursor, encodeCursor, type Position, type RequestWithPages } from "../../../contract/rest-cursor.ts";
+import type { PagedReply } from "../../../contract/wire/query-types.ts";
+import { TIMEOUT_MAX_MS } from "../../ws/session.ts";
+import { badRequest } from "../exchange.ts";
+import { text, wholeNumber } from "../parameters.ts";
+import { NO_BYTES } from "../row.ts";
+
+/** Parameters of everything that works through a range page by page. */
+export const PAGES_QUERY = {
+  cursor: text("The previous page's `cursor`; send it with the same keys, `where` and order"),
+  timeoutMs: wholeNumber("How long the member may work on this page; default: 5000", {
+    minimum: 1,
+    maximum: TIMEOUT_MAX_MS,
+  }),
+};
+
+/**
+ * Where a page begins.
+ *
+ * @param first - the request of the first page
+ * @param revision - that the query names for all pages; 0: none
+ */
+export function positionOf(first: RequestWithPages, cursor: string | undefined, revision = 0): Position {
+  if (cursor === undefined) return { revision, lastKey: NO_BYTES };
+  const position = decodeCursor(first, cursor);
+  if (revision === 0 || revision === position.revision) return position;
+  throw badRequest(`The cursor belongs to revision ${position.revision}, not to ${revision}; begin again without it`);
+}
+
+/** The fields that every page has. @param revision - that the following pages keep to */
+export function pageJson(
+  request: RequestWithPages,
+  { unread, cursor: lastKey }: PagedReply,
+  revision = 0,
+): { readonly unread: number; readonly cursor?: string } {
+  return lastKey === undefined ? { unread } : { unread, cursor: encodeCursor(request, { revision, lastKey }) };
+}

@@ -1,0 +1,18 @@
+import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
+
+/** How a member refuses what it does not know. Release 0.1.0 has no code for that, only these sentences. */
+const UNKNOWN: Partial<Record<ErrorCode, RegExp>> = {
+  CONCORD_NOT_FOUND: /^There is nothing at /,
+  CONCORD_URI_TOO_LONG: /at most 8192 are allowed$/,
+  CONCORD_INVALID_ARGUMENT:
+    /^Unknown query parameter |^The body is not as expected: [^,]*\/(add|count|keepTtl)( schema is false)?$/,
+};
+
+/** This client sends only routes, parameters and fields that exist, so a member that does not know one is older. */
+export function blameOlderMember(error: ConcordError, url: string): ConcordError {
+  if (UNKNOWN[error.code]?.test(error.message) !== true) return error;
+  return new ConcordError(
+    "CONCORD_UNIMPLEMENTED",
+    `The member at ${url} is too old for this request, and did nothing: upgrade it. It said: ${error.message}`,
+  );
+}

@@ -1,0 +1,74 @@
+/** What the REST door answers to the requests that select rows by their content. See rest.ts for the rules. */
+import { type Static, Type } from "typebox";
+import { Deleted, Revision, Row, RowPage, Written } from "./rest.ts";
+import { INDEX_STATES } from "./wire/query-types.ts";
+
+const count = (description: string) => Type.Integer({ minimum: 0, description });
+const unread = count("Rows that the `where` could not judge; they are neither returned nor changed");
+const { cursor } = RowPage.properties;
+
+export const QueryExplanation = Type.Object({
+  index: Type.Optional(Type.String({ description: "The index that was used; absent if the member scanned" })),
+  entries: Type.Optional(count("Entries in the interval of the index, for users who may read its whole prefix")),
+  looked: count("Rows that were looked at"),
+  matched: count("Rows that fit"),
+  unread,
+  micros: Type.Number({ minimum: 0, description: "Time taken, in microseconds" }),
+});
+
+export const QueryPage = Type.Object({
+  ...RowPage.properties,
+  count: count(
+    "Plain list: the keys on this page and all later pages. Query: the rows that fit on this page, or in the whole " +
+      "range if it is counted or sorted by something other than the key",
+  ),
+  unread: Type.Optional(unread),
+  explanation: Type.Optional(QueryExplanation),
+});
+export type QueryPage = Static<typeof QueryPage>;
+
+export const RowWritten = Type.Object({ ...Written.properties, previous: Type.Optional(Row) });
+export type RowWritten = Static<typeof RowWritten>;
+
+/** Only a delete with `where` has pages. */
+export const DeletedPage = Type.Object({ ...Deleted.properties, unread: Type.Optional(unread), cursor });
+export type DeletedPage = Static<typeof DeletedPage>;
+
+export const Difference = Type.Object(
+  { before: Type.Optional(Row), after: Type.Optional(Row) },
+  { description: "A key at two revisions; a side is absent if the key had no row then" },
+);
+export type Difference = Static<typeof Difference>;
+export const DiffPage = Type.Object({
+  items: Type.Array(Difference),
+  revision: Revision,
+  to: Revision,
+  unread,
+  cursor,
+});
+export type DiffPage = Static<typeof DiffPage>;
+
+export const RevertedPage = Type.Object({
+  revision: Revision,
+  until: Revision,
+  revisions: Type.Array(Revision, { description: "The revisions that were written" }),
+  reverted: count("Rows that were put back or deleted"),
+  skippedChanged: count("Rows that changed after `until`"),
+  skippedAlive: count("Rows that have a TTL, or have or had a lease"),
+  unread,
+  cursor,
+});
+export type RevertedPage = Static<typeof RevertedPage>;
+
+export const IndexInfo = Type.Object({
+  name: Type.String(),
+  prefix: Type.String(),
+  path: Type.String(),
+  state: Type.Enum([...INDEX_STATES]),
+  reason: Type.String({ description: "Why it is `invalid` or has `noSpace`; otherwise empty" }),
+  entries: Type.Optional(count("Number of entries, for users who may read its whole prefix")),
+  bytes: Type.Optional(count("Memory in use, for users who may read its whole prefix")),
+});
+export type IndexInfo = Static<typeof IndexInfo>;
+export const IndexList = Type.Object({ items: Type.Array(IndexInfo), revision: Revision });
+export type IndexList = Static<typeof IndexList>;
