@@ -30,10 +30,12 @@ const put = fc.record(
     ignoreValue: fc.boolean(),
     ignoreLease: fc.boolean(),
     ttlMs: natural,
+keepTtl: fc.constant(true as const),
     contentType: fc.string(),
   },
   { requiredKeys: ["type", "key", "value", "lease", "previous", "ignoreValue", "ignoreLease"] },
 );
+const add = fc.record({ type: fc.constant("add" as const), key: bytes, delta: int64 });
 const touch = fc.record({ type: fc.constant("touch" as const), key: bytes, ttlMs: natural });
 const range = fc.record({
   type: fc.constant("range" as const),
@@ -57,7 +59,7 @@ const compare: fc.Arbitrary<Compare> = fc.oneof(
     key: bytes,
     rangeEnd: bytes,
     result,
-    target: fc.constantFrom("version" as const, "create" as const, "mod" as const),
+    target: fc.constantFrom("version" as const, "create" as const, "mod" as const, "count" as const),
     operand: integer,
   }),
   fc.record({ key: bytes, rangeEnd: bytes, result, target: fc.constant("lease" as const), operand: int64 }),
@@ -67,6 +69,7 @@ const { operation } = fc.letrec<{ operation: Operation }>((tie) => ({
   operation: fc.oneof(
     { maxDepth: 3 },
     put,
+add,
     range,
     remove,
     touch,
@@ -204,6 +207,7 @@ const { reply } = fc.letrec<{ reply: Reply }>((tie) => ({
     }),
     fc.record({ type: fc.constant("delete" as const), deleted: natural, previous: fc.array(row, { maxLength: 3 }) }),
     fc.record({ type: fc.constantFrom("compact" as const, "ok" as const) }),
+fc.record({ type: fc.constant("add" as const), sum: int64 }),
     fc.record({ type: fc.constant("touch" as const), touched: fc.boolean() }),
     fc.record({ type: fc.constant("leaseGrant" as const), id: int64, ttlSeconds: natural }),
     fc.record({ type: fc.constant("leaseRevoke" as const), deleted: natural }),
@@ -230,7 +234,7 @@ const outcome: fc.Arbitrary<Outcome> = fc.oneof(
       "keyEmpty" as const,
       "compacted" as const,
       "tooManyLeases" as const,
-      "rootRequired" as const,
+      "rootRequired" as const,"ttlProvided" as const,"notCounter" as const,"counterOverflow" as const,
     ),
     compactRevision: fc.oneof(fc.constant(-1), natural),
   }),
@@ -271,7 +275,7 @@ describe("command codec", () => {
 
   it("throws nothing but CodecError at arbitrary bytes", () => {
     fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 200 }), fc.integer({ min: 0, max: 21 }), (garbage, type) => {
+      fc.property(fc.uint8Array({ maxLength: 200 }), fc.integer({ min: 0, max: 22 }), (garbage, type) => {
         for (const decode of [decodeCommand, decodeOutcome, (bytes: Uint8Array) => decodeAddition(bytes, "")])
           try {
             decode(new Uint8Array([type, ...garbage]));
@@ -309,9 +313,9 @@ describe("command codec", () => {
   });
 
   it.each([
-    ["an unknown command", [77], "Command has type 77, this member knows 1 to 21"],
+    ["an unknown command", [77], "Command has type 77, this member knows 1 to 22"],
     ["a change of login keys", [19, ...new Uint8Array(12), 1, 0, 0, 0, 4, 0, 0, 0, 0], "A change deletes login keys"],
-    ["an unknown flag", [1, 64], "Flags 64 at byte 1, known are 63"],
+    ["an unknown flag", [1, 128], "Flags 128 at byte 1, known are 127"],
     ["an unknown code", [2, 0, 9], "Code 9 at byte 2, known are 0 to 4"],
     ["a list longer than its bytes", [4, 255, 255, 255, 255], "List of 4294967295 elements, 0 bytes are left"],
   ])("refuses %s [C117]", (_name, content, message) => {

@@ -31,7 +31,7 @@ import { decodeClientMessages, encodeClientMessages } from "../../node/contract/
 import { decodeCommand, encodeCommand } from "../../node/codec/command.ts";
 import { Machine } from "../../node/machine/machine.ts";
 import type { Command, Operation, ReadOperation } from "../../node/machine/commands.ts";
-import { Fixture, put, range, remove, txn } from "../model/machine-fixture.ts";
+import { Fixture, FOUND_NEWEST, OPTIONS, put, range, remove, txn } from "../model/machine-fixture.ts";
 import { type FuzzTarget, refusing } from "./target.ts";
 
 // What clients send.
@@ -79,7 +79,7 @@ function operationOf(name: string, request: object): Command {
 
 /** A request as a member carries it out: through the log, or as a read. */
 function carryOut(command: Command): void {
-  const fixture = new Fixture();
+  const fixture = new Fixture(OPTIONS, FOUND_NEWEST);
   fixture.apply(put("a", "1"));
   if (fixture.machine.check(command) !== undefined) return;
   if (Machine.isReadOnly(command)) fixture.read(command as ReadOperation);

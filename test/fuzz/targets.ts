@@ -1,6 +1,7 @@
 import { BACKUP_TARGETS } from "./backup-targets.ts";
 import { CODEC_TARGETS } from "./codec-targets.ts";
 import { DOOR_TARGETS } from "./door-targets.ts";
+import { QUERY_TARGETS } from "./query-targets.ts";
 import { STORAGE_TARGETS } from "./storage-targets.ts";
 import type { FuzzTarget } from "./target.ts";
 
@@ -10,4 +11,5 @@ export const TARGETS: readonly FuzzTarget[] = [
   ...STORAGE_TARGETS,
   ...DOOR_TARGETS,
   ...BACKUP_TARGETS,
+...QUERY_TARGETS,
 ];

@@ -4,8 +4,10 @@ import { Replay } from "../../node/backup/replay.ts";
 import { BACKUP_MACHINE } from "../../node/backup/snapshot-file.ts";
 import type { AdminRequest } from "../../node/codec/message.ts";
 import type { Role } from "../../node/machine/access/objects.ts";
+import type { Command, Outcome } from "../../node/machine/commands.ts";
 import { snapshotChunks } from "../../node/runtime/replica/snapshot-chunks.ts";
 import { restoredMachine } from "../../node/runtime/restored-machine.ts";
+import { add, count, put, txn } from "../model/machine-fixture.ts";
 import { Prng } from "../support/prng.ts";
 import { SimClock } from "../support/sim-clock.ts";
 import { SimMember } from "../support/sim-member.ts";
@@ -68,6 +70,26 @@ test("any member has the version raised, and logs and handshakes follow for good
   expectVersion(2, [a, b, c]);
   b.restart();
   expectVersion(2, [b]);
+});
+
+test("what an older release cannot decode is neither forwarded nor logged until the version is raised", () => {
+const commands = [add("n", 5n), put("k", "", { keepTtl: true }), txn([count("k", "l", "less", 5)], [put("k", "")])];
+const outcomes: (Outcome | undefined)[] = [];
+const propose = ({ replica }: SimMember, command: Command): void =>
+replica.propose(command, 5_000, (result) => outcomes.push(result.ok ? result.value : undefined));
+for (const member of [a, b])
+for (const command of commands.flatMap((each) => [each, txn([], [], [txn([], [each])])])) {
+propose(member, command);
+// No time has passed, so the member has not asked anybody.
+expect(outcomes.pop()).toMatchObject({ reason: "unknownVersion" });
+expect(member.replica.proposals.unresolved).toBe(0);
+}
+
+expect(ask(b, RAISE)()).toBe("ok");
+runFor(1_000);
+for (const command of commands) propose(b, command);
+runFor(1_000);
+expect(outcomes).toMatchObject([{ reply: { sum: 5n } }, { ok: true }, { reply: { succeeded: true } }]);
 });
 
 test("a learner that does not answer is named", () => {

@@ -1,7 +1,9 @@
 import { rangeOf } from "../../node/machine/operations.ts";
 import { decompressValue } from "../../node/codec/value.ts";
 import type {
+AddOperation,
   Command,
+Compare,CompareResult,
   DeleteOperation,
   FoundCommand,
   KeyRange,
@@ -46,6 +48,14 @@ export function put(key: string, value: string | Uint8Array, more: Partial<PutOp
   };
 }
 
+export function add(key: string, delta: bigint): AddOperation {
+return { type: "add", key: bytes(key), delta };
+}
+
+export function count(key: string, rangeEnd: string, result: CompareResult, operand: number): Compare {
+return { key: bytes(key), rangeEnd: bytes(rangeEnd), target: "count", result, operand };
+}
+
 export function range(key: string, rangeEnd = "", more: Partial<RangeOperation> = {}): RangeOperation {
   return rangeOf({ key: bytes(key), rangeEnd: bytes(rangeEnd), revision: 0, ...more });
 }
@@ -75,6 +85,8 @@ export const FOUND: FoundCommand = {
   founder: memberOf(1),
   awaited: [],
 };
+
+export const FOUND_NEWEST: FoundCommand = { ...FOUND, initial: { version: Machine.versionMax, access: [] } };
 
 /** All changes from a revision on, with the rows before them. */
 export function changesFrom(machine: Machine, revision: number, touched: KeyRange = ALL): Changes {

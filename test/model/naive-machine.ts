@@ -248,7 +248,7 @@ export class NaiveMachine {
   #holds(txn: TxnOperation, before: Map<string, Row>): boolean {
     return txn.compares.every((compare) => {
       const rows = [...before.values()].filter(({ key }) => inRange(compare, key));
-      return rows.length === 0 ? compareHolds(compare, undefined) : rows.every((row) => compareHolds(compare, row));
+return (rows.length === 0 ? [undefined] : rows).every((row) => compareHolds(compare, row, rows.length));
     });
   }
 
@@ -259,6 +259,9 @@ export class NaiveMachine {
           throw new Refused("keyNotFound");
         if (operation.lease !== 0n && !this.leases.has(operation.lease)) throw new Refused("leaseNotFound");
         return;
+case "add":
+sumOf(before.get(text(operation.key)), operation.delta);
+return;
       case "range":
         if (operation.revision > this.revision) throw new Refused("futureRevision");
         if (operation.revision > 0 && operation.revision < this.compactRevision) throw new Refused("compacted");
@@ -293,10 +296,19 @@ export class NaiveMachine {
           ...typed(operation.ignoreValue ? old!.contentType : operation.contentType),
         };
         working.set(key, row);
-        this.#setEnd(key, operation.ttlMs ?? 0, nowMs);
+        if (!operation.keepTtl) this.#setEnd(key, operation.ttlMs ?? 0, nowMs);
         changes.push({ type: "put", row, sub: changes.length });
         return { type: "put", previous: operation.previous ? old : undefined };
       }
+case "add": {
+const key = text(operation.key);
+const old = working.get(key) ?? { key, value: "0", createRevision: revision, version: 0, lease: 0n };
+const sum = sumOf(old, operation.delta);
+const row = { ...old, value: String(sum), modRevision: revision, version: old.version + 1 };
+working.set(key, row);
+changes.push({ type: "put", row, sub: changes.length });
+return { type: "add", sum };
+}
       case "delete": {
         const rows = [...working.values()].filter(({ key }) => inRange(operation, key));
         rows.sort((a, b) => (a.key < b.key ? -1 : 1));
@@ -380,6 +392,14 @@ export class NaiveMachine {
   }
 }
 
+function sumOf(row: Pick<Row, "value"> | undefined, delta: bigint): bigint {
+const fits = (number: bigint): boolean => number >= -(2n ** 63n) && number < 2n ** 63n;
+const value = row?.value ?? "0";
+if (!/^-?\d+$/.test(value) || String(BigInt(value)) !== value || !fits(BigInt(value))) throw new Refused("notCounter");
+if (!fits(BigInt(value) + delta)) throw new Refused("counterOverflow");
+return BigInt(value) + delta;
+}
+
 function plainValue({ value, compressed }: PutOperation | KeyValue): Uint8Array {
   return compressed ? decompressValue(value)! : value;
 }
@@ -389,7 +409,7 @@ function typed(contentType: string | undefined): { contentType?: string } {
 }
 
 function isOperation(command: Command): command is Operation {
-  return ["put", "delete", "range", "touch", "txn"].includes(command.type);
+  return ["put", "add", "delete", "range", "touch", "txn"].includes(command.type);
 }
 
 export function inRange(range: KeyRange, key: string): boolean {
@@ -399,7 +419,7 @@ export function inRange(range: KeyRange, key: string): boolean {
   return key >= start && (end === "\0" || key < end);
 }
 
-function compareHolds(compare: Compare, row: Row | undefined): boolean {
+function compareHolds(compare: Compare, row: Row | undefined, count: number): boolean {
   const sign = (left: number | bigint | string, right: number | bigint | string): number =>
     left < right ? -1 : Number(left > right);
   let order: number;
@@ -408,6 +428,9 @@ function compareHolds(compare: Compare, row: Row | undefined): boolean {
       if (row === undefined) return false;
       order = sign(row.value, text(compare.operand));
       break;
+case "count":
+order = sign(count, compare.operand);
+break;
     case "lease":
       order = sign(row?.lease ?? 0n, compare.operand);
       break;
@@ -427,22 +450,22 @@ function compareHolds(compare: Compare, row: Row | undefined): boolean {
 export function conflicts(txn: TxnOperation): boolean {
   return ways(txn).some((writes) =>
     writes.some((put, i) =>
-      put.type === "put"
+      put.type !== "delete"
         ? writes.some((other, j) =>
-            other.type === "put" ? i !== j && text(other.key) === text(put.key) : inRange(other, text(put.key)),
+            other.type !== "delete" ? i !== j && text(other.key) === text(put.key) : inRange(other, text(put.key)),
           )
         : false,
     ),
   );
 }
 
-type Write = Extract<Operation, { type: "put" | "delete" }>;
+type Write = Extract<Operation, { type: "put" | "add" | "delete" }>;
 
 function ways(txn: TxnOperation): Write[][] {
   return [txn.success, txn.failure].flatMap((branch) => {
     let found: Write[][] = [[]];
     for (const operation of branch)
-      if (operation.type === "put" || operation.type === "delete") found = found.map((way) => [...way, operation]);
+      if (operation.type === "put" || operation.type === "add" || operation.type === "delete") found = found.map((way) => [...way, operation]);
       else if (operation.type === "txn")
         found = found.flatMap((way) => ways(operation).map((inner) => [...way, ...inner]));
     return found;

@@ -14,7 +14,7 @@ import {
 } from "../../../node/machine/access/objects.ts";
 import type { Command, Compare, Operation } from "../../../node/machine/commands.ts";
 import { Prng } from "../../support/prng.ts";
-import { bytes, memberOf, put, range, remove, txn } from "../machine-fixture.ts";
+import { add, bytes, memberOf, put, range, remove, txn } from "../machine-fixture.ts";
 import { allow, auth, AUTH_ON, login, role, token, user } from "./fixture.ts";
 import { KEYS } from "./oracle.ts";
 
@@ -85,7 +85,7 @@ export class Draw extends Prng {
       const compare: Compare = {
         key: bytes(key),
         rangeEnd: bytes(end),
-        target: "version",
+        target: this.pick(["version", "count"] as const),
         result: "greater",
         operand: 0,
       };
@@ -98,10 +98,12 @@ export class Draw extends Prng {
       { ttlMs: 5000 },
       { ignoreValue: true },
       { ignoreLease: true },
+{ keepTtl: true as const },
     ]);
     if (this.chance(0.4)) return put(key, "", { previous, ...more });
     return this.pick<Operation>([
       range(key, end),
+add(key, 1n),
       remove(key, end, previous),
       { type: "touch", key: bytes(key), ttlMs: this.pick([0, 5000]) },
     ]);

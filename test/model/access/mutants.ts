@@ -13,6 +13,8 @@ export const MUTANTS = {
       "operation.previous || operation.ignoreValue",
       "operation.ignoreValue",
     ),
+mutant("an add needs no read", "accesses", ', { type: "read", range });', ");"),
+mutant("an add needs no write", "accesses", '{ type: "write", range }, ', ""),
     mutant("a TTL needs no delete", "accesses", " || operation.ttlMs !== undefined", ""),
     mutant("a touch needs no delete", "accesses", "operation.ttlMs !== 0", "false"),
     mutant("any lease takes a key", "accesses", "into.push(owning(operation.lease))", ""),
@@ -67,6 +69,8 @@ export const MUTANTS = {
     mutant("a full tenant cannot overwrite", "tenant-limits", "growth[what] <= 0", "growth[what] < 0"),
     mutant("an overwrite counts in full", "tenant-limits", "usageOfVersion(store, version)", "NO_USAGE"),
     mutant("a kept value counts as empty", "tenant-limits", " || operation.ignoreValue", ""),
+mutant("an add is free", "tenant-limits", 'operation.type !== "add" && ', ""),
+mutant("an add forgets the content type", "tenant-limits", " + typeLength", ""),
     mutant("puts do not add up", "tenant-limits", "growths.get(account) ?? ", ""),
     mutant("deletes make no room", "tenant-limits", "of deleted", "of []"),
     mutant(

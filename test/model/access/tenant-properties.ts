@@ -6,7 +6,7 @@ import { KINDS } from "../../../node/machine/access/object-fields.ts";
 import { type AccessObject, MEMBER, ROOT, type Stored, type Tenant } from "../../../node/machine/access/objects.ts";
 import type { Command, Operation } from "../../../node/machine/commands.ts";
 import type { Prng } from "../../support/prng.ts";
-import { bytes, put, remove, txn } from "../machine-fixture.ts";
+import { add, bytes, put, remove, txn } from "../machine-fixture.ts";
 import { inRange } from "../naive-machine.ts";
 import {
   AccessFixture,
@@ -32,7 +32,7 @@ const PLAIN_LENGTH = 9;
 const COMPRESSED = compressedValue(PLAIN_LENGTH, zstdCompressSync(Buffer.alloc(PLAIN_LENGTH)));
 const text = (key: Uint8Array): string => String.fromCharCode(...key);
 
-type Rows = Map<string, { readonly size: number; readonly lease: bigint }>;
+type Rows = Map<string, { readonly size: number; readonly lease: bigint; readonly value: string }>;
 
 export const limits: Property = {
   name: "tenants are full exactly when an oracle says so that tries the write and counts every key, also after reloads",
@@ -57,7 +57,7 @@ export const limits: Property = {
       };
       const verdict = applyInSlices(at, command, () => checkUsage(before));
       const isFull = [...tenants.values()].some((each) => isOverfilled(each, before, after));
-      if (verdict !== "duplicateKey" && verdict !== "keyNotFound") assert.equal(verdict, isFull ? "tenantFull" : "ok");
+      if (!["duplicateKey", "keyNotFound", "notCounter"].includes(verdict)) assert.equal(verdict, isFull ? "tenantFull" : "ok");
       if (verdict === "ok") rows = after;
       else assert.equal(at.hash(), hash, "A refused write has changed something");
       checkUsage(rows);
@@ -89,7 +89,8 @@ function drawOperation(draw: Prng, depth: number): Operation {
   if (draw.chance(0.25)) return remove(key, draw.pick(["", "", "\0", draw.pick(KEYS)]));
   if (draw.chance(0.1)) return put(key, COMPRESSED, { compressed: true });
   if (draw.chance(0.1)) return put(key, "", { ignoreValue: true });
-  return put(key, "v".repeat(draw.below(8)), draw.pick([{}, { lease: LEASE }, { contentType: "a/b" }]));
+if (draw.chance(0.3)) return add(key, draw.pick([1n, -1n, 1000n, -1000n]));
+  return put(key, "9".repeat(draw.below(8)), draw.pick([{}, { lease: LEASE }, { contentType: "a/b" }]));
 }
 
 function tryOut(command: Command, before: Rows, after: Rows): void {
@@ -99,7 +100,12 @@ function tryOut(command: Command, before: Rows, after: Rows): void {
   } else if (command.type === "put") {
     const { key, value, compressed, contentType = "", ignoreValue, lease } = command;
     const size = key.length + (compressed ? PLAIN_LENGTH : value.length) + contentType.length;
-    after.set(text(key), { size: ignoreValue ? (before.get(text(key))?.size ?? 0) : size, lease });
+after.set(text(key), { size, value: text(value), ...(ignoreValue ? before.get(text(key)) : {}), lease });
+} else if (command.type === "add") {
+const key = text(command.key);
+const old = before.get(key) ?? { size: key.length, value: "", lease: 0n };
+const value = String(Number(old.value) + Number(command.delta));
+after.set(key, { size: old.size - old.value.length + value.length, value, lease: old.lease });
   } else
     for (const [key, { lease }] of after)
       if (command.type === "delete" ? inRange(command, key) : lease === LEASE) after.delete(key);
