@@ -1,5 +1,18 @@
 import { beforeEach, expect, test } from "vitest";
-import { add, bytes, count, Fixture, FOUND_NEWEST, memberOf, named, OPTIONS, put, range, remove, txn } from "../../test/model/machine-fixture.ts";
+import {
+  add,
+  bytes,
+  count,
+  Fixture,
+  FOUND_NEWEST,
+  memberOf,
+  named,
+  OPTIONS,
+  put,
+  range,
+  remove,
+  txn,
+} from "../../test/model/machine-fixture.ts";
 import { plain } from "../../test/model/naive-machine.ts";
 
 const MAX = 2n ** 63n - 1n;
@@ -21,7 +34,10 @@ test.each(["", "-", "-0", "+1", "01", " 1", "1\n", "1.0", "1e3", "0x10", '"1"', 
   },
 );
 
-test.each([[MAX, 1n], [MIN, -1n]])("a counter reaches %s and does not wrap", (end, step) => {
+test.each([
+  [MAX, 1n],
+  [MIN, -1n],
+])("a counter reaches %s and does not wrap", (end, step) => {
   expect(at.say(add("n", end + step))).toBe("numberInvalid");
   expect(at.say(add("n", end))).toEqual({ type: "add", sum: end });
   expect(at.say(add("n", step))).toBe("counterOverflow");
@@ -38,18 +54,21 @@ test("an add is refused where a put would be", () => {
   expect(new Fixture(OPTIONS, { ...FOUND_NEWEST, size: 3 }).say(add("n", 1n))).toBe("founding");
 });
 
-test.each([add("n", 1n), put("n", "2", { keepTtl: true })])("$type keeps the end of a row, also one that its txn has set", (write) => {
-  const ends = (): number[] => at.machine.endedRows(Infinity, 9).map(({ endMs }) => endMs);
-  at.apply(put("n", "1", { ttlMs: 5000 }));
-  const before = ends();
-  at.apply(write);
-  expect(ends()).toEqual(before);
-  at.apply(txn([], [{ type: "touch", key: bytes("n"), ttlMs: 70 }, write]));
-  expect(at.read(range("n"))).toMatchObject({ rows: [{ ttlMs: 70 }] });
-  at.apply(remove("n"));
-  at.apply(write);
-  expect(ends()).toEqual([]);
-});
+test.each([add("n", 1n), put("n", "2", { keepTtl: true })])(
+  "$type keeps the end of a row, also one that its txn has set",
+  (write) => {
+    const ends = (): number[] => at.machine.endedRows(Infinity, 9).map(({ endMs }) => endMs);
+    at.apply(put("n", "1", { ttlMs: 5000 }));
+    const before = ends();
+    at.apply(write);
+    expect(ends()).toEqual(before);
+    at.apply(txn([], [{ type: "touch", key: bytes("n"), ttlMs: 70 }, write]));
+    expect(at.read(range("n"))).toMatchObject({ rows: [{ ttlMs: 70 }] });
+    at.apply(remove("n"));
+    at.apply(write);
+    expect(ends()).toEqual([]);
+  },
+);
 
 test("a put cannot both keep and set the time to live", () => {
   expect(at.say(put("n", "", { keepTtl: true, ttlMs: 1 }))).toBe("ttlProvided");

@@ -186,3 +186,18 @@ describe("records in a checkpoint", () => {
     expect(again.once(put("a", "0"), named(0), 2 * HOUR_MS)).not.toHaveProperty("replayed");
   });
 });
+
+it("refuses another request with the same digest if the recorded outcome does not fit it", () => {
+  const commands = [
+    put("a", "1"),
+    remove("a"),
+    txn([], [remove("a")]),
+    { type: "leaseGrant", id: 1n, ttlSeconds: 5 } as const,
+  ];
+  const at = new Fixture();
+  for (const [key, first] of commands.entries()) {
+    expect(at.once(first, named(key)).ok).toBe(true);
+    for (const other of commands.filter((each) => each !== first))
+      expect(at.once(other, named(key))).toMatchObject({ reason: "idempotencyConflict" });
+  }
+});

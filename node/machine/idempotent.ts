@@ -60,9 +60,10 @@ export function* once(
   if (typeof memory === "string") return refusal(store, memory);
   const { known } = memory;
   if (known !== undefined) {
-    if (compareBytes(known.request, request) !== 0) return refusal(store, "idempotencyConflict");
-    const { revision } = known;
-    return { ok: true, revision, reply: yield* replyAgain(store, command, known, budget), replayed: true };
+    const isRetry = compareBytes(known.request, request) === 0;
+    const reply = isRetry ? yield* replyAgain(store, command, known, budget) : undefined;
+    if (reply === undefined) return refusal(store, "idempotencyConflict");
+    return { ok: true, revision: known.revision, reply, replayed: true };
   }
   if (memory.takesRoom && records.bytes + sessions.bytes >= budgetBytes) return refusal(store, "tooManyRecords");
   const outcome = yield* work;

@@ -23,6 +23,11 @@ export type KeyedCommand = Extract<
   { readonly type: Operation["type"] | "compact" | "leaseGrant" | "leaseRevoke" }
 >;
 
+interface Recorded {
+  readonly revision: number;
+  readonly facts: Bytes;
+}
+
 /**
  * What a reply says that cannot be read from the store later: which branches of txns ran, how many keys were deleted,
  * the sum of an add, the id and time to live of a lease. Rows that it showed are not in here; they are read again
@@ -70,14 +75,34 @@ function writeFacts(writer: FieldWriter, reply: Reply): void {
 /**
  * The reply of a write that was applied before, for its retry. Rows are read as the write saw them: those before it, and
  * within a txn those after the operations before. What has been compacted since is left out of it.
+ *
+ * @returns undefined if the facts are those of another command. The digest of a request is so short that a client can
+ *   find two requests that share one, and that must not stop the members.
  */
 export function* replyAgain(
   store: Store,
   command: KeyedCommand,
-  record: { readonly revision: number; readonly facts: Bytes },
+  record: Recorded,
+  budget: Budget,
+): Sliced<Reply | undefined> {
+  const facts = new FactsReader(record.facts);
+  try {
+    const reply = yield* replyFrom(store, command, record, facts, budget);
+    facts.end();
+    return reply;
+  } catch (error) {
+    if (error instanceof ForeignFactsError) return undefined;
+    throw error;
+  }
+}
+
+function* replyFrom(
+  store: Store,
+  command: KeyedCommand,
+  record: Recorded,
+  facts: FactsReader,
   budget: Budget,
 ): Sliced<Reply> {
-  const facts = new FactsReader(record.facts);
   switch (command.type) {
     case "compact":
       return { type: "compact" };
@@ -199,8 +224,10 @@ class Replay {
   }
 }
 
+class ForeignFactsError extends Error {}
+
 class FactsReader extends FieldReader {
   override fail(reason: string): never {
-    throw new InvariantError(`Facts of a write record: ${reason}`);
+    throw new ForeignFactsError(reason);
   }
 }

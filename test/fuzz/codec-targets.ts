@@ -16,7 +16,20 @@ import { PLAIN_LENGTH_BYTES, plainLength } from "../../node/machine/compressed-v
 import type { Idempotency } from "../../node/machine/machine.ts";
 import { FrameDecoder, frameHeader } from "../../node/transport/tcp/frame.ts";
 import { AccessFixture, allow, AUTH_ON, login, role, token, user } from "../model/access/fixture.ts";
-import { add, bytes, count, Fixture, FOUND, FOUND_NEWEST, memberOf, OPTIONS, put, range, remove, txn } from "../model/machine-fixture.ts";
+import {
+  add,
+  bytes,
+  count,
+  Fixture,
+  FOUND,
+  FOUND_NEWEST,
+  memberOf,
+  OPTIONS,
+  put,
+  range,
+  remove,
+  txn,
+} from "../model/machine-fixture.ts";
 import { type FuzzTarget, refusing } from "./target.ts";
 
 // What members say to each other, and what their logs hold.
@@ -39,8 +52,8 @@ const COMPRESSED = compressedValue(LONG.length, zstdCompressSync(LONG, COMPRESSI
 export const COMMANDS: readonly Command[] = [
   put("a", "1", { previous: true, ttlMs: 5000 }),
   put("b", "2", { lease: 7n, contentType: "text/plain" }),
-add("a", 41n),
-txn([count("a", "c", "less", 5)], [add("n", -1n), put("a", "1", { keepTtl: true })]),
+  add("a", 41n),
+  txn([count("a", "c", "less", 5)], [add("n", -1n), put("a", "1", { keepTtl: true })]),
   range("a", "c", { limit: 1, sortOrder: "descend", sortTarget: "mod" }),
   remove("a", "c", true),
   { type: "touch", key: bytes("a"), ttlMs: 0 },

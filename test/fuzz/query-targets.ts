@@ -27,7 +27,27 @@ const VALUES = [
   "-12.5e+3",
   '"x"',
 ].map(bytesOf);
-const JSON_WORDS = ['"a":1,', '"b":null,', '"a":{},', "[],", "0,", "[", "]", "{", "}", '"', " ", "-", "0", ".5", "e-7", "\\", "\\u0061", "\\ud800", "é"];
+const JSON_WORDS = [
+  '"a":1,',
+  '"b":null,',
+  '"a":{},',
+  "[],",
+  "0,",
+  "[",
+  "]",
+  "{",
+  "}",
+  '"',
+  " ",
+  "-",
+  "0",
+  ".5",
+  "e-7",
+  "\\",
+  "\\u0061",
+  "\\ud800",
+  "é",
+];
 
 const FILTERS = [
   '{"/a":1}',
@@ -37,10 +57,50 @@ const FILTERS = [
   '{"or":[{"/a":2},{"not":{"/b":{"exists":true}}}]}',
   '{"and":[{"":{"lt":0}},{"version":1}],"key":{"matches":"^k+$"}}',
 ].map(bytesOf);
-const FILTER_WORDS = ['"gte":1,', '"lt":"y",', '"eq":null,', '"in":[],', '"exists":false,', '"not":{},', '"or":[],', '"/b":true,', '"value":"1",', "/0", "~1"];
+const FILTER_WORDS = [
+  '"gte":1,',
+  '"lt":"y",',
+  '"eq":null,',
+  '"in":[],',
+  '"exists":false,',
+  '"not":{},',
+  '"or":[],',
+  '"/b":true,',
+  '"value":"1",',
+  "/0",
+  "~1",
+];
 
-const PATTERNS = ["(a*)*b", "^(a|aa)+$", "(?i)[a-zé]{2,9}\\b", "(?P<n>\\pL{3}|\\Q(.\\E){4,}?", "([[:alpha:]\\]]\\x{e9}){9}"].map(bytesOf);
-const PATTERN_WORDS = ["(", ")", "(?:", "(?s)", "()", "|", "||||", "*", "?", "{30}", "{0,30}", "{0}", "[", "[^", "]", "[:", ":]", "\\", "\\Q", "\\E", "\\p{Greek}"];
+const PATTERNS = [
+  "(a*)*b",
+  "^(a|aa)+$",
+  "(?i)[a-zé]{2,9}\\b",
+  "(?P<n>\\pL{3}|\\Q(.\\E){4,}?",
+  "([[:alpha:]\\]]\\x{e9}){9}",
+].map(bytesOf);
+const PATTERN_WORDS = [
+  "(",
+  ")",
+  "(?:",
+  "(?s)",
+  "()",
+  "|",
+  "||||",
+  "*",
+  "?",
+  "{30}",
+  "{0,30}",
+  "{0}",
+  "[",
+  "[^",
+  "]",
+  "[:",
+  ":]",
+  "\\",
+  "\\Q",
+  "\\E",
+  "\\p{Greek}",
+];
 /** A part of a pattern may compile to a few instructions, and every program has a few of its own. */
 const INSTRUCTIONS_PER_SIZE = 4;
 /** The longest that is searched. It would keep a backtracking search for the first two patterns busy for ever. */
@@ -94,7 +154,7 @@ function checkPattern(bytes: Uint8Array): void {
 function checkPaths(bytes: Uint8Array): void {
   const json = parsed(bytes);
   const subject = subjectOf(bytes);
-  for (const names of [["a"], ["a", "0"], ["a", "b"], ...pathsIn(json).take(PATHS_MAX)]) {
+  for (const names of [["a"], ["a", "0"], ["a", "b"], ...pathsIn(json)]) {
     const path = names.map((name) => `/${name.replaceAll("~", "~0").replaceAll("/", "~1")}`).join("");
     const pointer = refusing(() => parsePointer(path, "path"));
     if (pointer === undefined) continue;
@@ -104,15 +164,20 @@ function checkPaths(bytes: Uint8Array): void {
     const { exists, scalars, isIncomplete } = subject.at(pointer);
     assert.deepEqual(
       { path, exists, scalars: scalars.toSorted(), isIncomplete },
-      { path, exists: values.length > 0, scalars: judged.map(encodeScalar).sort(), isIncomplete: judged.length < all.length },
+      {
+        path,
+        exists: values.length > 0,
+        scalars: judged.map(encodeScalar).sort(),
+        isIncomplete: judged.length < all.length,
+      },
     );
   }
 }
 
-function* pathsIn(json: Json | undefined): Generator<string[]> {
-  yield [];
-  if (typeof json !== "object" || json === null) return;
-  for (const [name, inner] of Object.entries(json)) for (const rest of pathsIn(inner)) yield [name, ...rest];
+function pathsIn(json: Json | undefined): string[][] {
+  const members = typeof json === "object" && json !== null ? Object.entries(json) : [];
+  const longer = members.flatMap(([name, inner]) => pathsIn(inner).map((rest) => [name, ...rest]));
+  return [[], ...longer].slice(0, PATHS_MAX);
 }
 
 function valuesAt(json: Json | undefined, names: readonly string[]): Json[] {
@@ -121,7 +186,9 @@ function valuesAt(json: Json | undefined, names: readonly string[]): Json[] {
   if (name === undefined) return [json];
   if (isObject(json)) return Object.hasOwn(json, name) ? valuesAt(json[name], rest) : [];
   if (!Array.isArray(json)) return [];
-  return /^(0|[1-9]\d*)$/.test(name) ? valuesAt(json[Number(name)], rest) : json.flatMap((each) => valuesAt(each, names));
+  return /^(0|[1-9]\d*)$/.test(name)
+    ? valuesAt(json[Number(name)], rest)
+    : json.flatMap((each) => valuesAt(each, names));
 }
 
 function scalarsIn(json: Json): Scalar[] {

@@ -11,5 +11,5 @@ export const TARGETS: readonly FuzzTarget[] = [
   ...STORAGE_TARGETS,
   ...DOOR_TARGETS,
   ...BACKUP_TARGETS,
-...QUERY_TARGETS,
+  ...QUERY_TARGETS,
 ];

@@ -1,4 +1,5 @@
 import { Readable } from "node:stream";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { beforeEach, expect, test } from "vitest";
 import { Replay } from "../../node/backup/replay.ts";
 import { BACKUP_MACHINE } from "../../node/backup/snapshot-file.ts";
@@ -7,6 +8,9 @@ import type { Role } from "../../node/machine/access/objects.ts";
 import type { Command, Outcome } from "../../node/machine/commands.ts";
 import { snapshotChunks } from "../../node/runtime/replica/snapshot-chunks.ts";
 import { restoredMachine } from "../../node/runtime/restored-machine.ts";
+import { ConcordNode } from "../../node/runtime/node.ts";
+import { ValueCompression } from "../../node/runtime/value-compression.ts";
+import { Services } from "../../node/service/services.ts";
 import { add, count, put, txn } from "../model/machine-fixture.ts";
 import { Prng } from "../support/prng.ts";
 import { SimClock } from "../support/sim-clock.ts";
@@ -73,23 +77,54 @@ test("any member has the version raised, and logs and handshakes follow for good
 });
 
 test("what an older release cannot decode is neither forwarded nor logged until the version is raised", () => {
-const commands = [add("n", 5n), put("k", "", { keepTtl: true }), txn([count("k", "l", "less", 5)], [put("k", "")])];
-const outcomes: (Outcome | undefined)[] = [];
-const propose = ({ replica }: SimMember, command: Command): void =>
-replica.propose(command, 5_000, (result) => outcomes.push(result.ok ? result.value : undefined));
-for (const member of [a, b])
-for (const command of commands.flatMap((each) => [each, txn([], [], [txn([], [each])])])) {
-propose(member, command);
-// No time has passed, so the member has not asked anybody.
-expect(outcomes.pop()).toMatchObject({ reason: "unknownVersion" });
-expect(member.replica.proposals.unresolved).toBe(0);
-}
+  const commands = [add("n", 5n), put("k", "", { keepTtl: true }), txn([count("k", "l", "less", 5)], [put("k", "")])];
+  const outcomes: (Outcome | undefined)[] = [];
+  const propose = ({ replica }: SimMember, command: Command): void =>
+    replica.propose(command, 5_000, (result) => outcomes.push(result.ok ? result.value : undefined));
+  for (const member of [a, b])
+    for (const command of commands.flatMap((each) => [each, txn([], [], [txn([], [each])])])) {
+      propose(member, command);
+      // No time has passed, so the member has not asked anybody.
+      expect(outcomes.pop()).toMatchObject({ reason: "unknownVersion" });
+      expect(member.replica.proposals.unresolved).toBe(0);
+    }
 
-expect(ask(b, RAISE)()).toBe("ok");
-runFor(1_000);
-for (const command of commands) propose(b, command);
-runFor(1_000);
-expect(outcomes).toMatchObject([{ reply: { sum: 5n } }, { ok: true }, { reply: { succeeded: true } }]);
+  expect(ask(b, RAISE)()).toBe("ok");
+  runFor(1_000);
+  for (const command of commands) propose(b, command);
+  runFor(1_000);
+  expect(outcomes).toMatchObject([{ reply: { sum: 5n } }, { ok: true }, { reply: { succeeded: true } }]);
+});
+
+test("a member tells how to raise the version, but not because it has yet to apply that it was raised", async () => {
+  const idempotency = { ttlMs: 1_000, budgetBytes: 1_000 };
+  const { kv } = new Services(new ConcordNode(b.member, new ValueCompression({ compressValuesOver: 0 })), {
+    name: "b",
+    clusterUid: "",
+    maxRequestBytes: 1_000,
+    idempotency,
+  });
+  const adding = async (): Promise<unknown> => {
+    let answer: unknown;
+    void kv.add({ kind: "admin", name: "test" }, add("n", 5n)).then(
+      ({ reply }) => (answer = reply),
+      (error: unknown) => (answer = error),
+    );
+    while (answer === undefined) {
+      await nextTurn();
+      runFor(10);
+    }
+    return answer;
+  };
+  const refusal = await adding();
+  expect(refusal).toMatchObject({ code: "CONCORD_UNIMPLEMENTED", outcome: "failed" });
+  expect(refusal).toHaveProperty("message", expect.stringContaining("concord raise-version"));
+
+  a.holds = (_, to) => to === b.id;
+  expect(ask(a, RAISE)()).toBe("ok");
+  expect(b.replica.machine.version).toBe(1);
+  a.release();
+  expect(await adding()).toEqual({ type: "add", sum: 5n });
 });
 
 test("a learner that does not answer is named", () => {

@@ -1,9 +1,10 @@
 import { rangeOf } from "../../node/machine/operations.ts";
 import { decompressValue } from "../../node/codec/value.ts";
 import type {
-AddOperation,
+  AddOperation,
   Command,
-Compare,CompareResult,
+  Compare,
+  CompareResult,
   DeleteOperation,
   FoundCommand,
   KeyRange,
@@ -49,11 +50,11 @@ export function put(key: string, value: string | Uint8Array, more: Partial<PutOp
 }
 
 export function add(key: string, delta: bigint): AddOperation {
-return { type: "add", key: bytes(key), delta };
+  return { type: "add", key: bytes(key), delta };
 }
 
 export function count(key: string, rangeEnd: string, result: CompareResult, operand: number): Compare {
-return { key: bytes(key), rangeEnd: bytes(rangeEnd), target: "count", result, operand };
+  return { key: bytes(key), rangeEnd: bytes(rangeEnd), target: "count", result, operand };
 }
 
 export function range(key: string, rangeEnd = "", more: Partial<RangeOperation> = {}): RangeOperation {

@@ -57,13 +57,13 @@ const untyped = fc
     ignoreValue: fc.constant(false),
     ignoreLease: fc.constantFrom(false, false, false, true),
     ttlMs: fc.constantFrom(undefined, undefined, undefined, 500, 3000),
-keepsTtl: fc.boolean(),
+    keepsTtl: fc.boolean(),
   })
   .map(({ ttlMs, keepsTtl, ...operation }) => ({
     ...operation,
     ...(operation.ignoreLease ? { lease: 0n } : {}),
     ...(ttlMs === undefined ? {} : { ttlMs }),
-...(ttlMs === undefined && keepsTtl ? { keepTtl: true as const } : {}),
+    ...(ttlMs === undefined && keepsTtl ? { keepTtl: true as const } : {}),
   }));
 const contentType = fc.constantFrom(undefined, undefined, "a/b", "application/json; charset=utf-8");
 const put = fc
@@ -81,14 +81,16 @@ const reput = untyped.map((operation) => ({
 }));
 const counterKey = fc.constantFrom("k4", "k5").map(bytes);
 const add = fc.record({
-type: fc.constant("add" as const),
-key: fc.oneof(counterKey, counterKey, key),
-delta: fc.constantFrom(0n, 1n, 1n, -1n, 95n, 2n ** 63n - 1n, -(2n ** 63n)),
+  type: fc.constant("add" as const),
+  key: fc.oneof(counterKey, counterKey, key),
+  delta: fc.constantFrom(0n, 1n, 1n, -1n, 95n, 2n ** 63n - 1n, -(2n ** 63n)),
 });
 const counterValue = fc.constantFrom("0", "7", "-1", "99", "07", String(2n ** 63n - 1n), String(2n ** 63n)).map(bytes);
 /** Gives counters all that a row can have: a lease, an end, a content type, a compressed value. */
 const setCounter = fc.tuple(put, counterKey, counterValue).map(([operation, of, number]) => ({
-...operation, key: of, ...(operation.compressed ? compress(number) : { value: number }),
+  ...operation,
+  key: of,
+  ...(operation.compressed ? compress(number) : { value: number }),
 }));
 const remove = fc.record({ type: fc.constant("delete" as const), key, rangeEnd, previous: fc.boolean() });
 /** A revision as a share of those that exist and a few beyond; 0 is the current one. */
@@ -128,7 +130,7 @@ const compare: fc.Arbitrary<Compare> = fc.oneof(
     target: fc.constantFrom("version" as const, "create" as const, "mod" as const),
     operand: fc.integer({ min: 0, max: 40 }),
   }),
-fc.record({ key, rangeEnd, result, target: fc.constant("count" as const), operand: fc.nat(4) }),
+  fc.record({ key, rangeEnd, result, target: fc.constant("count" as const), operand: fc.nat(4) }),
   fc.record({ key, rangeEnd, result, target: fc.constant("lease" as const), operand: fc.constantFrom(0n, 1n) }),
   fc.record({ key, rangeEnd, result, target: fc.constant("value" as const), operand: value }),
 );
@@ -159,8 +161,8 @@ const NUMBERED: readonly Command[] = [
   putOf("k1", "1"),
   putOf("k2", "1"),
   putOf("k3", "1", { lease: 1n }),
-addOf("k4", 1n),
-txn([count("k", "l", "less", 4)], [addOf("k4", -3n), addOf("k5", 3n)], [addOf("k5", 1n)]),
+  addOf("k4", 1n),
+  txn([count("k", "l", "less", 4)], [addOf("k4", -3n), addOf("k5", 3n)], [addOf("k5", 1n)]),
   { type: "delete", key: bytes("k"), rangeEnd: bytes("l"), previous: false },
   { type: "leaseGrant", id: 1n, ttlSeconds: 5 },
 ];
@@ -214,7 +216,10 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 12, arbitrary: fc.record({ do: fc.constant("apply" as const), operation: put, units }) },
   { weight: 3, arbitrary: fc.record({ do: fc.constant("apply" as const), operation: remove, units }) },
   { weight: 4, arbitrary: fc.record({ do: fc.constant("lease" as const), command: lease, units }) },
-{ weight: 8, arbitrary: fc.record({ do: fc.constant("apply" as const), operation: fc.oneof(add, setCounter), units }) },
+  {
+    weight: 8,
+    arbitrary: fc.record({ do: fc.constant("apply" as const), operation: fc.oneof(add, setCounter), units }),
+  },
   { weight: 8, arbitrary: numbered },
   {
     weight: 3,

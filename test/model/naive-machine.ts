@@ -248,7 +248,7 @@ export class NaiveMachine {
   #holds(txn: TxnOperation, before: Map<string, Row>): boolean {
     return txn.compares.every((compare) => {
       const rows = [...before.values()].filter(({ key }) => inRange(compare, key));
-return (rows.length === 0 ? [undefined] : rows).every((row) => compareHolds(compare, row, rows.length));
+      return (rows.length === 0 ? [undefined] : rows).every((row) => compareHolds(compare, row, rows.length));
     });
   }
 
@@ -259,9 +259,9 @@ return (rows.length === 0 ? [undefined] : rows).every((row) => compareHolds(comp
           throw new Refused("keyNotFound");
         if (operation.lease !== 0n && !this.leases.has(operation.lease)) throw new Refused("leaseNotFound");
         return;
-case "add":
-sumOf(before.get(text(operation.key)), operation.delta);
-return;
+      case "add":
+        sumOf(before.get(text(operation.key)), operation.delta);
+        return;
       case "range":
         if (operation.revision > this.revision) throw new Refused("futureRevision");
         if (operation.revision > 0 && operation.revision < this.compactRevision) throw new Refused("compacted");
@@ -300,15 +300,15 @@ return;
         changes.push({ type: "put", row, sub: changes.length });
         return { type: "put", previous: operation.previous ? old : undefined };
       }
-case "add": {
-const key = text(operation.key);
-const old = working.get(key) ?? { key, value: "0", createRevision: revision, version: 0, lease: 0n };
-const sum = sumOf(old, operation.delta);
-const row = { ...old, value: String(sum), modRevision: revision, version: old.version + 1 };
-working.set(key, row);
-changes.push({ type: "put", row, sub: changes.length });
-return { type: "add", sum };
-}
+      case "add": {
+        const key = text(operation.key);
+        const old = working.get(key) ?? { key, value: "0", createRevision: revision, version: 0, lease: 0n };
+        const sum = sumOf(old, operation.delta);
+        const row = { ...old, value: String(sum), modRevision: revision, version: old.version + 1 };
+        working.set(key, row);
+        changes.push({ type: "put", row, sub: changes.length });
+        return { type: "add", sum };
+      }
       case "delete": {
         const rows = [...working.values()].filter(({ key }) => inRange(operation, key));
         rows.sort((a, b) => (a.key < b.key ? -1 : 1));
@@ -393,11 +393,12 @@ return { type: "add", sum };
 }
 
 function sumOf(row: Pick<Row, "value"> | undefined, delta: bigint): bigint {
-const fits = (number: bigint): boolean => number >= -(2n ** 63n) && number < 2n ** 63n;
-const value = row?.value ?? "0";
-if (!/^-?\d+$/.test(value) || String(BigInt(value)) !== value || !fits(BigInt(value))) throw new Refused("notCounter");
-if (!fits(BigInt(value) + delta)) throw new Refused("counterOverflow");
-return BigInt(value) + delta;
+  const fits = (number: bigint): boolean => number >= -(2n ** 63n) && number < 2n ** 63n;
+  const value = row?.value ?? "0";
+  if (!/^-?\d+$/.test(value) || String(BigInt(value)) !== value || !fits(BigInt(value)))
+    throw new Refused("notCounter");
+  if (!fits(BigInt(value) + delta)) throw new Refused("counterOverflow");
+  return BigInt(value) + delta;
 }
 
 function plainValue({ value, compressed }: PutOperation | KeyValue): Uint8Array {
@@ -428,9 +429,9 @@ function compareHolds(compare: Compare, row: Row | undefined, count: number): bo
       if (row === undefined) return false;
       order = sign(row.value, text(compare.operand));
       break;
-case "count":
-order = sign(count, compare.operand);
-break;
+    case "count":
+      order = sign(count, compare.operand);
+      break;
     case "lease":
       order = sign(row?.lease ?? 0n, compare.operand);
       break;
@@ -465,7 +466,8 @@ function ways(txn: TxnOperation): Write[][] {
   return [txn.success, txn.failure].flatMap((branch) => {
     let found: Write[][] = [[]];
     for (const operation of branch)
-      if (operation.type === "put" || operation.type === "add" || operation.type === "delete") found = found.map((way) => [...way, operation]);
+      if (operation.type === "put" || operation.type === "add" || operation.type === "delete")
+        found = found.map((way) => [...way, operation]);
       else if (operation.type === "txn")
         found = found.flatMap((way) => ways(operation).map((inner) => [...way, ...inner]));
     return found;

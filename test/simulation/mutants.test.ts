@@ -11,7 +11,10 @@ const QUICK = ["commits-older-terms", "installed-snapshot-without-log", "forward
 // Those without a known seed are hunted with `npm run simulate -- --mutants` only.
 const known = MUTANTS.filter(({ seed }) => seed !== undefined);
 
-test.each(known.filter(({ name }) => sized(QUICK.includes(name), true)))("$name is found: $why", async (mutant) => {
-  const { violation } = await hunt(mutant, mutant.seed ?? 1, SEEDS_MAX);
-  expect(violation).not.toBe("");
-});
+test.each(known.filter(({ name }) => sized(QUICK.includes(name), true)))(
+  "mutant $name is found: $why",
+  async (mutant) => {
+    const { violation } = await hunt(mutant, mutant.seed ?? 1, SEEDS_MAX);
+    expect(violation).not.toBe("");
+  },
+);

@@ -1,4 +1,4 @@
-import { RESTLESS_FOUNDING, type Settings } from "./settings.ts";
+import { CONDITIONAL_WRITES, RESTLESS_FOUNDING, type Settings } from "./settings.ts";
 
 /** Never, as JSON can say it. */
 const NEVER = 1e12;
@@ -258,6 +258,51 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "return undefined;",
     why: "A write that was on its way when the right was revoked is applied",
     scenario: "changing-rights",
+    seed: 1,
+  },
+  {
+    name: "delete-without-compare",
+    file: "node/service/conditional/many-rows.ts",
+    find: "ifUnchanged(modRevision, operation)",
+    replace: "({ ...ifUnchanged(modRevision, operation), compares: [] })",
+    why: "A row that has changed since it was tested is deleted",
+    settings: CONDITIONAL_WRITES,
+    seed: 1,
+  },
+  {
+    name: "merge-without-compare",
+    file: "node/service/conditional/one-row.ts",
+    find: "ifUnchanged(row?.modRevision ?? 0, next, unrecorded)",
+    replace: "{ ...ifUnchanged(0, next), compares: [] }",
+    why: "A merge overwrites a change that came after its read",
+    settings: CONDITIONAL_WRITES,
+    seed: 1,
+  },
+  {
+    name: "failed-condition-not-recorded",
+    file: "node/service/conditional/one-row.ts",
+    find: "? [] : unrecorded",
+    replace: "? unrecorded : unrecorded",
+    why: "A merge is reported as failed, and another attempt at it succeeds",
+    settings: CONDITIONAL_WRITES,
+    seed: 1,
+  },
+  {
+    name: "add-not-recorded",
+    file: "node/machine/idempotent.ts",
+    find: 'case "add":',
+    replace: "",
+    why: "An add whose answer was lost counts twice",
+    settings: CONDITIONAL_WRITES,
+    seed: 1,
+  },
+  {
+    name: "sum-not-recorded",
+    file: "node/machine/reply-facts.ts",
+    find: "writer.i64(reply.sum)",
+    replace: "writer.i64(0n)",
+    why: "The retry of an add is told another sum",
+    settings: CONDITIONAL_WRITES,
     seed: 1,
   },
   {

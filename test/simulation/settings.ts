@@ -52,6 +52,8 @@ export interface Settings {
   readonly keyedClients: number;
   /** Of the others: those that number every put, and send it anew before they know of the last attempt. */
   readonly numberingClients: number;
+  /** Clients that count, merge and delete with conditions. */
+  readonly conditionalClients: number;
   /** Who joins is added before it runs, as by etcd's clients, this often. */
   readonly addedFirstProbability: number;
   /** Clients call, and processes are paused and killed, from the first moment on, while the cluster is being founded. */
@@ -76,6 +78,9 @@ export const RESTLESS_FOUNDING: Partial<Settings> = {
   pauseEveryMs: 900,
   restlessFounding: true,
 };
+
+/** Conditional clients contend for three rows, under the faults that the seed draws. */
+export const CONDITIONAL_WRITES: Partial<Settings> = { clients: 0, conditionalClients: 6, durationMs: 5_000 };
 
 export function drawSettings(random: Prng): Settings {
   const often = (mean: number, probability: number): number =>
@@ -129,6 +134,7 @@ export function drawSettings(random: Prng): Settings {
     keyedClients: random.pick([0, 0, 1, 3]),
     numberingClients: random.pick([0, 0, 0, 1, 2]),
     addedFirstProbability: random.fork("added first").pick([0, 0.5, 1]),
+    conditionalClients: 0,
     restlessFounding: false,
   };
 }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { readFileSync } from "node:fs";
 import { SCENARIOS } from "./scenarios.ts";
-import { RESTLESS_FOUNDING, type Settings } from "./settings.ts";
+import { CONDITIONAL_WRITES, RESTLESS_FOUNDING, type Settings } from "./settings.ts";
 import { Simulation } from "./simulation.ts";
 import { sized } from "../support/depth.ts";
 
@@ -14,6 +14,7 @@ interface Regression {
 const FIXED_SEEDS = sized(8, 200);
 const FRESH_SEEDS = sized(2, 40);
 const FOUNDING_SEEDS = sized(4, 400);
+const CONDITIONAL_SEEDS = sized(3, 100);
 const SCENARIO_SEEDS = sized(1, 20);
 
 const regressions = JSON.parse(readFileSync(new URL("seeds.json", import.meta.url), "utf8")) as readonly Regression[];
@@ -43,6 +44,18 @@ test(`seeds 1 to ${FIXED_SEEDS}`, () => {
 
 test(`${FOUNDING_SEEDS} foundings of members that begin late, stand still and are killed, asked from the first moment on`, () => {
   for (let seed = 1; seed <= FOUNDING_SEEDS; seed += 1) run(String(seed), RESTLESS_FOUNDING);
+});
+
+test(`conditional writes take effect once and only on rows that fit, seeds 1 to ${CONDITIONAL_SEEDS}`, () => {
+  const outcomes = new Set<string>();
+  for (let seed = 1; seed <= CONDITIONAL_SEEDS; seed += 1) {
+    const simulation = new Simulation(String(seed), { settings: CONDITIONAL_WRITES });
+    simulation.run();
+    for (const outcome of simulation.conditional.outcomes) outcomes.add(outcome);
+  }
+  expect([...outcomes]).toEqual(
+    expect.arrayContaining(["add ok", "update ok", "update failed", "merge ok", "merge failed", "delete ok"]),
+  );
 });
 
 // A log that is full waits for a checkpoint, and asks for one long before it would be due.

@@ -6,6 +6,8 @@ import { SimClock } from "../support/sim-clock.ts";
 import { SimNetwork } from "../support/sim-network.ts";
 import { Administrator } from "./administrator.ts";
 import { Client } from "./client.ts";
+import { ConditionalClient } from "./conditional-client.ts";
+import { CONDITIONAL_PREFIX, ConditionalHistory } from "./conditional-history.ts";
 import { Faults } from "./faults.ts";
 import { Invariants, InvariantViolation } from "./invariants.ts";
 import { LEASE_PREFIX, LeaseHolder } from "./lease-holder.ts";
@@ -80,11 +82,12 @@ export class Simulation {
   readonly network: SimNetwork;
   readonly nodes: readonly SimNode[];
   readonly history = new History();
+  readonly conditional = new ConditionalHistory();
   readonly administrator: Administrator;
   readonly #invariants = new Invariants((node) => this.#faults.leaderBegan(node));
   readonly #changes: Change[] = [];
   readonly #trace: string[] = [];
-  readonly #clients: readonly Client[];
+  readonly #clients: (Client | ConditionalClient)[];
   readonly #holders: readonly (LeaseHolder | RowHolder)[];
   readonly #faults: Faults;
   readonly #verbose: boolean;
@@ -113,6 +116,8 @@ export class Simulation {
         position < keyedClients ? "keyed" : position < keyedClients + numberingClients ? "numbered" : "never";
       return new Client(this, `c${position}`, { retries, random: this.random.fork(`client-${position}`) });
     });
+    for (let position = 0; position < this.settings.conditionalClients; position += 1)
+      this.#clients.push(new ConditionalClient(this, `w${position}`, this.random.fork(`conditional-${position}`)));
     this.#holders = [
       ...Array.from(
         { length: this.settings.leaseHolders },
@@ -147,6 +152,7 @@ export class Simulation {
       this.#converge();
       this.history.check(this.#changes);
       this.history.checkSamples(SAMPLE_CALLS);
+      this.conditional.check();
     } catch (error) {
       throw new SimulationFailure(this.seed, this.clock.now, error, this.#trace);
     }
@@ -155,7 +161,7 @@ export class Simulation {
       settings: this.settings,
       simulatedMs: this.clock.now,
       events: this.clock.events,
-      acknowledged: this.history.count("ok"),
+      acknowledged: this.history.count("ok") + this.conditional.outcomes.length,
       failed: this.history.count("failed"),
       unknown: this.history.count("unknown"),
       crashes: this.#faults.crashes,
@@ -322,12 +328,13 @@ export class Simulation {
       const { events } = changes.read(ALL, changes.positionOf(this.#lastRevision + 1), EVERYTHING);
       for (const { type, row } of events) {
         const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
-        if (text(row.key).startsWith(LEASE_PREFIX)) continue;
-        this.#changes.push({
+        const change = {
           revision: row.modRevision,
           key: text(row.key),
           value: type === "put" ? text(row.value) : undefined,
-        });
+        };
+        if (change.key.startsWith(CONDITIONAL_PREFIX)) this.conditional.changed(change);
+        else if (!change.key.startsWith(LEASE_PREFIX)) this.#changes.push(change);
       }
       this.#lastRevision = machine.revision;
     });

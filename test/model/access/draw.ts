@@ -98,12 +98,12 @@ export class Draw extends Prng {
       { ttlMs: 5000 },
       { ignoreValue: true },
       { ignoreLease: true },
-{ keepTtl: true as const },
+      { keepTtl: true as const },
     ]);
     if (this.chance(0.4)) return put(key, "", { previous, ...more });
     return this.pick<Operation>([
       range(key, end),
-add(key, 1n),
+      add(key, 1n),
       remove(key, end, previous),
       { type: "touch", key: bytes(key), ttlMs: this.pick([0, 5000]) },
     ]);

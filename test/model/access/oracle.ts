@@ -39,8 +39,8 @@ export function needsOf(command: Command, keysOfLease: (id: bigint) => readonly 
         ...(command.ttlMs === undefined ? [] : on("delete", command)),
         ...(command.lease === 0n ? [] : [...on("delete", command), ...onLease("delete", command.lease)]),
       ];
-case "add":
-return [...on("read", command), ...on("write", command)];
+    case "add":
+      return [...on("read", command), ...on("write", command)];
     case "delete":
       return [...on("delete", command), ...(command.previous ? on("read", command) : [])];
     case "touch":

@@ -57,7 +57,8 @@ export const limits: Property = {
       };
       const verdict = applyInSlices(at, command, () => checkUsage(before));
       const isFull = [...tenants.values()].some((each) => isOverfilled(each, before, after));
-      if (!["duplicateKey", "keyNotFound", "notCounter"].includes(verdict)) assert.equal(verdict, isFull ? "tenantFull" : "ok");
+      if (!["duplicateKey", "keyNotFound", "notCounter"].includes(verdict))
+        assert.equal(verdict, isFull ? "tenantFull" : "ok");
       if (verdict === "ok") rows = after;
       else assert.equal(at.hash(), hash, "A refused write has changed something");
       checkUsage(rows);
@@ -89,7 +90,7 @@ function drawOperation(draw: Prng, depth: number): Operation {
   if (draw.chance(0.25)) return remove(key, draw.pick(["", "", "\0", draw.pick(KEYS)]));
   if (draw.chance(0.1)) return put(key, COMPRESSED, { compressed: true });
   if (draw.chance(0.1)) return put(key, "", { ignoreValue: true });
-if (draw.chance(0.3)) return add(key, draw.pick([1n, -1n, 1000n, -1000n]));
+  if (draw.chance(0.3)) return add(key, draw.pick([1n, -1n, 1000n, -1000n]));
   return put(key, "9".repeat(draw.below(8)), draw.pick([{}, { lease: LEASE }, { contentType: "a/b" }]));
 }
 
@@ -100,12 +101,12 @@ function tryOut(command: Command, before: Rows, after: Rows): void {
   } else if (command.type === "put") {
     const { key, value, compressed, contentType = "", ignoreValue, lease } = command;
     const size = key.length + (compressed ? PLAIN_LENGTH : value.length) + contentType.length;
-after.set(text(key), { size, value: text(value), ...(ignoreValue ? before.get(text(key)) : {}), lease });
-} else if (command.type === "add") {
-const key = text(command.key);
-const old = before.get(key) ?? { size: key.length, value: "", lease: 0n };
-const value = String(Number(old.value) + Number(command.delta));
-after.set(key, { size: old.size - old.value.length + value.length, value, lease: old.lease });
+    after.set(text(key), { size, value: text(value), ...(ignoreValue ? before.get(text(key)) : {}), lease });
+  } else if (command.type === "add") {
+    const key = text(command.key);
+    const old = before.get(key) ?? { size: key.length, value: "", lease: 0n };
+    const value = String(Number(old.value) + Number(command.delta));
+    after.set(key, { size: old.size - old.value.length + value.length, value, lease: old.lease });
   } else
     for (const [key, { lease }] of after)
       if (command.type === "delete" ? inRange(command, key) : lease === LEASE) after.delete(key);

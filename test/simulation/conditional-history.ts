@@ -1,0 +1,94 @@
+import { inspect, isDeepStrictEqual } from "node:util";
+import type { Change } from "../support/checkers/history.ts";
+import { InvariantViolation } from "./invariants.ts";
+
+export const CONDITIONAL_PREFIX = "conditional/";
+export const COUNTER = `${CONDITIONAL_PREFIX}counter`;
+/** The state in which jobs may be deleted. */
+export const DONE = "done";
+
+export type Kind = "add" | "update" | "merge" | "delete";
+
+/** What a client was told for certain. */
+export type Told = "failed" | { readonly revision: number; readonly sum?: bigint; readonly deleted?: number };
+
+/** Its effect shows its id: a counter grows by it, and a job has it in `by`. */
+export interface Write {
+  readonly id: number;
+  readonly kind: Kind;
+  /** By any of its attempts. */
+  readonly told: Told[];
+  /** `from`: the state that its `where` asks for, if it has one. */
+  merge?: { readonly from: string | undefined; readonly patch: object };
+}
+
+interface Job {
+  readonly state: string;
+  readonly by: number;
+}
+
+/** Holds what conditional clients asked and were told against the changes of the store. It uses no code of the product. */
+export class ConditionalHistory {
+  readonly #writes = new Map<number, Write>();
+  readonly #effects = new Map<Write, Told>();
+  readonly #jobs = new Map<string, Job>();
+  /** Rows by revision. */
+  readonly #deleted = new Map<number, number>();
+  #counter = 0n;
+
+  begin(kind: Kind): Write {
+    const write = { id: this.#writes.size + 1, kind, told: [] };
+    this.#writes.set(write.id, write);
+    return write;
+  }
+
+  /** Such as "merge failed", for each write that was answered. */
+  get outcomes(): string[] {
+    const answered = [...this.#writes.values()].filter(({ told }) => told.length > 0);
+    return answered.map(({ kind, told }) => `${kind} ${told[0] === "failed" ? "failed" : "ok"}`);
+  }
+
+  /** Is given every change below the prefix, in order. A delete has no value. */
+  changed({ revision, key, value }: Change): void {
+    const before = this.#jobs.get(key);
+    if (value === undefined) {
+      if (before?.state !== DONE) fail(`revision ${revision} deletes ${key} as ${JSON.stringify(before)}`);
+      this.#jobs.delete(key);
+      this.#deleted.set(revision, (this.#deleted.get(revision) ?? 0) + 1);
+    } else if (key === COUNTER) {
+      const sum = BigInt(value);
+      this.#tookEffect(Number(sum - this.#counter), { revision, sum });
+      this.#counter = sum;
+    } else {
+      const after = JSON.parse(value) as Job;
+      const { from = before?.state, patch } = this.#tookEffect(after.by, { revision }).merge ?? {};
+      if (from !== before?.state || !isDeepStrictEqual(after, { ...before, ...patch }))
+        fail(`revision ${revision} turns ${JSON.stringify(before)} into ${value}`);
+      this.#jobs.set(key, after);
+    }
+  }
+
+  /** At the end of a run. */
+  check(): void {
+    for (const write of this.#writes.values())
+      for (const told of write.told) {
+        const isTrue =
+          told !== "failed" && write.kind === "delete"
+            ? told.deleted === this.#deleted.get(told.revision)
+            : isDeepStrictEqual(told, this.#effects.get(write) ?? "failed");
+        if (!isTrue) fail(`${write.kind} ${write.id} was wrongly answered with ${inspect(told)}`);
+      }
+  }
+
+  #tookEffect(id: number, effect: Told): Write {
+    const write = this.#writes.get(id);
+    if (write === undefined) fail(`nobody asked for ${inspect(effect)}`);
+    if (this.#effects.has(write)) fail(`${write.kind} ${id} took effect twice`);
+    this.#effects.set(write, effect);
+    return write;
+  }
+}
+
+function fail(message: string): never {
+  throw new InvariantViolation(`Conditional writes: ${message}`);
+}
