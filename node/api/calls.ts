@@ -1,9 +1,12 @@
 import { ConcordError } from "../contract/errors.ts";
 import { CONTEST_NAME_BYTES_MAX, KEY_BYTES_MAX, LOCK_WAIT_MAX_MS } from "../contract/rest-limits.ts";
 import { type ContestRequest, isContestRequest } from "../contract/wire/contests.ts";
+import { isDataRequest } from "../contract/wire/query-requests.ts";
+import type { DataRequest } from "../contract/wire/query-types.ts";
 import type {
   Contention,
   Freshness,
+  KeyRange,
   KeyValue,
   Operation,
   OperationReply,
@@ -67,6 +70,9 @@ export async function carryOut(request: SessionRequest, settings: CallSettings, 
     case "touch":
       checkKeys(request);
       return services.kv.touch(principal, request, options);
+    case "add":
+      checkKeys(request);
+      return services.kv.add(principal, request, options);
     case "txn": {
       checkKeys(request);
       const { reply, ...rest } = await services.kv.txn(principal, request, level, options);
@@ -83,8 +89,35 @@ export async function carryOut(request: SessionRequest, settings: CallSettings, 
     case "status":
       return { revision: services.header().revision, reply: { type: "status", status: await storeStatus(context) } };
     default:
+      if (isDataRequest(request)) return dataCall(request, settings, context);
       if (isContestRequest(request)) return contestCall(request, settings, context);
       return leaseCall(request, settings, context);
+  }
+}
+
+async function dataCall(
+  request: DataRequest,
+  { level = "strong", ...options }: CallSettings,
+  { services: { query, conditional }, principal }: CallContext,
+): Promise<Done> {
+  if ("rangeEnd" in request) checkRange(request);
+  switch (request.type) {
+    case "query":
+      return checkSize(await query.query(principal, request, level, options));
+    case "diff":
+      return query.diff(principal, request, level, options);
+    case "indexes":
+      return query.indexes(principal, options);
+    case "putWhere":
+      checkKeys(request.put);
+      return conditional.put(principal, request, options);
+    case "merge":
+      checkLength("key", request.key, KEY_BYTES_MAX);
+      return conditional.merge(principal, request, options);
+    case "deleteWhere":
+      return conditional.delete(principal, request, options);
+    case "revert":
+      return conditional.revert(principal, request, options);
   }
 }
 
@@ -209,7 +242,7 @@ export async function storeStatus({
   };
 }
 
-/** The limits of the native doors; the store's own are checked there. A bound may be one byte longer: "the key after k". */
+/** The limits of the native doors; the store's own are checked there. */
 function checkKeys(operation: Operation): void {
   switch (operation.type) {
     case "put":
@@ -217,22 +250,25 @@ function checkKeys(operation: Operation): void {
       checkLength("key", operation.key, KEY_BYTES_MAX);
       return;
     case "touch":
+    case "add":
       checkLength("key", operation.key, KEY_BYTES_MAX);
       return;
     case "range":
     case "delete":
-      checkLength("key", operation.key, KEY_BYTES_MAX + 1);
-      checkLength("rangeEnd", operation.rangeEnd, KEY_BYTES_MAX + 1);
+      checkRange(operation);
       return;
     case "txn":
-      for (const compare of operation.compares) {
-        checkLength("key", compare.key, KEY_BYTES_MAX + 1);
-        checkLength("rangeEnd", compare.rangeEnd, KEY_BYTES_MAX + 1);
-      }
+      for (const compare of operation.compares) checkRange(compare);
       for (const each of operation.success) checkKeys(each);
       for (const each of operation.failure) checkKeys(each);
       return;
   }
+}
+
+/** A bound may be one byte longer than a key: "the key after k". */
+export function checkRange({ key, rangeEnd }: KeyRange): void {
+  checkLength("key", key, KEY_BYTES_MAX + 1);
+  checkLength("rangeEnd", rangeEnd, KEY_BYTES_MAX + 1);
 }
 
 /** @param name - of the field, for the message. */
@@ -251,6 +287,7 @@ function isOperationReply(reply: Reply): reply is Reply & OperationReply {
     case "range":
     case "delete":
     case "touch":
+    case "add":
       return true;
     case "txn":
       return reply.replies.every(isOperationReply);
@@ -268,7 +305,7 @@ export function checkSize<T extends { readonly reply: SessionReply | Reply }>(do
 
 function bytesOf(reply: SessionReply | Reply): number {
   const row = (sum: number, { key, value }: KeyValue): number => sum + key.length + value.length;
-  if (reply.type === "range" || reply.type === "history") return reply.rows.reduce(row, 0);
+  if (reply.type === "range" || reply.type === "history" || reply.type === "query") return reply.rows.reduce(row, 0);
   return reply.type === "txn" ? reply.replies.reduce((sum, each) => sum + bytesOf(each), 0) : 0;
 }
 

@@ -1,4 +1,4 @@
-import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
+import { ConcordError } from "../../contract/errors.ts";
 import {
   type BackendAnswer,
   type BackendOptions,
@@ -20,19 +20,20 @@ import {
 } from "../../client/store/checks.ts";
 import { Row } from "../../client/store/row.ts";
 import { KeyValueStore } from "../../client/store/store.ts";
-import type { Change, SessionRequest, WatchRequest } from "../../contract/wire/types.ts";
+import type { SessionRequest, WatchRequest } from "../../contract/wire/types.ts";
 import type { SavedBackup } from "../../contract/saved-backup.ts";
 import type { NodeHandle } from "../../observability/events.ts";
-import type { NodeApi, NodeInfo, Watch } from "../../runtime/node-api.ts";
+import type { NodeApi, NodeInfo } from "../../runtime/node-api.ts";
 import type { Principal } from "../../service/principal.ts";
 import { answerOf } from "../../service/refusals.ts";
 import type { Services } from "../../service/services.ts";
 import { VERSION } from "../../package.ts";
 import { carryOut } from "../calls.ts";
 import { type Administration, administration } from "./administration.ts";
+import { GOOD, LocalWatch, refusedWatch } from "./local-watch.ts";
 import type { EmbeddedMetrics, MetricsRegistry } from "./metrics.ts";
 import { problemOf } from "../http/problem.ts";
-import { type OpenRequest, RequestEvents } from "../request-events.ts";
+import { RequestEvents } from "../request-events.ts";
 
 /** The program that holds the store may do everything: it could read the disk too. */
 const OWNER: Principal = { kind: "admin", name: "embedding program" };
@@ -42,8 +43,6 @@ export interface BackupOptions {
   /** Path of a file with keys, as `--seal-key-file` takes it. The first one encrypts the backup. */
   readonly sealKeyFile?: string | undefined;
 }
-/** HTTP status of what went well, as that of an error is in the error table. */
-const GOOD = 200;
 
 /** A store's dependencies other than its member. */
 export interface StoreParts {
@@ -203,54 +202,16 @@ class LocalBackend implements StoreBackend {
   watch(request: Omit<WatchRequest, "fragment">): BackendWatch {
     const checked = checkedWatch(request);
     const open = this.#events.begin("embed", "watch", { kind: "serverStream" });
-    return new LocalWatch(this.#services.watch.open(OWNER, checked), checked.startRevision, open);
+    try {
+      return new LocalWatch((onWake) => this.#services.watch.open(OWNER, checked, onWake), checked.startRevision, open);
+    } catch (error) {
+      open.end(problemOf(error).status);
+      if (ConcordError.is(error) && error.code === "CONCORD_INVALID_ARGUMENT") return refusedWatch(error);
+      throw error;
+    }
   }
 
   close(): Promise<void> {
     return this.#close();
-  }
-}
-
-class LocalWatch implements BackendWatch {
-  readonly started: Promise<number>;
-  isPartial = false;
-  readonly #watch: Watch;
-  readonly #open: OpenRequest;
-  #held: readonly Change[] = [];
-  #over = false;
-
-  constructor(watch: Watch, startRevision: number, open: OpenRequest) {
-    this.#watch = watch;
-    this.#open = open;
-    this.started = Promise.resolve(startRevision > 0 ? startRevision : watch.startedAt + 1);
-  }
-
-  async next(): Promise<readonly Change[] | undefined> {
-    for (let batch = await this.#watch.next(); batch !== undefined; batch = await this.#watch.next()) {
-      const changes = [
-        ...this.#held,
-        ...batch.events.map(({ event: { type, row }, previous }) => ({ type, row, previous })),
-      ];
-      this.isPartial = batch.partial;
-      // The rest of a revision may be nothing for this watch, and only then is this its last change.
-      this.#held = batch.partial ? changes.splice(-1) : [];
-      if (changes.length > 0) return changes;
-    }
-    const { end } = this.#watch;
-    if (end?.reason !== "compacted") return undefined;
-    this.#end(ERROR_TABLE.CONCORD_COMPACTED.http);
-    const { compactRevision } = end;
-    throw new ConcordError("CONCORD_COMPACTED", undefined, { details: { compactRevision } });
-  }
-
-  cancel(): void {
-    this.#watch.cancel();
-    this.#end(GOOD);
-  }
-
-  #end(status: number): void {
-    if (this.#over) return;
-    this.#over = true;
-    this.#open.end(status);
   }
 }

@@ -3,6 +3,7 @@ import type { WireWriter } from "../../contract/wire/fields.ts";
 import type { WatchEnd } from "../../contract/wire/types.ts";
 import type { Watch, WatchBatch } from "../../runtime/node-api.ts";
 import { WatchDelivery, type WatchDeliveryOptions } from "../watch-delivery.ts";
+import { wireChange } from "../wire-change.ts";
 import type { Outbox } from "./outbox.ts";
 
 export interface SessionWatchOptions extends WatchDeliveryOptions {
@@ -107,7 +108,7 @@ const encoded = new WeakMap<WatchBatch, WireWriter>();
 function encodedOnce(batch: WatchBatch): WireWriter {
   const known = encoded.get(batch);
   if (known !== undefined) return known;
-  const changes = encodeChanges(batch.events.map(({ event: { type, row }, previous }) => ({ type, row, previous })));
+  const changes = encodeChanges(batch.events.map(wireChange));
   encoded.set(batch, changes);
   return changes;
 }

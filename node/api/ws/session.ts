@@ -1,6 +1,5 @@
 import type { WebSocket } from "ws";
 import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
-import { KEY_BYTES_MAX } from "../../contract/rest-limits.ts";
 import { WireError } from "../../contract/wire/fields.ts";
 import { PROTOCOL_VERSION, readClientMessage, readFrame, type WireRecord } from "../../contract/wire/requests.ts";
 import type { ClientMessage, SessionLimits, WatchEnd } from "../../contract/wire/types.ts";
@@ -12,7 +11,7 @@ import type { Principal } from "../../service/principal.ts";
 import type { Services } from "../../service/services.ts";
 import { cutText } from "../../text/cut-text.ts";
 import type { OpenRequest, RequestEvents } from "../request-events.ts";
-import { carryOut, checkLength } from "../calls.ts";
+import { carryOut, checkRange } from "../calls.ts";
 import { presentedToken } from "../presented-token.ts";
 import { Inbox } from "./inbox.ts";
 import { Outbox } from "./outbox.ts";
@@ -290,8 +289,7 @@ export class Session {
     const admit = (): unknown => {
       if (this.#ending !== undefined) throw this.#ending;
       if (request.key.length === 0) throw new ConcordError("CONCORD_KEY_EMPTY");
-      checkLength("key", request.key, KEY_BYTES_MAX + 1);
-      checkLength("rangeEnd", request.rangeEnd, KEY_BYTES_MAX + 1);
+      checkRange(request);
       return this.#services.watch.admit(principal, wanted);
     };
     const start = (): void => {

@@ -76,6 +76,9 @@ export class Attempts implements Disposable {
 
   refused(error: ConcordError): void {
     this.#open = false;
+    // That a row does not fit is recorded under the number or key, so an earlier attempt can no longer be applied.
+    if (error.code === "CONCORD_CONDITION_FAILED" && ["putWhere", "merge"].includes(this.#request.type))
+      this.#uncertain = undefined;
     if (error.outcome === "unknown") this.#uncertain = error;
     // It was certainly not done: while it waits, its number would hold up those behind it.
     else if (this.#uncertain === undefined) this.#endNumber();

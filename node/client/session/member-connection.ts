@@ -53,7 +53,10 @@ export interface MemberConnection {
 
 /** The error that a member answered with. */
 export function errorOf({ code, message, revision, compactRevision }: ErrorMessage): ConcordError {
-  return new ConcordError(code, message, { details: { revision, compactRevision } });
+  // Such a member can name only the number of what it does not know.
+  const isOlder = code === "CONCORD_UNIMPLEMENTED" && /^(Field|\w+ of kind) \d+ /.test(message);
+  const text = isOlder ? `The member is too old for this request; upgrade it (${message})` : message;
+  return new ConcordError(code, text, { details: { revision, compactRevision } });
 }
 
 /** @param shown - the client certificate, PEM */

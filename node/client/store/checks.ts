@@ -4,12 +4,14 @@
  */
 import { ConcordError } from "../../contract/errors.ts";
 import { type Budget, TXN_DEPTH_MAX, TXN_PARTS_MAX } from "../../contract/wire/operations.ts";
+import type { DataRequest } from "../../contract/wire/query-types.ts";
 import {
   COMPARE_RESULTS,
   COMPARE_TARGETS,
   READ_LEVELS,
   SORT_ORDERS,
   SORT_TARGETS,
+  type AddOperation,
   type Compare,
   type Contention,
   type DeleteOperation,
@@ -109,7 +111,7 @@ export function textOf(name: string, value: string): string {
 
 /** Half of a surrogate pair would reach a member elsewhere as another character. */
 export function unicodeOf(name: string, value: string): string {
-  if (textOf(name, value).isWellFormed()) return value;
+  if (!/\p{Surrogate}/u.test(textOf(name, value))) return value;
   throw unexpected(name, value, "well-formed Unicode");
 }
 
@@ -125,6 +127,12 @@ export function leaseIdOf(name: string, id: bigint): bigint {
   throw unexpected(name, id, "the id of a lease as a bigint, such as 0x694d7f3c00000001n");
 }
 
+export function deltaOf(delta: number | bigint): bigint {
+  if (typeof delta === "bigint" ? BigInt.asIntN(64, delta) === delta : Number.isSafeInteger(delta))
+    return BigInt(delta);
+  throw unexpected("delta", delta, "a safe integer, or a bigint from -(2^63) to 2^63 - 1");
+}
+
 export function oneOf<T extends string>(name: string, value: T, known: readonly T[]): T {
   if (known.includes(value)) return value;
   throw unexpected(name, value, `one of ${known.join(", ")}`);
@@ -138,7 +146,7 @@ export function signalOf(signal: AbortSignal | undefined): AbortSignal | undefin
 }
 
 /** Whatever JavaScript takes for true. */
-const flagOf = (value: unknown): boolean => Boolean(value);
+export const flagOf = (value: unknown): boolean => Boolean(value);
 
 function listOf<T>(name: string, list: readonly T[], budget: Budget, check: (each: T) => T): readonly T[] {
   if (!Array.isArray(list)) throw unexpected(name, list, "an array");
@@ -167,7 +175,12 @@ export function checkedPut(put: PutOperation): PutOperation {
     ignoreLease: flagOf(put.ignoreLease),
     ...(ttlMs === undefined ? {} : { ttlMs: wholeNumber("ttlMs", ttlMs, 1) }),
     ...(contentType === undefined ? {} : { contentType: textOf("contentType", contentType) }),
+    ...(flagOf(put.keepTtl) ? { keepTtl: true } : {}),
   };
+}
+
+function checkedAdd({ key, delta }: AddOperation): AddOperation {
+  return { type: "add", key: bytesOf(key), delta: deltaOf(delta) };
 }
 
 export function checkedTouch({ key, ttlMs }: TouchOperation): TouchOperation {
@@ -204,6 +217,8 @@ export function checkedCompare(compare: Compare): Compare {
       return { ...shared, target: "value", operand: bytesOf(compare.operand, "value") };
     case "lease":
       return { ...shared, target: "lease", operand: leaseIdOf("lease", compare.operand) };
+    case "count":
+      return { ...shared, target: "count", operand: wholeNumber("count", compare.operand) };
     default: {
       oneOf("target", compare.target, COMPARE_TARGETS);
       const operand = wholeNumber(compare.target === "version" ? "version" : "revision", compare.operand);
@@ -227,6 +242,9 @@ function checkedTxn(txn: TxnOperation, budget: Budget, depth: number): TxnOperat
 
 function checkedOperation(operation: Operation, budget: Budget, depth: number): Operation {
   objectOf("An operation", operation);
+  // Other stray members are dropped, but without this one the operation would reach more rows than it was meant to.
+  if ("where" in operation && operation.where !== undefined)
+    throw unexpected("The where of an operation", operation.where, "none: in a txn, use when.modRevision");
   switch (operation.type) {
     case "put":
       return checkedPut(operation);
@@ -236,6 +254,8 @@ function checkedOperation(operation: Operation, budget: Budget, depth: number): 
       return checkedDelete(operation);
     case "touch":
       return checkedTouch(operation);
+    case "add":
+      return checkedAdd(operation);
     case "txn":
       return checkedTxn(operation, budget, depth);
     default:
@@ -269,6 +289,8 @@ export function checkedRequest(request: SessionRequest): SessionRequest {
       return checkedDelete(request);
     case "touch":
       return checkedTouch(request);
+    case "add":
+      return checkedAdd(request);
     case "txn":
       return checkedTxn(request, { parts: TXN_PARTS_MAX }, 0);
     case "history": {
@@ -304,6 +326,38 @@ export function checkedRequest(request: SessionRequest): SessionRequest {
       return { type: "leader", name: textOf("name", request.name) };
     case "leases":
     case "status":
+      return request;
+    default:
+      return checkedDataRequest(request);
+  }
+}
+
+/** A `where`, a cursor and a merge were checked when they were made of what the program gave. */
+function checkedDataRequest(request: DataRequest): DataRequest {
+  switch (request.type) {
+    case "query":
+      return {
+        ...request,
+        revision: wholeNumber("revision", request.revision),
+        limit: wholeNumber("limit", request.limit),
+        sortBy: unicodeOf("sortBy", request.sortBy),
+        keysOnly: flagOf(request.keysOnly),
+        countOnly: flagOf(request.countOnly),
+        explain: flagOf(request.explain),
+      };
+    case "putWhere":
+      return { ...request, put: checkedPut(request.put) };
+    case "diff": {
+      const fromRevision = wholeNumber("fromRevision", request.fromRevision, 1);
+      return { ...request, fromRevision, toRevision: wholeNumber("toRevision", request.toRevision) };
+    }
+    case "revert": {
+      const revision = wholeNumber("revision", request.revision, 1);
+      return { ...request, revision, until: wholeNumber("until", request.until) };
+    }
+    case "merge":
+    case "deleteWhere":
+    case "indexes":
       return request;
   }
 }
@@ -342,5 +396,6 @@ export function checkedWatch(request: Omit<WatchRequest, "fragment">): Omit<Watc
     previous: flagOf(request.previous),
     filterPut: flagOf(request.filterPut),
     filterDelete: flagOf(request.filterDelete),
+    ...(request.where === undefined ? {} : { where: request.where }),
   };
 }

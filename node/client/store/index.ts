@@ -5,16 +5,14 @@ export { Lease, type LeaseTime } from "./lease.ts";
 export type { Bytes } from "./checks.ts";
 export { op, when, type PutOptions, type RangeOptions, type Selection } from "./operations.ts";
 export { Row, type Change, type WatchedChange } from "./row.ts";
-export {
-  KeyValueStore,
-  type History,
-  type HistoryOptions,
-  type ListOptions,
-  type Page,
-  type ReadMode,
-  type Transaction,
-  type Watching,
-  type WatchOptions,
-  type WriteOptions,
-} from "./store.ts";
-export type { Compare, Operation, OperationReply, ReadLevel } from "../../contract/wire/types.ts";
+export { KeyValueStore, type History, type HistoryOptions, type Transaction } from "./store.ts";
+export type { Diff, Difference, DiffOptions, Reverted, RevertOptions } from "./differences.ts";
+export type { IndexDefinition } from "./indexes.ts";
+export type { CountOptions, ListOptions, Page, PageOptions, QueryOptions } from "./reads.ts";
+export type { ReadMode, WriteOptions } from "./settings.ts";
+export type { Updated, UpdateOptions, Updater } from "./update.ts";
+export type { Watching, WatchOptions } from "./watching.ts";
+export type { Operators, Path, Scalar, Where, WhereOption, WhereTest } from "./where.ts";
+export type { Deleted, MergeOptions } from "./writes.ts";
+export type { Explanation, IndexState, IndexStatus, Match } from "../../contract/wire/query-types.ts";
+export type { Compare, CompareResult, Operation, OperationReply, ReadLevel } from "../../contract/wire/types.ts";

@@ -1,5 +1,7 @@
 import type {
+  AddOperation,
   Compare,
+  CompareResult,
   DeleteOperation,
   KeyRange,
   PutOperation,
@@ -16,6 +18,7 @@ import {
   checkedPut,
   checkedRange,
   checkedTouch,
+  deltaOf,
   isBytes,
   knownOf,
   type Names,
@@ -116,6 +119,12 @@ export const op = {
     checkedPut(putOf(key, value, optionsOf("op.put", options, { ...PUT_OPTIONS, ...PREVIOUS_OPTION }))),
   /** Sets the row's TTL, counted from now; 0 removes the TTL. Creates no revision and no watch event. */
   touch: (key: Bytes, ttlMs: number): TouchOperation => checkedTouch({ type: "touch", key: bytesOf(key), ttlMs }),
+  /** Adds to a row whose value is a decimal integer. If it is something else, the whole txn is refused. */
+  add: (key: Bytes, delta: number | bigint): AddOperation => ({
+    type: "add",
+    key: bytesOf(key),
+    delta: deltaOf(delta),
+  }),
   get: (selection: Selection, options: RangeOptions = {}): RangeOperation =>
     checkedRange(getOf(selection, optionsOf("op.get", options, RANGE_OPTIONS))),
   delete: (selection: Selection, options: PreviousOption = {}): DeleteOperation => {
@@ -139,6 +148,9 @@ export const when = {
     result: "equal",
     operand: bytesOf(value, "value"),
   }),
+  /** Compares the number of keys in a selection: `when.count({ prefix: "workers/" }, "less", 5)`. */
+  count: (selection: Selection, result: CompareResult, count: number): Compare =>
+    checkedCompare({ ...keyRange(selection), target: "count", result, operand: count }),
 } as const;
 
 const SELECTION = { key: true, prefix: true, from: true, to: true } as const;

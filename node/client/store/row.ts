@@ -1,3 +1,4 @@
+import type { Match } from "../../contract/wire/query-types.ts";
 import type { KeyValue } from "../../contract/wire/types.ts";
 
 const decoder = new TextDecoder();
@@ -60,6 +61,8 @@ export interface Change {
   /** The previous row, if requested and not compacted. */
   readonly previous: Row | undefined;
   readonly revision: number;
+  /** In a watch with a `where`: the row fits from now on (`enter`), still fits (`change`), or no longer does (`leave`). */
+  readonly match?: Match;
 }
 
 /** A change delivered by a watch. */
@@ -73,7 +76,7 @@ export interface WatchedChange extends Change {
   readonly resumeFrom: number;
 }
 
-export function changeOf(changed: KeyValue, previous?: KeyValue): Change {
+export function changeOf(changed: KeyValue, previous?: KeyValue, match?: Match): Change {
   const row = new Row(changed);
   const deleted = row.version === 0;
   return {
@@ -83,5 +86,6 @@ export function changeOf(changed: KeyValue, previous?: KeyValue): Change {
     value: deleted ? undefined : row,
     previous: previous === undefined ? undefined : new Row(previous),
     revision: row.modRevision,
+    ...(match === undefined ? {} : { match }),
   };
 }

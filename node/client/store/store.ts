@@ -1,20 +1,6 @@
-import type {
-  Compare,
-  Operation,
-  OperationReply,
-  ReadLevel,
-  SessionReply,
-  SessionRequest,
-} from "../../contract/wire/types.ts";
-import {
-  ask,
-  type BackendOptions,
-  type BackendWatch,
-  changesOf,
-  REQUEST_OPTIONS,
-  type RequestOptions,
-  type StoreBackend,
-} from "./backend.ts";
+import type { IndexStatus } from "../../contract/wire/query-types.ts";
+import type { Compare, Operation, OperationReply, SessionReply, SessionRequest } from "../../contract/wire/types.ts";
+import { ask, type BackendOptions, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
 import {
   type Bytes,
   bytesOf,
@@ -23,7 +9,6 @@ import {
   leaseIdOf,
   type Names,
   objectOf,
-  oneOf,
   optionsOf,
   signalOf,
 } from "./checks.ts";
@@ -37,60 +22,28 @@ import {
   type LockOptions,
   observe,
 } from "./contest.ts";
+import { diff, type Diff, type DiffOptions, revert, type Reverted, type RevertOptions } from "./differences.ts";
+import { deleteIndexOf, type IndexDefinition, putIndexOf } from "./indexes.ts";
 import { grantLease, Lease } from "./lease.ts";
-import {
-  getOf,
-  keyRange,
-  op,
-  PUT_OPTIONS,
-  putOf,
-  type PutOptions,
-  RANGE_OPTIONS,
-  type RangeOptions,
-  type Selection,
-} from "./operations.ts";
+import { op, PUT_OPTIONS, putOf, type PutOptions, type Selection } from "./operations.ts";
 import { Places } from "./places.ts";
-import { type Change, changeOf, Row, type WatchedChange } from "./row.ts";
-
-/** Options for writes. */
-export interface WriteOptions extends RequestOptions {
-  /**
-   * A key of your choice, 1 to 255 bytes. Use the same key for every retry of a write: the write is applied once, and
-   * retries get the first outcome.
-   */
-  readonly idempotencyKey?: Bytes | undefined;
-  /**
-   * Whether to store the values compressed: smaller, but slower to read. Reads return the same bytes either way.
-   * @default compressed if longer than the member's configured threshold
-   */
-  readonly compress?: boolean | undefined;
-}
-
-/** Options for reads. */
-export interface ReadMode extends RequestOptions {
-  /** `strong` and `leader` are linearizable; `eventual` reads the member's local state. @default strong */
-  readonly consistency?: ReadLevel;
-  /** For an eventual read: the oldest acceptable revision, such as that of an earlier response. */
-  readonly minRevision?: number | undefined;
-  /** For an eventual read: the result includes every write acknowledged at least this many milliseconds ago. */
-  readonly maxStalenessMs?: number | undefined;
-}
-
-export interface ListOptions extends ReadMode, RangeOptions {}
-
-/** Rows, with the revision and consistency at which they were read. */
-export interface Page {
-  readonly rows: readonly Row[];
-  /** Number of keys in the selection, including those beyond the limit. */
-  readonly count: number;
-  readonly more: boolean;
-  readonly revision: number;
-  /** The level actually used: stronger than requested if the requested level could not satisfy the read. */
-  readonly consistency: ReadLevel;
-  readonly term: number;
-  /** The result includes every write acknowledged longer ago than this; undefined if the member does not know. */
-  readonly stalenessMs: number | undefined;
-}
+import {
+  COUNT_OPTIONS,
+  type CountOptions,
+  type Page,
+  PAGE_OPTIONS,
+  type PageOptions,
+  QUERY_OPTIONS,
+  type QueryOptions,
+  readAll,
+  readPage,
+} from "./reads.ts";
+import { type Change, changeOf, type Row } from "./row.ts";
+import { READ_MODE, type ReadMode, readOptions, WRITE_OPTIONS, type WriteOptions, writeOptions } from "./settings.ts";
+import { update, type Updated, type UpdateOptions, type Updater } from "./update.ts";
+import { watching, type Watching, type WatchOptions } from "./watching.ts";
+import { type WhereOption, whereText } from "./where.ts";
+import { type Deleted, deleteRows, MERGE_OPTIONS, mergeOf, type MergeOptions } from "./writes.ts";
 
 export interface HistoryOptions extends ReadMode {
   /** Oldest revision to return. If omitted: all changes since the last compaction, and the row it retained. */
@@ -116,28 +69,7 @@ export interface Transaction {
   readonly else?: readonly Operation[];
 }
 
-export interface WatchOptions {
-  /** Revision to start from. If omitted, the watch starts with the next change. */
-  readonly fromRevision?: number;
-  /** Includes the previous row in each change. @default false */
-  readonly previous?: boolean;
-  /** Only changes of this type. */
-  readonly only?: "put" | "delete";
-  /** Ends the watch. */
-  readonly signal?: AbortSignal;
-}
-
-/** A stream of changes. */
-export interface Watching extends AsyncIterableIterator<WatchedChange> {
-  /** The first revision that the watch covers. A read at the revision before it, plus the watch, misses nothing. */
-  readonly started: Promise<number>;
-}
-
-const WRITE_OPTIONS: Names<WriteOptions> = { idempotencyKey: true, compress: true, ...REQUEST_OPTIONS };
-const READ_MODE: Names<ReadMode> = { consistency: true, minRevision: true, maxStalenessMs: true, ...REQUEST_OPTIONS };
-const LIST_OPTIONS: Names<ListOptions> = { ...RANGE_OPTIONS, ...READ_MODE };
 const HISTORY_OPTIONS: Names<HistoryOptions> = { fromRevision: true, toRevision: true, limit: true, ...READ_MODE };
-const WATCH_OPTIONS: Names<WatchOptions> = { fromRevision: true, previous: true, only: true, signal: true };
 const TRANSACTION: Names<Transaction> = { if: true, then: true, else: true };
 
 /**
@@ -158,27 +90,26 @@ export abstract class KeyValueStore implements AsyncDisposable {
 
   /** Reads one key. Linearizable by default: it sees every write acknowledged before this call. */
   async read(key: Bytes, options: ReadMode = {}): Promise<Row | undefined> {
-    return (await this.#range({ key }, optionsOf("read", options, READ_MODE))).rows[0];
+    return (await readPage(this.#backend, { key }, optionsOf("read", options, READ_MODE))).rows[0];
   }
 
   /** Reads many keys. By default the read is linearizable and the rows are in byte order of their keys. */
-  async list(selection: Selection, options: ListOptions = {}): Promise<Row[]> {
-    return [...(await this.#range(selection, optionsOf("list", options, LIST_OPTIONS))).rows];
+  async list(selection: Selection, options: QueryOptions = {}): Promise<Row[]> {
+    return readAll(this.#backend, selection, optionsOf("list", options, QUERY_OPTIONS));
   }
 
   /**
-   * Like `list`, but also returns the read's revision and consistency. For monotonic reads across members, pass its
-   * `revision` as `minRevision` of the next read.
+   * Like `list`, but reads one page, and also returns its cursor, revision and consistency. For monotonic reads across
+   * members, pass its `revision` as `minRevision` of the next read.
    */
-  async page(selection: Selection, options: ListOptions = {}): Promise<Page> {
-    return this.#range(selection, optionsOf("page", options, LIST_OPTIONS));
+  async page(selection: Selection, options: PageOptions = {}): Promise<Page> {
+    return readPage(this.#backend, selection, optionsOf("page", options, PAGE_OPTIONS));
   }
 
-  async #range(selection: Selection, options: ListOptions): Promise<Page> {
-    const { revision, reply, freshness } = await this.#ask("range", getOf(selection, options), readOptions(options));
-    const { level: consistency = options.consistency ?? "strong", term = 0, stalenessMs } = freshness ?? {};
-    const rows = reply.rows.map((row) => new Row(row));
-    return { rows, count: reply.count, more: reply.more, revision, consistency, term, stalenessMs };
+  /** Counts the rows of a selection, or those that fit `where`. */
+  async count(selection: Selection, options: CountOptions = {}): Promise<number> {
+    const given = optionsOf("count", options, COUNT_OPTIONS);
+    return (await readPage(this.#backend, selection, { ...given, countOnly: true })).count;
   }
 
   /**
@@ -207,6 +138,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
   /**
    * Writes one key. Resolves when a majority has it on disk.
    *
+   * @throws ConcordError `CONCORD_CONDITION_FAILED` if there is a `where` and the row is missing or does not fit.
    * @example
    * ```ts
    * import { Concord } from "concord-kv";
@@ -216,10 +148,55 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * console.log(store.get("session/7")?.text()); // ann
    * ```
    */
-  async put(key: Bytes, value: Bytes, options: WriteOptions & PutOptions = {}): Promise<{ readonly revision: number }> {
-    const given = optionsOf("put", options, { ...PUT_OPTIONS, ...WRITE_OPTIONS });
-    const { revision } = await this.#ask("put", putOf(key, value, given), writeOptions(given));
+  async put(
+    key: Bytes,
+    value: Bytes,
+    options: WriteOptions & PutOptions & WhereOption = {},
+  ): Promise<{ readonly revision: number }> {
+    const given = optionsOf("put", options, { ...PUT_OPTIONS, where: true, ...WRITE_OPTIONS });
+    const put = putOf(key, value, given);
+    const where = whereText(given.where);
+    const request: SessionRequest = where === "" ? put : { type: "putWhere", put, where };
+    const { revision } = await this.#ask("put", request, writeOptions(given));
     return { revision };
+  }
+
+  /**
+   * Changes some members of a JSON value, atomically (RFC 7396); `null` removes a member. Creates a missing row, unless
+   * there is a `where`. The row keeps its lease, content type and TTL.
+   *
+   * @param patch - a plain object, or JSON text as a string or bytes
+   * @throws ConcordError `CONCORD_CONDITION_FAILED` if the row does not fit `where`, or its value is not JSON.
+   */
+  async merge(key: Bytes, patch: object | string, options: MergeOptions = {}): Promise<{ readonly revision: number }> {
+    const given = optionsOf("merge", options, MERGE_OPTIONS);
+    const { revision } = await this.#ask("put", mergeOf(key, patch, given), writeOptions(given));
+    return { revision };
+  }
+
+  /**
+   * Replaces a value with what `updater` computes from the row. If another write comes in between, it pauses and calls
+   * `updater` again with the newer row, so the function should have no side effects.
+   *
+   * @throws ConcordError `CONCORD_CONDITION_FAILED` after 100 such attempts.
+   */
+  async update(key: Bytes, updater: Updater, options: UpdateOptions = {}): Promise<Updated> {
+    return update(this.#backend, key, updater, options);
+  }
+
+  /**
+   * Adds to a row whose value is a decimal integer, atomically. A missing row counts as 0. Needs machine version 2.
+   *
+   * @throws ConcordError `CONCORD_CONDITION_FAILED` if the value is something else, or the sum exceeds 64 bits.
+   */
+  async add(
+    key: Bytes,
+    delta: number | bigint,
+    options: WriteOptions = {},
+  ): Promise<{ readonly revision: number; readonly sum: bigint }> {
+    const settings = writeOptions(optionsOf("add", options, WRITE_OPTIONS));
+    const { revision, reply } = await this.#ask("add", op.add(key, delta), settings);
+    return { revision, sum: reply.sum };
   }
 
   /**
@@ -232,15 +209,13 @@ export abstract class KeyValueStore implements AsyncDisposable {
     return (await this.#ask("touch", op.touch(key, ttlMs), settings)).reply.touched;
   }
 
-  /** Deletes one key, or all keys of a selection, in one revision. */
-  async delete(
-    what: Bytes | Selection,
-    options: WriteOptions = {},
-  ): Promise<{ readonly revision: number; readonly deleted: number }> {
+  /**
+   * Deletes one key, or all keys of a selection, in one revision. With `where` it deletes the rows that fit, page by
+   * page and in as many revisions as it takes; that is safe to repeat, and takes no idempotency key.
+   */
+  async delete(what: Bytes | Selection, options: WriteOptions & WhereOption = {}): Promise<Deleted> {
     const selection = typeof what === "string" || isBytes(what) ? { key: what } : what;
-    const settings = writeOptions(optionsOf("delete", options, WRITE_OPTIONS));
-    const { revision, reply } = await this.#ask("delete", op.delete(selection), settings);
-    return { revision, deleted: reply.deleted };
+    return deleteRows(this.#backend, selection, optionsOf("delete", options, { ...WRITE_OPTIONS, where: true }));
   }
 
   /** Runs `then` if all conditions hold, otherwise `else`; see `op` and `when`. */
@@ -272,20 +247,40 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * from there.
    */
   watch(selection: Selection, options: WatchOptions = {}): Watching {
-    const given = optionsOf("watch", options, WATCH_OPTIONS);
-    const signal = signalOf(given.signal);
-    const only = given.only ?? "all";
-    oneOf("only", only, ["all", "put", "delete"]);
-    const watch = this.#backend.watch({
-      ...keyRange(selection),
-      startRevision: given.fromRevision ?? 0,
-      previous: given.previous ?? false,
-      filterPut: only === "delete",
-      filterDelete: only === "put",
-    });
-    // Avoids an unhandled rejection if the caller never awaits `started`.
-    watch.started.catch(() => undefined);
-    return Object.assign(changes(watch, signal), { started: watch.started });
+    return watching(this.#backend, selection, options);
+  }
+
+  /** Returns the keys whose value or content type differs from what it was at `fromRevision`, with both rows. */
+  async diff(selection: Selection, fromRevision: number, options: DiffOptions = {}): Promise<Diff> {
+    return diff(this.#backend, selection, fromRevision, options);
+  }
+
+  /** Brings the rows of a selection back to what they were at `revision`, with new writes. The history stays. */
+  async revert(selection: Selection, revision: number, options: RevertOptions = {}): Promise<Reverted> {
+    return revert(this.#backend, selection, revision, options);
+  }
+
+  /** Defines an index, or replaces the one of this name. Members build it in the background, and scan until then. */
+  async createIndex(
+    name: string,
+    definition: IndexDefinition,
+    options: WriteOptions = {},
+  ): Promise<{ readonly revision: number }> {
+    const settings = writeOptions(optionsOf("createIndex", options, WRITE_OPTIONS));
+    const { revision } = await this.#ask("put", putIndexOf(name, definition), settings);
+    return { revision };
+  }
+
+  /** The indexes, and their state at the member that answers. */
+  async indexes(options: RequestOptions = {}): Promise<readonly IndexStatus[]> {
+    const settings = optionsOf("indexes", options, REQUEST_OPTIONS);
+    return (await this.#ask("indexes", { type: "indexes" }, settings)).reply.indexes;
+  }
+
+  /** Removes an index. @returns false when there is none of this name. */
+  async deleteIndex(name: string, options: WriteOptions = {}): Promise<boolean> {
+    const settings = writeOptions(optionsOf("deleteIndex", options, WRITE_OPTIONS));
+    return (await this.#ask("delete", deleteIndexOf(name), settings)).reply.deleted > 0;
   }
 
   /** Discards the history before `revision`; reads at older revisions then fail. */
@@ -406,24 +401,4 @@ export abstract class KeyValueStore implements AsyncDisposable {
   ): ReturnType<typeof ask<T>> {
     return ask(this.#backend, type, request, options);
   }
-}
-
-async function* changes(
-  watch: BackendWatch,
-  signal: AbortSignal | undefined,
-): AsyncGenerator<WatchedChange, undefined> {
-  for await (const { row, previous, last } of changesOf(watch, signal)) {
-    const change = changeOf(row, previous);
-    yield { ...change, last, resumeFrom: change.revision + (last ? 1 : 0) };
-  }
-  return undefined;
-}
-
-function readOptions({ consistency, minRevision, maxStalenessMs, timeoutMs, signal }: ReadMode): BackendOptions {
-  return { level: consistency, minRevision, maxStalenessMs, timeoutMs, signal };
-}
-
-function writeOptions({ idempotencyKey, compress, timeoutMs, signal }: WriteOptions): BackendOptions {
-  const key = typeof idempotencyKey === "string" ? bytesOf(idempotencyKey) : idempotencyKey;
-  return { idempotencyKey: key, compress, timeoutMs, signal };
 }

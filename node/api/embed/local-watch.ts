@@ -1,0 +1,68 @@
+import type { BackendWatch } from "../../client/store/backend.ts";
+import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
+import type { Change } from "../../contract/wire/types.ts";
+import type { Watch } from "../../runtime/node-api.ts";
+import type { OpenRequest } from "../request-events.ts";
+import { wireChange } from "../wire-change.ts";
+
+/** HTTP status of what went well, as that of an error is in the error table. */
+export const GOOD = 200;
+
+/** A watch at the member in this process. */
+export class LocalWatch implements BackendWatch {
+  readonly started: Promise<number>;
+  isPartial = false;
+  readonly #watch: Watch;
+  readonly #open: OpenRequest;
+  #held: readonly Change[] = [];
+  #wake: (() => void) | undefined;
+  #over = false;
+
+  constructor(begin: (onWake: () => void) => Watch, startRevision: number, open: OpenRequest) {
+    this.#watch = begin(() => this.#wake?.());
+    this.#open = open;
+    this.started = Promise.resolve(startRevision > 0 ? startRevision : this.#watch.startedAt + 1);
+  }
+
+  /** Nothing is awaited between taking changes and returning them, or `progress` could count them too early. */
+  async next(): Promise<readonly Change[] | undefined> {
+    for (;;) {
+      const batch = this.#watch.take();
+      if (batch !== undefined) {
+        const changes = [...this.#held, ...batch.events.map(wireChange)];
+        this.isPartial = batch.partial;
+        // The rest of a revision may be nothing for this watch, and only then is this its last change.
+        this.#held = batch.partial ? changes.splice(-1) : [];
+        if (changes.length > 0) return changes;
+      } else if (this.#watch.end === undefined) await new Promise<void>((resolve) => (this.#wake = resolve));
+      else break;
+    }
+    const { reason, compactRevision } = this.#watch.end;
+    if (reason !== "compacted") return undefined;
+    this.#end(ERROR_TABLE.CONCORD_COMPACTED.http);
+    throw new ConcordError("CONCORD_COMPACTED", undefined, { details: { compactRevision } });
+  }
+
+  progress(): Promise<number> {
+    const heldAt = this.#held[0]?.row.modRevision ?? Infinity;
+    return Promise.resolve(Math.min(this.#watch.deliveredRevision, heldAt - 1));
+  }
+
+  cancel(): void {
+    this.#watch.cancel();
+    this.#wake?.();
+    this.#end(GOOD);
+  }
+
+  #end(status: number): void {
+    if (this.#over) return;
+    this.#over = true;
+    this.#open.end(status);
+  }
+}
+
+/** Tells of a wrong `where` at the same places as a watch at a member elsewhere. */
+export function refusedWatch(error: ConcordError): BackendWatch {
+  const refusal = Promise.reject(error);
+  return { started: refusal, isPartial: false, next: () => refusal, progress: () => refusal, cancel: () => undefined };
+}

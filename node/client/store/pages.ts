@@ -1,0 +1,30 @@
+import { ConcordError } from "../../contract/errors.ts";
+import type { PagedReply } from "../../contract/wire/query-types.ts";
+
+/** The cursor to begin with. */
+export const FIRST_PAGE: Uint8Array = new Uint8Array(0);
+
+/** Asks for one page after the other, up to the last. */
+export async function* pages<T extends { readonly reply: PagedReply }>(
+  askFor: (cursor: Uint8Array) => Promise<T>,
+): AsyncGenerator<T, undefined> {
+  let cursor: Uint8Array | undefined = FIRST_PAGE;
+  while (cursor !== undefined) {
+    const page: T = await askFor(cursor);
+    yield page;
+    cursor = page.reply.cursor;
+  }
+  return undefined;
+}
+
+/**
+ * The error of a write that stopped between its pages. The outcome `failed` promises that nothing was changed, so it
+ * cannot stand once an earlier page has changed rows.
+ *
+ * @param advice - how to finish the work, as a sentence
+ */
+export function interrupted(error: unknown, changed: number, advice: string): unknown {
+  if (!ConcordError.is(error) || (changed === 0 && error.outcome !== "unknown")) return error;
+  const message = `${error.message}. Rows known to be changed so far: ${changed}. ${advice}`;
+  return new ConcordError("CONCORD_OUTCOME_UNKNOWN", message, { cause: error });
+}

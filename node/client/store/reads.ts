@@ -1,0 +1,159 @@
+import { ConcordError } from "../../contract/errors.ts";
+import type { Explanation, QueryRequest } from "../../contract/wire/query-types.ts";
+import { type ReadLevel, SORT_ORDERS, SORT_TARGETS, type SortTarget } from "../../contract/wire/types.ts";
+import { ask, type BackendAnswer, type StoreBackend } from "./backend.ts";
+import { flagOf, type Names, oneOf, textOf, unexpected } from "./checks.ts";
+import { getOf, keyRange, RANGE_OPTIONS, type RangeOptions, type Selection } from "./operations.ts";
+import { FIRST_PAGE } from "./pages.ts";
+import { Row } from "./row.ts";
+import { READ_MODE, type ReadMode, readOptions } from "./settings.ts";
+import { type Path, type WhereOption, whereText } from "./where.ts";
+
+export interface ListOptions extends ReadMode, RangeOptions {}
+
+/** Options of `list`. `timeoutMs` applies to each page. */
+export interface QueryOptions extends Omit<ListOptions, "sortBy">, WhereOption {
+  /**
+   * The field or the path to sort by, before the limit is applied. With a path or a `where`, any order other than `key`
+   * returns at most 1000 rows and has no further pages.
+   * @default key
+   */
+  readonly sortBy?: SortTarget | Path;
+  /** Continues after the page that had this cursor, at its revision. Pass the same selection, `where` and order. */
+  readonly cursor?: string | undefined;
+}
+
+export interface PageOptions extends QueryOptions {
+  /** Counts the rows of the whole selection that fit, and returns none. @default false */
+  readonly countOnly?: boolean;
+  /** Adds how the answer was found. @default false */
+  readonly explain?: boolean;
+}
+
+export interface CountOptions extends ReadMode, WhereOption, Pick<RangeOptions, "revision"> {}
+
+/** Rows, with the revision and consistency at which they were read. */
+export interface Page {
+  readonly rows: readonly Row[];
+  /**
+   * Number of rows in the selection that fit, including those beyond the limit. A page in key order that was read with
+   * `where`, `cursor` or `explain` counts only its own rows.
+   */
+  readonly count: number;
+  readonly more: boolean;
+  /** Present if another page follows, even if this one is empty. */
+  readonly cursor?: string;
+  /** Rows that `where` could not judge, such as JSON longer than 1 MiB. They are neither returned nor counted. */
+  readonly unread: number;
+  /** Present with the option `explain`. */
+  readonly explanation?: Explanation;
+  readonly revision: number;
+  /** The level actually used: stronger than requested if the requested level could not satisfy the read. */
+  readonly consistency: ReadLevel;
+  readonly term: number;
+  /** The result includes every write acknowledged longer ago than this; undefined if the member does not know. */
+  readonly stalenessMs: number | undefined;
+}
+
+export const QUERY_OPTIONS: Names<QueryOptions> = { ...RANGE_OPTIONS, where: true, cursor: true, ...READ_MODE };
+export const PAGE_OPTIONS: Names<PageOptions> = { ...QUERY_OPTIONS, countOnly: true, explain: true };
+export const COUNT_OPTIONS: Names<CountOptions> = { where: true, revision: true, ...READ_MODE };
+
+/** A read that needs nothing of a query is sent as a range, which members of every release know. */
+export function readPage(backend: StoreBackend, selection: Selection, options: PageOptions): Promise<Page> {
+  const sortBy = rangeOrderOf(options);
+  return sortBy === undefined ? query(backend, selection, options) : range(backend, selection, { ...options, sortBy });
+}
+
+/** The rows of all pages, up to the limit. */
+export async function readAll(backend: StoreBackend, selection: Selection, options: QueryOptions): Promise<Row[]> {
+  const limit = options.limit ?? 0;
+  let page = await readPage(backend, selection, options);
+  const rows = [...page.rows];
+  while (page.more && (limit === 0 || rows.length < limit)) {
+    const { cursor, count } = page;
+    if (cursor === undefined) {
+      const message = `${count} rows fit, and only the first ${rows.length} can be returned in this order; set a limit, or sort by key`;
+      throw new ConcordError("CONCORD_INVALID_ARGUMENT", message);
+    }
+    page = await query(backend, selection, { ...options, cursor, limit: limit === 0 ? 0 : limit - rows.length });
+    for (const row of page.rows) rows.push(row);
+  }
+  return rows;
+}
+
+/** Undefined if a range cannot do what the options ask for. */
+function rangeOrderOf({ where, cursor, explain, sortBy }: PageOptions): SortTarget | undefined {
+  const order = sortBy ?? "key";
+  if (typeof order === "string" && (order === "" || order.startsWith("/"))) return undefined;
+  const target = SORT_TARGETS.find((each) => each === order);
+  if (target === undefined)
+    throw unexpected("sortBy", order, `one of ${SORT_TARGETS.join(", ")}, or a path such as "/port"`);
+  return where === undefined && (cursor ?? undefined) === undefined && !flagOf(explain) ? target : undefined;
+}
+
+async function range(backend: StoreBackend, selection: Selection, options: PageOptions & RangeOptions): Promise<Page> {
+  const request = { ...getOf(selection, options), countOnly: options.countOnly ?? false };
+  const answer = await ask(backend, "range", request, readOptions(options));
+  const { rows, count, more } = answer.reply;
+  const last = more && request.sortTarget === "key" ? rows.at(-1) : undefined;
+  return {
+    rows: rows.map((row) => new Row(row)),
+    count,
+    more,
+    unread: 0,
+    revision: answer.revision,
+    ...freshnessOf(answer, options),
+    ...(last && { cursor: cursorText(request.revision === 0 ? answer.revision : request.revision, last.key) }),
+  };
+}
+
+async function query(backend: StoreBackend, selection: Selection, options: PageOptions): Promise<Page> {
+  const request: QueryRequest = {
+    type: "query",
+    ...keyRange(selection),
+    ...startOf(options),
+    where: whereText(options.where),
+    limit: options.limit ?? 0,
+    sortBy: options.sortBy ?? "key",
+    descending: oneOf("sortOrder", options.sortOrder ?? "none", SORT_ORDERS) === "descend",
+    keysOnly: options.keysOnly ?? false,
+    countOnly: options.countOnly ?? false,
+    explain: options.explain ?? false,
+  };
+  const answer = await ask(backend, "query", request, readOptions(options));
+  const { rows, count, unread, cursor, readRevision, explanation } = answer.reply;
+  return {
+    rows: rows.map((row) => new Row(row)),
+    count,
+    more: cursor !== undefined || (!request.countOnly && count > rows.length),
+    unread,
+    revision: readRevision,
+    ...freshnessOf(answer, options),
+    ...(cursor && { cursor: cursorText(readRevision, cursor) }),
+    ...(explanation && { explanation }),
+  };
+}
+
+function freshnessOf({ freshness }: BackendAnswer, mode: ReadMode): Pick<Page, "consistency" | "term" | "stalenessMs"> {
+  const { level: consistency = mode.consistency ?? "strong", term = 0, stalenessMs } = freshness ?? {};
+  return { consistency, term, stalenessMs };
+}
+
+/** It holds the revision too, so that all pages show the same one without the caller's help. */
+function cursorText(revision: number, key: Uint8Array): string {
+  return `${revision}.${Buffer.from(key).toString("base64url")}`;
+}
+
+function startOf(options: QueryOptions): Pick<QueryRequest, "revision" | "cursor"> {
+  const wanted = options.revision ?? 0;
+  const text = options.cursor ?? undefined;
+  if (text === undefined) return { revision: wanted, cursor: FIRST_PAGE };
+  const [, digits = "", key = ""] = /^([1-9]\d*)\.([\w-]+)$/.exec(textOf("cursor", text)) ?? [];
+  const [revision, cursor] = [Number(digits), Buffer.from(key, "base64url")];
+  if (cursor.length === 0 || cursorText(revision, cursor) !== text)
+    throw unexpected("cursor", text, "the cursor of a page");
+  if (wanted !== 0 && wanted !== revision)
+    throw unexpected("revision", wanted, `none, or that of the cursor: ${revision}`);
+  return { revision, cursor };
+}

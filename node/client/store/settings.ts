@@ -1,0 +1,44 @@
+import type { ReadLevel } from "../../contract/wire/types.ts";
+import { type BackendOptions, REQUEST_OPTIONS, type RequestOptions } from "./backend.ts";
+import { type Bytes, bytesOf, type Names } from "./checks.ts";
+
+/** Options for writes. */
+export interface WriteOptions extends RequestOptions {
+  /**
+   * A key of your choice, 1 to 255 bytes. Use the same key for every retry of a write: the write is applied once, and
+   * retries get the first outcome.
+   */
+  readonly idempotencyKey?: Bytes | undefined;
+  /**
+   * Whether to store the values compressed: smaller, but slower to read. Reads return the same bytes either way.
+   * @default compressed if longer than the member's configured threshold
+   */
+  readonly compress?: boolean | undefined;
+}
+
+/** Options for reads. */
+export interface ReadMode extends RequestOptions {
+  /** `strong` and `leader` are linearizable; `eventual` reads the member's local state. @default strong */
+  readonly consistency?: ReadLevel;
+  /** For an eventual read: the oldest acceptable revision, such as that of an earlier response. */
+  readonly minRevision?: number | undefined;
+  /** For an eventual read: the result includes every write acknowledged at least this many milliseconds ago. */
+  readonly maxStalenessMs?: number | undefined;
+}
+
+export const WRITE_OPTIONS: Names<WriteOptions> = { idempotencyKey: true, compress: true, ...REQUEST_OPTIONS };
+export const READ_MODE: Names<ReadMode> = {
+  consistency: true,
+  minRevision: true,
+  maxStalenessMs: true,
+  ...REQUEST_OPTIONS,
+};
+
+export function readOptions({ consistency, minRevision, maxStalenessMs, timeoutMs, signal }: ReadMode): BackendOptions {
+  return { level: consistency, minRevision, maxStalenessMs, timeoutMs, signal };
+}
+
+export function writeOptions({ idempotencyKey, compress, timeoutMs, signal }: WriteOptions): BackendOptions {
+  const key = typeof idempotencyKey === "string" ? bytesOf(idempotencyKey) : idempotencyKey;
+  return { idempotencyKey: key, compress, timeoutMs, signal };
+}

@@ -1,0 +1,89 @@
+import { setTimeout as pause } from "node:timers/promises";
+import { ConcordError } from "../../contract/errors.ts";
+import type { PutOperation } from "../../contract/wire/types.ts";
+import { ask, REQUEST_OPTIONS, type StoreBackend } from "./backend.ts";
+import { type Bytes, type Names, optionsOf, signalOf, unexpected } from "./checks.ts";
+import { PUT_OPTIONS, putOf, type PutOptions, when } from "./operations.ts";
+import { readPage } from "./reads.ts";
+import type { Row } from "./row.ts";
+import { type WriteOptions, writeOptions } from "./settings.ts";
+
+/** Computes the new value from the row, which is undefined for a missing key. Return undefined to write nothing. */
+export type Updater = (row: Row | undefined) => Bytes | undefined | Promise<Bytes | undefined>;
+
+/** The row keeps its lease, content type and TTL, except those given here. `timeoutMs` applies to each request. */
+export interface UpdateOptions extends PutOptions, Omit<WriteOptions, "idempotencyKey"> {}
+
+export interface Updated {
+  readonly revision: number;
+  /** False if the function returned undefined. */
+  readonly updated: boolean;
+}
+
+const UPDATE_OPTIONS: Names<UpdateOptions> = { ...PUT_OPTIONS, compress: true, ...REQUEST_OPTIONS };
+const ATTEMPTS_MAX = 100;
+const BACKOFF_MAX_MS = 500;
+
+export async function update(
+  backend: StoreBackend,
+  key: Bytes,
+  updater: Updater,
+  options: UpdateOptions,
+): Promise<Updated> {
+  const given = optionsOf("update", options, UPDATE_OPTIONS);
+  if (typeof updater !== "function") throw unexpected("The second argument of update", updater, "a function");
+  const signal = signalOf(given.signal);
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
+    if (attempt > 0) await backOff(attempt, signal);
+    const { rows, revision } = await readPage(backend, { key }, { signal, timeoutMs: given.timeoutMs });
+    const [row] = rows;
+    const readAt = performance.now();
+    const value = await updater(row);
+    if (value === undefined) return { revision, updated: false };
+    const written = await replace(backend, { row, readAt }, putOf(key, value, given), given);
+    if (written.updated) return written;
+  }
+  const message = `The row was changed by another write in each of ${ATTEMPTS_MAX} attempts; try again, or use add, merge or a lock`;
+  throw new ConcordError("CONCORD_CONDITION_FAILED", message);
+}
+
+/** Writes only if the row is still the one that was read. */
+async function replace(
+  backend: StoreBackend,
+  { row, readAt }: { readonly row: Row | undefined; readonly readAt: number },
+  put: PutOperation,
+  options: UpdateOptions,
+): Promise<Updated> {
+  const write = async (operation: PutOperation): Promise<Updated> => {
+    const compares = [when.modRevision(put.key, row?.modRevision ?? 0)];
+    const txn = { type: "txn", compares, success: [operation], failure: [] } as const;
+    const { revision, reply } = await ask(backend, "txn", txn, writeOptions(options));
+    return { revision, updated: reply.succeeded };
+  };
+  if (row === undefined) return write(put);
+  const { contentType, ttlMs } = row;
+  const kept = {
+    ...(contentType === undefined ? {} : { contentType }),
+    ...put,
+    ignoreLease: options.lease === undefined,
+  };
+  if (put.ttlMs !== undefined) return write(kept);
+  try {
+    // Also for a row that had no TTL: a touch may have given it one since, which no compare notices.
+    return await write({ ...kept, keepTtl: true });
+  } catch (error) {
+    if (!ConcordError.is(error) || error.code !== "CONCORD_UNIMPLEMENTED") throw error;
+  }
+  // Before machine version 2, the closest to keeping a TTL is to set what is left of it.
+  if (ttlMs === undefined) return write(kept);
+  return write({ ...kept, ttlMs: Math.max(1, Math.ceil(ttlMs - (performance.now() - readAt))) });
+}
+
+/** Random, so that writers who collided do not collide again. */
+async function backOff(attempt: number, signal: AbortSignal | undefined): Promise<void> {
+  try {
+    await pause(Math.random() * Math.min(BACKOFF_MAX_MS, 2 ** attempt), undefined, { signal });
+  } catch (cause) {
+    throw new ConcordError("CONCORD_CANCELLED", undefined, { cause });
+  }
+}

@@ -1,0 +1,59 @@
+import { type BackendWatch, changesOf, type StoreBackend } from "./backend.ts";
+import { type Names, oneOf, optionsOf, signalOf } from "./checks.ts";
+import { keyRange, type Selection } from "./operations.ts";
+import { changeOf, type WatchedChange } from "./row.ts";
+import { type WhereOption, whereText } from "./where.ts";
+
+export interface WatchOptions extends WhereOption {
+  /** Revision to start from. If omitted, the watch starts with the next change. */
+  readonly fromRevision?: number;
+  /** Includes the previous row in each change. @default false */
+  readonly previous?: boolean;
+  /** Only changes of this type. */
+  readonly only?: "put" | "delete";
+  /** Ends the watch. */
+  readonly signal?: AbortSignal;
+}
+
+/** A stream of changes. */
+export interface Watching extends AsyncIterableIterator<WatchedChange> {
+  /** The first revision that the watch covers. A read at the revision before it, plus the watch, misses nothing. */
+  readonly started: Promise<number>;
+}
+
+const WATCH_OPTIONS: Names<WatchOptions> = {
+  fromRevision: true,
+  previous: true,
+  only: true,
+  where: true,
+  signal: true,
+};
+
+export function watching(backend: StoreBackend, selection: Selection, options: WatchOptions): Watching {
+  const given = optionsOf("watch", options, WATCH_OPTIONS);
+  const signal = signalOf(given.signal);
+  const only = given.only ?? "all";
+  oneOf("only", only, ["all", "put", "delete"]);
+  const watch = backend.watch({
+    ...keyRange(selection),
+    startRevision: given.fromRevision ?? 0,
+    previous: given.previous ?? false,
+    filterPut: only === "delete",
+    filterDelete: only === "put",
+    ...(given.where === undefined ? {} : { where: whereText(given.where) }),
+  });
+  // Avoids an unhandled rejection if the caller never awaits `started`.
+  watch.started.catch(() => undefined);
+  return Object.assign(changes(watch, signal), { started: watch.started });
+}
+
+async function* changes(
+  watch: BackendWatch,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<WatchedChange, undefined> {
+  for await (const { row, previous, match, last } of changesOf(watch, signal)) {
+    const change = changeOf(row, previous, match);
+    yield { ...change, last, resumeFrom: change.revision + (last ? 1 : 0) };
+  }
+  return undefined;
+}

@@ -1,0 +1,64 @@
+import type { MergeRequest } from "../../contract/wire/query-types.ts";
+import { ask, type StoreBackend } from "./backend.ts";
+import { type Bytes, bytesOf, isBytes, type Names, wholeNumber } from "./checks.ts";
+import { exactJson } from "./exact-json.ts";
+import { keyRange, op, type Selection } from "./operations.ts";
+import { interrupted, pages } from "./pages.ts";
+import { WRITE_OPTIONS, type WriteOptions, writeOptions } from "./settings.ts";
+import { type WhereOption, whereText } from "./where.ts";
+
+export interface MergeOptions extends WriteOptions, WhereOption {
+  /** A new TTL, counted from the write. If omitted, the row keeps its TTL. */
+  readonly ttlMs?: number | undefined;
+}
+
+export interface Deleted {
+  readonly revision: number;
+  /** With a `where`, rows are missing from this count if the answer to their delete was lost. */
+  readonly deleted: number;
+  /** With a `where`: rows that it could not judge. They stay. */
+  readonly unread?: number;
+}
+
+export const MERGE_OPTIONS: Names<MergeOptions> = { where: true, ttlMs: true, ...WRITE_OPTIONS };
+
+export function mergeOf(key: Bytes, patch: object | string, { where, ttlMs }: MergeOptions): MergeRequest {
+  return {
+    type: "merge",
+    key: bytesOf(key),
+    where: whereText(where),
+    patch: bytesOf(typeof patch === "string" || isBytes(patch) ? patch : exactJson("patch", patch)),
+    ttlMs: ttlMs === undefined ? 0 : wholeNumber("ttlMs", ttlMs, 1),
+  };
+}
+
+export async function deleteRows(
+  backend: StoreBackend,
+  selection: Selection,
+  options: WriteOptions & WhereOption,
+): Promise<Deleted> {
+  if (options.where !== undefined) return deleteWhere(backend, selection, options);
+  const { revision, reply } = await ask(backend, "delete", op.delete(selection), writeOptions(options));
+  return { revision, deleted: reply.deleted };
+}
+
+async function deleteWhere(
+  backend: StoreBackend,
+  selection: Selection,
+  options: WriteOptions & WhereOption,
+): Promise<Deleted> {
+  const request = { type: "deleteWhere", ...keyRange(selection), where: whereText(options.where) } as const;
+  const settings = writeOptions(options);
+  const answers = pages((cursor) => ask(backend, "deleteWhere", { ...request, cursor }, settings));
+  const total = { revision: 0, deleted: 0, unread: 0 };
+  try {
+    for await (const { revision, reply } of answers) {
+      total.revision = revision;
+      total.deleted += reply.deleted;
+      total.unread += reply.unread;
+    }
+  } catch (error) {
+    throw interrupted(error, total.deleted, "Repeat the delete to finish it");
+  }
+  return total;
+}
