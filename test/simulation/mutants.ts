@@ -267,7 +267,7 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "({ ...ifUnchanged(modRevision, operation), compares: [] })",
     why: "A row that has changed since it was tested is deleted",
     settings: CONDITIONAL_WRITES,
-    seed: 1,
+    seed: 4,
   },
   {
     name: "merge-without-compare",
