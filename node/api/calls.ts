@@ -272,7 +272,7 @@ export function checkRange({ key, rangeEnd }: KeyRange): void {
 }
 
 /** @param name - of the field, for the message. */
-export function checkLength(name: string, bytes: Uint8Array, bytesMax: number): void {
+function checkLength(name: string, bytes: Uint8Array, bytesMax: number): void {
   if (bytes.length > bytesMax) throw badRequest(`${name} has ${bytes.length} bytes, at most ${bytesMax} are allowed`);
 }
 

@@ -120,7 +120,10 @@ const CALLS: Readonly<Record<string, Call>> = {
   },
   "txn of one operation": { run: (store, { each }) => store.txn({ then: [each] }), valid: { each: PUT } },
   "txn of one condition": { run: (store, { each }) => store.txn({ if: [each] }), valid: { each: COMPARE } },
-  "put of a txn": { run: (store, each) => store.txn({ then: [each] }), valid: { ...PUT, ttlMs: undefined } },
+  "put of a txn": {
+    run: (store, each) => store.txn({ then: [each] }),
+    valid: { ...PUT, ttlMs: undefined, keepTtl: undefined },
+  },
   "range of a txn": { run: (store, each) => store.txn({ then: [each, PUT] }), valid: RANGE },
   "read of a txn": { run: (store, each) => store.txn({ then: [each] }), valid: RANGE },
   "delete of a txn": { run: (store, each) => store.txn({ then: [each] }), valid: { ...op.delete({ key: "gone" }) } },
@@ -141,7 +144,57 @@ const CALLS: Readonly<Record<string, Call>> = {
       await watch.started;
       await watch.return();
     },
-    valid: { selection: { key: "k" }, fromRevision: 0, previous: true, only: "put", signal: undefined },
+    valid: {
+      selection: { key: "k" },
+      fromRevision: 0,
+      previous: true,
+      only: "put",
+      where: undefined,
+      signal: undefined,
+    },
+  },
+  query: {
+    run: (store, options) => store.page({ prefix: "k" }, options),
+    valid: {
+      where: { version: { gt: 0 } },
+      sortBy: "/n",
+      sortOrder: "descend",
+      limit: 5,
+      revision: 0,
+      cursor: undefined,
+      countOnly: false,
+      explain: true,
+    },
+  },
+  "test of a where": {
+    run: (store, where) => store.count({ prefix: "k" }, { where }),
+    valid: { "/n": 1, not: { key: "k" } },
+  },
+  merge: {
+    run: (store, { key, patch, ...options }) => store.merge(key, patch, options),
+    valid: { key: "json", patch: { n: 1 }, where: undefined, ttlMs: undefined },
+  },
+  update: {
+    run: (store, { key, value, updater = () => value, ...options }) => store.update(key, updater, options),
+    valid: { key: "k", value: "v", updater: undefined, ttlMs: undefined, lease: undefined },
+  },
+  add: { run: (store, { key, delta }) => store.add(key, delta), valid: { key: "sum", delta: 1 } },
+  "add of a txn": { run: (store, each) => store.txn({ then: [each] }), valid: { ...op.add("sum", 1) } },
+  "condition on a count": {
+    run: (store, each) => store.txn({ if: [each], then: [PUT] }),
+    valid: { ...when.count({ prefix: "k" }, "less", 5) },
+  },
+  diff: {
+    run: (store, { from, ...options }) => store.diff({ key: "k" }, from, options),
+    valid: { from: 1, toRevision: 0 },
+  },
+  revert: {
+    run: (store, { revision, ...options }) => store.revert({ key: "gone" }, revision, options),
+    valid: { revision: 1, until: 0 },
+  },
+  createIndex: {
+    run: (store, { name, ...definition }) => store.createIndex(name, definition),
+    valid: { name: "i", prefix: "k", path: "/n" },
   },
   compact: { run: (store, { revision }) => store.compact(revision), valid: { revision: 1 } },
   lease: {

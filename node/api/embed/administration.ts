@@ -3,8 +3,11 @@ import { checkedOptions, objectOf, textOf, unexpected, wholeNumber } from "../..
 import type { NodeApi } from "../../runtime/node-api.ts";
 import { answerOf } from "../../service/refusals.ts";
 
-/** Changes of the membership and of alarms, as the admin door makes them. */
-export interface Administration extends Pick<NodeApi, "addLearner" | "promote" | "remove" | "transfer" | "grant"> {
+/** Changes of the membership, of the machine version and of alarms, as the admin door makes them. */
+export interface Administration extends Pick<
+  NodeApi,
+  "addLearner" | "promote" | "remove" | "transfer" | "grant" | "raiseVersion"
+> {
   /**
    * Lowers the alarm NOSPACE of a member, or of all. A member does so by itself once a tenth of its quota is free, and sets
    * it again while it is full: this is for members that do not answer any more.
@@ -25,6 +28,7 @@ export function administration(node: NodeApi): Administration {
     promote: async (id, options = {}) => node.promote(textOf("id", id), checkedOptions(options)),
     remove: async (id, options = {}) => node.remove(textOf("id", id), checkedOptions(options)),
     transfer: async (to, options = {}) => node.transfer(textOf("to", to), checkedOptions(options)),
+    raiseVersion: async (options = {}) => node.raiseVersion(checkedOptions(options)),
     disarm: async (memberId = "") => {
       const command = {
         type: "alarm",

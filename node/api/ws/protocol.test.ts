@@ -105,6 +105,27 @@ const CLIENT: Readonly<Record<string, readonly ClientMessage[]>> = {
       },
     },
   ],
+  "the first ten rows that begin with k and fit": [
+    {
+      type: "request",
+      id: 8,
+      settings: {},
+      request: {
+        type: "query",
+        key: bytes("k"),
+        rangeEnd: bytes("l"),
+        where: '{"/n":1}',
+        cursor: NO_BYTES,
+        revision: 0,
+        limit: 10,
+        sortBy: "key",
+        descending: false,
+        keysOnly: false,
+        countOnly: false,
+        explain: false,
+      },
+    },
+  ],
   "cancel the watch": [{ type: "cancel", id: 6 }],
 };
 

@@ -12,12 +12,13 @@ export interface IndexDefinition {
 }
 
 const DEFINITION: Names<IndexDefinition> = { prefix: true, path: true };
-const NAME = /^[\w.-]{1,63}$/;
+const NAME_BYTES_MAX = 128;
 const BYTES_MAX = 1024;
 
 /** A definition is an ordinary row, so a member would store a wrong one and only list its index as `invalid`. */
 export function putIndexOf(name: string, definition: IndexDefinition): PutOperation {
-  if (!NAME.test(unicodeOf("name", name))) throw unexpected("name", name, '1 to 63 letters, digits, ".", "_" or "-"');
+  if (!/^\P{Cc}+$/u.test(unicodeOf("name", name)) || Buffer.byteLength(name) > NAME_BYTES_MAX)
+    throw unexpected("name", name, `printable text of 1 to ${NAME_BYTES_MAX} bytes`);
   const { prefix, path } = knownOf("The index", objectOf("The index", definition, "{ prefix, path }"), DEFINITION);
   for (const [field, text] of Object.entries({ prefix, path }))
     if (Buffer.byteLength(unicodeOf(field, text)) > BYTES_MAX)

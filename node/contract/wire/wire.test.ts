@@ -4,6 +4,7 @@ import { ERROR_TABLE, type ErrorCode } from "../errors.ts";
 import { decodeServerMessages, encodeServerMessages } from "./answers.ts";
 import { WireError, WireReader, WireWriter } from "./fields.ts";
 import { TXN_DEPTH_MAX } from "./operations.ts";
+import { INDEX_STATES, MATCHES } from "./query-types.ts";
 import { decodeClientMessages, encodeClientMessages } from "./requests.ts";
 import {
   COMPARE_RESULTS,
@@ -39,6 +40,7 @@ const put = fc.record(
     ignoreLease: flag,
     ttlMs: natural,
     contentType: name,
+    keepTtl: is(true),
   },
   { requiredKeys: ["type", "key", "value", "lease", "previous", "ignoreValue", "ignoreLease"] },
 );
@@ -58,9 +60,10 @@ const range = fc.record({
 });
 const remove = fc.record({ type: is("delete"), ...keyRange, previous: flag });
 const touch = fc.record({ type: is("touch"), key: bytes, ttlMs: natural });
+const add = fc.record({ type: is("add"), key: bytes, delta: int64 });
 const result = fc.constantFrom(...COMPARE_RESULTS);
 const compare = fc.oneof(
-  fc.record({ ...keyRange, result, target: fc.constantFrom("version", "create", "mod"), operand: natural }),
+  fc.record({ ...keyRange, result, target: fc.constantFrom("version", "create", "mod", "count"), operand: natural }),
   fc.record({ ...keyRange, result, target: is("lease"), operand: int64 }),
   fc.record({ ...keyRange, result, target: is("value"), operand: bytes }),
 );
@@ -72,7 +75,7 @@ const { operation } = fc.letrec<{ operation: Operation }>((tie) => {
     success: branch,
     failure: branch,
   });
-  return { operation: fc.oneof({ maxDepth: 3 }, put, range, remove, touch, txn) };
+  return { operation: fc.oneof({ maxDepth: 3 }, put, range, remove, touch, add, txn) };
 });
 
 const settings = fc.record(
@@ -88,14 +91,31 @@ const settings = fc.record(
   { requiredKeys: [] },
 );
 const contention = { name, lease: int64, ttlSeconds: natural, waitMs: natural, keepPlace: flag };
+const paged = { ...keyRange, where: name, cursor: bytes };
 const request = fc.oneof(
   operation,
+  fc.record({
+    type: is("query"),
+    ...paged,
+    revision: natural,
+    limit: natural,
+    sortBy: fc.constantFrom("key", "mod", "", "/port"),
+    descending: flag,
+    keysOnly: flag,
+    countOnly: flag,
+    explain: flag,
+  }),
+  fc.record({ type: is("putWhere"), put, where: name }),
+  fc.record({ type: is("merge"), key: bytes, where: name, patch: bytes, ttlMs: natural }),
+  fc.record({ type: is("deleteWhere"), ...paged }),
+  fc.record({ type: is("diff"), ...paged, fromRevision: natural, toRevision: natural, limit: natural }),
+  fc.record({ type: is("revert"), ...paged, revision: natural, until: natural }),
   fc.record({ type: is("compact"), revision: natural }),
   fc.record({ type: is("history"), key: bytes, fromRevision: natural, toRevision: natural, limit: natural }),
   fc.record({ type: is("leaseGrant"), id: int64, ttlSeconds: natural }),
   fc.record({ type: fc.constantFrom("leaseRevoke", "leaseKeepAlive"), id: int64 }),
   fc.record({ type: is("leaseTimeToLive"), id: int64, keys: flag }),
-  fc.record({ type: fc.constantFrom("leases", "status") }),
+  fc.record({ type: fc.constantFrom("leases", "status", "indexes") }),
   fc.record({ type: is("lock"), ...contention }),
   fc.record({ type: is("unlock"), name, lease: int64 }),
   fc.record({ type: is("campaign"), ...contention, value: bytes }),
@@ -104,14 +124,15 @@ const request = fc.oneof(
   fc.record({ type: is("leader"), name }),
   fc.record({ type: is("writeRevision"), key: bytes }),
 );
-const watch = fc.record({
+const watched = {
   ...keyRange,
   startRevision: natural,
   previous: flag,
   filterPut: flag,
   filterDelete: flag,
   fragment: flag,
-});
+};
+const watch = fc.oneof(fc.record(watched), fc.record({ ...watched, where: fc.json({ maxDepth: 1 }) }));
 const clientMessage: fc.Arbitrary<ClientMessage> = fc.oneof(
   fc.record({ type: is("hello"), id: natural, version: natural }),
   fc.record({ type: is("request"), id: natural, request, settings }),
@@ -140,6 +161,7 @@ const { operationReply } = fc.letrec((tie) => ({
     fc.record({ type: is("range"), rows, count: natural, more: flag }),
     fc.record({ type: is("delete"), deleted: natural, previous: rows }),
     fc.record({ type: is("touch"), touched: flag }),
+    fc.record({ type: is("add"), sum: int64 }),
     fc.record({ type: is("txn"), succeeded: flag, replies: fc.array(tie("operationReply"), { maxLength: 3 }) }),
   ),
 }));
@@ -159,8 +181,47 @@ const status = fc.record({
   alarms: fc.array(fc.string({ minLength: 1, maxLength: 20 }), { maxLength: 3 }),
 });
 const notZero = fc.bigInt(1n, 2n ** 63n - 1n);
+const page = { cursor: maybe(bytes), unread: natural };
+const explanation = fc.record({
+  index: maybe(name),
+  entries: maybe(natural),
+  looked: natural,
+  matched: natural,
+  unread: natural,
+  micros: natural,
+});
+const differences = fc.array(fc.record({ before: maybe(row), after: maybe(row) }), { maxLength: 3 });
+const index = fc.record({
+  name,
+  prefix: name,
+  path: name,
+  state: fc.constantFrom(...INDEX_STATES),
+  reason: name,
+  entries: maybe(natural),
+  bytes: maybe(natural),
+});
 const reply = fc.oneof(
   operationReply,
+  fc.record({
+    type: is("query"),
+    ...page,
+    rows,
+    count: natural,
+    readRevision: natural,
+    explanation: maybe(explanation),
+  }),
+  fc.record({ type: is("deleteWhere"), ...page, deleted: natural }),
+  fc.record({ type: is("diff"), ...page, differences, toRevision: natural }),
+  fc.record({
+    type: is("revert"),
+    ...page,
+    until: natural,
+    revisions: fc.array(natural),
+    reverted: natural,
+    skippedChanged: natural,
+    skippedAlive: natural,
+  }),
+  fc.record({ type: is("indexes"), indexes: fc.array(index, { maxLength: 3 }) }),
   fc.record({ type: is("compact") }),
   fc.record({ type: is("history"), rows, more: flag }),
   fc.record({ type: is("leaseGrant"), id: int64, ttlSeconds: natural }),
@@ -180,7 +241,12 @@ const reply = fc.oneof(
   fc.record({ type: is("status"), status }),
 );
 const freshness = fc.record({ level: fc.constantFrom(...READ_LEVELS), term: natural, stalenessMs: maybe(natural) });
-const change = fc.record({ type: fc.constantFrom("put", "delete"), row, previous: maybe(row) });
+const change = fc.record({
+  type: fc.constantFrom("put", "delete"),
+  row,
+  previous: maybe(row),
+  match: maybe(fc.constantFrom(...MATCHES)),
+});
 const limits = fc.record({ frameBytesMax: natural, requestsMax: natural, watchesMax: natural });
 const serverMessage = fc.oneof(
   fc.record({

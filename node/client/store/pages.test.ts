@@ -1,0 +1,78 @@
+import { expect, test } from "vitest";
+import { ConcordError } from "../../contract/errors.ts";
+import type { SessionReply, SessionRequest } from "../../contract/wire/types.ts";
+import type { StoreBackend } from "./backend.ts";
+import { diff, revert } from "./differences.ts";
+import { readAll } from "./reads.ts";
+import { deleteRows } from "./writes.ts";
+
+// A real member ends a page only after 100 000 rows or 8 MiB, and cannot be made to fail between two of them.
+
+const ALL = { prefix: "" };
+const where = { "/n": 1 };
+const cursor = Uint8Array.of(1);
+const row = { key: cursor, value: cursor, createRevision: 2, modRevision: 2, version: 1, lease: 0n };
+
+function answering(...replies: readonly SessionReply[]): StoreBackend & { readonly asked: SessionRequest[] } {
+  const asked: SessionRequest[] = [];
+  return {
+    asked,
+    carryOut(request) {
+      const reply = replies[asked.push(request) - 1];
+      if (reply === undefined) return Promise.reject(new ConcordError("CONCORD_NO_LEADER"));
+      return Promise.resolve({ revision: 10 + asked.length, reply });
+    },
+    watch: () => expect.unreachable(),
+    close: () => Promise.resolve(),
+  };
+}
+
+test("list goes past an empty page, stays at the first revision, and asks for what its limit leaves", async () => {
+  const page = {
+    type: "query",
+    rows: [row],
+    count: 1,
+    cursor,
+    unread: 0,
+    readRevision: 7,
+    explanation: undefined,
+  } as const;
+  const backend = answering({ ...page, rows: [], count: 0 }, page, page);
+  expect(await readAll(backend, ALL, { where, limit: 2 })).toHaveLength(2);
+  expect(backend.asked).toMatchObject([
+    { revision: 0, limit: 2 },
+    { revision: 7, limit: 2 },
+    { revision: 7, limit: 1 },
+  ]);
+});
+
+test("all pages of a diff end at the revision of the first", async () => {
+  const page = {
+    type: "diff",
+    differences: [{ before: row, after: undefined }],
+    cursor,
+    unread: 1,
+    toRevision: 7,
+  } as const;
+  const backend = answering(page, { ...page, cursor: undefined });
+  expect(await diff(backend, ALL, 2, {})).toMatchObject({ differences: { length: 2 }, unread: 2 });
+  expect(backend.asked).toMatchObject([{ toRevision: 0 }, { toRevision: 7, cursor }]);
+});
+
+test.each([
+  [0, "failed"],
+  [3, "unknown"],
+])("a delete that is refused after %i rows has the outcome %s", async (deleted, outcome) => {
+  const backend = answering({ type: "deleteWhere", deleted, cursor, unread: 0 });
+  await expect(deleteRows(backend, ALL, { where })).rejects.toMatchObject({ outcome });
+});
+
+test("a revert that is interrupted says with which until to repeat it", async () => {
+  const counts = { reverted: 3, skippedChanged: 0, skippedAlive: 0, unread: 0 };
+  const backend = answering(
+    { type: "range", rows: [], count: 0, more: false },
+    { type: "revert", until: 11, revisions: [12], cursor, ...counts },
+  );
+  await expect(revert(backend, ALL, 2, {})).rejects.toThrow("Repeat the revert with until 11");
+  expect(backend.asked.slice(1)).toMatchObject([{ until: 11 }, { until: 11, cursor }]);
+});

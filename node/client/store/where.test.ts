@@ -1,0 +1,53 @@
+import { runInNewContext } from "node:vm";
+import fc from "fast-check";
+import { expect, expectTypeOf, test } from "vitest";
+import { type Where, whereText } from "./where.ts";
+
+test("JSON is written as JSON.stringify writes it (200 runs)", () => {
+  fc.assert(
+    fc.property(fc.dictionary(fc.string(), fc.jsonValue()), (where) => {
+      expect(whereText(where)).toBe(JSON.stringify(where));
+    }),
+    { numRuns: 200, seed: 1 },
+  );
+});
+
+test("text stays as it is, and objects of another realm are plain", () => {
+  expect(whereText('{"/n": 1e400}')).toBe('{"/n": 1e400}');
+  expect(whereText(runInNewContext('({ "/n": { in: [1] } })'))).toBe('{"/n":{"in":[1]}}');
+});
+
+const circle = { and: [] as unknown[] };
+circle.and.push(circle);
+
+test.each<[string, unknown]>([
+  ['where["/owner"] is undefined', { "/owner": undefined }],
+  ['where["or"][0]["/n"]["gt"] is NaN', { or: [{ "/n": { gt: NaN } }] }],
+  ['where["/n"] is Infinity', { "/n": Infinity }],
+  ['where["/n"] is 5n', { "/n": 5n }],
+  ['where["/n"]["in"][0] is undefined', { "/n": { in: Array(1) } }],
+  ['where["key"] is an instance of RegExp', { key: /a/ }],
+  ['where["/at"] is an instance of Date', { "/at": new Date(0) }],
+  ['where["toJSON"] is a function', { toJSON: () => ({}) }],
+  ["where is an instance of Map", new Map([["/n", 1]])],
+  ["where is an instance of Promise", Promise.resolve({ "/n": 1 })],
+  ["where is an object with a prototype", Object.create({ "/n": 1 })],
+  ["a member that is a symbol", { [Symbol("or")]: [] }],
+  ["not enumerable", Object.defineProperty({}, "/n", { value: 1 })],
+  ["where contains itself", circle],
+  ["where is a function", () => true],
+  ["where is null", null],
+  ["where is false", false],
+  ['where is ""', ""],
+  ["where is an array", []],
+  ["well-formed Unicode", '{"key":"\ud800"}'],
+])("refused: %s", (message, where) => {
+  expect(() => whereText(where)).toThrow(message);
+});
+
+test("the type knows what each member can be compared with", () => {
+  expectTypeOf({ "/port": { gte: 1 }, not: { key: { startsWith: "a" } } }).toExtend<Where>();
+  expectTypeOf({ version: "1" }).not.toExtend<Where>();
+  expectTypeOf({ "/on": { gt: true } }).not.toExtend<Where>();
+  expectTypeOf({ "/owner": undefined }).not.toExtend<Where>();
+});
