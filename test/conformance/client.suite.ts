@@ -707,7 +707,7 @@ const TXN = rules([
   ],
 ]);
 
-type Target = Compare["target"];
+type Target = Exclude<Compare["target"], "count">;
 /** Operands below, at and above what the row `k` has, for each target. */
 async function around(
   t: Trial,

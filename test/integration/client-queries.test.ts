@@ -1,5 +1,11 @@
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { type Client, connect } from "../../node/client/connect.ts";
+import { Concord } from "../../node/index.ts";
+import { Release } from "../compat/released/release.ts";
 import { openServer } from "../conformance/doors/member.ts";
 import { FaultProxy } from "../support/fault-proxy.ts";
 
@@ -68,5 +74,25 @@ describe.each(["session", "rest"] as const)(
       expect((await watch.next()).value).toMatchObject({ key: "w/1", match: "leave" });
       await watch.return?.();
     });
+  },
+);
+
+test(
+  "on machine version 1, update keeps what the row has, and add needs raiseVersion",
+  { timeout: LONG_MS },
+  async () => {
+    const dataDir = mkdtempSync(join(tmpdir(), "concord-update-"));
+    onTestFinished(() => rmSync(dataDir, { recursive: true }));
+    execFileSync("tar", ["-xzf", new Release("0.1.0").path("data/stopped.tar.gz"), "-C", dataDir]);
+    await using store = await Concord.open({ name: "n1", dataDir });
+    await store.put("expiring", "1", { ttlMs: 3_600_000, contentType: "text/plain" });
+    await store.put("lasting", "1");
+    for (const key of ["expiring", "lasting"]) await store.update(key, () => "2");
+    expect(store.get("expiring")).toMatchObject({ version: 2, contentType: "text/plain" });
+    expect(store.get("expiring")?.ttlMs).toBeGreaterThan(3_000_000);
+    expect(store.get("lasting")).toMatchObject({ version: 2, ttlMs: undefined });
+    await expect(store.add("lasting", 1)).rejects.toMatchObject({ code: "CONCORD_UNIMPLEMENTED" });
+    await store.admin.raiseVersion();
+    expect((await store.add("lasting", 1)).sum).toBe(3n);
   },
 );

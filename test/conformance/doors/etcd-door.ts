@@ -228,7 +228,8 @@ function operationMessage(operation: Operation): object {
         failure: operation.failure.map(branchMessage),
       };
     case "touch":
-      throw new Error("etcd has no touch");
+    case "add":
+      throw new Error(`etcd has no ${operation.type}`);
   }
 }
 
@@ -239,11 +240,13 @@ function branchMessage(operation: Operation): object {
     delete: "request_delete_range",
     txn: "request_txn",
     touch: "",
+    add: "",
   };
   return { [field[operation.type]]: operationMessage(operation) };
 }
 
 function compareMessage(compare: Compare): object {
+  if (compare.target === "count") throw new Error("etcd compares no count");
   const field = { version: "version", create: "create_revision", mod: "mod_revision", value: "value", lease: "lease" };
   return {
     key: compare.key,

@@ -191,7 +191,14 @@ const rangeJson = ({ key, rangeEnd }: { readonly key: Uint8Array; readonly range
 });
 
 function compareJson(compare: Compare): object {
-  const names = { create: "createRevision", mod: "modRevision", version: "version", value: "value", lease: "lease" };
+  const names = {
+    create: "createRevision",
+    mod: "modRevision",
+    version: "version",
+    value: "value",
+    lease: "lease",
+    count: "count",
+  };
   const target = names[compare.target];
   const operand =
     compare.target === "value"
@@ -239,6 +246,8 @@ function operationJson(operation: Operation): object {
       return { delete: { ...rangeJson(operation), previous: operation.previous } };
     case "touch":
       return { touch: { key: base64(operation.key), ttlSeconds: operation.ttlMs / 1000 } };
+    case "add":
+      throw new Error("The suite asks for no add");
     case "txn":
       return { txn: txnJson(operation.compares, operation.success, operation.failure) };
   }
