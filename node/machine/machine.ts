@@ -31,6 +31,7 @@ import { administer } from "./admin-commands.ts";
 import { type Alarm, type AwaitedMember, Members } from "./tables/members.ts";
 import { readSingle, singleKeyRange } from "./range.ts";
 import { readReason, readTask } from "./read-task.ts";
+import { Rows } from "./scan.ts";
 import { statsOf } from "./stats.ts";
 import { Store } from "./store.ts";
 import { checkRevision, operate } from "./txn.ts";
@@ -140,7 +141,10 @@ export class Machine {
 
   /** An entry without a command: moves the applied index. */
   applyEmpty(index: number): void {
-    this.#skipTo(index);
+    invariant(!this.#broken, "Machine has met a bug and is halted");
+    invariant(this.#current === undefined, "Another command is being applied");
+    invariant(index > this.#appliedIndex, "Entry was applied before");
+    this.#appliedIndex = index;
   }
 
   /** A configuration entry: moves the applied index and changes the members. Raft has judged the change already. */
@@ -149,7 +153,7 @@ export class Machine {
     change: { readonly type: "addLearner" | "promote" | "remove"; readonly member: string },
     added: Member | undefined,
   ): void {
-    this.#skipTo(index);
+    this.applyEmpty(index);
     this.#members.change(change.type, change.member, added);
     if (change.type === "remove") this.#store.access.delete("loginKeys", change.member);
   }
@@ -256,6 +260,11 @@ export class Machine {
     return new ChangeHistory(this.#store);
   }
 
+  /** For queries and indexes. */
+  get rows(): Rows {
+    return new Rows(this.#store);
+  }
+
   /** Versions that `sweep` has removed so far. */
   get sweptVersions(): number {
     return this.#store.versions.freed;
@@ -335,13 +344,6 @@ export class Machine {
 
   stats(): MachineStats {
     return statsOf(this.#store);
-  }
-
-  #skipTo(index: number): void {
-    invariant(!this.#broken, "Machine has met a bug and is halted");
-    invariant(this.#current === undefined, "Another command is being applied");
-    invariant(index > this.#appliedIndex, "Entry was applied before");
-    this.#appliedIndex = index;
   }
 
   #applied(context: EntryContext): void {

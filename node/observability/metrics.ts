@@ -9,6 +9,7 @@ import type { GrpcTraffic } from "./grpc-metrics.ts";
 import { listen } from "./listen.ts";
 import { addPeerMetrics, type PeerSnapshot } from "./peer-metrics.ts";
 import { addProcessMetrics } from "./process-metrics.ts";
+import { addQueryMetrics, type QuerySnapshot } from "./query-metrics.ts";
 import { addRequestMetrics } from "./request-metrics.ts";
 
 /** The numbers a node has at any time; read when Prometheus asks, so that nothing is kept twice. */
@@ -18,7 +19,7 @@ export interface NodeSnapshot {
   /** Of etcd's API that is spoken here. */
   readonly etcdVersion: string;
   /** Since the member started. */
-  readonly activity: Activity;
+  readonly activity: Activity & { readonly queries?: QuerySnapshot | undefined };
   readonly term: number;
   readonly commitIndex: number;
   readonly appliedIndex: number;
@@ -185,6 +186,7 @@ export class NodeMetrics {
     const endRequests = addRequestMetrics(registers, node, () => now().grpcTraffic);
     addAuthMetrics(registers, () => now().auth);
     addAuditMetrics(registers, () => now().audit);
+    addQueryMetrics(registers, () => now().activity.queries);
     const endRefusals = countRefusals(registers, node);
     this.#loopDelay = monitorEventLoopDelay({ resolution: LOOP_DELAY_RESOLUTION_MS });
     this.#loopDelay.enable();

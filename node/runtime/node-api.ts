@@ -2,7 +2,14 @@
  * What the services (and through them every door) see of a running member. `ConcordNode` implements it; nothing above the
  * runtime reaches further down.
  */
-import type { Match } from "../contract/wire/query-types.ts";
+import type {
+  DiffReply,
+  DiffRequest,
+  IndexStatus,
+  Match,
+  QueryReply,
+  QueryRequest,
+} from "../contract/wire/query-types.ts";
 import type { AccessObject, Actor } from "../machine/access/objects.ts";
 import type { Command, Member, Outcome, ChangeEvent, KeyRange, ReadOperation } from "../machine/commands.ts";
 import type { Idempotency, Lease, Machine, ReadResult } from "../machine/machine.ts";
@@ -49,6 +56,21 @@ export interface Freshness {
 }
 
 export type ReadAnswer = ReadResult & { readonly freshness: Freshness };
+
+export interface QueryOptions extends ReadOptions {
+  /**
+   * Whether the user may read the prefix of an index, where that is wider than the query. If not, rows outside the query
+   * have no influence on how the index is used. @default no
+   */
+  readonly mayRead?: ((range: KeyRange) => boolean) | undefined;
+}
+
+export interface QueryAnswer<R> {
+  /** Of the store when the read began. */
+  readonly revision: number;
+  readonly reply: R;
+  readonly freshness: Freshness;
+}
 
 export interface WatchRequest extends KeyRange {
   /** First revision wanted; 0 = from the next change on. */
@@ -187,6 +209,16 @@ export interface NodeApi {
   leases(): readonly Lease[];
   /** A range, a read-only txn, or the history of a key. `eventual` without a signal to wait for resolves at once. */
   read(operation: ReadOperation, level: ReadLevel, options?: ReadOptions): Promise<ReadAnswer>;
+  /** Checks the request, but not who sent it. A page ends after half of the timeout; a sort or count fails after all of it. */
+  query(request: QueryRequest, level: ReadLevel, options?: QueryOptions): Promise<QueryAnswer<QueryReply>>;
+  diff(request: DiffRequest, level: ReadLevel, options?: ReadOptions): Promise<QueryAnswer<DiffReply>>;
+  /** The state at this member of every index that was defined before the call. */
+  indexes(options?: RequestOptions): Promise<readonly IndexStatus[]>;
+  /**
+   * Whether this member started less than a minute ago and still builds indexes. Ask after a `barrier`, when it knows
+   * them all: once false it stays false, or a new index would take all members out of service together.
+   */
+  isWarmingUp(): boolean;
   /** Synchronous local read of one key. */
   getLocal(key: Uint8Array, revision?: number): ReadResult;
   /**

@@ -1,4 +1,5 @@
 import { ConcordError } from "../contract/errors.ts";
+import type { DiffReply, DiffRequest, IndexStatus, QueryReply, QueryRequest } from "../contract/wire/query-types.ts";
 import type { Command, Member as MemberRow, Outcome, RangeOperation, TxnOperation } from "../machine/commands.ts";
 import { isClientWrite } from "../machine/command-kind.ts";
 import { type Lease, Machine, type ReadResult } from "../machine/machine.ts";
@@ -18,6 +19,8 @@ import type {
   NodeHeader,
   NodeInfo,
   ProposeOptions,
+  QueryAnswer,
+  QueryOptions,
   ReadAnswer,
   ReadLevel,
   ReadOptions,
@@ -26,6 +29,8 @@ import type {
   WatchRequest,
 } from "./node-api.ts";
 import { requireSpace } from "./no-space.ts";
+import type { Queried, Queries, RunOptions } from "./queries/queries.ts";
+import { parseDiff, parseQuery } from "./queries/requests.ts";
 import { FIRST_UNITS } from "./read-turns.ts";
 import type { Replica } from "./replica/replica.ts";
 import type { Done } from "./settled.ts";
@@ -165,6 +170,25 @@ export class ConcordNode implements NodeApi {
     } finally {
       task.close();
     }
+  }
+
+  async query(request: QueryRequest, level: ReadLevel, options: QueryOptions = {}): Promise<QueryAnswer<QueryReply>> {
+    const query = parseQuery(request, this.#replica().machine);
+    return this.#queried(level, options, (queries, left) => queries.query(query, left));
+  }
+
+  async diff(request: DiffRequest, level: ReadLevel, options: ReadOptions = {}): Promise<QueryAnswer<DiffReply>> {
+    const parsed = parseDiff(request, this.#replica().machine);
+    return this.#queried(level, options, (queries, left) => queries.diff(parsed, left));
+  }
+
+  async indexes(options: RequestOptions = {}): Promise<readonly IndexStatus[]> {
+    await this.barrier(options);
+    return this.#replica().queries.indexes();
+  }
+
+  isWarmingUp(): boolean {
+    return this.#member.replica?.queries.isWarmingUp() ?? false;
   }
 
   getLocal(key: Uint8Array, revision?: number): ReadResult {
@@ -317,6 +341,21 @@ export class ConcordNode implements NodeApi {
     if (closed) throw new ConcordError("CONCORD_STOPPED");
     if (replica === undefined) throw new ConcordError("CONCORD_WAITING");
     return replica;
+  }
+
+  async #queried<R>(
+    level: ReadLevel,
+    options: QueryOptions,
+    run: (queries: Queries, options: RunOptions) => Promise<Queried<R>>,
+  ): Promise<QueryAnswer<R>> {
+    const { environment } = this.#member.options;
+    const deadline = environment.now() + (options.timeoutMs ?? TIMEOUT_MS);
+    const confirm = this.#freshness.mustConfirm(this.#replica(), level, options);
+    if (confirm) await this.barrier(options);
+    const replica = this.#replica();
+    const freshness = this.#freshness.of(replica, confirm);
+    const { revision, reply } = await run(replica.queries, { ...options, timeoutMs: deadline - environment.now() });
+    return { revision, reply, freshness };
   }
 
   /** Begins a write, after the founding when it is one of a client's. What is refused for it was not done, and waits. */

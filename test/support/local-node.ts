@@ -1,4 +1,11 @@
 import { ConcordError } from "../../node/contract/errors.ts";
+import type {
+  DiffReply,
+  DiffRequest,
+  IndexStatus,
+  QueryReply,
+  QueryRequest,
+} from "../../node/contract/wire/query-types.ts";
 import { decodeCommand, encodeCommand } from "../../node/codec/command.ts";
 import { decompressValue } from "../../node/codec/value.ts";
 import type { Command, Member, Outcome, RangeOperation, TxnOperation } from "../../node/machine/commands.ts";
@@ -11,12 +18,16 @@ import type {
   NodeHeader,
   NodeInfo,
   ProposeOptions,
+  QueryAnswer,
+  QueryOptions,
   ReadAnswer,
   ReadLevel,
   ReadOptions,
   Watch,
   WatchRequest,
 } from "../../node/runtime/node-api.ts";
+import { Queries } from "../../node/runtime/queries/queries.ts";
+import { parseDiff, parseQuery } from "../../node/runtime/queries/requests.ts";
 import { RunningWatch } from "../../node/runtime/watches/running-watch.ts";
 import { snapshotChunks } from "../../node/runtime/replica/snapshot-chunks.ts";
 import { systemEnvironment } from "../../node/runtime/system-environment.ts";
@@ -24,6 +35,7 @@ import { ValueCompression } from "../../node/runtime/value-compression.ts";
 import { ReadTurns } from "../../node/runtime/read-turns.ts";
 import { WatchHub } from "../../node/runtime/watches/watch-hub.ts";
 
+const QUERY_TIMEOUT_MS = 60_000;
 const OWN_ID = "00000000000000a1";
 const CLUSTER_ID = "c000000000000001";
 
@@ -51,6 +63,7 @@ export class LocalNode implements NodeApi {
     nextWriteFails: undefined,
   };
   readonly #turns = new ReadTurns(systemEnvironment);
+  readonly #queries: Queries;
   #hub: WatchHub;
   readonly #quotaBytes: number;
   #passedMs = 0;
@@ -76,6 +89,18 @@ export class LocalNode implements NodeApi {
       decompress: decompressValue,
     });
     this.#hub = new WatchHub(() => this.machine, systemEnvironment, this.#turns);
+    this.#queries = new Queries(
+      {
+        machine: this.machine,
+        turns: this.#turns,
+        environment: systemEnvironment,
+        logger: { warn: (): void => undefined },
+        fatal: (error): never => {
+          throw error;
+        },
+      },
+      { quotaBytes: this.#quotaBytes },
+    );
     const founder: Member = {
       id: OWN_ID,
       name: "a",
@@ -193,6 +218,29 @@ export class LocalNode implements NodeApi {
     }
   }
 
+  async query(request: QueryRequest, level: ReadLevel, options: QueryOptions = {}): Promise<QueryAnswer<QueryReply>> {
+    const query = parseQuery(request, this.machine);
+    if (level !== "eventual") await this.barrier();
+    const answer = await this.#queries.query(query, { ...options, timeoutMs: QUERY_TIMEOUT_MS });
+    return { ...answer, freshness: { level, term: 2, stalenessMs: 0 } };
+  }
+
+  async diff(request: DiffRequest, level: ReadLevel, options: ReadOptions = {}): Promise<QueryAnswer<DiffReply>> {
+    const parsed = parseDiff(request, this.machine);
+    if (level !== "eventual") await this.barrier();
+    const answer = await this.#queries.diff(parsed, { ...options, timeoutMs: QUERY_TIMEOUT_MS });
+    return { ...answer, freshness: { level, term: 2, stalenessMs: 0 } };
+  }
+
+  async indexes(): Promise<readonly IndexStatus[]> {
+    await this.barrier();
+    return this.#queries.indexes();
+  }
+
+  isWarmingUp(): boolean {
+    return this.#queries.isWarmingUp();
+  }
+
   getLocal(key: Uint8Array, revision?: number): ReadResult {
     return this.machine.get(key, revision);
   }
@@ -296,6 +344,7 @@ export class LocalNode implements NodeApi {
       command,
     );
     this.#hub.advanced();
+    this.#queries.advanced();
     return outcome;
   }
 

@@ -1,4 +1,5 @@
 import type { ReadReply, Reply } from "../../machine/commands.ts";
+import type { QueryActivity } from "../queries/queries.ts";
 import type { Replica } from "./replica.ts";
 
 /** What a member has done since it started, for the metrics. Replayed entries of the log count. */
@@ -23,6 +24,7 @@ export interface NodeActivity {
   readonly laggingWatches: number;
   /** That watches have read. */
   readonly watchedEvents: number;
+  readonly queries: QueryActivity | undefined;
 }
 
 const SLOW_APPLY_MS = 100;
@@ -89,5 +91,6 @@ export function activityOf(replica: Replica | undefined): NodeActivity {
     removedVersions: replica?.machine.sweptVersions ?? 0,
     laggingWatches: replica?.watches.lagging ?? 0,
     watchedEvents: replica?.watches.events ?? 0,
+    queries: replica?.queries.activity,
   };
 }

@@ -26,6 +26,7 @@ import { ReadRequests } from "./read-requests.ts";
 import { ReplicaEvents } from "./replica-events.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
+import { Queries } from "../queries/queries.ts";
 import { ReadTurns } from "../read-turns.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
@@ -54,6 +55,7 @@ export class Replica {
   readonly proposals: Proposals;
   readonly reads: ReadRequests;
   readonly turns: ReadTurns;
+  readonly queries: Queries;
   readonly watches: WatchHub;
   readonly membership: MembershipRequests;
   readonly renewals: LeaseRenewals;
@@ -93,6 +95,7 @@ export class Replica {
     this.reads = new ReadRequests(firstRequestNumber(options.environment));
     const machine = (): Machine => this.#machine;
     this.turns = new ReadTurns(options.environment);
+    this.queries = new Queries(this, options.machineOptions);
     this.watches = new WatchHub(machine, options.environment, this.turns);
     this.#applyQueue = new ApplyQueue(machine, {
       applied: (entry, result) => this.#onApplied(entry, result),
@@ -171,6 +174,7 @@ export class Replica {
     this.checkpointer.logged(recovered);
     this.version.enforce();
     this.#setPeers();
+    this.queries.advanced();
     this.#scheduleTick();
     const { voters } = this.#core.status().configuration;
     // A voter without others has nobody to listen for: it need not wait for an election timeout.
@@ -270,6 +274,7 @@ export class Replica {
     this.reads.applied(machine.appliedIndex);
     this.#setPeers();
     this.watches.replaced(old);
+    this.queries.replaced();
   }
 
   fatal(error: Error): void {
@@ -290,6 +295,7 @@ export class Replica {
     this.reads.stop();
     this.membership.stop();
     this.watches.stop();
+    this.queries.stop();
   }
 
   /** Asks for a turn. Everything that arrives before it is handled in it together. */
@@ -319,6 +325,7 @@ export class Replica {
       this.#core.step({ type: "applied", index: this.#machine.appliedIndex });
       this.reads.applied(this.#machine.appliedIndex);
       this.watches.advanced();
+      this.queries.advanced();
       for (const listener of this.#advanceListeners) listener();
     }
     this.#leadership.observe();

@@ -1,0 +1,105 @@
+import type { Budget } from "./budget.ts";
+import type { Bytes, KeyValue } from "./commands.ts";
+import { plainLength } from "./compressed-value.ts";
+import type { Store, View } from "./store.ts";
+import type { Pin } from "./tables/pins.ts";
+import { isInSpan, type SlotWalk, type Span, walkSpan } from "./tables/slot-walk.ts";
+import { countBefore } from "./tables/tree-node.ts";
+
+/** What a decompression costs: about 20 µs, and one more for each KiB. */
+const DECOMPRESSION_UNITS = 20;
+const PLAIN_BYTES_PER_UNIT = 1024;
+
+/** A change of one key, as versions. 0: the key had no row. */
+export interface RowChange {
+  readonly slot: number;
+  readonly before: number;
+  readonly after: number;
+}
+
+/**
+ * The rows of a store, for readers that judge them by their content. Keys are named by slots and rows by versions, so
+ * that a reader can keep many without copying them. Both numbers are valid only while a pin keeps them.
+ */
+export class Rows {
+  readonly #store: Store;
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  /** The state at a revision that is not compacted. To read it in a later turn, `pin` it in this one. */
+  viewAt(revision: number): View {
+    return this.#store.committedAt(revision);
+  }
+
+  /** Keeps the present views from a revision on. */
+  pin(revision: number): Pin {
+    return this.#store.pin(revision);
+  }
+
+  /** Keeps the changes from a position on, and the rows before them. It holds no root, so it costs writers nothing. */
+  pinChanges(position: number): Pin {
+    const { changes, versions, pins, revision } = this.#store;
+    return pins.add(Infinity, position < changes.committed ? versions.modRevision(changes.at(position)) - 1 : revision);
+  }
+
+  /** Includes keys that have no row in the view. */
+  walk(view: View, span: Span): SlotWalk {
+    return walkSpan(view.root, this.#store.keys, span);
+  }
+
+  /** Rows that a span has now, in O(log n). */
+  count({ start, end }: Span): number {
+    const { committed, keys } = this.#store;
+    const before = (key: Bytes): number =>
+      countBefore(committed.root, keys, key, (slot) => this.versionOf(committed, slot) !== 0);
+    return Math.max(0, (end === undefined ? committed.root.live : before(end)) - before(start));
+  }
+
+  key(slot: number): Bytes {
+    return this.#store.keys.read(slot);
+  }
+
+  isIn(span: Span, slot: number): boolean {
+    return isInSpan(this.#store.keys, slot, span);
+  }
+
+  compareKeys(left: number, right: number): number {
+    return this.#store.keys.compareSlots(left, right);
+  }
+
+  /** 0: the key has no row in the view. */
+  versionOf(view: View, slot: number): number {
+    return this.#store.versionOf(view, slot);
+  }
+
+  /** The change at a position of the change log, if its key is in the span. */
+  changeAt(position: number, span: Span): RowChange | undefined {
+    const { changes, versions } = this.#store;
+    const version = changes.at(position);
+    const slot = versions.key(version);
+    if (!this.isIn(span, slot)) return undefined;
+    const live = (each: number): number => (each === 0 || versions.isTombstone(each) ? 0 : each);
+    return { slot, before: live(versions.previous(version)), after: live(version) };
+  }
+
+  /** A copy of a row as it is stored, so its value may be compressed. */
+  stored(version: number, budget: Budget, keysOnly = false): KeyValue {
+    const row = this.#store.rowIn(this.#store.committed, version, keysOnly);
+    budget.spendBytes(row.key.length + row.value.length);
+    return row;
+  }
+
+  /** The row with its plain value. A damaged one stays `compressed`. */
+  plain(row: KeyValue, budget: Budget): KeyValue {
+    if (!row.compressed) return row;
+    budget.spend(DECOMPRESSION_UNITS + plainLength(row.value) / PLAIN_BYTES_PER_UNIT);
+    const value = this.#store.decompress(row.value);
+    if (value === undefined) return row;
+    // zlib returns a Buffer, which programs can tell from the bytes of other rows.
+    const plain = { ...row, value: new Uint8Array(value.buffer, value.byteOffset, value.length) };
+    delete plain.compressed;
+    return plain;
+  }
+}

@@ -1,0 +1,36 @@
+import type { Registry } from "prom-client";
+import { addSeries } from "./series.ts";
+
+export interface QuerySnapshot {
+  readonly looked: number;
+  readonly unread: number;
+  readonly waiting: number;
+  /** Those that are building or ready: 32 at most. */
+  readonly indexes: readonly {
+    readonly name: string;
+    readonly entries: number;
+    readonly bytes: number;
+    readonly lag: number;
+  }[];
+}
+
+const OF_MEMBER = [
+  ["looked", "counter", "concord_query_rows_looked_total", "Rows that queries and diffs have looked at"],
+  ["unread", "counter", "concord_query_unread_total", "Rows that queries and diffs could not judge"],
+  ["waiting", "gauge", "concord_reads_waiting", "Long reads, watches and indexes that wait for their next turn"],
+] as const;
+
+const OF_INDEX = [
+  ["entries", "concord_index_entries", "Number of entries in an index"],
+  ["bytes", "concord_index_bytes", "Size of an index; all together may have a tenth of the quota"],
+  ["lag", "concord_index_lag_changes", "Changes that an index has not read yet"],
+] as const;
+
+export function addQueryMetrics(registers: readonly Registry[], now: () => QuerySnapshot | undefined): void {
+  for (const [field, type, name, help] of OF_MEMBER)
+    addSeries(registers, { name, help, type }, () => [{ value: now()?.[field] ?? 0 }]);
+  for (const [field, name, help] of OF_INDEX)
+    addSeries(registers, { name, help, type: "gauge", labelNames: ["index"] }, () =>
+      (now()?.indexes ?? []).map((index) => ({ labels: { index: index.name }, value: index[field] })),
+    );
+}

@@ -1,0 +1,78 @@
+import type { Sliced } from "../../machine/budget.ts";
+import type { KeyValue } from "../../machine/commands.ts";
+import type { Encoded } from "../../query/order.ts";
+import { type Place, Subject } from "../../query/subject.ts";
+import type { Reading } from "./reading.ts";
+
+/** So much of a scalar is kept. Where that does not decide, its row is read again. */
+const KEPT_BYTES = 1024;
+
+interface Ranked {
+  readonly version: number;
+  /** Undefined: the row has no scalar to sort by. */
+  readonly start: Encoded | undefined;
+}
+
+/** The first rows in an order, in memory that does not depend on their size. Equal rows stay in the order they came in. */
+export class BestRows {
+  readonly #reading: Reading;
+  readonly #place: Place;
+  readonly #descending: boolean;
+  readonly #limit: number;
+  readonly #best: Ranked[] = [];
+
+  constructor(reading: Reading, place: Place, descending: boolean, limit: number) {
+    this.#reading = reading;
+    this.#place = place;
+    this.#descending = descending;
+    this.#limit = limit;
+  }
+
+  get versions(): number[] {
+    return this.#best.map(({ version }) => version);
+  }
+
+  /** @returns false if the row's place in the order cannot be judged */
+  *offer(version: number, row: KeyValue): Sliced<boolean> {
+    const { scalar, isIncomplete } = this.#scalarOf(row);
+    if (isIncomplete) return false;
+    const best = this.#best;
+    let [low, high] = [0, best.length];
+    // Most rows come after the last one, so the search begins there.
+    for (let middle = high - 1; low < high; middle = (low + high) >>> 1) {
+      if (this.#precedes(scalar, best[middle] as Ranked)) high = middle;
+      else low = middle + 1;
+      if (this.#reading.budget.spend(0)) yield;
+    }
+    if (low === this.#limit) return true;
+    best.splice(low, 0, { version, start: scalar === undefined ? undefined : startOf(scalar) });
+    if (best.length > this.#limit) best.pop();
+    return true;
+  }
+
+  #precedes(scalar: Encoded | undefined, { version, start }: Ranked): boolean {
+    if (scalar === undefined || start === undefined) return scalar !== undefined;
+    const isUndecided = start.length === KEPT_BYTES && scalar.startsWith(start);
+    const whole = isUndecided ? this.#scalarOf(this.#reading.plainRow(version)).scalar : undefined;
+    return this.#isBefore(scalar, whole ?? start);
+  }
+
+  /** Of several scalars, the one that comes first in the order counts. */
+  #scalarOf(row: KeyValue): { readonly scalar: Encoded | undefined; readonly isIncomplete: boolean } {
+    const subject = new Subject(row);
+    const { scalars, isIncomplete } = subject.at(this.#place);
+    this.#reading.budget.spend(subject.units);
+    let scalar: Encoded | undefined;
+    for (const each of scalars) if (scalar === undefined || this.#isBefore(each, scalar)) scalar = each;
+    return { scalar, isIncomplete };
+  }
+
+  #isBefore(left: Encoded, right: Encoded): boolean {
+    return this.#descending ? left > right : left < right;
+  }
+}
+
+/** A copy, because a slice of a string keeps all of it in memory. */
+function startOf(scalar: Encoded): Encoded {
+  return scalar.length <= KEPT_BYTES ? scalar : Buffer.from(scalar.slice(0, KEPT_BYTES), "latin1").toString("latin1");
+}

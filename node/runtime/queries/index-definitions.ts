@@ -1,0 +1,79 @@
+import { ConcordError } from "../../contract/errors.ts";
+import { INDEX_PREFIX } from "../../contract/reserved-keys.ts";
+import type { Budget, Sliced } from "../../machine/budget.ts";
+import type { KeyRange, KeyValue } from "../../machine/commands.ts";
+import type { Machine } from "../../machine/machine.ts";
+import { spanOf } from "../../machine/tables/slot-walk.ts";
+import { bufferOf, JsonDocument, ROOT } from "../../query/json-document.ts";
+import { parsePointer, type Pointer } from "../../query/pointer.ts";
+
+const DEFINITION_BYTES_MAX = 4096;
+const DEFINITION_UNITS = 10;
+/** Further rows below the prefix are not even listed as invalid. */
+const ROWS_MAX = 1000;
+const NAME_BYTES_MAX = 128;
+
+export interface Definition {
+  readonly prefix: string;
+  readonly pointer: Pointer;
+}
+
+export interface DefinitionRow extends Pick<KeyValue, "createRevision" | "modRevision"> {
+  readonly name: string;
+  /** A string says why the row defines no index. */
+  readonly definition: Definition | string;
+}
+
+export function rangeOfPrefix(prefix: string): KeyRange {
+  if (prefix === "") return { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
+  const key = new TextEncoder().encode(prefix);
+  // UTF-8 has no byte 255, so nothing is carried over.
+  return { key, rangeEnd: key.with(-1, (key.at(-1) ?? 0) + 1) };
+}
+
+export const DEFINITIONS = rangeOfPrefix(INDEX_PREFIX);
+
+/** Oldest first, so that one index too many never displaces another. */
+export function* readDefinitions({ rows, revision }: Machine, budget: Budget): Sliced<DefinitionRow[]> {
+  const view = rows.viewAt(revision);
+  const pin = rows.pin(revision);
+  try {
+    const found: DefinitionRow[] = [];
+    const next = rows.walk(view, spanOf(DEFINITIONS));
+    for (let slot = next(); slot !== 0 && found.length < ROWS_MAX; slot = next()) {
+      const version = rows.versionOf(view, slot);
+      if (version !== 0) found.push(definitionRow(rows.plain(rows.stored(version, budget), budget)));
+      if (budget.spend(version === 0 ? 1 : DEFINITION_UNITS)) yield;
+    }
+    return found.sort((a, b) => a.createRevision - b.createRevision);
+  } finally {
+    pin.release();
+  }
+}
+
+function definitionRow({ key, value, createRevision, modRevision }: KeyValue): DefinitionRow {
+  const bytes = bufferOf(key).subarray(INDEX_PREFIX.length);
+  const name = bytes.toString("utf8", 0, NAME_BYTES_MAX);
+  const isName = /^\P{Cc}+$/u.test(name) && bytes.equals(Buffer.from(name));
+  const definition = isName
+    ? parseDefinition(value)
+    : `The name must be printable text of 1 to ${NAME_BYTES_MAX} bytes`;
+  return { name, createRevision, modRevision, definition };
+}
+
+function parseDefinition(value: Uint8Array): Definition | string {
+  try {
+    const json = JsonDocument.ofArgument(bufferOf(value), "The definition", DEFINITION_BYTES_MAX);
+    const members = json.kindOf(ROOT) === "object" ? [...json.members(ROOT)] : [];
+    const [prefix, path] = ["prefix", "path"].map((wanted) => {
+      const token = members.find(([name]) => name === wanted)?.[1];
+      return token !== undefined && json.kindOf(token) === "scalar" ? json.scalar(token) : undefined;
+    });
+    if (members.length !== 2 || typeof prefix !== "string" || typeof path !== "string")
+      return 'The definition must have two strings and nothing else, as in {"prefix": "services/", "path": "/env"}';
+    return { prefix, pointer: parsePointer(path, "The path") };
+  } catch (error) {
+    if (ConcordError.is(error)) return error.message;
+    throw error;
+  }
+}

@@ -1,0 +1,55 @@
+/**
+ * An entry of an index is a term, two zero bytes, and the key of a row. A term is the beginning of an encoded scalar,
+ * with 255 after each zero byte. So entries are ordered by their scalars, and those of one scalar by their keys.
+ */
+import type { Bytes } from "../../machine/commands.ts";
+import { EMPTY } from "../../machine/key-range.ts";
+import type { Span } from "../../machine/tables/slot-walk.ts";
+import { type Encoded, type Interval, only } from "../../query/order.ts";
+import type { Found } from "../../query/path-scanner.ts";
+
+/** Longer scalars that begin alike share a term. The test of each row tells them apart. */
+const SCALAR_BYTES_MAX = 256;
+/** Of the entries of one row, if each had the longest scalar: about 900 for a short key. */
+const ROW_BYTES_MAX = 256 * 1024;
+
+/** The term of rows whose scalars are unknown, or too many. Every lookup proposes them. */
+export const UNJUDGED: Encoded = "";
+
+export function termsOf({ scalars, isIncomplete }: Found, key: Bytes): readonly Encoded[] {
+  return isIncomplete || scalars.length * (SCALAR_BYTES_MAX + key.length) > ROW_BYTES_MAX ? [UNJUDGED] : scalars;
+}
+
+export function entryOf(scalar: Encoded, key: Bytes): Bytes {
+  const length = Math.min(scalar.length, SCALAR_BYTES_MAX);
+  let zeros = 0;
+  for (let i = 0; i < length; i += 1) if (scalar.charCodeAt(i) === 0) zeros += 1;
+  const entry = new Uint8Array(length + zeros + 2 + key.length);
+  for (let i = 0, at = 0; i < length; i += 1) {
+    const byte = scalar.charCodeAt(i);
+    entry[at++] = byte;
+    if (byte === 0) entry[at++] = 0xff;
+  }
+  entry.set(key, entry.length - key.length);
+  return entry;
+}
+
+export function isOneScalar({ low, high }: Interval): boolean {
+  return high === only(low).high;
+}
+
+/** The entries of one scalar whose keys are in a span, in its order. */
+export function entriesOfScalar(scalar: Encoded, { start, end, descending }: Span): Span {
+  return { start: entryOf(scalar, start), end: end === undefined ? behind(scalar) : entryOf(scalar, end), descending };
+}
+
+/** The entries of all scalars in an interval, whatever their keys. */
+export function entriesOfInterval({ low, high }: Interval): Span {
+  const end = high.length > SCALAR_BYTES_MAX ? behind(high) : entryOf(high, EMPTY);
+  return { start: entryOf(low, EMPTY), end, descending: false };
+}
+
+/** Lies between the entries of a scalar and those of the next. */
+function behind(scalar: Encoded): Bytes {
+  return entryOf(scalar, EMPTY).fill(1, -1);
+}

@@ -1,0 +1,207 @@
+import type { IndexStatus } from "../../contract/wire/query-types.ts";
+import { Budget, type Sliced } from "../../machine/budget.ts";
+import type { Machine } from "../../machine/machine.ts";
+import { spanOf } from "../../machine/tables/slot-walk.ts";
+import type { RuntimeLogger } from "../environment.ts";
+import { FIRST_UNITS, type ReadTurns, type Work } from "../read-turns.ts";
+import { type DefinitionRow, DEFINITIONS, readDefinitions } from "./index-definitions.ts";
+import { LiveIndex } from "./live-index.ts";
+
+const INDEXES_MAX = 32;
+const QUOTA_SHARE = 0.1;
+/** After more changes at once, reading the definitions again is quicker than looking for them among the changes. */
+const CHANGES_SEARCHED_MAX = 5_000;
+/** An index that lags by so many changes more than it has rows starts over: that is less work, and frees the history. */
+const LAG_MAX = 100_000;
+const DEFINITION_SPAN = spanOf(DEFINITIONS);
+
+/** What indexes need of their replica. */
+export interface IndexHost {
+  readonly machine: Machine;
+  readonly turns: ReadTurns;
+  readonly logger: Pick<RuntimeLogger, "warn">;
+  fatal(error: Error): void;
+}
+
+/** Why a row has no index. */
+type Absence = Pick<IndexStatus, "state" | "reason">;
+
+interface Defined extends DefinitionRow {
+  index: LiveIndex | Absence;
+}
+
+/** The indexes of one machine: keeps them as their rows define them, up to date, and within their memory. */
+export class Indexes {
+  readonly #host: IndexHost;
+  readonly #machine: Machine;
+  readonly #limits: { readonly quotaBytes: number };
+  readonly #budget = new Budget();
+  /** Indexes that have work in the turns. */
+  readonly #working = new Set<LiveIndex>();
+  #defined: readonly Defined[] = [];
+  #live: readonly LiveIndex[] = [];
+  /** Position up to which the changes were searched for definitions. */
+  #searched = -Infinity;
+  #definitionsChanged = 0;
+  #definitionsRead = 0;
+  #isClosed = false;
+
+  constructor(host: IndexHost, limits: { readonly quotaBytes: number }) {
+    this.#host = host;
+    this.#machine = host.machine;
+    this.#limits = limits;
+  }
+
+  /** Those that are building or ready. */
+  get live(): readonly LiveIndex[] {
+    return this.#live;
+  }
+
+  get isBuilding(): boolean {
+    return this.#definitionsRead < this.#definitionsChanged || this.#live.some(({ state }) => state === "building");
+  }
+
+  /** By name, with every definition that was applied before the call. */
+  async statuses(): Promise<IndexStatus[]> {
+    const wanted = this.#definitionsChanged;
+    const isRead = (): true | undefined => this.#isClosed || this.#definitionsRead >= wanted || undefined;
+    if (!isRead()) await this.#host.turns.finish(isRead);
+    return this.#defined.map(statusOf).sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /** To be called at the start, and whenever entries were applied. */
+  advanced(): void {
+    if (this.#searchChanges()) {
+      const isReading = this.#definitionsRead < this.#definitionsChanged;
+      this.#definitionsChanged += 1;
+      if (!isReading) {
+        const reading = this.#readDefinitions();
+        const work = this.#work(() => reading.next().done === true);
+        if (!work(FIRST_UNITS)) this.#host.turns.add(work);
+      }
+    }
+    for (const index of this.#live) this.#schedule(index);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const index of this.#live) index.close();
+    this.#live = [];
+  }
+
+  /** @returns whether a definition may have changed */
+  #searchChanges(): boolean {
+    const { changes, rows } = this.#machine;
+    const { start, end } = changes;
+    const from = this.#searched;
+    this.#searched = end;
+    if (from < start || end - from > CHANGES_SEARCHED_MAX) return true;
+    for (let at = from; at < end; at += 1) if (rows.changeAt(at, DEFINITION_SPAN) !== undefined) return true;
+    return false;
+  }
+
+  *#readDefinitions(): Sliced<void> {
+    while (this.#definitionsRead < this.#definitionsChanged) {
+      const changed = this.#definitionsChanged;
+      const rows = yield* readDefinitions(this.#machine, this.#budget);
+      const before = new Map(this.#defined.filter(isValid).map((each) => [each.name, each]));
+      const allowed = new Set(rows.filter(isValid).slice(0, INDEXES_MAX));
+      this.#defined = rows.map((row) => ({
+        ...row,
+        index: this.#indexOf(row, allowed.has(row), before.get(row.name)),
+      }));
+      this.#definitionsRead = changed;
+      this.#updateLive();
+    }
+  }
+
+  #indexOf({ name, definition, modRevision }: DefinitionRow, isAllowed: boolean, before?: Defined): Defined["index"] {
+    if (typeof definition === "string") return { state: "invalid", reason: definition };
+    if (!isAllowed) return { state: "invalid", reason: `There are ${INDEXES_MAX} indexes already; delete one of them` };
+    if (before?.index instanceof LiveIndex) {
+      // Programs define their indexes at every start, which must not cost a build.
+      const { prefix, pointer } = before.index.definition;
+      if (prefix === definition.prefix && pointer.text === definition.pointer.text) return before.index;
+    } else if (before?.index.state === "noSpace" && before.modRevision === modRevision) return before.index;
+    return new LiveIndex(name, definition, this.#machine);
+  }
+
+  #replace(index: LiveIndex, next: Defined["index"]): void {
+    for (const defined of this.#defined) if (defined.index === index) defined.index = next;
+    this.#updateLive();
+  }
+
+  #updateLive(): void {
+    const live = this.#defined.map(({ index }) => index).filter((index) => index instanceof LiveIndex);
+    for (const index of this.#live) if (!live.includes(index)) index.close();
+    this.#live = live;
+    for (const index of live) this.#schedule(index);
+  }
+
+  /** A build can wait. Following cannot, because it has to keep up with the writers. */
+  #schedule(index: LiveIndex): void {
+    const { isBuilt } = index;
+    if (index.state === "closed" || (isBuilt && index.lag === 0) || this.#working.has(index)) return;
+    this.#working.add(index);
+    const slice = this.#work(() => {
+      this.#working.delete(index);
+      if (index.state !== "closed") this.#advance(index);
+      this.#schedule(index);
+      return true;
+    });
+    this.#host.turns.add(slice, isBuilt ? "read" : "background");
+  }
+
+  #advance(index: LiveIndex): void {
+    const { rows, changes } = this.#machine;
+    if (!index.isBuilt) index.build(this.#budget);
+    else if (index.lag > LAG_MAX && index.lag > LAG_MAX + rows.count(index.span))
+      this.#replace(index, new LiveIndex(index.name, index.definition, this.#machine));
+    else index.follow(changes.end, this.#budget);
+    this.#limitMemory();
+  }
+
+  #limitMemory(): void {
+    const bytesMax = Math.floor(this.#limits.quotaBytes * QUOTA_SHARE);
+    while (this.#live.reduce((sum, { entries }) => sum + entries.bytes, 0) > bytesMax) {
+      const largest = this.#live.reduce((a, b) => (a.entries.bytes > b.entries.bytes ? a : b));
+      const reason =
+        `The indexes need more than ${bytesMax} bytes, a tenth of the quota, and this was the largest. ` +
+        "Delete another index, narrow the prefix or raise the quota, then create it again";
+      this.#host.logger.warn("An index was dropped, so its queries scan", { index: largest.name, reason });
+      this.#replace(largest, { state: "noSpace", reason });
+    }
+  }
+
+  /** @param slice - spends the budget, and returns whether the work is done */
+  #work(slice: () => boolean): Work {
+    return (units) => {
+      this.#budget.fill(units);
+      try {
+        return this.#isClosed || slice();
+      } catch (error) {
+        this.#host.fatal(error instanceof Error ? error : new Error(String(error)));
+        return true;
+      }
+    };
+  }
+}
+
+function isValid({ definition }: DefinitionRow): boolean {
+  return typeof definition !== "string";
+}
+
+function statusOf({ name, definition, index }: Defined): IndexStatus {
+  const [prefix, path] = typeof definition === "string" ? ["", ""] : [definition.prefix, definition.pointer.text];
+  if (!(index instanceof LiveIndex)) return { name, prefix, path, ...index, entries: 0, bytes: 0 };
+  const { size, bytes } = index.entries;
+  return {
+    name,
+    prefix,
+    path,
+    state: index.state === "ready" ? "ready" : "building",
+    reason: "",
+    entries: size,
+    bytes,
+  };
+}

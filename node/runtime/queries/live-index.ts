@@ -1,0 +1,123 @@
+import type { Budget } from "../../machine/budget.ts";
+import type { KeyRange } from "../../machine/commands.ts";
+import { EMPTY } from "../../machine/key-range.ts";
+import type { ChangeHistory, Machine } from "../../machine/machine.ts";
+import type { RowChange, Rows } from "../../machine/scan.ts";
+import type { View } from "../../machine/store.ts";
+import type { Pin } from "../../machine/tables/pins.ts";
+import { type SlotWalk, type Span, spanOf } from "../../machine/tables/slot-walk.ts";
+import { ValueIndex } from "../../machine/value-index.ts";
+import type { Encoded } from "../../query/order.ts";
+import { Subject } from "../../query/subject.ts";
+import { type Definition, rangeOfPrefix } from "./index-definitions.ts";
+import { entryOf, termsOf } from "./index-entries.ts";
+
+const ENTRY_UNITS = 2;
+/** A change outside the prefix costs one comparison of keys. */
+export const CHANGE_UNITS = 0.1;
+const NO_ROW = { key: EMPTY, terms: [] };
+
+/** One index over one machine. It reads the rows of one revision, and then follows the changes after it. */
+export class LiveIndex {
+  readonly name: string;
+  readonly definition: Definition;
+  readonly range: KeyRange;
+  readonly span: Span;
+  readonly entries = new ValueIndex();
+  readonly #rows: Rows;
+  readonly #changes: ChangeHistory;
+  /** The rows that the build has not read yet. */
+  #unbuilt: { readonly view: View; readonly next: SlotWalk } | undefined;
+  #position: number;
+  #pin: Pin;
+  #state: "building" | "ready" | "closed" = "building";
+
+  constructor(name: string, definition: Definition, { rows, changes, revision }: Machine) {
+    this.name = name;
+    this.definition = definition;
+    this.range = rangeOfPrefix(definition.prefix);
+    this.span = spanOf(this.range);
+    this.#rows = rows;
+    this.#changes = changes;
+    this.#position = changes.end;
+    this.#pin = rows.pin(revision);
+    const view = rows.viewAt(revision);
+    this.#unbuilt = { view, next: rows.walk(view, this.span) };
+  }
+
+  /** It is `ready` from the first time that it has caught up. */
+  get state(): "building" | "ready" | "closed" {
+    return this.#state;
+  }
+
+  get isBuilt(): boolean {
+    return this.#unbuilt === undefined;
+  }
+
+  /**
+   * Of the first change that the entries do not show. A revision would not do: it cannot be looked up once it is
+   * compacted, and a slice may end within it.
+   */
+  get position(): number {
+    return this.#position;
+  }
+
+  get lag(): number {
+    return this.#changes.end - this.#position;
+  }
+
+  /** Reads rows until the budget is spent or the index `isBuilt`. */
+  build(budget: Budget): void {
+    if (this.#unbuilt === undefined) return;
+    const { view, next } = this.#unbuilt;
+    for (let slot = next(); slot !== 0; slot = next()) {
+      this.#apply({ slot, before: 0, after: this.#rows.versionOf(view, slot) }, budget);
+      if (budget.spend()) return;
+    }
+    this.#unbuilt = undefined;
+    this.#moveTo(this.#position);
+  }
+
+  /** Applies the changes before the position `until`, as far as the budget goes. */
+  follow(until: number, budget: Budget): void {
+    let position = this.#position;
+    while (position < until) {
+      const change = this.#rows.changeAt(position, this.span);
+      if (change !== undefined) this.#apply(change, budget);
+      position += 1;
+      if (budget.spend(CHANGE_UNITS)) break;
+    }
+    this.#moveTo(position);
+  }
+
+  /** Lookups that have begun can finish: they have their own pins. */
+  close(): void {
+    this.#state = "closed";
+    this.#pin.release();
+  }
+
+  #moveTo(position: number): void {
+    this.#position = position;
+    this.#pin.release();
+    this.#pin = this.#rows.pinChanges(position);
+    if (this.lag === 0) this.#state = "ready";
+  }
+
+  #apply({ slot, before, after }: RowChange, budget: Budget): void {
+    const old = this.#read(before, budget);
+    const now = this.#read(after, budget);
+    if (old.terms.length === now.terms.length && old.terms.every((term, at) => term === now.terms[at])) return;
+    for (const term of old.terms) this.entries.remove(entryOf(term, old.key));
+    for (const term of now.terms) this.entries.add(entryOf(term, now.key), slot);
+    budget.spend(ENTRY_UNITS * (old.terms.length + now.terms.length));
+  }
+
+  #read(version: number, budget: Budget): { readonly key: Uint8Array; readonly terms: readonly Encoded[] } {
+    if (version === 0) return NO_ROW;
+    const row = this.#rows.plain(this.#rows.stored(version, budget), budget);
+    const subject = new Subject(row);
+    const terms = termsOf(subject.at(this.definition.pointer), row.key);
+    budget.spend(subject.units);
+    return { key: row.key, terms };
+  }
+}

@@ -1,0 +1,135 @@
+import type { Sliced } from "../../machine/budget.ts";
+import type { KeyRange } from "../../machine/commands.ts";
+import { compareBytes } from "../../machine/key-range.ts";
+import { sortSlots } from "../../machine/tables/slot-sort.ts";
+import { mergeWalks, type SlotWalk, type Span, spanOf } from "../../machine/tables/slot-walk.ts";
+import type { Bound } from "../../query/where.ts";
+import { entriesOfInterval, entriesOfScalar, isOneScalar, UNJUDGED } from "./index-entries.ts";
+import { CHANGE_UNITS, type LiveIndex } from "./live-index.ts";
+import type { Reading } from "./reading.ts";
+import type { Query } from "./requests.ts";
+
+/** Between the revision of a query and the state of an index, in either direction. */
+const CHANGES_BETWEEN_MAX = 10_000;
+/** A row that is found by an index costs about as much as this many in a scan. */
+const ROWS_PER_ENTRY = 4;
+/** The keys of an interval are sorted in memory before the first row is read. */
+const SORTED_ENTRIES_MAX = 100_000;
+const SEEK_UNITS = 3;
+
+/** What a query may use. */
+export interface IndexAccess {
+  readonly indexes: readonly LiveIndex[];
+  readonly mayRead: ((range: KeyRange) => boolean) | undefined;
+}
+
+/** Every key that may fit, once, in the order of the query's span. */
+export interface Lookup {
+  readonly index: string;
+  /** Undefined if the user may not read the whole prefix of the index. */
+  readonly entries: number | undefined;
+  readonly next: SlotWalk;
+}
+
+/** A way to answer from an index. */
+interface Plan {
+  readonly index: LiveIndex;
+  readonly spans: readonly Span[];
+  /** Each span is of one scalar, so it has only keys of the query, and has them in order. */
+  readonly isOrdered: boolean;
+  readonly entries: number;
+}
+
+/**
+ * To be called in the turn in which the revision was opened.
+ *
+ * @returns undefined if no index is cheaper than a scan
+ */
+export function* lookUp(
+  reading: Reading,
+  query: Query,
+  revision: number,
+  access: IndexAccess,
+): Sliced<Lookup | undefined> {
+  if (access.indexes.length === 0 || query.where.bounds.length === 0) return undefined;
+  const { changes, revision: newest } = reading.machine;
+  const position = revision === newest ? changes.end : changes.positionOf(revision + 1);
+  const selection = spanOf(query.request);
+  const isReadable = ({ span, range }: LiveIndex): boolean =>
+    contains(selection, span) || access.mayRead?.(range) === true;
+  const keys = reading.rows.count(query.span);
+  let best: Plan | undefined;
+  for (const index of access.indexes) {
+    for (const bound of query.where.bounds) {
+      if (bound.path !== index.definition.pointer.text || !contains(index.span, selection)) continue;
+      // An interval has entries from the whole prefix. Their number would show in the plan, the cursor and the time.
+      if (!bound.intervals.every(isOneScalar) && !isReadable(index)) continue;
+      if (!(yield* catchUp(reading, index, position))) continue;
+      const plan = planOf(index, bound, query.span);
+      if (plan.entries < (best?.entries ?? Infinity) && beatsScan(plan, query, keys)) best = plan;
+      if (reading.budget.spend(SEEK_UNITS * plan.spans.length)) yield;
+    }
+  }
+  if (best === undefined) return undefined;
+  const next = yield* candidates(reading, best, query.span, position);
+  return { index: best.index.name, entries: isReadable(best.index) ? best.entries : undefined, next };
+}
+
+/** @returns whether the index shows all changes before the position, and not too many after it */
+function* catchUp(reading: Reading, index: LiveIndex, position: number): Sliced<boolean> {
+  while (index.state === "ready" && Math.abs(position - index.position) <= CHANGES_BETWEEN_MAX) {
+    if (index.position >= position) return true;
+    index.follow(position, reading.budget);
+    if (reading.budget.spend()) yield;
+  }
+  return false;
+}
+
+function planOf(index: LiveIndex, { intervals }: Bound, keys: Span): Plan {
+  const isOrdered = intervals.every(isOneScalar);
+  const spans = intervals.map((each) => (isOrdered ? entriesOfScalar(each.low, keys) : entriesOfInterval(each)));
+  return { index, spans, isOrdered, entries: spans.reduce((sum, span) => sum + index.entries.count(span), 0) };
+}
+
+function beatsScan({ entries, isOrdered }: Plan, { isPaged, request }: Query, keys: number): boolean {
+  if (entries * ROWS_PER_ENTRY > keys) return false;
+  if (isOrdered) return true;
+  // Every page sorts the interval again, and all pages together must not cost much more than one scan.
+  const pages = isPaged && request.limit > 0 ? entries / request.limit : 1;
+  return entries <= SORTED_ENTRIES_MAX && entries * pages <= keys * ROWS_PER_ENTRY;
+}
+
+/**
+ * The keys of the plan, those that the index could not judge, and those that it shows in a newer state than the query.
+ * The pin of the query keeps all these slots: each key had a row at its revision, or has changed since.
+ */
+function* candidates(reading: Reading, plan: Plan, keys: Span, position: number): Sliced<SlotWalk> {
+  const { rows, budget } = reading;
+  const { entries, position: end } = plan.index;
+  reading.keep(entries.pin());
+  const walks = plan.spans.map((span) => entries.walk(span));
+  const ordered = [entries.walk(entriesOfScalar(UNJUDGED, keys)), ...(plan.isOrdered ? walks : [])];
+  const unordered = new Set<number>();
+  for (const next of plan.isOrdered ? [] : walks) {
+    for (let slot = next(); slot !== 0; slot = next()) {
+      if (rows.isIn(keys, slot)) unordered.add(slot);
+      if (budget.spend()) yield;
+    }
+  }
+  for (let at = position; at < end; at += 1) {
+    const change = rows.changeAt(at, keys);
+    if (change !== undefined) unordered.add(change.slot);
+    if (budget.spend(CHANGE_UNITS)) yield;
+  }
+  const sign = keys.descending ? -1 : 1;
+  const order = (left: number, right: number): number => sign * rows.compareKeys(left, right);
+  const sorted = [...unordered];
+  yield* sortSlots(sorted, order, budget);
+  const rest = sorted.values();
+  return mergeWalks([...ordered, (): number => rest.next().value ?? 0], order);
+}
+
+function contains(outer: Span, inner: Span): boolean {
+  if (compareBytes(outer.start, inner.start) > 0) return false;
+  return outer.end === undefined || (inner.end !== undefined && compareBytes(inner.end, outer.end) <= 0);
+}

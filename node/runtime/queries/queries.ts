@@ -1,0 +1,138 @@
+import { ConcordError } from "../../contract/errors.ts";
+import type { DiffReply, DiffRequest, IndexStatus, QueryReply } from "../../contract/wire/query-types.ts";
+import type { Sliced } from "../../machine/budget.ts";
+import { ByteArena } from "../../machine/tables/byte-arena.ts";
+import type { Environment } from "../environment.ts";
+import type { QueryOptions } from "../node-api.ts";
+import { FIRST_UNITS } from "../read-turns.ts";
+import { diff } from "./diff.ts";
+import { Indexes, type IndexHost } from "./indexes.ts";
+import { Reading } from "./reading.ts";
+import type { Parsed, Query } from "./requests.ts";
+import { select } from "./select.ts";
+
+/** After a start, readiness waits so long for the indexes at most. */
+const WARM_UP_MS = 60_000;
+
+export interface QueryHost extends IndexHost {
+  readonly environment: Pick<Environment, "now">;
+}
+
+/** With the time that is left of the request's. */
+export type RunOptions = QueryOptions & { readonly timeoutMs: number };
+
+export interface Queried<R> {
+  /** Of the store when the read began. */
+  readonly revision: number;
+  readonly reply: R;
+}
+
+export interface QueryActivity {
+  /** Rows, since the member started. */
+  readonly looked: number;
+  readonly unread: number;
+  readonly waiting: number;
+  readonly indexes: readonly {
+    readonly name: string;
+    readonly entries: number;
+    readonly bytes: number;
+    readonly lag: number;
+  }[];
+}
+
+/** Runs the queries and diffs of one replica in the shared turns, and owns its indexes. */
+export class Queries {
+  readonly #host: QueryHost;
+  readonly #limits: { readonly quotaBytes: number };
+  readonly #arena = new ByteArena();
+  readonly #now = (): number => this.#host.environment.now();
+  #indexes: Indexes;
+  #warmUntil: number;
+  #looked = 0;
+  #unread = 0;
+
+  constructor(host: QueryHost, limits: { readonly quotaBytes: number }) {
+    this.#host = host;
+    this.#limits = limits;
+    this.#indexes = new Indexes(host, limits);
+    this.#warmUntil = this.#now() + WARM_UP_MS;
+  }
+
+  get activity(): QueryActivity {
+    const indexes = this.#indexes.live.map(({ name, entries, lag }) => ({
+      name,
+      entries: entries.size,
+      bytes: entries.bytes,
+      lag,
+    }));
+    return { looked: this.#looked, unread: this.#unread, waiting: this.#host.turns.waiting, indexes };
+  }
+
+  query(query: Query, options: RunOptions): Promise<Queried<QueryReply>> {
+    const access = { indexes: this.#indexes.live, mayRead: options.mayRead };
+    return this.#run((reading) => select(reading, query, access, this.#now), query.isPaged, options);
+  }
+
+  diff(parsed: Parsed<DiffRequest>, options: RunOptions): Promise<Queried<DiffReply>> {
+    return this.#run((reading) => diff(reading, parsed), parsed.isPaged, options);
+  }
+
+  indexes(): Promise<IndexStatus[]> {
+    return this.#indexes.statuses();
+  }
+
+  /** See `NodeApi.isWarmingUp`. */
+  isWarmingUp(): boolean {
+    if (!this.#indexes.isBuilding) this.#warmUntil = -Infinity;
+    return this.#now() < this.#warmUntil;
+  }
+
+  /** To be called at the start, and whenever entries were applied. */
+  advanced(): void {
+    this.#indexes.advanced();
+  }
+
+  /** A snapshot has replaced the machine. Reads that have begun finish on the old one. */
+  replaced(): void {
+    this.#indexes.close();
+    this.#indexes = new Indexes(this.#host, this.#limits);
+    this.advanced();
+  }
+
+  stop(): void {
+    this.#indexes.close();
+  }
+
+  /** A page ends after half of its time, so that its answer arrives while the client still waits. */
+  async #run<R>(begin: (reading: Reading) => Sliced<R>, isPaged: boolean, options: RunOptions): Promise<Queried<R>> {
+    const { machine, turns } = this.#host;
+    const { revision, compactRevision } = machine;
+    const { minRevision = 0, timeoutMs, signal } = options;
+    if (minRevision > revision)
+      throw new ConcordError("CONCORD_FUTURE_REVISION", undefined, { details: { revision, compactRevision } });
+    const deadline = this.#now() + (isPaged ? timeoutMs / 2 : timeoutMs);
+    const reading = new Reading(machine, this.#arena);
+    const work = begin(reading);
+    const advance = (units: number): R | undefined => {
+      if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");
+      reading.budget.fill(units);
+      const { value } = work.next();
+      if (value !== undefined) return value;
+      reading.isLate = this.#now() >= deadline;
+      if (reading.isLate && !isPaged) throw timedOut();
+      return undefined;
+    };
+    try {
+      return { revision, reply: advance(FIRST_UNITS) ?? (await turns.finish(advance)) };
+    } finally {
+      reading.close();
+      this.#looked += reading.looked;
+      this.#unread += reading.unread;
+    }
+  }
+}
+
+function timedOut(): ConcordError {
+  const message = "The sort or count did not finish in time; add an index, narrow the range or allow a longer timeout";
+  return new ConcordError("CONCORD_TIMEOUT", message);
+}

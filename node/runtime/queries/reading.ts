@@ -1,0 +1,145 @@
+import { ConcordError } from "../../contract/errors.ts";
+import { Budget, type Sliced } from "../../machine/budget.ts";
+import type { Bytes, KeyValue } from "../../machine/commands.ts";
+import { EMPTY } from "../../machine/key-range.ts";
+import type { Machine } from "../../machine/machine.ts";
+import type { Rows } from "../../machine/scan.ts";
+import type { View } from "../../machine/store.ts";
+import type { ByteArena } from "../../machine/tables/byte-arena.ts";
+import type { Pin } from "../../machine/tables/pins.ts";
+import { type SlotWalk, type Span, spanAfter } from "../../machine/tables/slot-walk.ts";
+import { Subject, type Where } from "../../query/where.ts";
+
+const PAGE_BYTES = 8 * 1024 * 1024;
+const PAGE_KEYS = 100_000;
+/** What a row takes in an answer beside its key and value. */
+const ROW_BYTES = 64;
+
+/** What a page is made of. */
+export interface PageSource<T> {
+  readonly view: View;
+  readonly span: Span;
+  /** The keys of the span that may have an item. */
+  readonly next: SlotWalk;
+  /** 0 = as many as a page holds. */
+  readonly limit: number;
+  /** A quick test, which reads no value. */
+  concerns(slot: number): boolean;
+  itemOf(slot: number): T | undefined;
+  bytesOf(item: T): number;
+}
+
+/** One query or diff at work: what it has pinned, what it may still spend, and what it has seen. */
+export class Reading {
+  readonly machine: Machine;
+  readonly rows: Rows;
+  readonly budget = new Budget();
+  looked = 0;
+  unread = 0;
+  /** Time is short: a page ends at the next key. */
+  isLate = false;
+  readonly #pins: Pin[] = [];
+  readonly #arena: ByteArena;
+
+  /** @param arena - for the rows of answers */
+  constructor(machine: Machine, arena: ByteArena) {
+    this.#arena = arena;
+    this.machine = machine;
+    this.rows = machine.rows;
+  }
+
+  /**
+   * The state at a revision, which stays readable until `close`. 0 = the newest.
+   *
+   * @throws ConcordError `CONCORD_COMPACTED`, `CONCORD_FUTURE_REVISION`
+   */
+  open(wanted: number): View {
+    const { revision, compactRevision } = this.machine;
+    const view = this.rows.viewAt(wanted);
+    if (view.revision > revision || view.revision < compactRevision) {
+      const code = wanted > revision ? "CONCORD_FUTURE_REVISION" : "CONCORD_COMPACTED";
+      throw new ConcordError(code, undefined, { details: { revision, compactRevision } });
+    }
+    this.keep(this.rows.pin(view.revision));
+    return view;
+  }
+
+  keep(pin: Pin): void {
+    this.#pins.push(pin);
+  }
+
+  close(): void {
+    for (const pin of this.#pins) pin.release();
+  }
+
+  plainRow(version: number): KeyValue {
+    return this.rows.plain(this.rows.stored(version, this.budget), this.budget);
+  }
+
+  test(where: Where, row: KeyValue): boolean | undefined {
+    const subject = new Subject(row);
+    const verdict = where.test(subject);
+    this.budget.spend(subject.units);
+    return verdict;
+  }
+
+  /** The row if it fits. Its value is decompressed only if the test or the caller needs it. */
+  fitting(version: number, where: Where, needsValue: boolean): KeyValue | undefined {
+    this.looked += 1;
+    let row = this.rows.stored(version, this.budget);
+    let verdict = this.test(where, row);
+    if (row.compressed && (verdict === undefined || (verdict && needsValue))) {
+      row = this.rows.plain(row, this.budget);
+      verdict = row.compressed ? undefined : (verdict ?? this.test(where, row));
+    }
+    if (verdict === undefined) this.unread += 1;
+    return verdict === true ? row : undefined;
+  }
+
+  /** A copy for the answer. The row shares a buffer with those that did not fit, and would keep them all in memory. */
+  kept(row: KeyValue, keysOnly = false): KeyValue {
+    const kept = { ...row, key: this.#copy(row.key), value: keysOnly ? EMPTY : this.#copy(row.value) };
+    if (kept.compressed) delete kept.compressed;
+    return kept;
+  }
+
+  /** Covers at least one key, so that a client gets on however busy the member is. */
+  *page<T>(source: PageSource<T>): Sliced<{ items: T[]; cursor: Bytes | undefined }> {
+    const items: T[] = [];
+    const limit = source.limit === 0 ? Infinity : source.limit;
+    let bytes = 0;
+    for (let slot = source.next(), keys = 1; slot !== 0; slot = source.next(), keys += 1) {
+      const item = source.concerns(slot) ? source.itemOf(slot) : undefined;
+      if (item !== undefined) {
+        items.push(item);
+        bytes += source.bytesOf(item);
+      }
+      if (items.length === limit || bytes >= PAGE_BYTES || keys === PAGE_KEYS || this.isLate) {
+        const key = this.rows.key(slot);
+        return { items, cursor: (yield* this.#mayHaveMore(source, key)) ? key : undefined };
+      }
+      if (this.budget.spend()) yield;
+    }
+    return { items, cursor: undefined };
+  }
+
+  #copy(bytes: Bytes): Bytes {
+    const copy = this.#arena.allocate(bytes.length);
+    copy.set(bytes);
+    return copy;
+  }
+
+  /** Asks the store and not `source.next`, so that a full page has the same cursor with an index and without. */
+  *#mayHaveMore<T>(source: PageSource<T>, key: Bytes): Sliced<boolean> {
+    const next = this.rows.walk(source.view, spanAfter(source.span, key));
+    for (let slot = next(), keys = 1; slot !== 0; slot = next(), keys += 1) {
+      if (source.concerns(slot) || keys === PAGE_KEYS || this.isLate) return true;
+      if (this.budget.spend()) yield;
+    }
+    return false;
+  }
+}
+
+export function bytesOfRow(row: KeyValue | undefined): number {
+  return row === undefined ? 0 : ROW_BYTES + row.key.length + row.value.length + (row.contentType?.length ?? 0);
+}

@@ -1,0 +1,88 @@
+import { ConcordError } from "../../contract/errors.ts";
+import type { DiffRequest, PagedRequest, QueryRequest } from "../../contract/wire/query-types.ts";
+import { rangeContains } from "../../machine/key-range.ts";
+import type { Machine } from "../../machine/machine.ts";
+import { singleKeyRange } from "../../machine/range.ts";
+import { type Span, spanAfter, spanOf } from "../../machine/tables/slot-walk.ts";
+import { parsePointer } from "../../query/pointer.ts";
+import type { Place } from "../../query/subject.ts";
+import { parseWhere, type Where } from "../../query/where.ts";
+
+export const SORTED_ROWS_MAX = 1000;
+
+const SORTED_FIELDS = new Map<string, Place>([
+  ["key", "key"],
+  ["version", "version"],
+  ["create", "createRevision"],
+  ["mod", "modRevision"],
+  ["value", "value"],
+]);
+
+/** A request that has been checked and parsed. */
+export interface Parsed<R> {
+  readonly request: R;
+  readonly where: Where;
+  /** What the cursor leaves of the range. */
+  readonly span: Span;
+  /** Otherwise it needs the whole range for its answer. */
+  readonly isPaged: boolean;
+}
+
+export interface Query extends Parsed<QueryRequest> {
+  readonly sortBy: Place;
+}
+
+/** @throws ConcordError for everything that can be refused without a look at the rows */
+export function parseQuery(request: QueryRequest, machine: Machine): Query {
+  const { revision, limit, countOnly, cursor, descending } = request;
+  requireWhole("revision", revision, 0);
+  requireWhole("limit", limit, 0);
+  const sortBy = placeOf(request.sortBy);
+  const isPaged = sortBy === "key" && !countOnly;
+  if (!isPaged && cursor.length > 0)
+    throw invalid("cursor is only for pages in the order of keys: a count or another order has one answer");
+  if (!isPaged && !countOnly && limit > SORTED_ROWS_MAX)
+    throw invalid(
+      `limit is ${limit}, but a sort returns at most ${SORTED_ROWS_MAX} rows; read more in the order of keys`,
+    );
+  const span = remainingSpan(request, isPaged && descending, machine);
+  return { request, where: parseWhere(request.where), span, isPaged, sortBy };
+}
+
+/** @throws ConcordError as `parseQuery` does */
+export function parseDiff(request: DiffRequest, machine: Machine): Parsed<DiffRequest> {
+  requireWhole("fromRevision", request.fromRevision, 1);
+  requireWhole("toRevision", request.toRevision, 0);
+  requireWhole("limit", request.limit, 0);
+  return { request, where: parseWhere(request.where), span: remainingSpan(request, false, machine), isPaged: true };
+}
+
+function placeOf(sortBy: string): Place {
+  if (sortBy === "" || sortBy.startsWith("/")) return parsePointer(sortBy, "sortBy");
+  const field = SORTED_FIELDS.get(sortBy);
+  if (field !== undefined) return field;
+  throw invalid(
+    `sortBy is not known, expected a path such as "/port", or one of ${[...SORTED_FIELDS.keys()].join(", ")}`,
+  );
+}
+
+function remainingSpan(request: PagedRequest, descending: boolean, machine: Machine): Span {
+  const { key, rangeEnd, cursor } = request;
+  if (machine.check({ ...singleKeyRange(key, 0), rangeEnd }) !== undefined)
+    throw new ConcordError(key.length === 0 ? "CONCORD_KEY_EMPTY" : "CONCORD_REQUEST_TOO_LARGE");
+  const span = spanOf(request, descending);
+  if (cursor.length === 0) return span;
+  // Permissions were checked for the range, so a cursor must not lead out of it.
+  if (!rangeContains(request, cursor))
+    throw invalid("cursor lies outside the range; send the cursor of the page before, with the same range");
+  return spanAfter(span, cursor);
+}
+
+function requireWhole(name: string, value: number, least: number): void {
+  if (!Number.isSafeInteger(value) || value < least)
+    throw invalid(`${name} is ${value}, expected a whole number of at least ${least}`);
+}
+
+function invalid(message: string): ConcordError {
+  return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
+}

@@ -1,0 +1,80 @@
+import type { DiffReply, DiffRequest, IndexesReply, QueryReply, QueryRequest } from "../contract/wire/query-types.ts";
+import type { KeyRange } from "../machine/commands.ts";
+import type { NodeApi, QueryAnswer, ReadLevel, ReadOptions, RequestOptions } from "../runtime/node-api.ts";
+import { DEFINITIONS, rangeOfPrefix } from "../runtime/queries/index-definitions.ts";
+import type { Authority } from "./access/authority.ts";
+import type { Principal } from "./principal.ts";
+
+/** Reads that select rows by their content. Each needs `read` on its whole range, whatever it returns. */
+export class QueryService {
+  readonly #node: NodeApi;
+  readonly #authority: Authority;
+
+  constructor(node: NodeApi, authority: Authority) {
+    this.#node = node;
+    this.#authority = authority;
+  }
+
+  query(
+    principal: Principal,
+    request: QueryRequest,
+    level: ReadLevel,
+    options?: ReadOptions,
+  ): Promise<QueryAnswer<QueryReply>> {
+    const mayRead = (range: KeyRange): boolean => this.#mayRead(principal, range);
+    return this.#read(principal, "query", request, () => this.#node.query(request, level, { ...options, mayRead }));
+  }
+
+  diff(
+    principal: Principal,
+    request: DiffRequest,
+    level: ReadLevel,
+    options?: ReadOptions,
+  ): Promise<QueryAnswer<DiffReply>> {
+    return this.#read(principal, "diff", request, () => this.#node.diff(request, level, options));
+  }
+
+  /** It shows the definitions, so it needs `read` on their rows. */
+  indexes(
+    principal: Principal,
+    options?: RequestOptions,
+  ): Promise<{ readonly revision: number; readonly reply: IndexesReply }> {
+    return this.#read(principal, "indexes", DEFINITIONS, async () => {
+      const indexes = (await this.#node.indexes(options)).map((index) =>
+        this.#mayRead(principal, rangeOfPrefix(index.prefix))
+          ? index
+          : { ...index, entries: undefined, bytes: undefined },
+      );
+      return { revision: this.#node.header().revision, reply: { type: "indexes", indexes } };
+    });
+  }
+
+  /** For probes, which need no permission. */
+  isWarmingUp(): boolean {
+    return this.#node.isWarmingUp();
+  }
+
+  #read<T extends { readonly revision: number }>(
+    principal: Principal,
+    operation: string,
+    range: KeyRange,
+    read: () => Promise<T>,
+  ): Promise<T> {
+    const accesses = [{ type: "read", range }] as const;
+    return this.#authority.audit.read(
+      principal,
+      operation,
+      accesses,
+      this.#authority.reading(principal, accesses, read),
+    );
+  }
+
+  /** For a request that was admitted. A "no" refuses nothing, so it is neither counted nor audited. */
+  #mayRead(principal: Principal, range: KeyRange): boolean {
+    const state = this.#node.accessState();
+    if (state?.access.mode !== "on") return true;
+    const { actor } = this.#authority.recheck(principal, []);
+    const rights = actor && state.access.rightsOf(actor, Date.now());
+    return rights !== undefined && state.permits(rights, { type: "read", range });
+  }
+}
