@@ -1,4 +1,5 @@
 import { invariant } from "./assert.ts";
+import { Budget } from "./budget.ts";
 import type { ChangeEvent, KeyRange, KeyValue } from "./commands.ts";
 import { EMPTY, isOpenEnd, isSingleKey } from "./key-range.ts";
 import type { Pin } from "./tables/pins.ts";
@@ -21,6 +22,11 @@ export interface ChangeSlice {
   /** Changes to look at, and bytes of rows to return. Whatever is reached first ends the slice. */
   readonly units: number;
   readonly bytes: number;
+  /**
+   * Sees each event with the row before it, and spends what its work costs. Its reader must hold the changes up to the
+   * compacted revision, or those rows may be gone.
+   */
+  readonly filter?: { inspect(event: ChangeEvent, before: KeyValue | undefined, budget: Budget): void } | undefined;
 }
 
 /**
@@ -69,18 +75,20 @@ export class ChangeHistory {
   }
 
   /** The next changes that touch a range. */
-  read(range: KeyRange, from: number, { previous, units, bytes }: ChangeSlice): Changes {
+  read(range: KeyRange, from: number, { previous, units, bytes, filter }: ChangeSlice): Changes {
     const store = this.#store;
     const { changes, versions } = store;
     const { end } = this;
     invariant(from >= changes.start, "Changes were asked for that are gone");
     const events: ChangeEvent[] = [];
     const previousRows: (KeyValue | undefined)[] = [];
+    const budget = new Budget();
+    budget.fill(units);
     let [revision, begun, whole, read] = [0, from, 0, 0];
     for (let position = from; position < end; position += 1) {
       const version = changes.at(position);
       const modRevision = versions.modRevision(version);
-      const isFull = position - from >= units || read >= bytes;
+      const isFull = (position > from && budget.spend()) || read >= bytes;
       if (modRevision !== revision) {
         if (isFull) return { events, previousRows, next: position, revision: modRevision - 1, partial: false };
         [revision, begun, whole] = [modRevision, position, events.length];
@@ -95,9 +103,11 @@ export class ChangeHistory {
       events.push(event);
       // As clients get it: a small slice of compressed values may be a large one of plain ones.
       read += event.row.key.length + versions.plainLength(version);
-      if (!previous) continue;
-      const row = rowBefore(store, version);
-      previousRows.push(row);
+      // Whether or not the sweep has taken the row before a compacted change, all members leave it out.
+      const isShown = previous && modRevision > store.compactRevision;
+      const row = isShown || filter !== undefined ? rowBefore(store, version) : undefined;
+      filter?.inspect(event, row, budget);
+      if (previous) previousRows.push(isShown ? row : undefined);
       if (row !== undefined) read += row.key.length + versions.plainLength(versions.previous(version));
     }
     return { events, previousRows, next: end, revision: store.revision, partial: false };
@@ -125,12 +135,8 @@ function eventOf(store: Store, version: number): ChangeEvent {
   return { type: "delete", row, sub };
 }
 
-/**
- * The row before a change. Compaction keeps what each key was at its revision, so the row is there for every later
- * change; for the changes at that revision it is compacted, whether or not the sweep has taken it.
- */
+/** Compaction keeps what each key was at its revision, so the row before is there for every later change. */
 function rowBefore(store: Store, version: number): KeyValue | undefined {
-  if (store.versions.modRevision(version) <= store.compactRevision) return undefined;
   const before = store.versions.previous(version);
   return before === 0 || store.versions.isTombstone(before) ? undefined : store.row(before);
 }

@@ -88,7 +88,7 @@ export class LocalNode implements NodeApi {
       quotaBytes: this.#quotaBytes,
       decompress: decompressValue,
     });
-    this.#hub = new WatchHub(() => this.machine, systemEnvironment, this.#turns);
+    this.#hub = new WatchHub(() => this.machine, systemEnvironment);
     this.#queries = new Queries(
       {
         machine: this.machine,
@@ -324,7 +324,7 @@ export class LocalNode implements NodeApi {
   /** Those that begin later run: where several doors open on one node, the others stand for members that stay. */
   endWatches(): void {
     const hub = this.#hub;
-    this.#hub = new WatchHub(() => this.machine, systemEnvironment, this.#turns);
+    this.#hub = new WatchHub(() => this.machine, systemEnvironment);
     hub.stop();
   }
 

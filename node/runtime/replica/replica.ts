@@ -96,7 +96,7 @@ export class Replica {
     const machine = (): Machine => this.#machine;
     this.turns = new ReadTurns(options.environment);
     this.queries = new Queries(this, options.machineOptions);
-    this.watches = new WatchHub(machine, options.environment, this.turns);
+    this.watches = new WatchHub(machine, options.environment);
     this.#applyQueue = new ApplyQueue(machine, {
       applied: (entry, result) => this.#onApplied(entry, result),
       configurationApplied: (entry) => this.#onConfigurationApplied(entry),

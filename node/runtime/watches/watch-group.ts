@@ -1,5 +1,7 @@
-import type { ChangeHistory, Changes } from "../../machine/machine.ts";
-import type { WatchBatch, WatchRequest } from "../node-api.ts";
+import type { Changes, Machine } from "../../machine/machine.ts";
+import { parseWhere, type Where } from "../../query/where.ts";
+import type { WatchBatch, WatchedEvent, WatchRequest } from "../node-api.ts";
+import { ChangeFilter } from "./change-filter.ts";
 import type { WatchCursor } from "./watch-cursor.ts";
 
 /** What a watch gets at once: about 1 ms of work, and less than clients take in one message. */
@@ -18,38 +20,53 @@ export interface WatchSlice {
 export class WatchGroup {
   readonly name: string;
   readonly request: Omit<WatchRequest, "startRevision">;
+  readonly where: Where | undefined;
   /** Those that have seen everything so far. */
   readonly waiting = new Set<WatchCursor>();
   readonly members = new Set<WatchCursor>();
   /** By their positions. */
   readonly slices = new Map<number, WatchSlice>();
 
+  /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a wrong `where`. */
   constructor(name: string, request: Omit<WatchRequest, "startRevision">) {
     this.name = name;
     this.request = request;
+    this.where = request.where === undefined ? undefined : parseWhere(request.where);
   }
 
-  static nameOf({ key, rangeEnd, previous, filterPut, filterDelete }: Omit<WatchRequest, "startRevision">): string {
+  static nameOf({
+    key,
+    rangeEnd,
+    previous,
+    filterPut,
+    filterDelete,
+    where,
+  }: Omit<WatchRequest, "startRevision">): string {
     const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
-    return [key.length, text(key), text(rangeEnd), previous, filterPut, filterDelete].join(" ");
+    return JSON.stringify([text(key), text(rangeEnd), previous, filterPut, filterDelete, where]);
   }
 }
 
 /** Reads changes for groups of watches, once for all that are at the same position. */
 export class SharedSlices {
+  /** Rows that a `where` could not judge. */
+  unread = 0;
   /** The oldest first. */
   #kept: { readonly group: WatchGroup; readonly position: number; readonly bytes: number }[] = [];
   #bytes = 0;
 
-  read(changes: ChangeHistory, group: WatchGroup, position: number): WatchSlice {
+  read({ changes, rows }: Machine, group: WatchGroup, position: number): WatchSlice {
     const known = group.slices.get(position);
     if (known !== undefined) return known;
-    const found = changes.read(group.request, position, { ...SLICE, previous: group.request.previous });
-    const slice = { batch: batchOf(found, group), next: found.next };
+    const filter = group.where && new ChangeFilter(group.where, rows);
+    const found = changes.read(group.request, position, { ...SLICE, previous: group.request.previous, filter });
+    this.unread += filter?.unread ?? 0;
+    const slice = { batch: batchOf(found, group, filter), next: found.next };
     group.slices.set(position, slice);
-    const bytes = slice.batch.events.reduce(
-      (sum, { event, previous }) =>
-        sum + EVENT_BYTES + event.row.key.length + event.row.value.length + (previous?.value.length ?? 0),
+    // Rows share their buffers, so those that were left out count too.
+    const bytes = found.events.reduce(
+      (sum, { row }, at) =>
+        sum + EVENT_BYTES + row.key.length + row.value.length + (found.previousRows[at]?.value.length ?? 0),
       EVENT_BYTES,
     );
     this.#kept.push({ group, position, bytes });
@@ -78,10 +95,14 @@ export class SharedSlices {
   }
 }
 
-function batchOf({ events, previousRows, revision, partial }: Changes, { request }: WatchGroup): WatchBatch {
-  const batch = { events: events.map((event, at) => ({ event, previous: previousRows[at] })), revision, partial };
-  if (!request.filterPut && !request.filterDelete) return batch;
-  const isWanted = ({ type }: (typeof events)[number]): boolean =>
-    !(type === "put" ? request.filterPut : request.filterDelete);
-  return { ...batch, events: batch.events.filter(({ event }) => isWanted(event)) };
+function batchOf(found: Changes, { request }: WatchGroup, filter: ChangeFilter | undefined): WatchBatch {
+  const events: WatchedEvent[] = [];
+  found.events.forEach((event, at) => {
+    if (event.type === "put" ? request.filterPut : request.filterDelete) return;
+    const previous = found.previousRows[at];
+    const match = filter?.matches[at];
+    if (filter === undefined) events.push({ event, previous });
+    else if (match !== undefined) events.push({ event, previous, match });
+  });
+  return { events, revision: found.revision, partial: found.partial };
 }

@@ -39,6 +39,8 @@ export class WatchHub {
   #compactRevision = -1;
   /** Position of the first change that is not compacted. */
   #live = 0;
+  /** The same for a `where`, which needs the row before each change: the first one after the compacted revision. */
+  #testable = 0;
   /** Overtaken by a compaction, and until when they may still read what it took. */
   readonly #overtaken = new Map<WatchCursor, number>();
   #hold: { readonly position: number; readonly pin: Pin } | undefined;
@@ -66,11 +68,17 @@ export class WatchHub {
     return lagging;
   }
 
+  /** Rows that the `where` of a watch could not judge. */
+  get unread(): number {
+    return this.#slices.unread;
+  }
+
   /** Revision up to which the waiting watches were compared with all changes. */
   get seenRevision(): number {
     return this.#seenRevision;
   }
 
+  /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a wrong `where`. */
   open({ startRevision, ...request }: WatchRequest, onWake: () => void): WatchCursor {
     const name = WatchGroup.nameOf(request);
     const group = this.#groups.get(name) ?? new WatchGroup(name, request);
@@ -78,16 +86,16 @@ export class WatchHub {
     this.#groups.set(name, group);
     group.members.add(cursor);
     this.#count += 1;
-    const { compactRevision } = this.#machine();
+    const oldest = this.#machine().compactRevision + (group.where === undefined ? 0 : 1);
     if (this.#stopped) this.#end(cursor, "stopped");
-    else if (startRevision > 0 && startRevision < compactRevision) this.#end(cursor, "compacted");
+    else if (startRevision > 0 && startRevision < oldest) this.#end(cursor, "compacted");
     else this.callAgain(cursor);
     return cursor;
   }
 
   /** For a cursor: the changes at its position. */
   read({ group, position }: WatchCursor): WatchSlice {
-    return this.#slices.read(this.#machine().changes, group, position);
+    return this.#slices.read(this.#machine(), group, position);
   }
 
   /** Calls the watch when there is more: in its turn, or with the next change that concerns it. */
@@ -135,7 +143,7 @@ export class WatchHub {
     if (this.#hold === undefined) return;
     const now = this.#environment.now();
     for (const [cursor, until] of this.#overtaken) {
-      if (cursor.position >= this.#live) this.#overtaken.delete(cursor);
+      if (cursor.position >= this.#liveFor(cursor)) this.#overtaken.delete(cursor);
       else if (now >= until && !isPatient) this.#end(cursor, "compacted");
     }
     this.#holdChanges();
@@ -161,7 +169,7 @@ export class WatchHub {
     for (const cursor of this.#all()) {
       const position =
         cursor.state === "waiting" && cursor.position <= this.#position ? seen : translate(cursor.position);
-      if (position === undefined) this.#end(cursor, "compacted");
+      if (position === undefined || position < this.#liveFor(cursor)) this.#end(cursor, "compacted");
       else cursor.position = position;
     }
     if (seen === undefined) this.#skipToEnd();
@@ -194,10 +202,15 @@ export class WatchHub {
     const { changes, compactRevision } = this.#machine();
     this.#compactRevision = compactRevision;
     this.#live = changes.positionOf(compactRevision);
+    this.#testable = changes.positionOf(compactRevision + 1);
+  }
+
+  #liveFor({ group }: WatchCursor): number {
+    return group.where === undefined ? this.#live : this.#testable;
   }
 
   #noteOvertaken(cursor: WatchCursor): void {
-    if (cursor.position < this.#live && !this.#overtaken.has(cursor))
+    if (cursor.position < this.#liveFor(cursor) && !this.#overtaken.has(cursor))
       this.#overtaken.set(cursor, this.#environment.now() + OVERTAKEN_MS);
   }
 
@@ -266,7 +279,7 @@ export class WatchHub {
     const { changes } = this.#machine();
     const positions = [...this.#overtaken.keys()].map(({ position }) => position);
     const oldest = Math.min(this.#position, ...positions);
-    const isNeeded = oldest < this.#live;
+    const isNeeded = oldest < this.#testable;
     if (isNeeded && this.#hold?.position === oldest) return;
     const before = this.#hold;
     this.#hold = isNeeded ? { position: oldest, pin: changes.hold(oldest) } : undefined;
