@@ -45,6 +45,7 @@ export class IdempotencyKeys {
   }
 
   /**
+   * @param more - what the request says beside the command
    * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a key or a place in a session that cannot be, or a command with an
    *   invalid number.
    */
@@ -53,11 +54,17 @@ export class IdempotencyKeys {
     { actor, user }: Identity,
     command: Command,
     options: WriteOptions = {},
+    more: readonly string[] = [],
   ): ProposeOptions {
     const { idempotencyKey, sessionWrite, ...rest } = options;
     const name = nameOf(idempotencyKey, sessionWrite);
     if (name === undefined) return actor === undefined ? rest : { ...rest, actor };
-    const request = digest(REQUEST_DIGEST_BYTES, writerOf(principal, user?.name), encoded(command));
+    const request = digest(
+      REQUEST_DIGEST_BYTES,
+      writerOf(principal, user?.name),
+      encoded(command),
+      ...more.map((each) => Buffer.from(each)),
+    );
     return { ...rest, actor, idempotency: { ...name, request, ...this.#options.idempotency } };
   }
 }

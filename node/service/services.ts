@@ -6,6 +6,7 @@ import { PasswordChecks } from "./access/password-checks.ts";
 import { AccessService } from "./access/service.ts";
 import type { AuditOptions } from "./audit/auditor.ts";
 import { ClusterService } from "./cluster.ts";
+import { ConditionalService } from "./conditional/service.ts";
 import { ElectionService } from "./election.ts";
 import { KvService } from "./kv.ts";
 import { IdempotencyKeys, type IdempotencyLimits } from "./idempotency.ts";
@@ -13,6 +14,7 @@ import { LeaseService } from "./lease.ts";
 import { LockService } from "./lock.ts";
 import { MaintenanceService } from "./maintenance.ts";
 import { principalOf, type ConnectionFacts, type Presented, type Principal } from "./principal.ts";
+import { QueryService } from "./query.ts";
 import { WatchService } from "./watch.ts";
 
 export interface ServiceOptions {
@@ -30,6 +32,8 @@ export interface ServiceOptions {
 /** Everything the doors may ask for, with authorisation inside. */
 export class Services {
   readonly kv: KvService;
+  readonly query: QueryService;
+  readonly conditional: ConditionalService;
   readonly watch: WatchService;
   readonly lease: LeaseService;
   readonly lock: LockService;
@@ -55,6 +59,8 @@ export class Services {
     this.access = new AccessService(node, authority, passwords);
     this.logins = new LoginService(node, authority, passwords);
     this.kv = new KvService(node, authority, keys, options);
+    this.query = new QueryService(node, authority);
+    this.conditional = new ConditionalService(node, authority, keys, options);
     this.watch = new WatchService(node, authority, this.guards);
     this.lease = new LeaseService(node, authority, keys);
     this.lock = new LockService(this);

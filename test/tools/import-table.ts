@@ -166,6 +166,7 @@ export const ROOMS: readonly Room[] = [
       "node/contract/",
       "node/query/",
       "node/client/store/",
+      "node/client/patient-timeout.ts",
       "node/security/",
       "node/config/",
       "node/audit/",

@@ -91,6 +91,10 @@ export function activityOf(replica: Replica | undefined): NodeActivity {
     removedVersions: replica?.machine.sweptVersions ?? 0,
     laggingWatches: replica?.watches.lagging ?? 0,
     watchedEvents: replica?.watches.events ?? 0,
-    queries: replica?.queries.activity,
+    queries: replica && queriesOf(replica),
   };
+}
+
+function queriesOf({ queries: { activity }, watches }: Replica): QueryActivity {
+  return { ...activity, unread: activity.unread + watches.unread };
 }

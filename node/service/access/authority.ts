@@ -103,14 +103,15 @@ export class Authority {
     principal: Principal,
     command: Command,
     propose: (identity: Identity) => Promise<Outcome>,
+    stepOf?: string,
   ): Promise<Outcome> {
     const accesses = accessesOf(command);
     const admitted = this.authorize(principal, accesses);
     const identity = admitted instanceof Promise ? await admitted : admitted;
-    const outcome = await this.audit.command(principal, command, propose(identity));
+    const outcome = await this.audit.command(principal, command, propose(identity), stepOf);
     if (outcome.ok || (outcome.reason !== "unauthenticated" && outcome.reason !== "permissionDenied")) return outcome;
     await this.confirmations.confirm();
-    return this.audit.command(principal, command, propose(this.recheck(principal, accesses)));
+    return this.audit.command(principal, command, propose(this.recheck(principal, accesses)), stepOf);
   }
 
   /** Counts a refusal, records it, and throws it. */

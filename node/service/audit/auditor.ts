@@ -97,23 +97,32 @@ export class Auditor {
     return this.#settle(running, (result) => record({ target, ...result }));
   }
 
-  /** Records a command that was admitted just now. Where the level does not ask for that, `proposed` itself comes back. */
-  command(principal: Principal, command: Command, proposed: Promise<Outcome>): Promise<Outcome> {
+  /**
+   * Records a command that was admitted just now. Where the level does not ask for that, `proposed` itself comes back.
+   *
+   * @param stepOf - the conditional write for which this member made the command
+   */
+  command(principal: Principal, command: Command, proposed: Promise<Outcome>, stepOf?: string): Promise<Outcome> {
     const event = eventOf(command);
     if (event === undefined || !this.#wants(LEVEL_OF_EVENT[event])) return proposed;
     const keys = keysOf(accessesOf(command), this.#form);
-    const operation = command.type === "publish" ? "updateMember" : command.type;
+    const operation = stepOf ?? (command.type === "publish" ? "updateMember" : command.type);
     const line = { event, operation, ...this.#who(principal), ...keys, target: targetOf(command) };
-    return this.#settle(proposed, (result) => this.#log?.record(Object.assign(line, result)), resultOf);
+    const record = (result: Result): void => {
+      // That is how a conditional write learns that it must read the row again. Its client never sees it.
+      if (stepOf === undefined || result.code !== "CONCORD_FUTURE_REVISION")
+        this.#log?.record(Object.assign(line, result));
+    };
+    return this.#settle(proposed, record, resultOf);
   }
 
   /** The same for a read of keys. `authorized` includes its admission, so the user is looked up afterwards. */
-  read(
+  read<T extends ReadAnswer | { readonly revision: number }>(
     principal: Principal,
     operation: string,
     accesses: readonly Access[],
-    authorized: Promise<ReadAnswer>,
-  ): Promise<ReadAnswer> {
+    authorized: Promise<T>,
+  ): Promise<T> {
     if (!this.#wants(LEVELS.all)) return authorized;
     return this.#settle(authorized, (result) => this.looked(principal, operation, accesses, result), resultOf);
   }
@@ -192,7 +201,8 @@ function connectionOf(principal: Principal): Pick<AuditEvent, "certificate" | "d
   };
 }
 
-function resultOf(answer: Outcome | ReadAnswer): Result {
+function resultOf(answer: Outcome | ReadAnswer | { readonly revision: number }): Result {
+  if (!("ok" in answer)) return { outcome: "ok", revision: answer.revision };
   if (!answer.ok) return failureOf(refusalOf(answer.reason));
   const { revision, reply } = answer;
   const succeeded = reply.type === "txn" ? reply.succeeded : undefined;

@@ -1,3 +1,4 @@
+import { COUNTERS_VERSION } from "../../machine/command-kind.ts";
 import type { DeleteOperation, Operation, PutOperation, TxnOperation } from "../../machine/commands.ts";
 import { EMPTY } from "../../machine/key-range.ts";
 
@@ -8,7 +9,7 @@ export interface WriteLimits {
 }
 
 export function canKeepTtl({ machineVersion }: WriteLimits): boolean {
-  return machineVersion >= 2;
+  return machineVersion >= COUNTERS_VERSION;
 }
 
 /**

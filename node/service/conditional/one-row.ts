@@ -110,7 +110,7 @@ function merged(put: PutOperation, patch: Patch, row: KeyValue | undefined, limi
   if (row.ttlMs === undefined) return next;
   throw new ConcordError(
     "CONCORD_UNIMPLEMENTED",
-    "The row has a time to live, which machine version 1 cannot keep. Give the merge a new one, or run: concord upgrade finish",
+    "The row has a time to live, which machine version 1 cannot keep. Give the merge a new one, or run: concord raise-version",
   );
 }
 

@@ -1,0 +1,130 @@
+import { ConcordError } from "../../contract/errors.ts";
+import type {
+  DeleteWhereReply,
+  DeleteWhereRequest,
+  MergeRequest,
+  PutWhereRequest,
+  RevertReply,
+  RevertRequest,
+} from "../../contract/wire/query-types.ts";
+import { accessesOf } from "../../machine/access/accesses.ts";
+import type { Verb } from "../../machine/access/objects.ts";
+import { singleKeyRange } from "../../machine/range.ts";
+import type { NodeApi, ProposeOptions } from "../../runtime/node-api.ts";
+import type { Authority, Identity } from "../access/authority.ts";
+import type { IdempotencyKeys, WriteOptions } from "../idempotency.ts";
+import type { Principal } from "../principal.ts";
+import { type Answer, answerOf } from "../refusals.ts";
+import type { WriteLimits } from "./guard.ts";
+import { askedPut, attemptOn, parseRowWrite, resultOf, type RowRequest } from "./one-row.ts";
+import { deletePage, revertPage, type Written } from "./pages.ts";
+import { type Admitted, Steps } from "./steps.ts";
+
+/**
+ * Writes that depend on the content of rows. This member reads and tests them, and proposes ordinary txns that compare
+ * their revisions, so `apply` reads no JSON. All need `read` too, because their outcome tells something about the values.
+ */
+export class ConditionalService {
+  readonly #node: NodeApi;
+  readonly #authority: Authority;
+  readonly #keys: IdempotencyKeys;
+  readonly #limits: () => WriteLimits;
+  /** For each key that is being written, the end of its last write. */
+  readonly #queues = new Map<string, Promise<void>>();
+
+  constructor(
+    node: NodeApi,
+    authority: Authority,
+    keys: IdempotencyKeys,
+    limits: { readonly maxRequestBytes: number },
+  ) {
+    this.#node = node;
+    this.#authority = authority;
+    this.#keys = keys;
+    this.#limits = () => ({ machineVersion: node.accessState()?.version ?? 1, valueBytesMax: limits.maxRequestBytes });
+  }
+
+  put(principal: Principal, request: PutWhereRequest, options: WriteOptions = {}): Promise<Answer<"put">> {
+    return this.#writeRow(principal, request, options);
+  }
+
+  merge(principal: Principal, request: MergeRequest, options: WriteOptions = {}): Promise<Answer<"put">> {
+    return this.#writeRow(principal, request, options);
+  }
+
+  delete(
+    principal: Principal,
+    request: DeleteWhereRequest,
+    options: WriteOptions = {},
+  ): Promise<Written<DeleteWhereReply>> {
+    return this.#writePage(principal, request, ["read", "delete"], options, (steps) => deletePage(steps, request));
+  }
+
+  revert(principal: Principal, request: RevertRequest, options: WriteOptions = {}): Promise<Written<RevertReply>> {
+    const verbs = ["read", "write", "delete"] as const;
+    return this.#writePage(principal, request, verbs, options, (steps) => revertPage(steps, request, this.#limits));
+  }
+
+  #writeRow(principal: Principal, request: RowRequest, options: WriteOptions): Promise<Answer<"put">> {
+    const asked = askedPut(request);
+    const get = singleKeyRange(asked.key, 0);
+    const accesses = [...accessesOf(asked), ...accessesOf(get)];
+    // The digest covers what the client sent, because the txn differs between attempts.
+    const optionsOf = (identity: Identity): ProposeOptions =>
+      this.#keys.options(principal, identity, asked, options, [request.type, request.where]);
+    return this.#run({ principal, operation: request.type, accesses, options }, (steps) => {
+      const write = parseRowWrite(request, this.#limits());
+      return this.#inTurn(asked.key, steps, async () => {
+        for (;;) {
+          const read = await steps.read((left) => this.#node.read(get, "strong", left));
+          const attempt = attemptOn(write, answerOf(read, "range").reply.rows[0], this.#limits());
+          if (attempt.refusal !== undefined && !isNamed(options)) throw attempt.refusal;
+          const answer = resultOf(attempt, await steps.propose(attempt.txn, optionsOf));
+          if (answer !== undefined) return answer;
+        }
+      });
+    });
+  }
+
+  #writePage<T>(
+    principal: Principal,
+    request: DeleteWhereRequest | RevertRequest,
+    verbs: readonly Verb[],
+    options: WriteOptions,
+    write: (steps: Steps) => Promise<T>,
+  ): Promise<T> {
+    const accesses = verbs.map((type) => ({ type, range: request }));
+    return this.#run({ principal, operation: request.type, accesses, options }, (steps) => {
+      if (!isNamed(options)) return write(steps);
+      const what = request.type === "revert" ? "A revert" : "A delete with where";
+      throw new ConcordError("CONCORD_INVALID_ARGUMENT", `${what} takes no idempotency key; it is safe to send again`);
+    });
+  }
+
+  async #run<T>(request: Admitted, work: (steps: Steps) => Promise<T>): Promise<T> {
+    const admitted = this.#authority.authorize(request.principal, request.accesses);
+    if (admitted instanceof Promise) await admitted;
+    const steps = new Steps(this.#node, this.#authority, request);
+    try {
+      return await work(steps);
+    } finally {
+      steps.close();
+    }
+  }
+
+  /** Of n writes that read the same version only one succeeds. One after the other they need n txns instead of n²/2. */
+  #inTurn<T>(key: Uint8Array, steps: Steps, write: () => Promise<T>): Promise<T> {
+    const name = Buffer.from(key).toString("latin1");
+    const before = this.#queues.get(name);
+    const written = before === undefined ? write() : steps.after(before).then(write);
+    const end = Promise.allSettled([before, written]).then(() => {
+      if (this.#queues.get(name) === end) this.#queues.delete(name);
+    });
+    this.#queues.set(name, end);
+    return written;
+  }
+}
+
+function isNamed({ idempotencyKey, sessionWrite }: WriteOptions): boolean {
+  return (idempotencyKey ?? sessionWrite) !== undefined;
+}

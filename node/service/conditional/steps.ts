@@ -1,0 +1,69 @@
+import { PatientTimeout } from "../../client/patient-timeout.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import type { Access } from "../../machine/access/accesses.ts";
+import type { Outcome, TxnOperation } from "../../machine/commands.ts";
+import type { NodeApi, ProposeOptions, RequestOptions } from "../../runtime/node-api.ts";
+import type { Authority, Identity } from "../access/authority.ts";
+import type { Principal } from "../principal.ts";
+
+const TIMEOUT_MS = 5_000;
+/** A txn that is proposed at the last moment would end as unknown, so every step gets this long. */
+const STEP_MS = 1_000;
+
+export interface Admitted {
+  readonly principal: Principal;
+  /** For the audit log. */
+  readonly operation: string;
+  readonly accesses: readonly Access[];
+  readonly options: RequestOptions;
+}
+
+/** The reads and txns of one request that was admitted. They share its time, and each is authorised again. */
+export class Steps {
+  readonly node: NodeApi;
+  readonly #authority: Authority;
+  readonly #request: Admitted;
+  readonly #timeout: PatientTimeout;
+  #isOver = false;
+  #wake: (() => void) | undefined;
+
+  constructor(node: NodeApi, authority: Authority, request: Admitted) {
+    this.node = node;
+    this.#authority = authority;
+    this.#request = { ...request, principal: { ...request.principal, isCounted: true } };
+    this.#timeout = new PatientTimeout(() => {
+      this.#isOver = true;
+      this.#wake?.();
+    }, request.options.timeoutMs ?? TIMEOUT_MS);
+  }
+
+  /** Waits for other work, but no longer than the request may take. */
+  after(other: Promise<unknown>): Promise<unknown> {
+    return Promise.race([other, new Promise<void>((resolve) => (this.#wake = resolve))]);
+  }
+
+  /** @throws ConcordError `CONCORD_TIMEOUT` if the time is over. */
+  async read<T extends { readonly revision: number }>(read: (options: RequestOptions) => Promise<T>): Promise<T> {
+    if (this.#isOver) throw new ConcordError("CONCORD_TIMEOUT", "Other writers kept changing the row; try again");
+    const { principal, operation, accesses } = this.#request;
+    const answer = this.#authority.reading(principal, accesses, () => read(this.#options()));
+    const reads = accesses.filter(({ type }) => type === "read");
+    return this.#authority.audit.read(principal, operation, reads, answer);
+  }
+
+  propose(txn: TxnOperation, optionsOf = ({ actor }: Identity): ProposeOptions => ({ actor })): Promise<Outcome> {
+    const { principal, operation } = this.#request;
+    const propose = (identity: Identity): Promise<Outcome> =>
+      this.node.propose(txn, { ...optionsOf(identity), ...this.#options() });
+    return this.#authority.writing(principal, txn, propose, operation);
+  }
+
+  close(): void {
+    this.#timeout.clear();
+  }
+
+  #options(): RequestOptions {
+    const { signal, timeoutMs = TIMEOUT_MS } = this.#request.options;
+    return { signal, timeoutMs: Math.max(Math.ceil(this.#timeout.leftMs), Math.min(timeoutMs, STEP_MS)) };
+  }
+}
