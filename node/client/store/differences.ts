@@ -1,7 +1,7 @@
 import type { RowDifference } from "../../contract/wire/query-types.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { ask, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
-import { type Names, optionsOf } from "./checks.ts";
+import { type Names, optionsOf, wholeNumber } from "./checks.ts";
 import { keyRange, type Selection } from "./operations.ts";
 import { interrupted, pages } from "./pages.ts";
 import { readPage } from "./reads.ts";
@@ -100,7 +100,7 @@ export async function revert(
 ): Promise<Reverted> {
   const { where, until: given, ...settings } = optionsOf("revert", options, REVERT_OPTIONS);
   const request = { type: "revert", ...keyRange(selection), where: whereText(where), revision } as const;
-  let until = given ?? 0;
+  let until = wholeNumber("until", given ?? 0);
   // Left to the member, a retry would get a later one, and undo what others have written since the first attempt.
   if (until === 0) until = (await readPage(backend, selection, { ...settings, countOnly: true })).revision;
   const revisions: number[] = [];
