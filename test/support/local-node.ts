@@ -169,7 +169,7 @@ export class LocalNode implements NodeApi {
   }
 
   activity(): NodeActivity {
-    return activityOf(undefined);
+    return { ...activityOf(undefined), queries: this.#queries.activity };
   }
 
   header(): NodeHeader {

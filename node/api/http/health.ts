@@ -119,10 +119,10 @@ function excludedBy({ exclude = "" }: QueryValues<typeof PROBE_QUERY>): Readonly
 }
 
 /**
- * Ready: linearizable reads work here and the founding is complete. Every check is made, so that `?verbose` shows all. Who
- * leaves linearizable reads out asks about this member alone.
+ * Ready: linearizable reads work here, the founding is complete, and after a start the indexes are built. Every check that
+ * can be made is made, so that `?verbose` shows all. Who leaves linearizable reads out asks about this member alone.
  */
-async function readiness(exchange: Exchange, excluded: ReadonlySet<string> = new Set()): Promise<readonly Check[]> {
+async function readiness(exchange: Exchange, excluded: ReadonlySet<string>): Promise<readonly Check[]> {
   const info = exchange.services.info();
   const checks: Check[] = [
     { name: "running", failure: info.state === "running" ? undefined : `the member is ${info.state}` },
@@ -133,12 +133,14 @@ async function readiness(exchange: Exchange, excluded: ReadonlySet<string> = new
 }
 
 const LINEARIZABLE_READ = "linearizable-read";
+const INDEXES = "indexes";
 
 async function quorumChecks(exchange: Exchange, info: NodeInfo): Promise<readonly Check[]> {
   const leader = { name: "leader", failure: info.leaderId === "" ? "no leader is known" : undefined };
   try {
     await exchange.services.ready({ timeoutMs: READY_TIMEOUT_MS });
-    return [leader, { name: LINEARIZABLE_READ, failure: undefined }];
+    const building = exchange.services.query.isWarmingUp() ? "the member is building its indexes" : undefined;
+    return [leader, { name: LINEARIZABLE_READ, failure: undefined }, { name: INDEXES, failure: building }];
   } catch (error) {
     const failure = ConcordError.is(error) ? error.message : "internal error";
     return [leader, { name: LINEARIZABLE_READ, failure }];
@@ -167,7 +169,7 @@ async function etcdHealth(exchange: Exchange, query: QueryValues<typeof ETCD_HEA
   else if (query.serializable !== "true") {
     if (info.leaderId === "") reason = "RAFT NO LEADER";
     else {
-      const failed = (await readiness(exchange)).find((check) => check.failure !== undefined);
+      const failed = (await readiness(exchange, new Set([INDEXES]))).find((check) => check.failure !== undefined);
       if (failed !== undefined) reason = `RANGE ERROR:${failed.failure ?? ""}`;
     }
   }

@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import { runMutant } from "../simulation/mutation.ts";
+import { IS_DEEP, sized } from "../support/depth.ts";
+import { MUTANTS } from "./query/mutants.ts";
+import { check } from "./query/run.ts";
+
+const SCAN_RUNS = sized(1, 10);
+const INDEX_RUNS = sized(3, 50);
+const COPIED = ["machine", "codec", "contract", "query", "text", "runtime"]
+  .map((folder) => `node/${folder}`)
+  .concat("test/model", "test/support/prng.ts", "package.json");
+
+const kindsOf = (way: string): string[] =>
+  ["of the past", "during writes", "with unread rows"].map((kind) => `${way} ${kind}`);
+
+test(`queries and diffs answer as a plain filter does, in ${SCAN_RUNS} runs`, async () => {
+  expect(Object.keys(await check(SCAN_RUNS, false))).toEqual(expect.arrayContaining([...kindsOf("scan"), "diff"]));
+});
+
+test(`indexes that build, lag and disappear change no answer, in ${INDEX_RUNS} runs`, async () => {
+  const wanted = [...kindsOf("lookup"), "compaction during a build", "compaction during a lag"];
+  expect(Object.keys(await check(INDEX_RUNS, true))).toEqual(expect.arrayContaining(wanted));
+});
+
+test.each(IS_DEEP ? MUTANTS : [])("finds the mutant in which $name", async (mutant) => {
+  const program = `import { check } from "./test/model/query/run.ts"; await check(${INDEX_RUNS}, true);`;
+  const output = await runMutant(mutant, COPIED, ["--input-type=module", "--eval", program]);
+  expect(output).toMatch(/Violation with seed \d+: (AssertionError|InvariantError)/);
+});
