@@ -4,8 +4,8 @@ import { IS_DEEP, sized } from "../support/depth.ts";
 import { MUTANTS } from "./query/mutants.ts";
 import { check } from "./query/run.ts";
 
-const SCAN_RUNS = sized(1, 10);
-const INDEX_RUNS = sized(3, 50);
+const SCAN_RUNS = sized(2, 10);
+const INDEX_RUNS = sized(2, 50);
 const COPIED = ["machine", "codec", "contract", "query", "text", "runtime"]
   .map((folder) => `node/${folder}`)
   .concat("test/model", "test/support/prng.ts", "package.json");

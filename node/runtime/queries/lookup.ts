@@ -77,7 +77,7 @@ export function* lookUp(
 
 /** @returns whether the index shows all changes before the position, and not too many after it */
 function* catchUp(reading: Reading, index: LiveIndex, position: number): Sliced<boolean> {
-  while (index.state === "ready" && Math.abs(position - index.position) <= CHANGES_BETWEEN_MAX) {
+  while (index.state === "ready" && Math.abs(position - index.position) <= CHANGES_BETWEEN_MAX && !reading.isLate) {
     if (index.position >= position) return true;
     index.follow(position, reading.budget);
     if (reading.budget.spend()) yield;
