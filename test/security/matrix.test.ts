@@ -11,7 +11,16 @@ import { etcdClient, etcdMethods } from "../support/open-doors.ts";
 import { SessionTester, watchOf } from "../support/session-tester.ts";
 import { code, item, paragraph, section } from "../tools/gen/markdown.ts";
 import { openCallers, type Caller, type Callers } from "./roles.ts";
-import { ELECTION, ETCD_SAMPLES, ETCD_VARIANTS, REST_SAMPLES, type RestSample, SESSION_SAMPLES } from "./samples.ts";
+import {
+  ELECTION,
+  ETCD_SAMPLES,
+  ETCD_VARIANTS,
+  REST_SAMPLES,
+  REST_VARIANTS,
+  type RestSample,
+  SESSION_SAMPLES,
+  WHERE,
+} from "./samples.ts";
 
 // Who may do what, found out by doing it: every operation of every door, as everybody who can connect. The result is
 // node/api/ACCESS.md: a right that changes shows there, and an operation without a sample fails.
@@ -68,7 +77,14 @@ function codeOf({ code, details }: { readonly code: string | number; readonly de
 /** No answer at all. */
 const LOST = ["ECONNRESET", "14"];
 const TRIES_MAX = 5;
-const INVALID = ["CONCORD_INVALID_ARGUMENT", "CONCORD_UNSUPPORTED_MEDIA_TYPE", "CONCORD_NOT_FOUND_ROUTE", "3", "404"];
+const INVALID = [
+  "CONCORD_INTERNAL",
+  "CONCORD_INVALID_ARGUMENT",
+  "CONCORD_UNSUPPORTED_MEDIA_TYPE",
+  "CONCORD_NOT_FOUND_ROUTE",
+  "3",
+  "404",
+];
 
 /** @returns the code of the problem, or the status where there is none */
 function http({ url, tls, headers }: Caller, method: string, path: string, sample: RestSample): Promise<string> {
@@ -122,16 +138,12 @@ async function restRows(all: readonly Caller[]): Promise<readonly Row[]> {
   const rows: Row[] = [];
   for (const { endpoints } of ENDPOINT_GROUPS)
     for (const { id, method, path } of endpoints) {
-      const sample = REST_SAMPLES[id];
-      if (sample === undefined) throw new Error(`${id} has no sample`);
-      rows.push(
-        await ask(
-          all,
-          `${method} ${path}`,
-          (caller) => http(caller, method, pathOf(path, sample), sample),
-          sample.refusedAs,
-        ),
-      );
+      const plain = REST_SAMPLES[id];
+      if (plain === undefined) throw new Error(`${id} has no sample`);
+      for (const [detail, sample] of Object.entries({ "": plain, ...REST_VARIANTS[id] })) {
+        const once = (caller: Caller): Promise<string> => http(caller, method, pathOf(path, sample), sample);
+        rows.push(await ask(all, `${method} ${path}${detail}`, once, sample.refusedAs));
+      }
     }
   return rows;
 }
@@ -155,13 +167,14 @@ async function sessionRows(all: readonly Caller[]): Promise<readonly Row[]> {
   const rows: Row[] = [];
   for (const sample of Object.values(SESSION_SAMPLES))
     rows.push(await askSessions(sample.type, async (session) => session.request(sample)));
-  rows.push(
-    await askSessions("watch", async (session) => {
-      const id = session.id();
-      session.send({ type: "watch", id, watch: watchOf("k") });
-      return session.take(id, "watching", "error");
-    }),
-  );
+  for (const [name, filter] of Object.entries({ watch: {}, "watch (where)": { where: WHERE } }))
+    rows.push(
+      await askSessions(name, async (session) => {
+        const id = session.id();
+        session.send({ type: "watch", id, watch: { ...watchOf("k"), ...filter } });
+        return session.take(id, "watching", "error");
+      }),
+    );
   for (const session of sessions.values()) if (typeof session !== "string") await session.close();
   return rows;
 }
@@ -255,7 +268,7 @@ test("ACCESS.md says who may do what at every door [C49] [C50] [C54]", async () 
     "# Who may do what\n",
     paragraph(
       "Found out by sending every request as every caller (`test/security/matrix.test.ts`). Each line names the callers " +
-        "that get past the check of rights; all others are refused. Transactions in the samples only read, and their lease has a key. " +
+        "that get past the check of rights; all others are refused. Transactions in the samples only read unless they add, and their lease has a key. " +
         "Their key, user, role and token belong to one tenant; their lease and most of their locks do not. " +
         "The administrator of another tenant gets lists without them, and is told that there is no such token.",
     ),

@@ -1,5 +1,5 @@
 import type { SessionRequest } from "../../node/contract/wire/types.ts";
-import { rangeOf } from "../../node/machine/operations.ts";
+import { putOf, rangeOf } from "../../node/machine/operations.ts";
 import { SAMPLE_ISSUER, SAMPLE_TOKEN } from "./users.ts";
 
 /** A request that the door takes as it is, so that only rights can be in its way. */
@@ -36,7 +36,11 @@ export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
   deleteKey: KEY,
   listKeys: {},
   deleteRange: { query: "prefix=none/" },
+  mergeKey: { ...KEY, ...json({}) },
   getHistory: KEY,
+  diff: { query: "key=k&from=1" },
+  revert: { query: "key=k&revision=1" },
+  listIndexes: {},
   compact: json({ revision: 1 }),
   putKeys: json({ items: [{ keyText: "k", valueText: "v" }] }),
   getKeys: json({ keys: [{ keyText: "k" }] }),
@@ -130,28 +134,61 @@ export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
   getDocsFile: { path: { file: "start.js" } },
 };
 
+export const WHERE = '{"/a":1}';
+const FILTER = `where=${encodeURIComponent(WHERE)}`;
+
+/** Requests of one endpoint that take another way to the check of rights. */
+export const REST_VARIANTS: Readonly<Record<string, Readonly<Record<string, RestSample>>>> = {
+  getKey: { " (where)": { ...KEY, query: FILTER } },
+  putKey: {
+    " (where)": { ...KEY, query: FILTER },
+    " (previous)": { ...KEY, query: "previous=true" },
+    " (keepTtl)": { ...KEY, query: "keepTtl=true" },
+  },
+  deleteKey: { " (where)": { ...KEY, query: FILTER } },
+  listKeys: { " (where)": { query: `prefix=k&${FILTER}` } },
+  deleteRange: { " (where)": { query: `prefix=k&${FILTER}` } },
+  watch: { " (where)": { query: `key=k&${FILTER}` } },
+  txn: {
+    " (add)": json({ success: [{ add: { keyText: "k", delta: 1 } }] }),
+    " (count)": json({ compare: [{ keyText: "k", prefix: true, target: "count", count: 1 }] }),
+  },
+};
+
 const BYTES = new TextEncoder().encode("k");
 const NONE = new Uint8Array(0);
 const RANGE = rangeOf({ key: BYTES, rangeEnd: NONE, revision: 0 });
+const PUT = putOf({ key: BYTES, value: BYTES, lease: 0n });
+const PAGE = { key: BYTES, rangeEnd: NONE, where: WHERE, cursor: NONE };
 const CONTENTION = { name: "s", lease: 0n, ttlSeconds: 60, waitMs: 0, keepPlace: false };
 const LEADING = { name: "s", lease: 0xa7n, fencingToken: 1 };
 
 /** Every request that a session knows; the type checker finds one that is missing. */
 export const SESSION_SAMPLES: { readonly [T in SessionRequest["type"]]: Extract<SessionRequest, { type: T }> } = {
-  put: {
-    type: "put",
-    key: BYTES,
-    value: BYTES,
-    lease: 0n,
-    previous: false,
-    ignoreValue: false,
-    ignoreLease: false,
-  },
+  put: PUT,
   range: RANGE,
   delete: { type: "delete", key: BYTES, rangeEnd: NONE, previous: false },
   touch: { type: "touch", key: BYTES, ttlMs: 60_000 },
   txn: { type: "txn", compares: [], success: [RANGE], failure: [] },
   history: { type: "history", key: BYTES, fromRevision: 0, toRevision: 0, limit: 0 },
+  add: { type: "add", key: BYTES, delta: 1n },
+  query: {
+    type: "query",
+    ...PAGE,
+    revision: 0,
+    limit: 0,
+    sortBy: "key",
+    descending: false,
+    keysOnly: false,
+    countOnly: false,
+    explain: false,
+  },
+  putWhere: { type: "putWhere", put: PUT, where: WHERE },
+  merge: { type: "merge", key: BYTES, patch: Buffer.from("{}"), where: "", ttlMs: 0 },
+  deleteWhere: { type: "deleteWhere", ...PAGE },
+  diff: { type: "diff", ...PAGE, fromRevision: 1, toRevision: 0, limit: 0 },
+  revert: { type: "revert", ...PAGE, revision: 1, until: 0 },
+  indexes: { type: "indexes" },
   compact: { type: "compact", revision: 1 },
   leaseGrant: { type: "leaseGrant", id: 0n, ttlSeconds: 60 },
   leaseRevoke: { type: "leaseRevoke", id: 0xa7n },

@@ -15,6 +15,8 @@ const RIGHTS: Readonly<Record<string, Partial<Role>>> = {
   "read, write and delete": { permissions: [{ ...ALL_KEYS, verbs: VERBS }] },
   read: { permissions: [{ ...ALL_KEYS, verbs: ["read"] }] },
   write: { permissions: [{ ...ALL_KEYS, verbs: ["write"] }] },
+  "write and delete": { permissions: [{ ...ALL_KEYS, verbs: ["write", "delete"] }] },
+  "read and write": { permissions: [{ ...ALL_KEYS, verbs: ["read", "write"] }] },
   "all verbs, on other keys": { permissions: [{ ...ELSEWHERE, verbs: VERBS }] },
   ...Object.fromEntries(CAPABILITIES.map((each) => [`the capability ${each}`, { capabilities: [each] }])),
 };
