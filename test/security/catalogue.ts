@@ -14,10 +14,6 @@ export interface Case {
 /** By heading and number. */
 export type Catalogue = Readonly<Record<string, Readonly<Record<number, Case>>>>;
 
-const NO_INDEXES = "There are no indexes.";
-const NO_QUERIES = "There is no query language.";
-const NO_PATTERNS = "No request contains a pattern.";
-
 export const CASES: Catalogue = {
   Credentials: {
     1: { what: "No token" },
@@ -100,8 +96,12 @@ export const CASES: Catalogue = {
     39: { what: "A forbidden key anywhere in a transaction" },
     40: { what: "The previous value, without the right to read" },
     41: { what: "Leases with the keys of others" },
-    42: { what: "Forbidden keys through an index", reason: NO_INDEXES },
-    43: { what: "Forbidden keys through a query or its counts", reason: NO_QUERIES },
+    42: {
+      what: "Forbidden keys through an index",
+      weakness:
+        "The time of an answer, and whether an index was chosen, hint at how many rows in its whole prefix have a value. Give each tenant indexes of its own.",
+    },
+    43: { what: "Forbidden keys through a query or its counts" },
     44: { what: "Learning whether a forbidden key exists", untested: "The time of the answer." },
     45: { what: "Other spellings of a key" },
     46: {
@@ -160,12 +160,22 @@ export const CASES: Catalogue = {
     77: { what: "A revision of the future, or a compacted one" },
   },
   "Processor time": {
-    78: { what: "A pattern that backtracks", reason: NO_PATTERNS },
-    79: { what: "A huge pattern", reason: NO_PATTERNS },
-    80: { what: "A huge predicate, or one that looks like code", reason: NO_QUERIES },
-    81: { what: "A query over a million keys", reason: NO_QUERIES },
-    82: { what: "Sorting the huge result of a query", reason: NO_QUERIES },
-    83: { what: "Too many or odd indexes", reason: NO_INDEXES },
+    78: {
+      what: "A pattern that backtracks",
+      differs: "A text that is too long to search is no error: its row counts as unread.",
+    },
+    79: { what: "A huge pattern" },
+    80: { what: "A huge predicate, or one that looks like code" },
+    81: {
+      what: "A query over a million keys",
+      untested: "Times, and more than 250 000 keys: `npm run bench:data` measures those.",
+    },
+    82: { what: "Sorting the huge result of a query", untested: "The memory itself: the test counts rows." },
+    83: {
+      what: "Too many or odd indexes",
+      differs: "A definition is a row, so one too many is stored, and listed as invalid.",
+      weakness: "Whoever may write definitions can use up the places and the memory of all indexes. Queries then scan.",
+    },
     84: {
       what: "Keys that collide in a hash table, or look like numbers",
       untested: "The time that they take. Keys are kept in a tree.",
