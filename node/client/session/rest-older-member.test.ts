@@ -1,0 +1,22 @@
+import { expect, test } from "vitest";
+import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
+import { blameOlderMember } from "./rest-older-member.ts";
+
+const codeOf = (code: ErrorCode, message: string): ErrorCode =>
+  blameOlderMember(new ConcordError(code, message), "http://n1:2379").code;
+
+test.each<[ErrorCode, string]>([
+  ["CONCORD_NOT_FOUND", "There is nothing at POST /api/v1/merge/k"],
+  ["CONCORD_URI_TOO_LONG", "The address has 12068 bytes, at most 8192 are allowed"],
+  ["CONCORD_INVALID_ARGUMENT", 'Unknown query parameter "where", expected key, rangeEnd, prefix'],
+  ["CONCORD_INVALID_ARGUMENT", "The body is not as expected: /success/0/add schema is false"],
+  ["CONCORD_INVALID_ARGUMENT", "The body is not as expected: /success/0/put/keepTtl schema is false"],
+  ["CONCORD_INVALID_ARGUMENT", "The body is not as expected: /success/0/txn/compare/0/count schema is false"],
+])("release 0.1.0 is too old when it says %s: %s", (code, message) => {
+  expect(codeOf(code, message)).toBe("CONCORD_UNIMPLEMENTED");
+});
+
+test.each<[ErrorCode, string]>([
+  ["CONCORD_URI_TOO_LONG", "The address has 30000 bytes, at most 24576 are allowed"],
+  ["CONCORD_INVALID_ARGUMENT", "The body is not as expected: /compare/0/count is -1, which must be >= 0"],
+])("a wrong request keeps %s", (code, message) => expect(codeOf(code, message)).toBe(code));
