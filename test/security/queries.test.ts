@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { HttpConnection } from "../../node/client/http-connection.ts";
 import { restCall } from "../../node/client/rest-call.ts";
 import { encodeCursor } from "../../node/contract/rest-cursor.ts";
-import type { IndexList, QueryPage } from "../../node/contract/rest-query.ts";
+import type { QueryPage } from "../../node/contract/rest-query.ts";
 import { Concord, op } from "../../node/index.ts";
 import { sized } from "../support/depth.ts";
 import { openDoors, type OpenDoors } from "../support/open-doors.ts";
@@ -21,10 +21,10 @@ describe("a user who may read one prefix", () => {
   let connection: HttpConnection;
 
   /** @param line - the method, and the address below /api/v1 */
-  function ask<T = QueryPage>(heading: string, line: string, json?: object): Promise<T> {
+  function ask(heading: string, line: string, json?: object): Promise<QueryPage> {
     const [method, path] = line.split(" ") as ["GET", string];
     const headers = { authorization: `Bearer ${TOKENS.find((each) => each.heading === heading)!.text}` };
-    return restCall<T>(connection, method, `/api/v1${path}`, { headers, json });
+    return restCall(connection, method, `/api/v1${path}`, { headers, json });
   }
   const ROOT = "token with root";
   /** Has the prefix `k`. */
@@ -84,7 +84,7 @@ describe("a user who may read one prefix", () => {
     const page = await ask(USER, line);
     expect(page).toMatchObject({ items: [{ keyText: "k" }], count: 1, unread: 0, explanation: { looked: 1 } });
     expect(page.explanation).not.toHaveProperty("entries");
-    expect(JSON.stringify(await ask<IndexList>(USER, "GET /indexes"))).not.toMatch(/entries|bytes/);
+    await expect(ask(USER, "GET /indexes")).rejects.toMatchObject(DENIED);
     await expect(ask(USER, "PUT /kv/.concord/index/own", { prefix: "", path: "" })).rejects.toMatchObject(DENIED);
   });
 });
