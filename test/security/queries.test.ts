@@ -130,7 +130,7 @@ describe("costly queries", () => {
       { "/n": "1 || true" },
       { "/toString": { exists: true } },
     ])
-      expect(await store.count("many/1", { where })).toBe(0);
+      expect(await store.count({ key: "many/1" }, { where })).toBe(0);
   });
 
   test("a scan gives the event loop back at least once in 1000 rows [C81]", async () => {
