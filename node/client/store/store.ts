@@ -153,7 +153,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
     value: Bytes,
     options: WriteOptions & PutOptions & WhereOption = {},
   ): Promise<{ readonly revision: number }> {
-    const given = optionsOf("put", options, { ...PUT_OPTIONS, where: true, ...WRITE_OPTIONS });
+    const given = optionsOf("put", options, { ...PUT_OPTIONS, ...WRITE_OPTIONS, where: true });
     const put = putOf(key, value, given);
     const where = whereText(given.where);
     const request: SessionRequest = where === "" ? put : { type: "putWhere", put, where };
