@@ -21,7 +21,7 @@ export class QueryService {
     level: ReadLevel,
     options?: ReadOptions,
   ): Promise<QueryAnswer<QueryReply>> {
-    const mayRead = (range: KeyRange): boolean => this.#mayRead(principal, range);
+    const mayRead = (range: KeyRange): boolean => this.#authority.mayRead(principal, range);
     return this.#read(principal, "query", request, () => this.#node.query(request, level, { ...options, mayRead }));
   }
 
@@ -41,7 +41,7 @@ export class QueryService {
   ): Promise<{ readonly revision: number; readonly reply: IndexesReply }> {
     return this.#read(principal, "indexes", DEFINITIONS, async () => {
       const indexes = (await this.#node.indexes(options)).map((index) =>
-        this.#mayRead(principal, rangeOfPrefix(index.prefix))
+        this.#authority.mayRead(principal, rangeOfPrefix(index.prefix))
           ? index
           : { ...index, entries: undefined, bytes: undefined },
       );
@@ -67,14 +67,5 @@ export class QueryService {
       accesses,
       this.#authority.reading(principal, accesses, read),
     );
-  }
-
-  /** For a request that was admitted. A "no" refuses nothing, so it is neither counted nor audited. */
-  #mayRead(principal: Principal, range: KeyRange): boolean {
-    const state = this.#node.accessState();
-    if (state?.access.mode !== "on") return true;
-    const { actor } = this.#authority.recheck(principal, []);
-    const rights = actor && state.access.rightsOf(actor, Date.now());
-    return rights !== undefined && state.permits(rights, { type: "read", range });
   }
 }

@@ -85,7 +85,7 @@ async function measureEtcd(binary: string): Promise<Round[]> {
   try {
     const put = (n: number): object => ({ request_put: { key: key(n), value: Buffer.from(valueOf(n)) } });
     const hundred = (from: number): Promise<unknown> =>
-      client.call("KV", "Txn", { success: Array.from({ length: 100 }, (_, n) => put(from + n)) }, 60_000);
+      client.unary("KV", "Txn", { success: Array.from({ length: 100 }, (_, n) => put(from + n)) }, 60_000);
     for (let at = 0; at < rows; at += 1000)
       await Promise.all(Array.from({ length: 10 }, (_, n) => hundred(at + 100 * n)));
     const scans = [];
@@ -95,7 +95,7 @@ async function measureEtcd(binary: string): Promise<Round[]> {
       // Ranges with known ends are its best case: with a limit it would count all remaining keys for each page.
       for (let at = 0; at < rows; at += 10_000) {
         const range = { key: key(at), range_end: key(at + 10_000) };
-        const { kvs } = await client.call<{ kvs: { value: Buffer }[] }>("KV", "Range", range, 60_000);
+        const { kvs } = await client.unary<{ kvs: { value: Buffer }[] }>("KV", "Range", range, 60_000);
         fitting += kvs.filter(
           ({ value }) => (JSON.parse(String(value)) as { env: string }).env === RARE["/env"],
         ).length;

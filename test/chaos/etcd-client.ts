@@ -80,7 +80,7 @@ export class EtcdClient {
     metadata: Readonly<Record<string, string>> = {},
   ): Promise<string> {
     const request = { key: Buffer.from(key), value: Buffer.from(value) };
-    return (await this.#unary<PutResponse>("KV", "Put", request, timeoutMs, metadata)).header.revision;
+    return (await this.unary<PutResponse>("KV", "Put", request, timeoutMs, metadata)).header.revision;
   }
 
   /** Every key that begins with `prefix`, read linearizably, page by page. */
@@ -106,7 +106,7 @@ export class EtcdClient {
     let revision = "0";
     for (let from = Buffer.from(prefix); ;) {
       const request = { key: from, range_end: end, limit: String(PAGE_KEYS), revision };
-      const { header, kvs, more, count } = await this.#unary<RangeResponse>("KV", "Range", request, timeoutMs);
+      const { header, kvs, more, count } = await this.unary<RangeResponse>("KV", "Range", request, timeoutMs);
       if (revision === "0") ({ revision } = header);
       yield { revision: Number(revision), kvs, count: Number(count) };
       const last = kvs.at(-1);
@@ -117,18 +117,18 @@ export class EtcdClient {
 
   async count(prefix: string, timeoutMs: number): Promise<number> {
     const request = { key: Buffer.from(prefix), range_end: prefixEnd(prefix), count_only: true };
-    return Number((await this.#unary<RangeResponse>("KV", "Range", request, timeoutMs)).count);
+    return Number((await this.unary<RangeResponse>("KV", "Range", request, timeoutMs)).count);
   }
 
   /** @returns how many there were */
   async deletePrefix(prefix: string, timeoutMs: number): Promise<number> {
     const request = { key: Buffer.from(prefix), range_end: prefixEnd(prefix) };
-    return Number((await this.#unary<{ readonly deleted: string }>("KV", "DeleteRange", request, timeoutMs)).deleted);
+    return Number((await this.unary<{ readonly deleted: string }>("KV", "DeleteRange", request, timeoutMs)).deleted);
   }
 
   /** Of all keys with their history, at the newest revision. */
   async hash(timeoutMs: number): Promise<number> {
-    return (await this.#unary<{ readonly hash: number }>("Maintenance", "HashKV", { revision: "0" }, timeoutMs)).hash;
+    return (await this.unary<{ readonly hash: number }>("Maintenance", "HashKV", { revision: "0" }, timeoutMs)).hash;
   }
 
   /** Reads a snapshot to its end. @returns its bytes */
@@ -154,21 +154,21 @@ export class EtcdClient {
           }
         : { request_delete_range: { key: Buffer.from(each.deletePrefix), range_end: prefixEnd(each.deletePrefix) } },
     );
-    return Number((await this.#unary<PutResponse>("KV", "Txn", { success }, timeoutMs, metadata)).header.revision);
+    return Number((await this.unary<PutResponse>("KV", "Txn", { success }, timeoutMs, metadata)).header.revision);
   }
 
   async compact(revision: number, timeoutMs: number): Promise<void> {
-    await this.#unary("KV", "Compact", { revision: String(revision) }, timeoutMs);
+    await this.unary("KV", "Compact", { revision: String(revision) }, timeoutMs);
   }
 
   /** @returns the seconds that it is granted for */
   async grantLease(id: bigint, ttlSeconds: number, timeoutMs: number): Promise<number> {
     const request = { ID: String(id), TTL: String(ttlSeconds) };
-    return Number((await this.#unary<{ readonly TTL: string }>("Lease", "LeaseGrant", request, timeoutMs)).TTL);
+    return Number((await this.unary<{ readonly TTL: string }>("Lease", "LeaseGrant", request, timeoutMs)).TTL);
   }
 
   async addLearner(peerUrl: string, timeoutMs: number): Promise<void> {
-    await this.#unary("Cluster", "MemberAdd", { peerURLs: [peerUrl], isLearner: true }, timeoutMs);
+    await this.unary("Cluster", "MemberAdd", { peerURLs: [peerUrl], isLearner: true }, timeoutMs);
   }
 
   /** A stream of messages both ways; ended by its caller, or with an error by the other side. */
@@ -182,7 +182,7 @@ export class EtcdClient {
   }
 
   async status(timeoutMs: number, metadata: Readonly<Record<string, string>> = {}): Promise<EndpointStatus> {
-    const response = await this.#unary<StatusResponse>("Maintenance", "Status", {}, timeoutMs, metadata);
+    const response = await this.unary<StatusResponse>("Maintenance", "Status", {}, timeoutMs, metadata);
     return {
       memberId: response.header.member_id,
       leader: response.leader,
@@ -195,7 +195,7 @@ export class EtcdClient {
     this.#client.close();
   }
 
-  async #unary<Response>(
+  async unary<Response>(
     service: keyof typeof SERVICES,
     method: string,
     request: object,

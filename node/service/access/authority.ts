@@ -3,7 +3,7 @@ import { type Access, accessesOf } from "../../machine/access/accesses.ts";
 import type { Actor, AuthMode, StoredOf } from "../../machine/access/objects.ts";
 import { AccessTable, type AccessView } from "../../machine/access/table.ts";
 import { tenantOfUser } from "../../machine/access/tenants.ts";
-import type { Command, Outcome } from "../../machine/commands.ts";
+import type { Command, KeyRange, Outcome } from "../../machine/commands.ts";
 import type { AccessState, NodeApi, RequestOptions } from "../../runtime/node-api.ts";
 import { type AuditOptions, Auditor } from "../audit/auditor.ts";
 import type { Principal } from "../principal.ts";
@@ -87,6 +87,11 @@ export class Authority {
   /** For a request that was admitted earlier. @throws ConcordError when this member would refuse it now. */
   recheck(principal: Principal, accesses: readonly Access[]): Identity {
     return this.#require(principal, this.#judge(principal, accesses));
+  }
+
+  /** For a request that was admitted, and may show more to some. A "no" refuses nothing, so it is not counted or audited. */
+  mayRead(principal: Principal, range: KeyRange): boolean {
+    return this.mode !== "on" || this.#judge(principal, [{ type: "read", range }]).refusal === undefined;
   }
 
   /** A read may bring this member up to date, so its result is handed out by the rights that hold afterwards. */

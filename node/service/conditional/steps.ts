@@ -1,8 +1,8 @@
 import { PatientTimeout } from "../../client/patient-timeout.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Access } from "../../machine/access/accesses.ts";
-import type { Outcome, TxnOperation } from "../../machine/commands.ts";
-import type { NodeApi, ProposeOptions, RequestOptions } from "../../runtime/node-api.ts";
+import type { KeyRange, Outcome, TxnOperation } from "../../machine/commands.ts";
+import type { NodeApi, ProposeOptions, QueryOptions, RequestOptions } from "../../runtime/node-api.ts";
 import type { Authority, Identity } from "../access/authority.ts";
 import type { Principal } from "../principal.ts";
 
@@ -43,10 +43,11 @@ export class Steps {
   }
 
   /** @throws ConcordError `CONCORD_TIMEOUT` if the time is over. */
-  async read<T extends { readonly revision: number }>(read: (options: RequestOptions) => Promise<T>): Promise<T> {
+  async read<T extends { readonly revision: number }>(read: (options: QueryOptions) => Promise<T>): Promise<T> {
     if (this.#isOver) throw new ConcordError("CONCORD_TIMEOUT", "Other writers kept changing the row; try again");
     const { principal, operation, accesses } = this.#request;
-    const answer = this.#authority.reading(principal, accesses, () => read(this.#options()));
+    const mayRead = (range: KeyRange): boolean => this.#authority.mayRead(principal, range);
+    const answer = this.#authority.reading(principal, accesses, () => read({ ...this.#options(), mayRead }));
     const reads = accesses.filter(({ type }) => type === "read");
     return this.#authority.audit.read(principal, operation, reads, answer);
   }
