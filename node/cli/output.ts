@@ -37,6 +37,16 @@ export function shown(row: Partial<Row>, field: "key" | "value"): string {
   return `base64:${(field === "key" ? row.key : row.value) ?? ""}`;
 }
 
+/** The same for a text that another user may have written. */
+export function shownText(text: string): string {
+  return shown(keyJson(Buffer.from(text)), "key");
+}
+
+/** The end of a command's help. @param lines - as they are typed behind `concord` */
+export function examples(...lines: readonly string[]): string {
+  return `\nExamples:\n${lines.map((line) => `  concord ${line}`).join("\n")}`;
+}
+
 /** A row as the REST door shows it. */
 export function rowJson(row: StoreRow, keysOnly = false): Row {
   const { keyBytes: key, value, createRevision, modRevision, version, lease = 0n, ttlMs, contentType } = row;

@@ -23,12 +23,15 @@ export interface ProgramOptions {
 }
 
 const CLIENT_GROUPS: readonly CommandGroup[] = [
+  { names: ["get", "list"], load: async () => (await import("./commands/read.ts")).registerRead },
   {
-    names: ["get", "list", "put", "touch", "del", "txn"],
+    names: ["put", "merge", "add", "touch", "del", "txn"],
     load: async () => (await import("./commands/kv.ts")).registerKv,
   },
   { names: ["watch"], load: async () => (await import("./commands/watch.ts")).registerWatch },
   { names: ["history"], load: async () => (await import("./commands/history.ts")).registerHistory },
+  { names: ["diff", "revert"], load: async () => (await import("./commands/diff.ts")).registerDiff },
+  { names: ["index"], load: async () => (await import("./commands/indexes.ts")).registerIndexes },
   { names: ["lease"], load: async () => (await import("./commands/lease.ts")).registerLease },
   { names: ["lock"], load: async () => (await import("./commands/lock.ts")).registerLock },
   { names: ["elect"], load: async () => (await import("./commands/elect.ts")).registerElect },

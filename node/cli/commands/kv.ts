@@ -1,11 +1,14 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
+import type { Client } from "../../client/connect.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { HttpConnection } from "../../client/http-connection.ts";
 import { idempotencyHeader, restCall } from "../../client/rest-call.ts";
-import type { Row, TxnAnswer, TxnRequest, TxnResult } from "../../contract/rest.ts";
+import type { TxnAnswer, TxnRequest, TxnResult } from "../../contract/rest.ts";
 import { bytesOf } from "../../client/store/checks.ts";
-import { keyRange, op, type Selection, when } from "../../client/store/operations.ts";
+import { op, type Selection, when } from "../../client/store/operations.ts";
 import type { Compare, Operation, OperationReply } from "../../contract/wire/types.ts";
+import { decodeText } from "../../text/file-text.ts";
+import { parseJson } from "../../text/json-text.ts";
 import {
   addClientOptions,
   atAnyEndpoint,
@@ -18,22 +21,10 @@ import {
   wholeNumber,
   withStore,
 } from "../context.ts";
-import { print, rowJson, shown, table } from "../output.ts";
+import { examples, print, shown } from "../output.ts";
+import { reportUnread, type RowFlags, selectionOf, toOption, whereOption } from "../row-flags.ts";
 
-interface ReadFlags extends ClientOptions {
-  readonly limit?: string;
-  readonly revision?: string;
-  readonly consistency: "strong" | "leader" | "eventual";
-}
-
-interface GetFlags extends ReadFlags {
-  readonly prefix?: boolean;
-  readonly keysOnly?: boolean;
-  readonly count?: boolean;
-  readonly raw?: boolean;
-}
-
-interface WriteFlags extends ClientOptions {
+interface WriteFlags extends ClientOptions, RowFlags {
   readonly ifRevision?: string;
   readonly ifAbsent?: boolean;
   readonly idempotencyKey?: string;
@@ -46,38 +37,15 @@ interface PutFlags extends WriteFlags {
   readonly compress?: boolean;
 }
 
-const PAGE = 1000;
-const ZERO_BYTE = new Uint8Array(1);
 const MS_PER_SECOND = 1000;
+/** They become compares of a txn, and a txn has no `where`. */
+const CONDITIONS = ["ifRevision", "ifAbsent"];
+const IF_FITS = "write only if the row exists and fits this filter";
 const load = async (): Promise<typeof HttpConnection> =>
   (await import("../../client/http-connection.ts")).HttpConnection;
 
-/** `concord get`, `list`, `put`, `touch`, `del`, `txn`. */
+/** `concord put`, `merge`, `add`, `touch`, `del`, `txn`. */
 export function registerKv(program: Command, io: CommandIo): void {
-  addReadOptions(addClientOptions(program.command("get <key>"), io))
-    .description("print a value, or all keys and values under a prefix")
-    .option("--prefix", "print all keys that begin with <key>")
-    .option("--keys-only", "print keys without values")
-    .option("--count", "print only the number of keys")
-    .option("--raw", "print the value byte for byte, without a line end, for a file or a pipe")
-    .action(async (key: string, options: GetFlags) => {
-      if (options.raw === true && (options.count ?? options.prefix ?? options.keysOnly) !== undefined)
-        throw new ConcordError(
-          "CONCORD_USAGE",
-          "--raw prints one value: it takes neither --prefix, --keys-only nor --count",
-        );
-      if (options.count === true) await count(key, options, io);
-      else if (options.prefix === true) await getPrefix(key, options, io);
-      else await getOne(key, options, io);
-    });
-
-  addReadOptions(addClientOptions(program.command("list [prefix]"), io))
-    .description("list keys with their revisions, versions, leases and times to live")
-    .action(async (prefix: string | undefined, options: ReadFlags) => {
-      const list = await rowsOf(prefix ?? "", options, true);
-      print(io, options.output, list, () => rowTable(list.items));
-    });
-
   addWriteOptions(addClientOptions(program.command("put <key> [value]"), io))
     .description("write a value; without one, read it from standard input, including the line end that echo adds")
     .option("--file <path>", "read the value from a file")
@@ -85,7 +53,28 @@ export function registerKv(program: Command, io: CommandIo): void {
     .option("--lease <id>", "attach the key to a lease")
     .option("--compress", "store the value compressed; default: only if it is long")
     .option("--no-compress", "store the value as it is")
+    .addOption(whereOption(IF_FITS).conflicts(CONDITIONS))
+    .addHelpText("after", examples("put greeting hello", `put jobs/7 '{"state": "done"}' --where '{"/worker": "n7"}'`))
     .action((key: string, value: string | undefined, options: PutFlags) => put(key, value, options, io));
+
+  addIdempotencyOption(addClientOptions(program.command("merge <key> [patch]"), io))
+    .description("change fields of a JSON value; null removes one. Without a patch, read it from standard input")
+    .option("--file <path>", "read the patch from a file")
+    .option("--ttl <seconds>", "delete the key after this time; default: it keeps its time to live")
+    .addOption(whereOption(IF_FITS))
+    .addHelpText(
+      "after",
+      examples(
+        `merge services/web '{"port": 8443, "debug": null}'`,
+        `merge jobs/7 '{"state": "running"}' --where '{"/state": "ready"}'`,
+      ),
+    )
+    .action((key: string, patch: string | undefined, options: PutFlags) => merge(key, patch, options, io));
+
+  addWriteOptions(addClientOptions(program.command("add <key> <amount>"), io))
+    .description("add to a value that is a whole number, and print the sum; a missing key counts as 0")
+    .addHelpText("after", examples("add visits 1", "add stock/apples -5"))
+    .action((key: string, amount: string, options: WriteFlags) => add(key, amount, options, io));
 
   addWriteOptions(addClientOptions(program.command("touch <key> <seconds>"), io))
     .description("set how long a key still lives, without a new revision; 0: forever")
@@ -99,127 +88,90 @@ export function registerKv(program: Command, io: CommandIo): void {
   addWriteOptions(addClientOptions(program.command("del <key>"), io))
     .description("delete a key, or all keys under a prefix")
     .option("--prefix", "delete all keys that begin with <key>")
-    .action(async (key: string, options: WriteFlags & { readonly prefix?: boolean }) => {
-      const conditional = options.ifRevision !== undefined || options.ifAbsent === true;
-      if (options.prefix === true && conditional)
-        throw new ConcordError("CONCORD_USAGE", "--prefix takes neither --if-revision nor --if-absent");
-      const { revision, reply } = await write(key, op.delete(selection(key, options)), options);
-      const deleted = reply?.type === "delete" ? reply.deleted : 0;
-      print(io, options.output, { revision, deleted }, () => `OK, ${deleted} deleted, revision ${revision}\n`);
-    });
+    .addOption(toOption())
+    .addOption(
+      whereOption("delete only rows that fit this filter; many rows take several revisions").conflicts([
+        ...CONDITIONS,
+        "idempotencyKey",
+      ]),
+    )
+    .addHelpText("after", examples("del jobs/7", `del jobs/ --prefix --where '{"/state": "done"}'`))
+    .action((key: string, options: WriteFlags) => del(key, options, io));
 
-  addClientOptions(program.command("txn [file]"), io)
+  addIdempotencyOption(addClientOptions(program.command("txn [file]"), io))
     .description("run a transaction from a file or standard input, in the JSON form of POST /api/v1/txn")
-    .option("--idempotency-key <key>", "apply the write once, however often it is sent with this key")
     .action((file: string | undefined, options: WriteFlags) => txn(file, options, io));
 }
 
-function addReadOptions(command: Command): Command {
-  return command
-    .option("--limit <number>", "print at most this many keys")
-    .option("--revision <number>", "read the state at this revision")
-    .addOption(
-      new Option(
-        "--consistency <level>",
-        "strong and leader are linearizable; eventual is the state of the member that answers",
-      )
-        .choices(["strong", "leader", "eventual"])
-        .default("strong"),
-    );
-}
-
 function addWriteOptions(command: Command): Command {
-  return command
+  command
     .option("--if-revision <number>", "write only if this is the mod revision of the key")
-    .option("--if-absent", "write only if the key does not exist")
-    .option("--idempotency-key <key>", "apply the write once, however often it is sent with this key");
+    .option("--if-absent", "write only if the key does not exist");
+  return addIdempotencyOption(command);
 }
 
-async function getOne(key: string, options: GetFlags, io: CommandIo): Promise<void> {
-  const { rows, revision } = await withStore(options, (store) => store.page({ key }, readOptions(options)));
-  const [found] = rows;
-  if (found === undefined) throw new ConcordError("CONCORD_KEY_NOT_FOUND", `key not found at revision ${revision}`);
-  if (options.raw === true) {
-    io.stdout(found.value);
-    return;
-  }
-  const row = rowJson(found);
-  print(io, options.output, { ...row, revision }, () => {
-    return `${shown(row, options.keysOnly === true ? "key" : "value")}\n`;
-  });
-}
-
-async function getPrefix(prefix: string, options: GetFlags, io: CommandIo): Promise<void> {
-  const keysOnly = options.keysOnly === true;
-  const list = await rowsOf(prefix, options, keysOnly);
-  print(io, options.output, list, () =>
-    list.items
-      .map((row) => (keysOnly ? `${shown(row, "key")}\n` : `${shown(row, "key")}\n${shown(row, "value")}\n`))
-      .join(""),
-  );
-}
-
-async function count(key: string, options: GetFlags, io: CommandIo): Promise<void> {
-  const read = { ...readOptions(options), limit: 1, keysOnly: true };
-  const page = await withStore(options, (store) => store.page(selection(key, options), read));
-  print(io, options.output, { count: page.count }, () => `${page.count}\n`);
-}
-
-function selection(key: string, { prefix }: { readonly prefix?: boolean }): Selection {
-  return prefix === true ? { prefix: key } : { key };
-}
-
-/** Page after page, all at the revision of the first. */
-async function rowsOf(
-  prefix: string,
-  options: ReadFlags,
-  keysOnly: boolean,
-): Promise<{ readonly items: readonly Row[]; readonly revision: number }> {
-  const wanted = optionalNumber("--limit", options.limit, 1) ?? Infinity;
-  const read = readOptions(options);
-  const { key, rangeEnd: to } = keyRange({ prefix });
-  return withStore(options, async (store) => {
-    const items: Row[] = [];
-    let [from, revision] = [key, read.revision];
-    for (;;) {
-      const limit = Math.min(PAGE, wanted - items.length);
-      const page = await store.page({ from, to }, { ...read, revision, limit, keysOnly });
-      if (revision === 0) ({ revision } = page);
-      items.push(...page.rows.map((row) => rowJson(row, keysOnly)));
-      const last = page.rows.at(-1);
-      if (!page.more || last === undefined || items.length >= wanted) return { items, revision };
-      from = Buffer.concat([last.keyBytes, ZERO_BYTE]);
-    }
-  });
-}
-
-function rowTable(rows: readonly Row[]): string {
-  const cells = rows.map((row) => [
-    String(row.modRevision),
-    String(row.createRevision),
-    String(row.version),
-    row.lease ?? "-",
-    row.ttlSeconds === undefined ? "-" : `${Math.ceil(row.ttlSeconds)}s`,
-    shown(row, "key"),
-  ]);
-  return table([["MODIFIED", "CREATED", "VERSION", "LEASE", "TTL", "KEY"], ...cells]);
-}
-
-function readOptions({ consistency, revision }: ReadFlags): Pick<ReadFlags, "consistency"> & { revision: number } {
-  return { consistency, revision: optionalNumber("--revision", revision, 1) ?? 0 };
+function addIdempotencyOption(command: Command): Command {
+  return command.option("--idempotency-key <key>", "apply the write once, however often it is sent with this key");
 }
 
 async function put(key: string, value: string | undefined, options: PutFlags, io: CommandIo): Promise<void> {
   if (value !== undefined && options.file !== undefined)
     throw new ConcordError("CONCORD_USAGE", "A value and --file exclude each other");
-  const ttlSeconds = optionalNumber("--ttl", options.ttl, 1);
-  const lease = options.lease === undefined ? undefined : leaseId("--lease", options.lease);
-  const operation = op.put(key, value ?? (await readValue(io, options.file)), {
-    ...(ttlSeconds === undefined ? {} : { ttlMs: MS_PER_SECOND * ttlSeconds }),
-    ...(lease === undefined ? {} : { lease }),
-  });
-  const { revision } = await write(key, operation, options);
+  const lease = options.lease === undefined ? {} : { lease: leaseId("--lease", options.lease) };
+  const lifetime = { ...ttlOf(options), ...lease };
+  const bytes = value ?? (await readValue(io, options.file));
+  const { where, idempotencyKey, compress } = options;
+  const { revision } =
+    where === undefined
+      ? await write(key, op.put(key, bytes, lifetime), options)
+      : await withStore(options, (store) => store.put(key, bytes, { ...lifetime, where, idempotencyKey, compress }));
   print(io, options.output, { revision }, () => `OK, revision ${revision}\n`);
+}
+
+async function merge(key: string, given: string | undefined, options: PutFlags, io: CommandIo): Promise<void> {
+  const { where, idempotencyKey, file } = options;
+  if (given !== undefined && file !== undefined)
+    throw new ConcordError("CONCORD_USAGE", "A patch and --file exclude each other");
+  const settings = { ...ttlOf(options), where, idempotencyKey };
+  const patch = given ?? decodeText(await readInput(io, file), "The patch", "CONCORD_USAGE");
+  // Only to name the place of a mistake. The member gets the text, in which big numbers have all their digits.
+  parseJson(patch, "The patch", "CONCORD_USAGE");
+  const { revision } = await withStore(options, (store) => store.merge(key, patch, settings));
+  print(io, options.output, { revision }, () => `OK, revision ${revision}\n`);
+}
+
+function ttlOf({ ttl }: PutFlags): { readonly ttlMs?: number } {
+  return ttl === undefined ? {} : { ttlMs: MS_PER_SECOND * wholeNumber("--ttl", ttl, 1) };
+}
+
+async function add(key: string, amount: string, options: WriteFlags, io: CommandIo): Promise<void> {
+  const delta = /^[+-]?\d+$/.test(amount) ? BigInt(amount) : undefined;
+  if (delta === undefined || BigInt.asIntN(64, delta) !== delta)
+    throw new ConcordError(
+      "CONCORD_USAGE",
+      `<amount> is "${amount}", expected a whole number of 64 bits, like 5 or -1`,
+    );
+  const { revision, reply } = await write(key, op.add(key, delta), options);
+  const sum = reply?.type === "add" ? String(reply.sum) : "";
+  print(io, options.output, { revision, sum }, () => `OK, sum ${sum}, revision ${revision}\n`);
+}
+
+async function del(key: string, options: WriteFlags, io: CommandIo): Promise<void> {
+  const selection = selectionOf(key, "key", options);
+  if (!("key" in selection) && (options.ifRevision !== undefined || options.ifAbsent === true)) {
+    const flag = options.prefix === true ? "--prefix" : "--to";
+    throw new ConcordError("CONCORD_USAGE", `${flag} takes neither --if-revision nor --if-absent`);
+  }
+  const { revision, deleted, unread = 0 } = await deleteRows(key, selection, options);
+  const result = { revision, deleted, ...reportUnread(io, options, unread) };
+  print(io, options.output, result, () => `OK, ${deleted} deleted, revision ${revision}\n`);
+}
+
+async function deleteRows(key: string, selection: Selection, options: WriteFlags): ReturnType<Client["delete"]> {
+  const { where } = options;
+  if (where !== undefined) return withStore(options, (store) => store.delete(selection, { where }));
+  const { revision, reply } = await write(key, op.delete(selection), options);
+  return { revision, deleted: reply?.type === "delete" ? reply.deleted : 0 };
 }
 
 /** A pipe whose command failed gives nothing: nobody meant to write that. */
@@ -246,8 +198,9 @@ async function txn(file: string | undefined, options: WriteFlags, io: CommandIo)
 /** One line for what each operation did, with the rows that it gave. */
 function resultLines(results: readonly TxnResult[], indent: string): string {
   return results
-    .map(({ put: written, get, delete: removed, touch, txn: nested }) => {
+    .map(({ put: written, get, delete: removed, touch, add: added, txn: nested }) => {
       if (written !== undefined) return `${indent}put\n`;
+      if (added !== undefined) return `${indent}add: sum ${added.sum}\n`;
       if (touch !== undefined) return `${indent}touch: ${touch.touched ? "done" : "no such key"}\n`;
       if (removed !== undefined) return `${indent}delete: ${removed.deleted} deleted\n`;
       if (nested !== undefined)

@@ -1,9 +1,11 @@
 import type { Command } from "commander";
 import type { WatchChange } from "../../contract/rest.ts";
+import type { Match } from "../../contract/wire/query-types.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, optionalNumber, withSession } from "../context.ts";
-import { changeJson, shown } from "../output.ts";
+import { changeJson, examples, shown } from "../output.ts";
+import { type RowFlags, selectionOf, toOption, whereOption } from "../row-flags.ts";
 
-interface WatchFlags extends ClientOptions {
+interface WatchFlags extends ClientOptions, RowFlags {
   readonly fromRevision?: string;
   readonly previous?: boolean;
   readonly limit?: string;
@@ -16,29 +18,34 @@ export function registerWatch(program: Command, io: CommandIo): void {
     .option("--from-revision <number>", "start with the changes of this revision")
     .option("--previous", "also print the value before each change")
     .option("--limit <number>", "end after this many changes")
+    .addOption(toOption())
+    .addOption(whereOption("only rows that fit this filter before or after a change: they enter, change or leave"))
+    .addHelpText("after", examples("watch config/ --from-revision 800", `watch services/ --where '{"/env": "prod"}'`))
     .action((prefix: string | undefined, options: WatchFlags) => watch(prefix ?? "", options, io));
 }
 
 async function watch(prefix: string, options: WatchFlags, io: CommandIo): Promise<void> {
   const fromRevision = optionalNumber("--from-revision", options.fromRevision, 1) ?? 0;
   let left = optionalNumber("--limit", options.limit, 1) ?? Infinity;
-  const { previous = false } = options;
+  const { previous = false, where } = options;
+  const selection = selectionOf(prefix, "prefix", options);
   const signal = io.interrupted();
   await withSession(options, async (store) => {
-    for await (const change of store.watch({ prefix }, { fromRevision, previous, signal })) {
+    for await (const change of store.watch(selection, { fromRevision, previous, where, signal })) {
       const event = changeJson(change);
-      const { revision, last, resumeFrom } = change;
-      const told = { revision, last, resumeFrom, ...event };
-      io.stdout(options.output === "json" ? `${JSON.stringify(told)}\n` : lines(event));
+      const { revision, last, resumeFrom, match } = change;
+      const told = { revision, last, resumeFrom, match, ...event };
+      io.stdout(options.output === "json" ? `${JSON.stringify(told)}\n` : lines(event, match));
       left -= 1;
       if (left === 0) return;
     }
   });
 }
 
-/** As `etcdctl watch` prints it. */
-function lines(event: WatchChange): string {
+/** As `etcdctl watch` prints it, and with `--where` what the change means for the rows that fit. */
+function lines(event: WatchChange, match: Match | undefined): string {
+  const meaning = match === undefined ? "" : ` ${match}`;
   const before = event.previous === undefined ? "" : `${shown(event.previous, "value")}\n`;
-  if (event.type === "delete") return `DELETE\n${shown(event, "key")}\n${before}`;
-  return `PUT\n${before}${shown(event.row, "key")}\n${shown(event.row, "value")}\n`;
+  if (event.type === "delete") return `DELETE${meaning}\n${shown(event, "key")}\n${before}`;
+  return `PUT${meaning}\n${before}${shown(event.row, "key")}\n${shown(event.row, "value")}\n`;
 }

@@ -102,7 +102,8 @@ function flagItem(option: Option, description: string, depth = 0): string {
 
 /** The order of the commands, by their first word. */
 const COMMAND_GROUPS: readonly (readonly [title: string, words: readonly string[]])[] = [
-  ["Keys", ["get", "list", "put", "touch", "del", "txn", "watch", "history"]],
+  ["Keys", ["get", "list", "put", "merge", "add", "touch", "del", "txn", "watch", "history", "diff", "revert"]],
+  ["Indexes", ["index"]],
   ["Leases, locks and elections", ["lease", "lock", "elect"]],
   ["The cluster", ["status", "members", "alarm", "compact", "hash", "raise-version"]],
   ["Users and their rights", ["login", "logout", "user", "role", "token", "tenant", "issuer", "auth", "audit"]],
@@ -184,12 +185,13 @@ const METRIC_GROUPS: readonly (readonly [title: string, fits: (metric: MetricDes
   ["More metrics of etcd", ({ name }) => /^(etcd|grpc)_/.test(name)],
   ["Raft", ({ name }) => /^concord_(raft|cluster)_/.test(name)],
   ["Stored data", ({ name }) => /^concord_(store|idempotency|alarms)_/.test(name)],
+  ["Queries and indexes", ({ name }) => /^concord_(query|reads|index)_/.test(name)],
   ["Clients", ({ name }) => /^concord_(auth|requests?|writes|watches|connections|sessions?)_/.test(name)],
   ["Other members", ({ name }) => name.startsWith("concord_peer_")],
   ["Disk", ({ name }) => /^concord_(log|checkpoint)_/.test(name)],
   ["The process", () => true],
 ];
-const METRIC_ORDER = ["Raft", "Stored data", "Clients", "Other members", "Disk", "The process"];
+const METRIC_ORDER = ["Raft", "Stored data", "Queries and indexes", "Clients", "Other members", "Disk", "The process"];
 const SAME = "Same as ";
 
 /** Every metric of a member, as it describes itself. */

@@ -1,0 +1,244 @@
+import { type Command, Option } from "commander";
+import type { Client } from "../../client/connect.ts";
+import { keyRange, type Selection } from "../../client/store/operations.ts";
+import type { Page, PageOptions } from "../../client/store/index.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import type { Row } from "../../contract/rest.ts";
+import type { Explanation } from "../../contract/wire/query-types.ts";
+import { addClientOptions, type ClientOptions, type CommandIo, optionalNumber, withStore } from "../context.ts";
+import { examples, print, rowJson, shown, shownText, table } from "../output.ts";
+import { reportUnread, type RowFlags, selectionOf, toOption, whereOption } from "../row-flags.ts";
+
+interface ReadFlags extends ClientOptions, RowFlags {
+  readonly limit?: string;
+  readonly revision?: string;
+  readonly consistency: "strong" | "leader" | "eventual";
+  readonly sort?: string;
+  readonly descending?: boolean;
+  readonly count?: boolean;
+  readonly explain?: boolean;
+  readonly keysOnly?: boolean;
+  readonly raw?: boolean;
+}
+
+/** What an answer says besides its rows. */
+interface Notes {
+  readonly unread: number;
+  readonly explanation?: Explanation | undefined;
+}
+
+interface Listing {
+  readonly items: readonly Row[];
+  readonly revision: number;
+  readonly notes: readonly Notes[];
+}
+
+/** The rows that are still to be read. */
+interface Rest {
+  readonly selection: Selection;
+  readonly cursor?: string | undefined;
+}
+
+const PAGE = 1000;
+const ZERO_BYTE = new Uint8Array(1);
+const SORT_FIELDS = ["key", "value", "version", "create", "mod"] as const;
+
+/** `concord get`, `list`. */
+export function registerRead(program: Command, io: CommandIo): void {
+  addReadOptions(addClientOptions(program.command("get <key>"), io))
+    .description("print a value, or all keys and values under a prefix")
+    .option("--prefix", "print all keys that begin with <key>")
+    .option("--keys-only", "print keys without values")
+    .option("--raw", "print the value byte for byte, without a line end, for a file or a pipe")
+    .addHelpText(
+      "after",
+      examples(
+        "get services/web",
+        `get services/ --prefix --where '{"/env": "prod"}' --sort /port --limit 20`,
+        "get logs/2026-01 --to logs/2026-04",
+      ),
+    )
+    .action(async (key: string, options: ReadFlags) => {
+      if (options.raw === true && (options.count ?? options.prefix ?? options.to ?? options.keysOnly) !== undefined)
+        throw new ConcordError(
+          "CONCORD_USAGE",
+          "--raw prints one value: it takes neither --prefix, --to, --keys-only nor --count",
+        );
+      const selection = selectionOf(key, "key", options);
+      if (options.count === true) await count(selection, options, io);
+      else if ("key" in selection) await getOne(selection, options, io);
+      else await getMany(selection, options, io, options.keysOnly === true ? keyLines : rowLines);
+    });
+
+  addReadOptions(addClientOptions(program.command("list [prefix]"), io))
+    .description("list keys with their revisions, versions, leases and times to live")
+    .addHelpText(
+      "after",
+      examples(
+        `list services/ --where '{"/env": "prod", "/port": {"gte": 8000}}'`,
+        `list jobs/ --where '{"/state": {"in": ["ready", "running"]}}' --count --explain`,
+        "list --sort mod --descending --limit 10",
+      ),
+    )
+    .action(async (prefix: string | undefined, options: ReadFlags) => {
+      const selection = selectionOf(prefix ?? "", "prefix", options);
+      if (options.count === true) await count(selection, options, io);
+      else await getMany(selection, { ...options, keysOnly: true }, io, rowTable);
+    });
+}
+
+function addReadOptions(command: Command): Command {
+  return command
+    .addOption(toOption())
+    .addOption(whereOption("only rows that fit this filter"))
+    .option("--sort <path>", `order by a place in the JSON, such as /port, or by one of ${SORT_FIELDS.join(", ")}`)
+    .option("--descending", "print the greatest first")
+    .option("--limit <number>", "print at most this many keys")
+    .option("--count", "print only the number of keys")
+    .option("--explain", "also say how the rows were found: by which index, or by a scan")
+    .option("--revision <number>", "read the state at this revision")
+    .addOption(
+      new Option(
+        "--consistency <level>",
+        "strong and leader are linearizable; eventual is the state of the member that answers",
+      )
+        .choices(["strong", "leader", "eventual"])
+        .default("strong"),
+    );
+}
+
+async function getOne(selection: Selection, options: ReadFlags, io: CommandIo): Promise<void> {
+  const read = readOptions(options);
+  const page = await withStore(options, (store) => store.page(selection, read));
+  const notes = report(io, options, [page]);
+  const { revision } = page;
+  const [found] = page.rows;
+  if (found === undefined) {
+    const unfit = options.where === undefined ? "" : ", or it does not fit --where; --prefix searches many keys";
+    throw new ConcordError("CONCORD_KEY_NOT_FOUND", `key not found at revision ${revision}${unfit}`);
+  }
+  if (options.raw === true) {
+    io.stdout(found.value);
+    return;
+  }
+  const row = rowJson(found);
+  print(io, options.output, { ...row, revision, ...notes }, () => {
+    return `${shown(row, options.keysOnly === true ? "key" : "value")}\n`;
+  });
+}
+
+async function count(selection: Selection, options: ReadFlags, io: CommandIo): Promise<void> {
+  const read = { ...readOptions(options), countOnly: true };
+  const page = await withStore(options, (store) => store.page(selection, read));
+  print(io, options.output, { count: page.count, ...report(io, options, [page]) }, () => `${page.count}\n`);
+}
+
+async function getMany(
+  selection: Selection,
+  options: ReadFlags,
+  io: CommandIo,
+  text: (rows: readonly Row[]) => string,
+): Promise<void> {
+  const { keysOnly = false } = options;
+  const wanted = optionalNumber("--limit", options.limit, 1) ?? Infinity;
+  const read = { ...readOptions(options), ...orderOptions(options), keysOnly };
+  const { items, revision, notes } = await withStore(options, (store) => listing(store, selection, read, wanted, io));
+  print(io, options.output, { items, revision, ...report(io, options, notes) }, () => text(items));
+}
+
+/** Page after page, all at the revision of the first. */
+async function listing(
+  store: Client,
+  selection: Selection,
+  read: PageOptions,
+  wanted: number,
+  io: CommandIo,
+): Promise<Listing> {
+  const items: Row[] = [];
+  const notes: Notes[] = [];
+  let { revision = 0 } = read;
+  let rest: Rest = { selection };
+  for (;;) {
+    const limit = Math.min(PAGE, wanted - items.length);
+    const page = await store.page(rest.selection, { ...read, revision, limit, cursor: rest.cursor });
+    if (revision === 0) ({ revision } = page);
+    items.push(...page.rows.map((row) => rowJson(row, read.keysOnly)));
+    notes.push({ unread: page.unread, explanation: page.explanation });
+    if (!page.more || items.length >= wanted) break;
+    if (page.cursor === undefined) {
+      io.stderr(`Warning: --sort prints only the first ${items.length} of ${page.count} rows\n`);
+      break;
+    }
+    rest = restAfter(page, selection, read);
+  }
+  return { items, revision, notes };
+}
+
+/** Older members know no cursors, so a plain listing goes on with a narrower range. */
+function restAfter({ rows, cursor }: Page, selection: Selection, { where, explain, sortOrder }: PageOptions): Rest {
+  const last = rows.at(-1);
+  if (last === undefined || where !== undefined || explain === true || sortOrder === "descend")
+    return { selection, cursor };
+  return { selection: { from: Buffer.concat([last.keyBytes, ZERO_BYTE]), to: keyRange(selection).rangeEnd } };
+}
+
+function readOptions({ consistency, revision, where, explain = false }: ReadFlags): PageOptions {
+  return { consistency, revision: optionalNumber("--revision", revision, 1) ?? 0, where, explain };
+}
+
+function orderOptions({ sort = "key", descending }: ReadFlags): PageOptions {
+  const sortBy = isPath(sort) ? sort : SORT_FIELDS.find((field) => field === sort);
+  if (sortBy !== undefined) return { sortBy, sortOrder: descending === true ? "descend" : "none" };
+  const expected = `a path such as /${sort}, or one of ${SORT_FIELDS.join(", ")}`;
+  throw new ConcordError("CONCORD_USAGE", `--sort is "${sort}", expected ${expected}`);
+}
+
+function isPath(text: string): text is "" | `/${string}` {
+  return text === "" || text.startsWith("/");
+}
+
+/** Notes for people go to standard error, so that a pipe gets only rows. @returns the fields for the JSON output */
+function report(io: CommandIo, options: ReadFlags, pages: readonly Notes[]): Partial<Notes> {
+  const unread = reportUnread(
+    io,
+    options,
+    pages.reduce((sum, page) => sum + page.unread, 0),
+  );
+  const explained = pages.flatMap((page) => page.explanation ?? []);
+  if (explained.length === 0) return unread;
+  const explanation = explained.reduce((sum, page) => ({
+    ...sum,
+    looked: sum.looked + page.looked,
+    matched: sum.matched + page.matched,
+    unread: sum.unread + page.unread,
+    micros: sum.micros + page.micros,
+  }));
+  if (options.output === "text") io.stderr(explanationLine(explanation));
+  return { ...unread, explanation };
+}
+
+function explanationLine({ index, entries, looked, matched, unread, micros }: Explanation): string {
+  const way = index === undefined ? "Scan" : `Index ${shownText(index)}`;
+  const interval = entries === undefined ? "" : `${entries} in its interval, `;
+  return `${way}: ${interval}${looked} looked at, ${matched} matched, ${unread} unread, ${(micros / 1000).toFixed(1)} ms\n`;
+}
+
+function keyLines(rows: readonly Row[]): string {
+  return rows.map((row) => `${shown(row, "key")}\n`).join("");
+}
+
+function rowLines(rows: readonly Row[]): string {
+  return rows.map((row) => `${shown(row, "key")}\n${shown(row, "value")}\n`).join("");
+}
+
+function rowTable(rows: readonly Row[]): string {
+  const cells = rows.map((row) => [
+    String(row.modRevision),
+    String(row.createRevision),
+    String(row.version),
+    row.lease ?? "-",
+    row.ttlSeconds === undefined ? "-" : `${Math.ceil(row.ttlSeconds)}s`,
+    shown(row, "key"),
+  ]);
+  return table([["MODIFIED", "CREATED", "VERSION", "LEASE", "TTL", "KEY"], ...cells]);
+}
