@@ -5,7 +5,7 @@ import type { Place, Subject } from "./subject.ts";
 /** Longest text that `contains` and `matches` search. */
 export const SEARCHED_BYTES_MAX = 4096;
 /** Steps of all searches in one row, about 10 ms at worst. A text that would take more is not judged. */
-const SEARCH_STEPS_MAX = 160_000;
+export const SEARCH_STEPS_MAX = 160_000;
 const STEPS_PER_UNIT = 64;
 /** `contains` is that much quicker than one instruction of a pattern. */
 const BYTES_PER_STEP = 8;

@@ -1,9 +1,9 @@
 import { ConcordError } from "../contract/errors.ts";
 import { JSON_BYTES_MAX, JsonDocument, ROOT, type Token, TOO_LARGE } from "./json-document.ts";
 
-const LEVELS_MAX = 64;
+export const LEVELS_MAX = 64;
 /** Of the objects of a patch, and of those that it changes in a value: a merge is done without a pause. */
-const MEMBERS_MAX = 10_000;
+export const MEMBERS_MAX = 10_000;
 
 /** A JSON merge patch (RFC 7396): the patches of an object's members, or the JSON text that replaces a value. */
 export type Patch = ReadonlyMap<string, Patch> | string;

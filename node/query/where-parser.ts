@@ -18,10 +18,10 @@ import { compilePattern, type Pattern, PATTERN_SIZE_MAX, sizeOf } from "./patter
 import { parsePointer } from "./pointer.ts";
 import { NUMBER_FIELDS, type Place, TEXT_FIELDS } from "./subject.ts";
 
-const WHERE_BYTES_MAX = 4096;
-const TESTS_MAX = 64;
-const LEVELS_MAX = 8;
-const IN_VALUES_MAX = 100;
+export const WHERE_BYTES_MAX = 4096;
+export const TESTS_MAX = 64;
+export const LEVELS_MAX = 8;
+export const IN_VALUES_MAX = 100;
 const SHOWN_MAX = 40;
 const FIELDS = [...TEXT_FIELDS, ...NUMBER_FIELDS];
 const OPERATORS = "eq, in, gt, gte, lt, lte, startsWith, contains, exists or matches";

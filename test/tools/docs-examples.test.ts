@@ -122,7 +122,9 @@ interface Run {
 }
 
 function run(cwd: string, args: readonly string[]): Promise<Run> {
-  const child = spawn(process.execPath, args, { cwd, stdio: ["ignore", "pipe", "pipe"] });
+  // Most of an example's time goes into compiling the sources, so the first one does it for all.
+  const env = { ...process.env, NODE_COMPILE_CACHE: join(directory, "compiled") };
+  const child = spawn(process.execPath, args, { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
   const text = { stdout: "", stderr: "" };
   child.stdout.on("data", (chunk: Buffer) => (text.stdout += chunk.toString()));
   child.stderr.on("data", (chunk: Buffer) => (text.stderr += chunk.toString()));
@@ -136,6 +138,18 @@ const RUNNABLE = EXAMPLES.filter((example) => expectedOutput(example).length > 0
 
 test("the examples of the README and of the entry point say what they print", () => {
   expect(RUNNABLE.map(({ path }) => path)).toEqual(expect.arrayContaining(["README.md", "node/index.ts"]));
+});
+
+test.each([
+  "queries",
+  "indexes",
+  "filtered-watches",
+  "durable-watches",
+  "conditional-writes",
+  "diff-and-revert",
+  "counters",
+])("docs/%s.md has an example that is run", (page) => {
+  expect(RUNNABLE.map(({ path }) => path)).toContain(`docs/${page}.md`);
 });
 
 test.each(RUNNABLE.map((example, at) => [titleOf(example), example, at] as const))(

@@ -7,7 +7,7 @@ import { FIRST_UNITS, type ReadTurns, type Work } from "../read-turns.ts";
 import { type DefinitionRow, DEFINITIONS, readDefinitions } from "./index-definitions.ts";
 import { LiveIndex } from "./live-index.ts";
 
-const INDEXES_MAX = 32;
+export const INDEXES_MAX = 32;
 const QUOTA_SHARE = 0.1;
 /** After more changes at once, reading the definitions again is quicker than looking for them among the changes. */
 const CHANGES_SEARCHED_MAX = 5_000;

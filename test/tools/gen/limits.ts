@@ -6,7 +6,15 @@ import { ACCESS_LIMITS } from "../../../node/machine/access/shape.ts";
 import { LIMIT_CEILINGS } from "../../../node/machine/limits.ts";
 import { LEASES_MAX } from "../../../node/machine/tables/leases.ts";
 import { SESSION_WINDOW } from "../../../node/machine/tables/write-sessions.ts";
+import { SEARCH_STEPS_MAX, SEARCHED_BYTES_MAX } from "../../../node/query/condition.ts";
+import { JSON_BYTES_MAX, TOKENS_MAX } from "../../../node/query/json-document.ts";
+import { LEVELS_MAX as PATCH_LEVELS_MAX, MEMBERS_MAX } from "../../../node/query/merge-patch.ts";
+import { VISITS_MAX } from "../../../node/query/path-scanner.ts";
+import { PATTERN_SIZE_MAX } from "../../../node/query/pattern.ts";
+import { IN_VALUES_MAX, LEVELS_MAX, TESTS_MAX, WHERE_BYTES_MAX } from "../../../node/query/where-parser.ts";
 import { CORE_DEFAULTS } from "../../../node/raft/config.ts";
+import { INDEXES_MAX } from "../../../node/runtime/queries/indexes.ts";
+import { SORTED_ROWS_MAX } from "../../../node/runtime/queries/requests.ts";
 import { LOGIN_LIMITS } from "../../../node/service/access/password-checks.ts";
 import { TRANSPORT_LIMITS } from "../../../node/transport/tcp/limits.ts";
 
@@ -23,6 +31,7 @@ export interface LimitReference {
 const REFUSED = "concord_writes_not_done_total";
 const SESSION_HITS = "concord_session_limit_hits_total";
 const REQUESTS = "concord_requests_total";
+const UNREAD = "concord_query_unread_total";
 const MIB = 1 << 20;
 
 /** The limits of a member, in the order in which a client may meet them. */
@@ -144,6 +153,53 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         bound: "20000",
         beyond: "Further ones are refused with `CONCORD_TOO_MANY_REQUESTS`.",
         metrics: ["concord_writes_pending", REFUSED],
+      },
+    ],
+  },
+  {
+    title: "Queries and indexes",
+    limits: [
+      {
+        what: "A `where`",
+        bound: `${WHERE_BYTES_MAX / 1024} KiB, ${TESTS_MAX} tests, ${LEVELS_MAX} levels, ${IN_VALUES_MAX} values in a list, and patterns of ${PATTERN_SIZE_MAX} parts`,
+        beyond: "Refused with `CONCORD_INVALID_ARGUMENT`.",
+        metrics: [REQUESTS],
+      },
+      {
+        what: "JSON that is filtered, sorted or merged into",
+        bound: `${JSON_BYTES_MAX / MIB} MiB, and ${TOKENS_MAX} names and values`,
+        beyond: "The row is [unread](queries.md#unread-rows). A merge is refused with `CONCORD_CONDITION_FAILED`.",
+        metrics: [UNREAD],
+      },
+      {
+        what: "Fields and elements that a path passes in one row",
+        bound: String(VISITS_MAX),
+        beyond: "The row is unread.",
+        metrics: [UNREAD],
+      },
+      {
+        what: "Text that `contains` and `matches` search",
+        bound: `${SEARCHED_BYTES_MAX / 1024} KiB, and in one row ${SEARCH_STEPS_MAX} for its length times the size of the pattern`,
+        beyond: "The row is unread.",
+        metrics: [UNREAD],
+      },
+      {
+        what: "Rows of a query that is not in the order of keys",
+        bound: String(SORTED_ROWS_MAX),
+        beyond: "A higher `limit` is refused with `CONCORD_INVALID_ARGUMENT`.",
+        metrics: [REQUESTS],
+      },
+      {
+        what: "Patch of a merge",
+        bound: `${JSON_BYTES_MAX / MIB} MiB, ${PATCH_LEVELS_MAX} levels and ${MEMBERS_MAX} fields`,
+        beyond: "Refused with `CONCORD_INVALID_ARGUMENT`.",
+        metrics: [REQUESTS],
+      },
+      {
+        what: "Indexes",
+        bound: `${INDEXES_MAX}, with a tenth of the quota as additional memory`,
+        beyond: "An [index](indexes.md) beyond that is `invalid` or has `noSpace`, and its queries scan.",
+        metrics: ["concord_index_bytes", "concord_query_rows_looked_total"],
       },
     ],
   },
