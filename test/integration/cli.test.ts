@@ -255,7 +255,7 @@ test("completion knows every command and flag", async () => {
     const script = `${bash}\nCOMP_WORDS=(concord ${words.map((word) => `'${word}'`).join(" ")}); COMP_CWORD=${words.length}; _concord; printf '%s\\n' "\${COMPREPLY[@]}"`;
     return execFileSync("bash", ["-c", script]).toString().trim().split("\n");
   };
-  expect(complete("me")).toEqual(["members"]);
+  expect(complete("mem")).toEqual(["members"]);
   expect(complete("members", "")).toEqual(expect.arrayContaining(["list", "add", "transfer-leadership"]));
   expect(complete("--endpoints", "x", "snapshot", "restore", "--rev")).toEqual(["--revision-bump"]);
   expect(complete("lock", "a", "--w")).toEqual(["--wait"]);
