@@ -1,6 +1,7 @@
 /** The flags that say which rows a command is about: `--prefix`, `--to` and `--where`. */
 import { Option } from "commander";
 import type { Selection } from "../client/store/operations.ts";
+import type { Path } from "../client/store/where.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { parseJson } from "../text/json-text.ts";
 import type { CommandIo } from "./context.ts";
@@ -36,6 +37,10 @@ export function selectionOf(argument: string, meaning: "key" | "prefix", { prefi
   if (Buffer.compare(Buffer.from(argument), Buffer.from(to)) >= 0)
     throw new ConcordError("CONCORD_USAGE", `--to is "${to}", expected a key that comes after "${argument}"`);
   return { from: argument === "" ? "\0" : argument, to };
+}
+
+export function isPath(text: string): text is Path {
+  return text === "" || text.startsWith("/");
 }
 
 /** @returns the field for the JSON output, which a command without `--where` does not have */

@@ -1,5 +1,8 @@
+import { execFile, spawnSync } from "node:child_process";
+import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { textOf } from "../tools/documents.ts";
 
 let doors: OpenDoors;
 
@@ -32,4 +35,17 @@ test("the page and everything that it names is served here, and may talk to nobo
 test("other files are not", async () => {
   for (const name of ["package.json", "..%2Fpackage.json", "__proto__", "toString"])
     expect((await fetch(`${doors.url}/api/docs/${name}`)).status).toBe(404);
+});
+
+const hasRecentCurl = spawnSync("curl", ["--url-query", "a=b", "--version"]).status === 0;
+
+test.runIf(hasRecentCurl)("the commands of docs/rest-queries.md succeed, one after the other", async () => {
+  await doors.node.raiseVersion();
+  const blocks = textOf("docs/rest-queries.md").match(/(?<=^```sh\n)[^`]*/gm) ?? [];
+  // Without the address of `npm start`, and without the watch, which never ends.
+  const commands = blocks.join("").replace(/^(API=|curl -N ).*/gm, "");
+  const script = `curl() { command curl -q --silent --show-error --fail "$@"; }\n${commands}`;
+  const env = { PATH: process.env["PATH"], API: `${doors.url}/api/v1` };
+  const { stdout } = await promisify(execFile)("sh", ["-exc", script], { env });
+  for (const said of ['"deleted":2', '"reverted":2', '{"add":{"sum":"1"}}']) expect(stdout).toContain(said);
 });

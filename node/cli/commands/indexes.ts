@@ -3,6 +3,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import type { IndexStatus } from "../../contract/wire/query-types.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, withStore } from "../context.ts";
 import { examples, print, shownText, table } from "../output.ts";
+import { isPath } from "../row-flags.ts";
 
 /** `concord index create`, `list`, `delete`. */
 export function registerIndexes(program: Command, io: CommandIo): void {
@@ -15,6 +16,7 @@ export function registerIndexes(program: Command, io: CommandIo): void {
       examples("index create by-env services/ /env", `list services/ --where '{"/env": "prod"}' --explain`),
     )
     .action(async (name: string, prefix: string, path: string, options: ClientOptions) => {
+      if (!isPath(path)) throw new ConcordError("CONCORD_USAGE", `<path> is "${path}", expected one such as /${path}`);
       const { revision } = await withStore(options, (store) => store.createIndex(name, { prefix, path }));
       print(io, options.output, { revision }, () => `OK, revision ${revision}\n`);
     });

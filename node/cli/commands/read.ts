@@ -7,7 +7,7 @@ import type { Row } from "../../contract/rest.ts";
 import type { Explanation } from "../../contract/wire/query-types.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, optionalNumber, withStore } from "../context.ts";
 import { examples, print, rowJson, shown, shownText, table } from "../output.ts";
-import { reportUnread, type RowFlags, selectionOf, toOption, whereOption } from "../row-flags.ts";
+import { isPath, reportUnread, type RowFlags, selectionOf, toOption, whereOption } from "../row-flags.ts";
 
 interface ReadFlags extends ClientOptions, RowFlags {
   readonly limit?: string;
@@ -191,10 +191,6 @@ function orderOptions({ sort = "key", descending }: ReadFlags): PageOptions {
   if (sortBy !== undefined) return { sortBy, sortOrder: descending === true ? "descend" : "none" };
   const expected = `a path such as /${sort}, or one of ${SORT_FIELDS.join(", ")}`;
   throw new ConcordError("CONCORD_USAGE", `--sort is "${sort}", expected ${expected}`);
-}
-
-function isPath(text: string): text is "" | `/${string}` {
-  return text === "" || text.startsWith("/");
 }
 
 /** Notes for people go to standard error, so that a pipe gets only rows. @returns the fields for the JSON output */
