@@ -7,6 +7,8 @@ const TURN_UNITS = 4_000;
 /** Units are estimates, and one row can cost more than a whole slice, so the clock ends a turn too. */
 const TURN_MS = 2;
 const SLICE_UNITS = 500;
+/** A write needs several turns, and waits for one such slice in each. */
+const BACKGROUND_UNITS = 160;
 
 /** Spends about `units`, and returns whether it is done. It must not throw. */
 export type Work = (units: number) => boolean;
@@ -63,18 +65,18 @@ export class ReadTurns {
   #turn(): void {
     const { read, background } = this.#queues;
     this.#isScheduled = false;
-    this.#serve(read, TURN_UNITS);
-    this.#serve(background, SLICE_UNITS);
+    this.#serve(read, TURN_UNITS, SLICE_UNITS);
+    this.#serve(background, BACKGROUND_UNITS, BACKGROUND_UNITS);
     if (read.size + background.size > 0) this.#schedule();
   }
 
-  #serve(queue: Set<Work>, units: number): void {
+  #serve(queue: Set<Work>, units: number, slice: number): void {
     const until = this.#environment.now() + TURN_MS;
     let left = units;
     for (const work of queue) {
       queue.delete(work);
-      if (!work(SLICE_UNITS)) queue.add(work);
-      left -= SLICE_UNITS;
+      if (!work(slice)) queue.add(work);
+      left -= slice;
       if (left <= 0 || this.#environment.now() >= until) return;
     }
   }

@@ -7,10 +7,10 @@ const FILE = "node/runtime/read-turns.ts";
 const MUTANTS = [
   {
     name: "a read keeps the whole turn",
-    find: "if (!work(SLICE_UNITS)) queue.add(work);",
-    replace: "while (!work(SLICE_UNITS));",
+    find: "if (!work(slice)) queue.add(work);",
+    replace: "while (!work(slice));",
   },
-  { name: "slices are not counted", find: "left -= SLICE_UNITS;", replace: "" },
+  { name: "slices are not counted", find: "left -= slice;", replace: "" },
   { name: "the clock ends no turn", find: "now() + TURN_MS", replace: "now() + Infinity" },
   {
     name: "builds wait for all reads",

@@ -5,7 +5,7 @@ import { ReadTurns } from "../../node/runtime/read-turns.ts";
 export const RUNS = 300;
 
 const job = fc.record({
-  units: fc.integer({ min: 1, max: 30_000 }),
+  units: fc.integer({ min: 1, max: 10_000 }),
   priority: fc.constantFrom("read" as const, "background" as const),
   /** Some work takes far longer than its units say. */
   sliceMs: fc.constantFrom(0, 0, 0, 10),

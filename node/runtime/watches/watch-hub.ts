@@ -13,6 +13,8 @@ const LOOK_CHANGES = 2_000;
  * up, and the watches that are called after it get more changes in one message: half as many again in all, with one writer.
  */
 const CALL_MS = 0.05;
+/** A watch in this process reads after it was called, where the clock does not see it. So what it has to read counts too. */
+const CALL_CHANGES = 2_000;
 /** A watch that is open may still read what was compacted before it came to it, for so long. */
 const OVERTAKEN_MS = 10_000;
 
@@ -264,9 +266,13 @@ export class WatchHub {
     this.#called = [];
     const until = this.#environment.now() + CALL_MS;
     let count = 0;
-    while (count < called.length && (count === 0 || this.#environment.now() < until)) {
-      called[count]?.wake();
+    let changes = 0;
+    const { end } = this.#machine().changes;
+    for (const cursor of called) {
+      if (cursor.state === "called") changes += end - cursor.position;
+      cursor.wake();
       count += 1;
+      if (changes >= CALL_CHANGES || this.#environment.now() >= until) break;
     }
     // Those that called for more meanwhile come after those that have not had their turn.
     if (count < called.length) this.#called = [...called.slice(count), ...this.#called];
