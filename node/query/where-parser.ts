@@ -50,7 +50,7 @@ class Parser {
   object(part: Part, level: number): Condition {
     if (level > LEVELS_MAX) throw invalid(part, `is nested more than ${LEVELS_MAX} levels deep`);
     if (this.#json.kindOf(part.token) !== "object") throw this.#unexpected(part, 'an object such as {"/env": "prod"}');
-    return { type: "and", of: [...this.#members(part)].map(([name, value]) => this.#member(name, value, level)) };
+    return allOf([...this.#members(part)].map(([name, value]) => this.#member(name, value, level)));
   }
 
   #member(name: string, part: Part, level: number): Condition {
@@ -71,7 +71,7 @@ class Parser {
     operators.delete("exists");
     const all: Condition[] = exists === undefined ? [] : [this.#exists(place, exists)];
     if (operators.size > 0) all.push(this.#comparison(place, operators));
-    return { type: "and", of: all };
+    return allOf(all);
   }
 
   #exists(place: Place, part: Part): Condition {
@@ -165,6 +165,10 @@ class Parser {
       `is ${source.length > SHOWN_MAX ? `${source.slice(0, SHOWN_MAX)}…` : source}, expected ${expected}`,
     );
   }
+}
+
+function allOf(conditions: readonly Condition[]): Condition {
+  return (conditions.length === 1 ? conditions[0] : undefined) ?? { type: "and", of: conditions };
 }
 
 function placeOf(name: string, part: Part): Place {

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest"
 import { connect } from "../../node/client/connect.ts";
 import { Concord, type KeyValueStore, op, type QueryOptions, type Row, when, type Where } from "../../node/index.ts";
 import { openServer } from "./doors/member.ts";
+import { CASES } from "./durable-watch-cases.ts";
 
 // The same calls of the library at every native door. etcd's doors have no `where`.
 
@@ -120,6 +121,13 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", { timeout
     expect(await store.revert(all, filled, high)).toMatchObject({ reverted: 0, unread: 1 });
     expect(await store.delete(all, high)).toMatchObject({ deleted: 0, unread: 1 });
     await expect(store.put(key("e"), "1", high)).rejects.toMatchObject(UNFIT);
+  });
+
+  test.each(Object.entries(CASES))("consume: %s", (_, run) => run(store, `durable-${tests}`));
+
+  test("a delete whose where is undefined deletes nothing", async () => {
+    await expect(store.delete(all, { where: undefined })).rejects.toThrow("to delete all rows, leave it out");
+    expect(await listed()).toBe("abcd");
   });
 
   test("watches of one range each get what a change means for their own where", async () => {

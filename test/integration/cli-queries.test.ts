@@ -206,7 +206,8 @@ test.each([
   ["add x/a 1.5", "expected a whole number"],
   ["add x/a 9223372036854775808", "64 bits"],
   ["list x/ --sort port", "a path such as /port"],
-  ["revert x/ 1 --to 900", "expected a key"],
+  ["list x/ --to 900", "expected a key"],
+  ["revert /x/ 1 --to 900", "unknown option"],
   ["index create by-a x/ a", "path"],
 ])("%s is refused, and changes nothing", async (line, said) => {
   const revision = await putAll({ "x/a": { a: 1 } });

@@ -18,6 +18,8 @@ const LOG = "/data/log";
 const LOG_OPTIONS = { segmentBytes: 65_536, firstSegmentBytes: 65_536 };
 const NO_LOGGER = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 
+export const QUOTA_BYTES = 1 << 26;
+
 export interface SimWorld {
   readonly clock: SimClock;
   readonly network: SimNetwork;
@@ -132,7 +134,7 @@ export class SimMember {
       initialClusterState: "new",
       machine: {
         limits: { keyBytesMax: 1024, valueBytesMax: 1 << 20, operationsMax: 128, nestingMax: 16 },
-        quotaBytes: 1 << 26,
+        quotaBytes: QUOTA_BYTES,
         decompress: decompressValue,
       },
       logEntriesKept: 10_000,

@@ -9,7 +9,7 @@ import {
   withStore,
 } from "../context.ts";
 import { examples, print, rowJson, shown } from "../output.ts";
-import { reportUnread, type RowFlags, selectionOf, toOption, whereOption } from "../row-flags.ts";
+import { reportUnread, type RowFlags, selectionOf, whereOption } from "../row-flags.ts";
 
 interface DiffFlags extends ClientOptions, RowFlags {
   readonly toRevision?: string;
@@ -21,12 +21,11 @@ interface RevertFlags extends ClientOptions, RowFlags {
 
 const WHERE = "only rows that fit this filter at one of the two revisions";
 
-/** `concord diff`, `revert`. */
+/** `concord diff`, `revert`. They have no `--to`: people would give it a revision, and get a wide range of keys. */
 export function registerDiff(program: Command, io: CommandIo): void {
   addClientOptions(program.command("diff <prefix> <revision>"), io)
     .description("print the rows under a prefix that are not what they were at a revision")
     .option("--to-revision <number>", "compare with this revision; default: the newest")
-    .addOption(toOption())
     .addOption(whereOption(WHERE))
     .addHelpText("after", examples("diff config/ 800", `diff config/ 800 --to-revision 900 --where '{"/env": "prod"}'`))
     .action((prefix: string, revision: string, options: DiffFlags) =>
@@ -36,7 +35,6 @@ export function registerDiff(program: Command, io: CommandIo): void {
   addClientOptions(program.command("revert <prefix> <revision>"), io)
     .description("make the rows under a prefix what they were at a revision; diff shows what that changes")
     .option("--until <number>", "skip rows that changed after this revision; default: the newest")
-    .addOption(toOption())
     .addOption(whereOption(WHERE))
     .addHelpText("after", examples("revert config/ 800", `revert config/ 800 --until 900 --where '{"/env": "prod"}'`))
     .action((prefix: string, revision: string, options: RevertFlags) =>

@@ -67,7 +67,7 @@ export async function* changesOf(
     for (let batch = await watch.next(); batch !== undefined; batch = await watch.next()) {
       for (const [at, change] of batch.entries()) {
         const next = batch[at + 1]?.row.modRevision;
-        yield { ...change, last: next === undefined ? !watch.isPartial : next !== change.row.modRevision };
+        yield { last: next === undefined ? !watch.isPartial : next !== change.row.modRevision, ...change };
       }
     }
     return undefined;

@@ -6,6 +6,7 @@ export type { Bytes } from "./checks.ts";
 export { op, when, type PutOptions, type RangeOptions, type Selection } from "./operations.ts";
 export { Row, type Change, type WatchedChange } from "./row.ts";
 export { KeyValueStore, type History, type HistoryOptions, type Transaction } from "./store.ts";
+export type { ConsumedBatch, ConsumeOptions } from "./consume.ts";
 export type { Diff, Difference, DiffOptions, Reverted, RevertOptions } from "./differences.ts";
 export type { IndexDefinition } from "./indexes.ts";
 export type { CountOptions, ListOptions, Page, PageOptions, QueryOptions } from "./reads.ts";

@@ -2,6 +2,8 @@ import type { Match } from "../../contract/wire/query-types.ts";
 import type { KeyValue } from "../../contract/wire/types.ts";
 
 const decoder = new TextDecoder();
+const SHORT_KEY_BYTES = 64;
+const ASCII_MAX = 0x7f;
 
 /** A key with its value. The bytes are copies, so later writes do not change them. */
 export class Row {
@@ -21,8 +23,8 @@ export class Row {
   readonly contentType: string | undefined;
 
   constructor(row: KeyValue) {
-    this.keyBytes = Uint8Array.from(row.key);
-    this.value = Uint8Array.from(row.value);
+    this.keyBytes = new Uint8Array(row.key);
+    this.value = new Uint8Array(row.value);
     this.createRevision = row.createRevision;
     this.modRevision = row.modRevision;
     this.version = row.version;
@@ -33,7 +35,7 @@ export class Row {
 
   /** The key as text. Keys that are not UTF-8 show replacement characters; use `keyBytes` for those. */
   get key(): string {
-    return decoder.decode(this.keyBytes);
+    return keyText(this.keyBytes);
   }
 
   /** The value as UTF-8 text. */
@@ -49,6 +51,17 @@ export class Row {
   json(): unknown {
     return JSON.parse(this.text());
   }
+}
+
+/** The decoder first moves a short array out of the heap, which takes longer than all else that a change costs. */
+function keyText(bytes: Uint8Array): string {
+  if (bytes.length > SHORT_KEY_BYTES) return decoder.decode(bytes);
+  const codes = [];
+  for (const byte of bytes) {
+    if (byte > ASCII_MAX) return decoder.decode(bytes);
+    codes.push(byte);
+  }
+  return String.fromCharCode(...codes);
 }
 
 /** A change to a key. */

@@ -24,6 +24,7 @@ import {
 } from "./contest.ts";
 import { diff, type Diff, type DiffOptions, revert, type Reverted, type RevertOptions } from "./differences.ts";
 import { deleteIndexOf, type IndexDefinition, putIndexOf } from "./indexes.ts";
+import { consume, type ConsumedBatch, type ConsumeOptions } from "./consume.ts";
 import { grantLease, Lease } from "./lease.ts";
 import { op, PUT_OPTIONS, putOf, type PutOptions, type Selection } from "./operations.ts";
 import { Places } from "./places.ts";
@@ -281,6 +282,16 @@ export abstract class KeyValueStore implements AsyncDisposable {
   async deleteIndex(name: string, options: WriteOptions = {}): Promise<boolean> {
     const settings = writeOptions(optionsOf("deleteIndex", options, WRITE_OPTIONS));
     return (await this.#ask("delete", deleteIndexOf(name), settings)).reply.deleted > 0;
+  }
+
+  /**
+   * A watch with a name, which keeps its position in the store. One program holds it at a time, and the others wait. The
+   * next holder gets every change since the last `done()`, in order, so a change can arrive twice.
+   *
+   * @throws ConcordError `CONCORD_CONDITION_FAILED` during iteration if this program no longer holds the watch.
+   */
+  consume(name: string, selection: Selection, options: ConsumeOptions = {}): AsyncGenerator<ConsumedBatch, void> {
+    return consume(this, this.#backend, name, selection, options);
   }
 
   /** Discards the history before `revision`; reads at older revisions then fail. */

@@ -53,7 +53,7 @@ async function* changes(
 ): AsyncGenerator<WatchedChange, undefined> {
   for await (const { row, previous, match, last } of changesOf(watch, signal)) {
     const change = changeOf(row, previous, match);
-    yield { ...change, last, resumeFrom: change.revision + (last ? 1 : 0) };
+    yield Object.assign(change, { last, resumeFrom: change.revision + (last ? 1 : 0) });
   }
   return undefined;
 }

@@ -1,6 +1,6 @@
 import type { MergeRequest } from "../../contract/wire/query-types.ts";
 import { ask, type StoreBackend } from "./backend.ts";
-import { type Bytes, bytesOf, isBytes, type Names, wholeNumber } from "./checks.ts";
+import { type Bytes, bytesOf, isBytes, type Names, unexpected, wholeNumber } from "./checks.ts";
 import { exactJson } from "./exact-json.ts";
 import { keyRange, op, type Selection } from "./operations.ts";
 import { interrupted, pages } from "./pages.ts";
@@ -38,6 +38,8 @@ export async function deleteRows(
   options: WriteOptions & WhereOption,
 ): Promise<Deleted> {
   if (options.where !== undefined) return deleteWhere(backend, selection, options);
+  // Elsewhere undefined means "not given". Here a filter that a program failed to build would delete every row.
+  if ("where" in options) throw unexpected("where", undefined, "a filter; to delete all rows, leave it out");
   const { revision, reply } = await ask(backend, "delete", op.delete(selection), writeOptions(options));
   return { revision, deleted: reply.deleted };
 }

@@ -93,6 +93,7 @@ export function countBefore(root: Node, keys: KeyTable, key: Bytes, isLive: (slo
     node = node.children[index] as Node;
   }
   const position = node.keys.countBefore(keys, key);
+  if (node.live === node.keys.length) return count + position;
   for (let i = 0; i < position; i += 1) if (isLive(node.keys.slots[i] as number)) count += 1;
   return count;
 }

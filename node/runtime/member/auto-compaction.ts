@@ -1,5 +1,7 @@
 import { lookPeriodically } from "./periodic.ts";
+import { FIRST_UNITS, type Work } from "../read-turns.ts";
 import type { Replica } from "../replica/replica.ts";
+import { oldestPosition } from "./watch-positions.ts";
 
 /** How much history stays, decided by the leader and written to the log. */
 export type AutoCompactionPolicy =
@@ -12,6 +14,13 @@ const SAMPLES = 10;
 const REVISION_PERIOD_MS = 60_000;
 const LOOK_PERIOD_MS = 1_000;
 const TIMEOUT_MS = 5_000;
+/** Beyond this share of the quota no history is kept for durable watches: they can resync, but a full store stops all writers. */
+const KEEPING_SHARE = 0.8;
+
+interface Settings {
+  readonly autoCompaction: AutoCompactionPolicy;
+  readonly machine: { readonly quotaBytes: number };
+}
 
 interface Sample {
   readonly at: number;
@@ -24,14 +33,14 @@ interface Sample {
  */
 export class AutoCompaction {
   readonly #replica: Replica;
-  readonly #options: { readonly autoCompaction: AutoCompactionPolicy };
+  readonly #options: Settings;
   #samples: Sample[] = [];
   /** When history was last measured, or compacted by its number of revisions. */
   #lookedAt: number;
   readonly stop: () => void;
 
   /** @param options.autoCompaction - looked at every time: it may be another one by then */
-  constructor(replica: Replica, options: { readonly autoCompaction: AutoCompactionPolicy }) {
+  constructor(replica: Replica, options: Settings) {
     this.#replica = replica;
     this.#options = options;
     this.#lookedAt = replica.environment.now();
@@ -39,7 +48,7 @@ export class AutoCompaction {
   }
 
   #look(): void {
-    const { machine, inOffice, environment, logger } = this.#replica;
+    const { machine, inOffice, environment } = this.#replica;
     const { autoCompaction: policy } = this.#options;
     if (!inOffice || policy.mode === "off") {
       this.#samples = [];
@@ -51,7 +60,24 @@ export class AutoCompaction {
     if (now - this.#lookedAt < periodMs - LOOK_PERIOD_MS / 2) return;
     this.#lookedAt = now;
     const revision = this.#due(policy, now, machine.revision);
-    if (revision === undefined || revision <= Math.max(machine.compactRevision, 1)) return;
+    if (revision === undefined) return;
+    if (machine.stats().bytes >= KEEPING_SHARE * this.#options.machine.quotaBytes) this.#compact(revision);
+    else this.#compactBehindWatches(revision);
+  }
+
+  #compactBehindWatches(revision: number): void {
+    const task = oldestPosition(this.#replica.machine);
+    const work: Work = (units) => {
+      const oldest = task.advance(units);
+      if (oldest !== undefined) this.#compact(Math.min(revision, oldest));
+      return oldest !== undefined;
+    };
+    if (!work(FIRST_UNITS)) this.#replica.turns.add(work, "background");
+  }
+
+  #compact(revision: number): void {
+    const { machine, logger } = this.#replica;
+    if (revision <= Math.max(machine.compactRevision, 1)) return;
     this.#replica.propose({ type: "compact", revision }, TIMEOUT_MS, (result) => {
       if (result.ok && result.value.ok) logger.info("Compacted history", { revision });
       else logger.warn("Compaction failed and is tried again", { revision });

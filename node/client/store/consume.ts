@@ -1,0 +1,165 @@
+import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
+import { RESERVED_PREFIX, WATCH_LOCK_PREFIX } from "../../contract/reserved-keys.ts";
+import type { Change as WireChange, WatchRequest } from "../../contract/wire/types.ts";
+import type { BackendWatch, StoreBackend } from "./backend.ts";
+import { type Names, optionsOf, signalOf, textOf, unexpected, wholeNumber } from "./checks.ts";
+import { type Lock, type LockOptions, TTL_SECONDS } from "./contest.ts";
+import { keyRange, type Selection } from "./operations.ts";
+import { type Change, changeOf } from "./row.ts";
+import { lockLost, SavedPosition } from "./saved-position.ts";
+import { type WhereOption, whereText } from "./where.ts";
+
+export interface ConsumeOptions extends WhereOption {
+  /** Includes the previous row in each change. @default false */
+  readonly previous?: boolean;
+  /** How long the position, and the history after it, are kept after it was last saved. @default a day */
+  readonly keepSeconds?: number;
+  /** How long the next consumer waits after this one is killed or disconnected. @default 15 */
+  readonly ttlSeconds?: number;
+  /** For each read and write of the position. */
+  readonly timeoutMs?: number;
+  /** Ends the loop, or the wait for the consumer before. */
+  readonly signal?: AbortSignal;
+}
+
+export interface ConsumedBatch {
+  /** There is no history to continue from: list the rows at `revision` instead. `changes` is empty then. */
+  readonly resync: boolean;
+  /** The batch covers everything up to this revision. */
+  readonly revision: number;
+  /** In order, and of whole revisions. */
+  readonly changes: readonly Change[];
+  /**
+   * Saves the position: this batch and all before it are not delivered again.
+   *
+   * @throws ConcordError `CONCORD_CONDITION_FAILED` if this program no longer holds the watch.
+   */
+  readonly done: () => Promise<void>;
+}
+
+const CONSUME_OPTIONS: Names<ConsumeOptions> = {
+  where: true,
+  previous: true,
+  keepSeconds: true,
+  ttlSeconds: true,
+  timeoutMs: true,
+  signal: true,
+};
+const KEEP_SECONDS = 86_400;
+
+type Watched = Omit<WatchRequest, "fragment" | "startRevision">;
+type Batches = AsyncGenerator<ConsumedBatch, void>;
+
+/** As `KeyValueStore.consume`. */
+export async function* consume(
+  locks: { lock(name: string, options: LockOptions): Promise<Lock> },
+  backend: StoreBackend,
+  name: string,
+  selection: Selection,
+  options: ConsumeOptions,
+): Batches {
+  const given = optionsOf("consume", options, CONSUME_OPTIONS);
+  // The queue of the lock "a" would contain that of "a/b".
+  if (!/^[^/]+$/.test(textOf("name", name))) throw unexpected("name", name, "a name without a slash");
+  const keepMs = 1000 * wholeNumber("keepSeconds", given.keepSeconds ?? KEEP_SECONDS, 1);
+  const watched: Watched = {
+    ...keyRange(selection),
+    previous: given.previous ?? false,
+    filterPut: false,
+    filterDelete: false,
+    ...(given.where === undefined ? {} : { where: whereText(given.where) }),
+  };
+  const settings = { name, keepMs, timeoutMs: given.timeoutMs, of: await digestOf(watched) };
+  const wanted = signalOf(given.signal) ?? new AbortController().signal;
+  const lost = new AbortController();
+  let lock: Lock | undefined;
+  try {
+    lock = await locks.lock(WATCH_LOCK_PREFIX + name, {
+      waitMs: Infinity,
+      ttlSeconds: given.ttlSeconds ?? TTL_SECONDS,
+      signal: wanted,
+    });
+    void lock.lost.then((reason) => lost.abort(is(reason, "CONCORD_STOPPED") ? reason : lockLost(name, reason)));
+    yield* resume(backend, watched, new SavedPosition(backend, lock, settings), AbortSignal.any([wanted, lost.signal]));
+    // A store that is closed ends its watches without an error.
+    if (!is(lost.signal.reason, "CONCORD_STOPPED")) lost.signal.throwIfAborted();
+  } catch (error) {
+    if (!wanted.aborted) throw error;
+  } finally {
+    // If this fails, the lock ends with its lease.
+    await lock?.release().catch(() => undefined);
+  }
+}
+
+/** Watches from the saved position, and from the newest revision whenever the history is gone. */
+async function* resume(backend: StoreBackend, watched: Watched, position: SavedPosition, signal: AbortSignal): Batches {
+  for (let isCompacted = false; ; isCompacted = true) {
+    const { saved, newest } = await position.load();
+    if (signal.aborted) return;
+    const resync = isCompacted || saved === undefined;
+    const watch = backend.watch({ ...watched, startRevision: (resync ? newest : saved) + 1 });
+    const cancel = (): void => watch.cancel();
+    signal.addEventListener("abort", cancel);
+    try {
+      // A wrong `where` or a missing right is reported before the program reloads anything.
+      await watch.started;
+      if (resync) yield { resync, revision: newest, changes: [], done: position.give(newest) };
+      yield* follow(watch, position, signal);
+      return;
+    } catch (error) {
+      // The signal has cancelled a watch that had not begun yet.
+      if (is(error, "CONCORD_CANCELLED")) return;
+      if (!is(error, "CONCORD_COMPACTED")) throw error;
+    } finally {
+      signal.removeEventListener("abort", cancel);
+      cancel();
+    }
+  }
+}
+
+async function* follow(watch: BackendWatch, position: SavedPosition, signal: AbortSignal): Batches {
+  for (;;) {
+    const next = wholeRevisions(watch);
+    while (!(await settlesWithin(next, position.dueInMs))) await position.pass(await watch.progress());
+    const all = await next;
+    const revision = all.at(-1)?.row.modRevision;
+    if (revision === undefined || signal.aborted) return;
+    // Otherwise a watch on all keys would be woken by each position that it saves.
+    const changes = all
+      .map(({ row, previous, match }) => changeOf(row, previous, match))
+      .filter(({ key }) => !key.startsWith(RESERVED_PREFIX));
+    if (changes.length === 0) await position.pass(revision);
+    else yield { resync: false, revision, changes, done: position.give(revision) };
+  }
+}
+
+/** A position is a revision, so a batch cannot end within one. Empty: the watch is over. */
+async function wholeRevisions(watch: BackendWatch): Promise<WireChange[]> {
+  const parts = [];
+  for (let part = await watch.next(); part !== undefined; part = await watch.next()) {
+    parts.push(part);
+    if (!watch.isPartial && part.length > 0) return parts.flat();
+  }
+  return [];
+}
+
+function settlesWithin(work: Promise<unknown>, ms: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, ms, false);
+    const settled = (): void => {
+      clearTimeout(timer);
+      resolve(true);
+    };
+    work.then(settled, settled);
+  });
+}
+
+/** With other keys or another `where`, the old position would hide the rows that fit only now. */
+async function digestOf({ key, rangeEnd, where }: Watched): Promise<string> {
+  const digest = await crypto.subtle.digest("SHA-256", Buffer.from(JSON.stringify([[...key], [...rangeEnd], where])));
+  return Buffer.from(digest).toString("base64url", 0, 12);
+}
+
+function is(error: unknown, code: ErrorCode): boolean {
+  return ConcordError.is(error) && error.code === code;
+}

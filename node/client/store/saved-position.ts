@@ -1,0 +1,88 @@
+import { ConcordError } from "../../contract/errors.ts";
+import { WATCH_POSITION_PREFIX } from "../../contract/reserved-keys.ts";
+import { readWatchPosition, type WatchPosition } from "../../contract/watch-position.ts";
+import { ask, type StoreBackend } from "./backend.ts";
+import type { Lock } from "./contest.ts";
+import { op } from "./operations.ts";
+
+/** How often the position of a watch advances while no change concerns it. */
+const IDLE_MS = 60_000;
+
+export interface PositionSettings {
+  readonly name: string;
+  readonly of: WatchPosition["of"];
+  readonly keepMs: number;
+  readonly timeoutMs: number | undefined;
+}
+
+/** The position of a durable watch in the store. Only the holder of its lock can move it. */
+export class SavedPosition {
+  readonly #backend: StoreBackend;
+  readonly #lock: Lock;
+  readonly #settings: PositionSettings;
+  readonly #key: string;
+  /** Revision of the last batch that the program was given, and of the last one that it has called done. */
+  #given = 0;
+  #done = 0;
+  #savedAt = performance.now();
+
+  constructor(backend: StoreBackend, lock: Lock, settings: PositionSettings) {
+    this.#backend = backend;
+    this.#lock = lock;
+    this.#settings = settings;
+    this.#key = WATCH_POSITION_PREFIX + settings.name;
+  }
+
+  /** Until `pass` has something to do. */
+  get dueInMs(): number {
+    return Math.max(0, this.#savedAt + Math.min(IDLE_MS, this.#settings.keepMs / 3) - performance.now());
+  }
+
+  /** The position, unless it is missing or belongs to other rows, and the newest revision. */
+  async load(): Promise<{ saved: number | undefined; newest: number }> {
+    const { of, timeoutMs } = this.#settings;
+    const { revision: newest, reply } = await ask(this.#backend, "range", op.get({ key: this.#key }), { timeoutMs });
+    const position = reply.rows[0] && readWatchPosition(reply.rows[0].value);
+    return { saved: position?.of === of && position.revision <= newest ? position.revision : undefined, newest };
+  }
+
+  /** @returns the `done` of a batch that ends with this revision */
+  give(revision: number): () => Promise<void> {
+    this.#given = revision;
+    return () => this.#save(revision);
+  }
+
+  /** Nothing up to this revision is left to give. That is saved now and then, but never ahead of an unfinished batch. */
+  async pass(revision: number): Promise<void> {
+    if (this.dueInMs > 0) return;
+    this.#savedAt = performance.now();
+    if (this.#done < this.#given) return;
+    await this.#save(revision).catch((error: unknown) => {
+      // Nobody waits for this write, and the next one makes up for it.
+      if (!ConcordError.is(error) || error.code === "CONCORD_CONDITION_FAILED") throw error;
+    });
+  }
+
+  async #save(revision: number): Promise<void> {
+    const { name, of, keepMs, timeoutMs } = this.#settings;
+    this.#done = Math.max(this.#done, revision);
+    this.#savedAt = performance.now();
+    const position: WatchPosition = { revision: this.#done, of };
+    const { key, fencingToken } = this.#lock;
+    const isHeld = {
+      key,
+      rangeEnd: new Uint8Array(0),
+      target: "create",
+      result: "equal",
+      operand: fencingToken,
+    } as const;
+    const put = op.put(this.#key, JSON.stringify(position), { ttlMs: keepMs, contentType: "application/json" });
+    const txn = { type: "txn", compares: [isHeld], success: [put], failure: [] } as const;
+    if (!(await ask(this.#backend, "txn", txn, { timeoutMs, compress: false })).reply.succeeded) throw lockLost(name);
+  }
+}
+
+export function lockLost(name: string, cause?: Error): ConcordError {
+  const message = `This program no longer holds the durable watch "${name}"; its next holder continues after the last done()`;
+  return new ConcordError("CONCORD_CONDITION_FAILED", message, { cause });
+}
