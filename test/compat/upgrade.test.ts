@@ -1,27 +1,18 @@
-import type { ChildProcess } from "node:child_process";
-import { createHash, randomBytes } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { randomBytes } from "node:crypto";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
-import type { MemberStatus } from "../../node/contract/admin.ts";
-import { filesWith } from "../support/data-files.ts";
-import { freePort } from "../support/free-port.ts";
-import { checkOut, ROOT } from "./released/checkout.ts";
-import { ReleasedProgram, type Result, stopped, until } from "./released/program.ts";
+import { directory, found, type Host, hosts, listOf, newHost, PATIENT, sum, today } from "./hosts.ts";
+import { checkOut } from "./released/checkout.ts";
+import { ReleasedProgram, until } from "./released/program.ts";
 import { Release } from "./released/release.ts";
 import { type Put, Writers } from "./writers.ts";
 
 // Today's program in one cluster with the real 0.1.0, which runs machine version 1 only.
 
 const TIMEOUT_MS = 600_000;
-const PATIENT = { timeoutMs: 60_000 };
 const TRANSPORTS = ["session", "rest"] as const;
-const directory = mkdtempSync(join(tmpdir(), "concord-upgrade-"));
-const today = new ReleasedProgram(ROOT);
-const hosts: Host[] = [];
 let old: ReleasedProgram;
 let oldClient: { readonly connect: typeof connect };
 
@@ -31,82 +22,6 @@ beforeAll(async () => {
 }, TIMEOUT_MS);
 afterEach(() => Promise.all(hosts.splice(0).map((host) => host.stop("SIGKILL"))));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
-
-/** The addresses and the data of a member, for whichever program runs there. */
-class Host {
-  readonly data = mkdtempSync(join(directory, "data-"));
-  readonly name: string;
-  readonly url: string;
-  readonly peerUrl: string;
-  readonly argv: string[];
-  #child: ChildProcess | undefined;
-
-  constructor(name: string, port: number, peerPort: number) {
-    this.name = name;
-    this.url = `http://127.0.0.1:${port}`;
-    this.peerUrl = `http://127.0.0.1:${peerPort}`;
-    const addresses = [`--listen-client-urls=${this.url}`, `--listen-peer-urls=${this.peerUrl}`];
-    this.argv = ["node", `--name=${name}`, `--data-dir=${this.data}`, "--log-level=error", ...addresses];
-    hosts.push(this);
-  }
-
-  async run(program: ReleasedProgram, awaited = "/readyz"): Promise<void> {
-    await this.stop("SIGTERM");
-    this.#child = program.start(this.argv);
-    await until(async () => (await fetch(`${this.url}${awaited}`).catch(() => undefined))?.ok === true);
-  }
-
-  async stop(signal: NodeJS.Signals): Promise<void> {
-    if (this.#child?.exitCode === null && this.#child.signalCode === null) await stopped(this.#child, signal);
-  }
-
-  async version(): Promise<number> {
-    return ((await (await fetch(`${this.url}/admin/v1/status`)).json()) as MemberStatus).machineVersion;
-  }
-
-  async raiseVersion(): Promise<void> {
-    const admin = new AdminClient(this.url);
-    await admin.raiseVersion(PATIENT).finally(() => admin.close());
-  }
-
-  concord(...argv: string[]): Promise<Result> {
-    return today.concord(argv, { url: this.url });
-  }
-
-  /** @returns what the command has printed */
-  async succeeds(line: string): Promise<string> {
-    const { status, out, err } = await this.concord(...line.split(" "));
-    expect(status, err).toBe(0);
-    return out.trim();
-  }
-
-  async wouldDeny(): Promise<number> {
-    const metrics = await (await fetch(`${this.url}/metrics`)).text();
-    return sum([...metrics.matchAll(/^concord_auth_would_deny_total\S* (\d+)/gm)].map((match) => Number(match[1])));
-  }
-
-  /** Everything but the lock and who held it last. */
-  contents(): string[][] {
-    const files = filesWith(this.data, /^(?!lock)/);
-    return files.map((path) => [path, createHash("sha256").update(readFileSync(path)).digest("hex")]);
-  }
-}
-
-const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);
-const newHost = async (name: string): Promise<Host> => new Host(name, await freePort(), await freePort());
-const listOf = (...all: Host[]): string =>
-  `--initial-cluster=${all.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()}`;
-
-async function found(
-  founder: ReleasedProgram,
-  second: ReleasedProgram,
-  third: ReleasedProgram,
-): Promise<[Host, Host, Host]> {
-  const [a, b, c] = [await newHost("a"), await newHost("b"), await newHost("c")];
-  for (const host of [a, b, c]) host.argv.push(listOf(a, b, c));
-  await Promise.all([a.run(founder), b.run(second), c.run(third)]);
-  return [a, b, c];
-}
 
 async function expectNoWayBack(host: Host): Promise<void> {
   await host.stop("SIGTERM");

@@ -1,0 +1,158 @@
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { type Client, connect } from "../../node/client/connect.ts";
+import { op, when } from "../../node/client/store/index.ts";
+import { directory, found, type Host, hosts, PATIENT, today } from "./hosts.ts";
+import { checkOut } from "./released/checkout.ts";
+import { ReleasedProgram, until } from "./released/program.ts";
+import { Release } from "./released/release.ts";
+
+// One cluster goes from the real 0.1.0 to today's program. On the way, each filter is honoured or refused, never ignored.
+
+const TRANSPORTS = ["session", "rest"] as const;
+const REFUSED = { code: "CONCORD_UNIMPLEMENTED", outcome: "failed" };
+const [READY, DONE] = ['{"state":"ready"}', '{"state":"done"}'];
+const where = { "/state": "done" };
+let a: Host, b: Host, c: Host;
+let oldRevision: number;
+
+const storeAt = ({ url }: Host, transport: (typeof TRANSPORTS)[number] = "session"): Promise<Client> =>
+  connect({ endpoints: [url], transport, ...PATIENT });
+
+async function fill(store: Client, prefix: string): Promise<number> {
+  await store.put(`${prefix}1`, READY);
+  return (await store.put(`${prefix}2`, DONE)).revision;
+}
+
+async function expectEverywhere(prefix: string, values: readonly string[]): Promise<void> {
+  for (const host of hosts) {
+    await using store = await storeAt(host);
+    expect((await store.list({ prefix })).map((row) => row.text())).toEqual(values);
+  }
+}
+
+async function firstMatch(store: Client, prefix: string): Promise<string | undefined> {
+  for await (const change of store.watch({ prefix }, { where, fromRevision: 1 }))
+    return `${String(change.match)} ${change.key}`;
+  return undefined;
+}
+
+async function expectNoCounters(store: Client): Promise<void> {
+  await expect(store.add("refused", 1)).rejects.toMatchObject(REFUSED);
+  const limited = { if: [when.count({ prefix: "refused" }, "less", 1)], then: [op.put("refused", "")] };
+  await expect(store.txn(limited)).rejects.toMatchObject(REFUSED);
+  await expectEverywhere("refused", []);
+}
+
+beforeAll(async () => {
+  const old = new ReleasedProgram(checkOut(new Release("0.1.0"), join(directory, "release")));
+  [a, b, c] = await found(old, old, old);
+  await using store = await storeAt(a);
+  oldRevision = await fill(store, "old/");
+  await store.put("old/1", JSON.stringify({ state: "done", log: "line ".repeat(1000) }), { compress: true });
+  await store.delete("old/2");
+  await a.run(today);
+}, 600_000);
+
+afterAll(async () => {
+  await Promise.all(hosts.map((host) => host.stop("SIGKILL")));
+  rmSync(directory, { recursive: true, force: true });
+});
+
+test("rows and history that the old release wrote are queried, indexed and reverted", async () => {
+  await using store = await storeAt(a);
+  const prefix = "old/";
+  expect(await store.list({ prefix }, { where })).toMatchObject([{ key: "old/1" }]);
+  expect(await store.list({ prefix }, { where, revision: oldRevision })).toMatchObject([{ key: "old/2" }]);
+  await store.createIndex("by-state", { prefix, path: "/state" });
+  await expect.poll(() => store.indexes(), { timeout: 60_000 }).toMatchObject([{ state: "ready", entries: 1 }]);
+  expect(await store.revert({ prefix }, oldRevision)).toMatchObject({ reverted: 2 });
+  await expectEverywhere(prefix, [READY, DONE]);
+});
+
+describe.each([
+  ["an old", "b"],
+  ["a new", "a"],
+])("with %s leader", (_, leader) => {
+  beforeAll(async () => {
+    await a.succeeds(`members transfer-leadership ${leader}`);
+  });
+
+  test.each(TRANSPORTS)("an old member refuses each filter and changes nothing: %s", async (transport) => {
+    await using store = await storeAt(b, transport);
+    const prefix = `${leader}/${transport}/old/`;
+    const key = `${prefix}1`;
+    const revision = await fill(store, prefix);
+    const requests: (() => Promise<unknown>)[] = [
+      () => store.list({ prefix }, { where }),
+      () => store.list({ key }, { where }),
+      () => store.list({ prefix }, { sortBy: "/state" }),
+      () => store.count({ prefix }, { where }),
+      () => firstMatch(store, prefix),
+      () => store.put(key, "{}", { where }),
+      () => store.merge(key, { n: 1 }, { ttlMs: 600_000 }),
+      () => store.delete(key, { where }),
+      () => store.delete({ prefix }, { where }),
+      () => store.diff({ prefix }, 1, { where }),
+      () => store.revert({ prefix }, 1, { where }),
+      () => store.indexes(),
+    ];
+    for (const request of requests) await expect.soft(request(), String(request)).rejects.toMatchObject(REFUSED);
+    await expectNoCounters(store);
+    expect(await store.put(key, READY)).toMatchObject({ revision: revision + 1 });
+  });
+
+  test.each(TRANSPORTS)("a new member honours each filter, and the old ones follow: %s", async (transport) => {
+    await using store = await storeAt(a, transport);
+    const prefix = `${leader}/${transport}/new/`;
+    const [ready, done] = [`${prefix}1`, `${prefix}2`];
+    const revision = await fill(store, prefix);
+    expect(await store.list({ prefix }, { where })).toMatchObject([{ key: done }]);
+    expect(await store.count({ prefix }, { where })).toBe(1);
+    expect(await firstMatch(store, prefix)).toBe(`enter ${done}`);
+
+    const unfit = { code: "CONCORD_CONDITION_FAILED" };
+    await expect(store.put(ready, "{}", { where })).rejects.toMatchObject(unfit);
+    await expect(store.merge(ready, { n: 1 }, { where })).rejects.toMatchObject(unfit);
+    const once = { where, idempotencyKey: prefix };
+    const { revision: written } = await store.put(done, '{"n":1}', once);
+    expect(await store.put(done, '{"n":1}', once)).toMatchObject({ revision: written });
+    await store.merge(done, { state: "done" }, { where: { "/n": 1 } });
+    await expectEverywhere(prefix, [READY, '{"n":1,"state":"done"}']);
+    expect(await store.delete({ prefix }, { where })).toMatchObject({ deleted: 1 });
+    await expectEverywhere(prefix, [READY]);
+
+    await store.put(ready, "{}");
+    expect(await store.diff({ prefix }, revision, { where })).toMatchObject({ differences: [{ key: done }] });
+    expect(await store.revert({ prefix }, revision, { where })).toMatchObject({ reverted: 1 });
+    await expectEverywhere(prefix, ["{}", DONE]);
+    await expectNoCounters(store);
+  });
+});
+
+test.each(TRANSPORTS)("at machine version 1, update keeps a time to live and merge refuses: %s", async (transport) => {
+  for (const host of [a, b]) {
+    await using store = await storeAt(host, transport);
+    await store.put("expiring", READY, { ttlMs: 3_600_000 });
+    await store.update("expiring", () => DONE);
+    await expect(store.merge("expiring", { n: 1 })).rejects.toMatchObject(REFUSED);
+    expect((await store.get("expiring"))?.ttlMs).toBeGreaterThan(0);
+    await expectEverywhere("expiring", [DONE]);
+  }
+});
+
+test("add is refused until the version is raised, and then works at every member", async () => {
+  for (const host of [b, c]) await host.run(today);
+  await using upgraded = await storeAt(b);
+  await expect(upgraded.add("counter", 1)).rejects.toThrow("concord raise-version");
+  await a.raiseVersion();
+  for (const host of hosts) {
+    await until(async () => (await host.version()) === 2);
+    for (const transport of TRANSPORTS) {
+      await using store = await storeAt(host, transport);
+      await store.add("counter", 1);
+    }
+  }
+  await expectEverywhere("counter", ["6"]);
+});
