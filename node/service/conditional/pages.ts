@@ -27,7 +27,7 @@ export async function deletePage(steps: Steps, request: DeleteWhereRequest): Pro
   const { node } = steps;
   const query = { ...request, ...KEYS, ...PLAINLY };
   const page = await steps.read((options) => node.query(query, "strong", options));
-  const writer = new PageWriter(steps, page.revision);
+  const writer = new PageWriter(steps, page.revision, "repeat the delete");
   let { unread } = page.reply;
   const stillFitting = async ({ operation: { key } }: RowChange): Promise<RowChange[]> => {
     const one = { ...query, key, rangeEnd: EMPTY, cursor: EMPTY };
@@ -38,13 +38,14 @@ export async function deletePage(steps: Steps, request: DeleteWhereRequest): Pro
     unread += reply.unread;
     return reply.rows.map(deletionOf);
   };
-  await writer.eachBatch(page.reply.rows.map(deletionOf), async (batch) => {
-    for (let left = batch; left.length > 0;) {
-      const missed = await writer.write(left);
-      left = [];
-      for (const change of missed) left.push(...(await stillFitting(change)));
-    }
-  });
+  // Missed rows wait for the next round, so that one that keeps changing does not hold up the rest of the page.
+  for (let left = page.reply.rows.map(deletionOf); left.length > 0;) {
+    const again: RowChange[] = [];
+    await writer.eachBatch(left, async (batch) => {
+      for (const missed of await writer.write(batch)) again.push(...(await stillFitting(missed)));
+    });
+    left = again;
+  }
   const { revision, changed: deleted } = writer;
   return { revision, reply: { type: "deleteWhere", deleted, unread, cursor: page.reply.cursor } };
 }
@@ -69,7 +70,7 @@ export async function revertPage(
   const page = await steps.read((options) => node.diff({ ...request, ...between }, "strong", options));
   const { differences, toRevision: until, unread, cursor } = page.reply;
   const changes = differences.filter((each) => !isAlive(each)).map((each) => reversalOf(each, limits()));
-  const writer = new PageWriter(steps, page.revision);
+  const writer = new PageWriter(steps, page.revision, `repeat the revert with until ${until}`);
   await writer.eachBatch(changes, async (batch) => {
     const untouched = [];
     for (const change of batch) if (!(await hasReappeared(node, change, until))) untouched.push(change);
@@ -98,8 +99,11 @@ class PageWriter {
   readonly revisions: number[] = [];
   changed = 0;
   readonly #steps: Steps;
+  readonly #advice: string;
 
-  constructor(steps: Steps, revision: number) {
+  /** @param advice - how to finish a page that stops halfway */
+  constructor(steps: Steps, revision: number, advice: string) {
+    this.#advice = advice;
     this.#steps = steps;
     this.revision = revision;
   }
@@ -110,7 +114,7 @@ class PageWriter {
       for (const batch of batchesOf(changes)) await write(batch);
     } catch (cause) {
       if (this.changed === 0 || !ConcordError.is(cause)) throw cause;
-      const message = `Only some of the rows were changed, and it is safe to send the request again: ${cause.message}`;
+      const message = `Only some of the rows were changed, so ${this.#advice}. What stopped it: ${cause.message}`;
       throw new ConcordError("CONCORD_OUTCOME_UNKNOWN", message, { cause });
     }
   }

@@ -96,8 +96,11 @@ export class ConditionalService {
     const accesses = verbs.map((type) => ({ type, range: request }));
     return this.#run({ principal, operation: request.type, accesses, options }, (steps) => {
       if (!isNamed(options)) return write(steps);
-      const what = request.type === "revert" ? "A revert" : "A delete with where";
-      throw new ConcordError("CONCORD_INVALID_ARGUMENT", `${what} takes no idempotency key; it is safe to send again`);
+      const message =
+        request.type === "revert"
+          ? "A revert takes no idempotency key; it is safe to send again with the same until"
+          : "A delete with where takes no idempotency key; it is safe to send again";
+      throw new ConcordError("CONCORD_INVALID_ARGUMENT", message);
     });
   }
 
