@@ -62,6 +62,8 @@ export class SharedSlices {
     const found = changes.read(group.request, position, { ...SLICE, previous: group.request.previous, filter });
     this.unread += filter?.unread ?? 0;
     const slice = { batch: batchOf(found, group, filter), next: found.next };
+    // The next change will have this position, and must not be hidden by "there is nothing".
+    if (slice.next === position) return slice;
     group.slices.set(position, slice);
     // Rows share their buffers, so those that were left out count too.
     const bytes = found.events.reduce(

@@ -113,6 +113,24 @@ describe("a watch", () => {
     expect(cursor.deliveredRevision).toBe(4);
   });
 
+  test("that begins while the hub is behind gets the next change", () => {
+    watch({ key: bytes("z"), rangeEnd: new Uint8Array() });
+    const success = Array.from({ length: 3_000 }, (_, number) => putOf(String(number), "1"));
+    apply({ type: "txn", compares: [], success, failure: [] });
+    const late = watch();
+    expect(seen(late)).toEqual([]);
+    put("a", "1");
+    turns.passAll();
+    expect(late.take()?.events).toHaveLength(1);
+  });
+
+  test("with a where is tested within the hub's time, even if it takes its changes later", () => {
+    watch({ where: '{"": 1}' });
+    put("a", "1e20");
+    turns.passAll();
+    expect(hub.unread).toBe(1);
+  });
+
   test("is not woken by what concerns others, and has come as far all the same", () => {
     const cursor = watch({ key: bytes("a/"), rangeEnd: bytes("a0") });
     put("b", "1");

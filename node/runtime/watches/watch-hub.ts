@@ -269,7 +269,11 @@ export class WatchHub {
     let changes = 0;
     const { end } = this.#machine().changes;
     for (const cursor of called) {
-      if (cursor.state === "called") changes += end - cursor.position;
+      if (cursor.state === "called" && cursor.end === undefined) {
+        changes += end - cursor.position;
+        // One test can take long, so it runs on this clock. The watch finds the slice when it takes it.
+        if (cursor.group.where !== undefined) this.read(cursor);
+      }
       cursor.wake();
       count += 1;
       if (changes >= CALL_CHANGES || this.#environment.now() >= until) break;
