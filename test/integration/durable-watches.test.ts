@@ -27,6 +27,18 @@ test("an idle position advances, but not past a batch that is not done", async (
   await Promise.all(loops);
 });
 
+test("each holder renews the position at once, however briefly it runs", async () => {
+  await using store = await Concord.open({ memory: true });
+  const first = store.consume("cron", { key: "a" }, { ttlSeconds: 600 });
+  await ((await first.next()).value as ConsumedBatch).done();
+  await first.return();
+  const stop = new AbortController();
+  const end = store.consume("cron", { key: "a" }, { ttlSeconds: 600, signal: stop.signal }).next();
+  await expect.poll(() => store.get(".concord/watch/cron")?.version, { timeout: 40_000 }).toBe(2);
+  stop.abort();
+  await end;
+});
+
 test("a holder that has lost its lease is told, and a store that closes ends the loop", async () => {
   const store = await Concord.open({ memory: true });
   const lost = store.consume("lost", { key: "a" }, { ttlSeconds: 600, keepSeconds: 1 });

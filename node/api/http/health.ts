@@ -139,8 +139,11 @@ async function quorumChecks(exchange: Exchange, info: NodeInfo): Promise<readonl
   const leader = { name: "leader", failure: info.leaderId === "" ? "no leader is known" : undefined };
   try {
     await exchange.services.ready({ timeoutMs: READY_TIMEOUT_MS });
-    const building = exchange.services.query.isWarmingUp() ? "the member is building its indexes" : undefined;
-    return [leader, { name: LINEARIZABLE_READ, failure: undefined }, { name: INDEXES, failure: building }];
+    const checks = [leader, { name: LINEARIZABLE_READ, failure: undefined }];
+    // It is listed only while it fails: scripts know the lines that a ready member of release 0.1.0 prints.
+    if (exchange.services.query.isWarmingUp())
+      checks.push({ name: INDEXES, failure: "the member is building its indexes" });
+    return checks;
   } catch (error) {
     const failure = ConcordError.is(error) ? error.message : "internal error";
     return [leader, { name: LINEARIZABLE_READ, failure }];

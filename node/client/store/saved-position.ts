@@ -24,7 +24,8 @@ export class SavedPosition {
   /** Revision of the last batch that the program was given, and of the last one that it has called done. */
   #given = 0;
   #done = 0;
-  #savedAt = performance.now();
+  /** The first save is due at once, or a program that runs only briefly would let its position expire. */
+  #savedAt = -Infinity;
 
   constructor(backend: StoreBackend, lock: Lock, settings: PositionSettings) {
     this.#backend = backend;
