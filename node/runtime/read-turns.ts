@@ -8,7 +8,7 @@ const TURN_UNITS = 4_000;
 const TURN_MS = 2;
 const SLICE_UNITS = 500;
 /** A write needs several turns, and waits for one such slice in each. */
-const BACKGROUND_UNITS = 160;
+const BACKGROUND_UNITS = 200;
 
 /** Spends about `units`, and returns whether it is done. It must not throw. */
 export type Work = (units: number) => boolean;

@@ -11,6 +11,7 @@ const IN_FLIGHT = 64;
 const LONG = { timeoutMs: 600_000 };
 const SPELL_MS = 300;
 const SPELLS = 4;
+const LOOKUPS = 20_000;
 
 /** 20 bytes each, in another order than the keys. */
 const idOf = (n: number): string => (Math.imul(n, 0x9e3779b1) >>> 0).toString(16).padStart(20, "0");
@@ -127,7 +128,7 @@ export class DataLoads {
 
   async lookups(): Promise<number> {
     const times = [];
-    for (let count = 0; count < 20_000; count += 1) {
+    for (let count = 0; count < 2 * LOOKUPS; count += 1) {
       const n = (count * 7919) % this.#rows;
       const began = performance.now();
       const rows = await this.#lookUp(n);
@@ -135,7 +136,8 @@ export class DataLoads {
       assert.equal(rows[0]?.key, keyOf(n));
       if (count % 100 === 0) await turn();
     }
-    return quantile(times, 0.5);
+    // During the first half V8 is still compiling.
+    return quantile(times.slice(LOOKUPS), 0.5);
   }
 
   /** Every put changes the indexed value, and the time includes that the index has caught up. */

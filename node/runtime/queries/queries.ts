@@ -11,6 +11,8 @@ import { Reading } from "./reading.ts";
 import type { Parsed, Query } from "./requests.ts";
 import { select } from "./select.ts";
 
+/** No wait for a slice counts for more, so that a pause of the machine does not use up the time of a query. */
+const WAIT_MAX_MS = 1_000;
 /** After a start, readiness waits so long for the indexes at most. */
 const WARM_UP_MS = 60_000;
 
@@ -110,7 +112,8 @@ export class Queries {
     const { minRevision = 0, timeoutMs, signal } = options;
     if (minRevision > revision)
       throw new ConcordError("CONCORD_FUTURE_REVISION", undefined, { details: { revision, compactRevision } });
-    const deadline = this.#now() + (isPaged ? timeoutMs / 2 : timeoutMs);
+    let lookedAt = this.#now();
+    let leftMs = isPaged ? timeoutMs / 2 : timeoutMs;
     const reading = new Reading(machine, this.#arena);
     const work = begin(reading);
     const advance = (units: number): R | undefined => {
@@ -118,7 +121,10 @@ export class Queries {
       reading.budget.fill(units);
       const { value } = work.next();
       if (value !== undefined) return value;
-      reading.isLate = this.#now() >= deadline;
+      const now = this.#now();
+      leftMs -= Math.min(now - lookedAt, WAIT_MAX_MS);
+      lookedAt = now;
+      reading.isLate = leftMs <= 0;
       if (reading.isLate && !isPaged) throw timedOut();
       return undefined;
     };

@@ -74,11 +74,13 @@ export class ConditionalService {
       this.#keys.options(principal, identity, asked, options, [request.type, request.where]);
     return this.#run({ principal, operation: request.type, accesses, options }, (steps) => {
       const write = parseRowWrite(request, this.#limits());
-      return this.#inTurn(asked.key, steps, async () => {
+      return this.#inTurn(asked.key, steps, async (leave) => {
         for (;;) {
           const read = await steps.read((left) => this.#node.read(get, "strong", left));
           const attempt = attemptOn(write, answerOf(read, "range").reply.rows[0], this.#limits());
           if (attempt.refusal !== undefined && !isNamed(options)) throw attempt.refusal;
+          // That txn changes no row, so the many who lose the race for a job need not wait for each other.
+          if (attempt.refusal !== undefined) leave();
           const answer = resultOf(attempt, await steps.propose(attempt.txn, optionsOf));
           if (answer !== undefined) return answer;
         }
@@ -116,11 +118,13 @@ export class ConditionalService {
   }
 
   /** Of n writes that read the same version only one succeeds. One after the other they need n txns instead of n²/2. */
-  #inTurn<T>(key: Uint8Array, steps: Steps, write: () => Promise<T>): Promise<T> {
+  #inTurn<T>(key: Uint8Array, steps: Steps, write: (leave: () => void) => Promise<T>): Promise<T> {
     const name = Buffer.from(key).toString("latin1");
     const before = this.#queues.get(name);
-    const written = before === undefined ? write() : steps.after(before).then(write);
-    const end = Promise.allSettled([before, written]).then(() => {
+    let leave = (): void => undefined;
+    const left = new Promise<void>((resolve) => (leave = resolve));
+    const written = before === undefined ? write(leave) : steps.after(before).then(() => write(leave));
+    const end = Promise.allSettled([before, Promise.race([written, left])]).then(() => {
       if (this.#queues.get(name) === end) this.#queues.delete(name);
     });
     this.#queues.set(name, end);
