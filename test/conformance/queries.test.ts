@@ -125,8 +125,9 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", { timeout
 
   test.each(Object.entries(CASES))("consume: %s", (_, run) => run(store, `durable-${tests}`));
 
-  test("a delete whose where is undefined deletes nothing", async () => {
-    await expect(store.delete(all, { where: undefined })).rejects.toThrow("to delete all rows, leave it out");
+  test("a delete or revert whose where is undefined changes nothing", async () => {
+    await expect(store.delete(all, { where: undefined })).rejects.toThrow("for all rows, leave it out");
+    await expect(store.revert(all, 1, { where: undefined })).rejects.toThrow("for all rows, leave it out");
     expect(await listed()).toBe("abcd");
   });
 

@@ -207,6 +207,7 @@ test.each([
   ["add x/a 9223372036854775808", "64 bits"],
   ["list x/ --sort port", "a path such as /port"],
   ["list x/ --to 900", "expected a key"],
+  ["revert '' 1", "The prefix is empty"],
   ["revert /x/ 1 --to 900", "unknown option"],
   ["index create by-a x/ a", "path"],
 ])("%s is refused, and changes nothing", async (line, said) => {

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { ConcordError } from "../../contract/errors.ts";
 import type { Row } from "../../contract/rest.ts";
 import {
   addClientOptions,
@@ -71,7 +72,11 @@ function marked(sign: string, row: Row | undefined): string {
 
 async function revert(prefix: string, revision: number, options: RevertFlags, io: CommandIo): Promise<void> {
   const selection = selectionOf(prefix, "prefix", options);
-  const wanted = { where: options.where, until: optionalNumber("--until", options.until, 1) ?? 0 };
+  const { where } = options;
+  // A shell variable that is not set must not undo the whole store.
+  if (prefix === "" && where === undefined)
+    throw new ConcordError("CONCORD_USAGE", "The prefix is empty. To revert all keys of the store, add --where '{}'");
+  const wanted = { ...(where === undefined ? {} : { where }), until: optionalNumber("--until", options.until, 1) ?? 0 };
   const { unread, ...done } = await withStore(options, (store) => store.revert(selection, revision, wanted));
   const { reverted, revisions, until, skippedChanged, skippedAlive } = done;
   print(io, options.output, { ...done, ...reportUnread(io, options, unread) }, () => {

@@ -7,7 +7,7 @@ import { interrupted, pages } from "./pages.ts";
 import { readPage } from "./reads.ts";
 import { Row } from "./row.ts";
 import { READ_MODE, type ReadMode, readOptions } from "./settings.ts";
-import { type WhereOption, whereText } from "./where.ts";
+import { type WhereOption, whereOfMany, whereText } from "./where.ts";
 
 /** `where` selects a row that fits at either revision. `timeoutMs` applies to each page. */
 export interface DiffOptions extends ReadMode, WhereOption {
@@ -98,9 +98,10 @@ export async function revert(
   revision: number,
   options: RevertOptions,
 ): Promise<Reverted> {
-  const { where, until: given, ...settings } = optionsOf("revert", options, REVERT_OPTIONS);
-  const request = { type: "revert", ...keyRange(selection), where: whereText(where), revision } as const;
-  let until = wholeNumber("until", given ?? 0);
+  const given = optionsOf("revert", options, REVERT_OPTIONS);
+  const settings = { signal: given.signal, timeoutMs: given.timeoutMs };
+  const request = { type: "revert", ...keyRange(selection), where: whereOfMany(given), revision } as const;
+  let until = wholeNumber("until", given.until ?? 0);
   // Left to the member, a retry would get a later one, and undo what others have written since the first attempt.
   if (until === 0) until = (await readPage(backend, selection, { ...settings, countOnly: true })).revision;
   const revisions: number[] = [];

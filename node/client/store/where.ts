@@ -59,3 +59,10 @@ export function whereText(where: unknown): string {
   if (typeof where === "object" && where !== null && !Array.isArray(where)) return exactJson("where", where);
   throw unexpected("where", where, 'an object such as { "/state": "ready" }');
 }
+
+/** For writes of many rows. Elsewhere undefined means "not given"; here a filter that is missing by mistake would change them all. */
+export function whereOfMany(options: WhereOption): string {
+  if ("where" in options && options.where === undefined)
+    throw unexpected("where", undefined, "a filter; for all rows, leave it out");
+  return whereText(options.where);
+}

@@ -1,11 +1,11 @@
 import type { MergeRequest } from "../../contract/wire/query-types.ts";
 import { ask, type StoreBackend } from "./backend.ts";
-import { type Bytes, bytesOf, isBytes, type Names, unexpected, wholeNumber } from "./checks.ts";
+import { type Bytes, bytesOf, isBytes, type Names, wholeNumber } from "./checks.ts";
 import { exactJson } from "./exact-json.ts";
 import { keyRange, op, type Selection } from "./operations.ts";
 import { interrupted, pages } from "./pages.ts";
 import { WRITE_OPTIONS, type WriteOptions, writeOptions } from "./settings.ts";
-import { type WhereOption, whereText } from "./where.ts";
+import { type WhereOption, whereOfMany, whereText } from "./where.ts";
 
 export interface MergeOptions extends WriteOptions, WhereOption {
   /** A new TTL, counted from the write. If omitted, the row keeps its TTL. */
@@ -37,9 +37,7 @@ export async function deleteRows(
   selection: Selection,
   options: WriteOptions & WhereOption,
 ): Promise<Deleted> {
-  if (options.where !== undefined) return deleteWhere(backend, selection, options);
-  // Elsewhere undefined means "not given". Here a filter that a program failed to build would delete every row.
-  if ("where" in options) throw unexpected("where", undefined, "a filter; to delete all rows, leave it out");
+  if ("where" in options) return deleteWhere(backend, selection, options);
   const { revision, reply } = await ask(backend, "delete", op.delete(selection), writeOptions(options));
   return { revision, deleted: reply.deleted };
 }
@@ -49,7 +47,7 @@ async function deleteWhere(
   selection: Selection,
   options: WriteOptions & WhereOption,
 ): Promise<Deleted> {
-  const request = { type: "deleteWhere", ...keyRange(selection), where: whereText(options.where) } as const;
+  const request = { type: "deleteWhere", ...keyRange(selection), where: whereOfMany(options) } as const;
   const settings = writeOptions(options);
   const answers = pages((cursor) => ask(backend, "deleteWhere", { ...request, cursor }, settings));
   const total = { revision: 0, deleted: 0, unread: 0 };
