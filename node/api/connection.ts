@@ -5,6 +5,7 @@ import { certificateFault } from "../certificates/tls-failure.ts";
 import { certificateIdentity } from "../security/identity.ts";
 import { commonName } from "../security/verdict.ts";
 import type { CertificateFacts, ConnectionFacts } from "../service/principal.ts";
+import { placeOf } from "./places.ts";
 
 /**
  * What the certificates of open connections say, worked out once for each connection: reading a certificate takes longer
@@ -77,6 +78,7 @@ export function connectionFacts(socket: Socket): ConnectionFacts {
     local: !secure && (throughFile.has(socket) || isLoopback(socket.remoteAddress)),
     secure,
     certificate: secure && socket.authorized ? rememberedCertificate(socket.getPeerCertificate()) : undefined,
+    place: placeOf(socket),
   };
 }
 

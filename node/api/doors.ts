@@ -166,6 +166,7 @@ export class Doors {
         certificates,
         waivesCertificates: () => services.authority.waivesCertificates,
         maxConnections: configuration.maxConnections,
+        isAuthOn: () => services.authority.mode === "on",
         logger,
         http1: (socket) => door.accept(socket),
         http2: etcd === undefined ? undefined : (socket) => etcd.accept(socket),

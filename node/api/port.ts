@@ -6,7 +6,8 @@ import type { ListenAddress } from "../config/values.ts";
 import type { Logger } from "../observability/log.ts";
 import type { TlsSource } from "../security/tls.ts";
 import { bindHost } from "../transport/tcp/address.ts";
-import { cameThroughFile, inspectConnection } from "./connection.ts";
+import { cameThroughFile, connectionFacts, inspectConnection } from "./connection.ts";
+import { placeOf, Places } from "./places.ts";
 import { RefusalLog, refuseConnection } from "./refused.ts";
 import { removeStaleSocket } from "./socket-file.ts";
 import { until } from "./until.ts";
@@ -22,6 +23,8 @@ export interface PortOptions {
   /** Whether a client may come without a required certificate now. @default never */
   readonly waivesCertificates?: () => boolean;
   readonly maxConnections: number;
+  /** Decides which connections give way at that limit. */
+  readonly isAuthOn: () => boolean;
   readonly logger: Logger;
   /** Takes connections that speak HTTP/2. Undefined: this port has none. */
   readonly http2: ((socket: Socket) => void) | undefined;
@@ -46,20 +49,21 @@ const TLS_HANDSHAKE = 0x16;
 export class Port {
   readonly #options: PortOptions;
   readonly #server: Server;
-  readonly #sockets = new Set<Socket>();
+  readonly #places = new Places();
   /** Accepted, and not yet known to speak either protocol. */
   readonly #undecided = new Set<Socket>();
   /** Never listens: it gets its connections from the other one. */
   readonly #secure: TlsServer | undefined;
   readonly #refusals: RefusalLog;
   readonly #detach: () => void = () => undefined;
+  #maxConnections: number;
 
   constructor(options: PortOptions) {
     this.#options = options;
     const { address, logger } = options;
     this.#refusals = new RefusalLog(logger, urlOf(address, address.port));
     // A client that closes its half early still wants its answer.
-    this.#server = createPlainServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
+    this.#server = createPlainServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#admit(socket));
     if (address.secure) {
       const tls = requireTls(options.tls);
       this.#secure = createTlsServer({
@@ -80,9 +84,7 @@ export class Port {
         socket.destroy();
       });
     }
-    this.#server.maxConnections = options.maxConnections;
-    this.#server.on("connection", (socket: Socket) => this.#track(socket));
-    this.#server.on("drop", (client) => this.#refusals.refused(client ?? {}, "too many connections"));
+    this.#maxConnections = options.maxConnections;
   }
 
   /** @returns The URL it listens on, with the real port when 0 was asked for. */
@@ -114,11 +116,11 @@ export class Port {
 
   /** Of connections that come from now on. */
   set maxConnections(count: number) {
-    this.#server.maxConnections = count;
+    this.#maxConnections = count;
   }
 
   get connectionCount(): number {
-    return this.#sockets.size;
+    return this.#places.size;
   }
 
   /** Takes no new connection. What is open stays until `destroyConnections`. */
@@ -140,16 +142,30 @@ export class Port {
    * unread is a reset for the other side, which then cannot know what became of its request.
    */
   async destroyConnections(lingerMs: number): Promise<void> {
-    await until(() => this.#sockets.size === 0, lingerMs);
-    for (const socket of this.#sockets) socket.destroy();
+    await until(() => this.#places.size === 0, lingerMs);
+    this.#places.cutAll();
   }
 
-  #track(socket: Socket): void {
-    if (this.#options.address.path !== undefined) cameThroughFile(socket);
-    this.#sockets.add(socket);
+  #admit(socket: Socket): void {
     // The connection's next owner adds its own handlers; a reset must not crash the process before or after that.
     socket.on("error", () => undefined);
-    socket.once("close", () => this.#sockets.delete(socket));
+    if (this.#places.size >= this.#maxConnections && !this.#makeRoom()) {
+      this.#refusals.refused(socket, "too many connections");
+      socket.destroy();
+      return;
+    }
+    if (this.#options.address.path !== undefined) cameThroughFile(socket);
+    this.#places.add(socket);
+    this.#accept(socket);
+  }
+
+  /** @returns Whether a connection gave way. */
+  #makeRoom(): boolean {
+    const stranger = this.#places.oldestStranger(this.#options.isAuthOn());
+    if (stranger === undefined) return false;
+    this.#refusals.refused(stranger, "too many connections: this idle one gave way to a new one");
+    this.#places.cut(stranger);
+    return true;
   }
 
   #acceptSecure(socket: TLSSocket, tls: TlsSource): void {
@@ -164,6 +180,7 @@ export class Port {
     );
     const reason = refused ?? ignored;
     if (reason !== undefined) this.#refusals.refused(socket, reason);
+    placeOf(socket).isProven = connectionFacts(socket).certificate !== undefined;
     if (refused !== undefined) refuseConnection(socket, new ConcordError("CONCORD_UNAUTHENTICATED", refused));
     else if (socket.alpnProtocol === "h2" && this.#options.http2 !== undefined) this.#options.http2(socket);
     else this.#options.http1(socket);

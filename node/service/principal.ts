@@ -5,6 +5,7 @@ export type Principal = Connected &
   Presented & {
     readonly address?: string | undefined;
     readonly door?: ConnectionFacts["door"];
+    readonly place?: ConnectionFacts["place"];
     /** For the later steps of one request: its first one has counted against the rate of its user. */
     readonly isCounted?: true;
   };
@@ -43,6 +44,8 @@ export interface ConnectionFacts {
   readonly secure: boolean;
   /** The verified client certificate; undefined when none was shown or the CA did not vouch for it. */
   readonly certificate: CertificateFacts | undefined;
+  /** Marked when a request proves who asks: the connection then never gives way to a new one. */
+  readonly place?: { isProven: boolean } | undefined;
 }
 
 export interface CertificateFacts {
@@ -56,15 +59,16 @@ export interface CertificateFacts {
  * client here, even when both clusters share a CA.
  */
 export function principalOf(
-  { certificate, local, secure, address, door }: ConnectionFacts,
+  { certificate, local, secure, address, door, place }: ConnectionFacts,
   clusterUid: string,
   { token, sinceMs = token === undefined ? undefined : Date.now() }: Presented = {},
 ): Principal {
-  if (certificate === undefined) return { kind: "anonymous", local, secure, clusterUid, address, door, token, sinceMs };
+  if (certificate === undefined)
+    return { kind: "anonymous", local, secure, clusterUid, address, door, place, token, sinceMs };
   const { identity, subject: name } = certificate;
   const isAdmin =
     identity?.type === "role" && identity.role === "admin" && clusterUid !== "" && identity.clusterUid === clusterUid;
   return isAdmin
-    ? { kind: "admin", name, address, door, token, sinceMs }
-    : { kind: "client", name, identity, clusterUid, address, door, token, sinceMs };
+    ? { kind: "admin", name, address, door, place, token, sinceMs }
+    : { kind: "client", name, identity, clusterUid, address, door, place, token, sinceMs };
 }

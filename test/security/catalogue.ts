@@ -200,8 +200,8 @@ export const CASES: Catalogue = {
     89: {
       what: "Idle connections in bulk",
       weakness:
-        "At the limit new connections are refused, and idle ones do not give way. One client without credentials can " +
-        "take them all.",
+        "Only idle connections give way. A client without credentials can still take all places by keeping a request " +
+        "open on each, such as a stream or a slow body. Required client certificates prevent that.",
     },
     90: { what: "Abuse of WebSocket", untested: "A flood of pings, and odd close codes." },
     91: {

@@ -56,7 +56,8 @@ test("connections beyond the limit do not fill the log [C96]", async () => {
 describe.runIf(IS_DEEP)("a slow client", () => {
   test("that never ends its headers cannot keep its connection [C87]", async () => {
     const doors = await open({ maxConnections: 1 });
-    await once(stubborn(doors, LIVE), "end");
+    // After a whole request it does not give way, so only the time limit makes room.
+    await once(stubborn(doors, `${LIVE}\r\n${LIVE}`), "end");
     await expectRoom(doors);
   });
 

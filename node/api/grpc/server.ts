@@ -5,6 +5,7 @@ import { Connection } from "../http2/connection.ts";
 import { encodeHeaders } from "../http2/header-block.ts";
 import type { HeaderText } from "../http2/headers.ts";
 import type { Stream } from "../http2/stream.ts";
+import { placeOf } from "../places.ts";
 import { StreamCall, UnaryCall, type CallOptions } from "./call.ts";
 import { isGrpc, parseTimeout, statusHeaders } from "./headers.ts";
 import type { Method } from "./method.ts";
@@ -53,17 +54,22 @@ export class GrpcServer {
     // A client that ended its side sends no more frames, those included that keep the connection going: it is gone.
     socket.allowHalfOpen = false;
     const facts: ConnectionFacts = { ...connectionFacts(socket), door: "etcd" };
+    const place = placeOf(socket);
     const connection = new Connection(socket, {
       streamsMax: STREAMS_PER_CONNECTION_MAX,
       headerBytesMax: HEADER_BYTES_MAX,
       streamWindowBytes: STREAM_WINDOW_BYTES,
       windowBytes: CONNECTION_WINDOW_BYTES,
-      begin: (stream, headers) => this.#begin(stream, headers, facts),
+      begin: (stream, headers) => {
+        place.hasAsked = true;
+        this.#begin(stream, headers, facts);
+      },
       ended: () => {
         this.#connections.delete(connection);
         if (this.#connections.size === 0) this.#gone();
       },
     });
+    place.isBusy = () => connection.hasStreams;
     this.#connections.add(connection);
     if (this.#closing) connection.close();
   }

@@ -6,6 +6,7 @@ import type { Logger } from "../../observability/log.ts";
 import type { Services } from "../../service/services.ts";
 import type { Gateway } from "../gateway/gateway.ts";
 import { isGatewayPath } from "../gateway/routes.ts";
+import { placeOf } from "../places.ts";
 import type { RequestEvents } from "../request-events.ts";
 import { isSessionPath, type SessionDoor } from "../ws/door.ts";
 import { EventStream } from "./event-stream.ts";
@@ -90,6 +91,7 @@ export class HttpDoor {
   }
 
   accept(socket: Socket): void {
+    placeOf(socket).isBusy = () => this.#refusals.hasOpenRequests(socket);
     this.#server.emit("connection", socket);
   }
 
@@ -120,6 +122,7 @@ export class HttpDoor {
   }
 
   async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    placeOf(request.socket).hasAsked = true;
     this.#refusals.track(request, response);
     this.#unanswered.add(response);
     response.once("close", () => this.#unanswered.delete(response));
@@ -161,6 +164,7 @@ export class HttpDoor {
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+    placeOf(request.socket).hasAsked = true;
     const response = new ServerResponse(request);
     try {
       response.assignSocket(request.socket);

@@ -175,6 +175,7 @@ export class Authority {
 
   #admit(principal: Principal, verdict: Verdict): Identity {
     const { actor, user } = this.#require(principal, verdict);
+    if (actor !== undefined && principal.place !== undefined) principal.place.isProven = true;
     if (user === undefined) return verdict;
     const tenant = tenantOfUser(this.access, user.name);
     if ((user.requestsPerSecond > 0 || tenant !== undefined) && this.mode === "on" && !principal.isCounted)

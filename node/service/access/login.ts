@@ -33,14 +33,22 @@ export class LoginService {
     return this.#authority.audit.login(principal, "login", name, () => this.#login(principal, name, password, options));
   }
 
-  async #login({ address = "" }: Principal, name: string, password: string, options?: RequestOptions): Promise<Login> {
+  async #login(
+    { address = "", place }: Principal,
+    name: string,
+    password: string,
+    options?: RequestOptions,
+  ): Promise<Login> {
     const authority = this.#authority;
     const isCurrent = await this.#catchUp();
     const { mode, observations } = authority;
     if (mode === "off") throw new ConcordError("CONCORD_AUTH_NOT_ENABLED");
     try {
       const login = this.#byToken(name, password) ?? (await this.#byPassword(name, password, address, options));
-      if (login !== undefined) return login;
+      if (login !== undefined) {
+        if (place !== undefined) place.isProven = true;
+        return login;
+      }
     } catch (error) {
       if (mode === "on" || !ConcordError.is(error)) throw error;
     }

@@ -1,0 +1,146 @@
+import { once } from "node:events";
+import { connect as connectHttp2 } from "node:http2";
+import { connect, type Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { authSetting, newToken, newUser, putting } from "../../node/service/access/changes.ts";
+import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { serverTls } from "../support/server-tls.ts";
+import { get, SessionTester } from "../support/session-tester.ts";
+
+// Who keeps a connection when a port has as many as it may have.
+
+const ROOT = newToken("root");
+const request = (path: string, token?: string): string =>
+  `GET ${path} HTTP/1.1\r\nHost: x\r\n${token === undefined ? "" : `Authorization: Bearer ${token}\r\n`}\r\n`;
+const LIVE = request("/livez");
+
+async function open(auth: "on" | "off", options: Parameters<typeof openDoors>[0]): Promise<OpenDoors> {
+  const doors = await openDoors(options);
+  onTestFinished(() => doors.close());
+  if (auth === "off") return doors;
+  await doors.node.raiseVersion();
+  const change = putting(newUser("root", ["root"]), ROOT.token, authSetting("on"));
+  await doors.node.propose({ type: "access", epoch: 0, ...change });
+  return doors;
+}
+
+/** One connection of HTTP/1.1. */
+class Client {
+  readonly closed: Promise<"closed">;
+  readonly #socket: Socket;
+
+  constructor(socket: Socket) {
+    this.#socket = socket.on("error", () => undefined).resume();
+    this.closed = new Promise((resolve) => socket.once("close", () => resolve("closed")));
+    onTestFinished(() => void socket.destroy());
+  }
+
+  /** @returns The status of the next answer, or "closed". */
+  ask(bytes: string): Promise<string> {
+    const status = new Promise<string>((resolve) => {
+      this.#socket.on("data", (chunk: Buffer) => {
+        const found = /^HTTP\/1\.1 (\d+)/.exec(chunk.toString())?.[1];
+        if (found !== undefined) resolve(found);
+      });
+    });
+    this.#socket.write(bytes);
+    return Promise.race([status, this.closed]);
+  }
+}
+
+async function plain({ port }: OpenDoors): Promise<Client> {
+  const socket = connect(port, "127.0.0.1");
+  await once(socket, "connect");
+  return new Client(socket);
+}
+
+const askAnew = async (doors: OpenDoors): Promise<string> => (await plain(doors)).ask(LIVE);
+
+/** A connection of HTTP/2 that the member has greeted. */
+async function http2({ url }: OpenDoors) {
+  const session = connectHttp2(url).on("error", () => undefined);
+  onTestFinished(() => session.destroy());
+  const closed = new Promise((resolve) => session.once("close", resolve));
+  await once(session, "remoteSettings");
+  const call = (path: string, headers = {}) =>
+    session
+      .request({ ":method": "POST", ":path": path, "content-type": "application/grpc", ...headers })
+      .on("error", () => undefined)
+      .end(Buffer.alloc(5))
+      .resume();
+  return { closed, call };
+}
+
+describe("at the limit of connections, with auth off", () => {
+  test("one that has never sent a request gives way, and those that have stay [C89]", async () => {
+    const doors = await open("off", { maxConnections: 4 });
+    const [rest, grpc] = [await plain(doors), await http2(doors)];
+    await rest.ask(LIVE);
+    await once(grpc.call("/grpc.health.v1.Health/Check"), "close");
+    const session = await SessionTester.connect(doors.url);
+    const silent = await http2(doors);
+    expect(await askAnew(doors)).toBe("200");
+    await silent.closed;
+    expect(await askAnew(doors)).toBe("closed");
+    await session.answer(get("k"));
+    await session.close();
+  });
+});
+
+describe("at the limit of connections, with auth on", () => {
+  test("those that have proven no user give way, the oldest first [C89]", async () => {
+    const doors = await open("on", { maxConnections: 3 });
+    const [user, first, second] = [await plain(doors), await plain(doors), await plain(doors)];
+    expect(await user.ask(request("/api/v1/me", ROOT.text))).toBe("200");
+    expect(await first.ask(request("/api/v1/kv/k", "wrong"))).toBe("401");
+    expect(await second.ask(LIVE)).toBe("200");
+    expect(await askAnew(doors)).toBe("200");
+    expect(await first.ask(LIVE)).toBe("closed");
+    expect(await second.ask(LIVE)).toBe("200");
+    expect(await user.ask(LIVE)).toBe("200");
+  });
+
+  test("a user stays, by whichever door it was proven [C89]", async () => {
+    const doors = await open("on", { maxConnections: 4 });
+    const post = (path: string, body: object, headers = ""): string =>
+      `POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n${headers}` +
+      `Content-Length: ${JSON.stringify(body).length}\r\n\r\n${JSON.stringify(body)}`;
+    const login = post("/v3/auth/authenticate", { name: "root", password: ROOT.text });
+    expect(await (await plain(doors)).ask(login)).toBe("200");
+    const range = post("/v3/kv/range", { key: "YQ==" }, `Authorization: ${ROOT.text}\r\n`);
+    expect(await (await plain(doors)).ask(range)).toBe("200");
+    await once((await http2(doors)).call("/etcdserverpb.Auth/UserList", { token: ROOT.text }), "close");
+    const session = await SessionTester.connect(doors.url, { headers: { authorization: `Bearer ${ROOT.text}` } });
+    await session.answer(get("k"));
+    expect(await askAnew(doors)).toBe("closed");
+    await session.close();
+  });
+
+  test("a request that is under way is not cut, also without a user [C89]", async () => {
+    const doors = await open("on", { maxConnections: 2 });
+    await once((await http2(doors)).call("/grpc.health.v1.Health/Watch"), "data");
+    const uploading = await plain(doors);
+    const head = "POST /v3/auth/status HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n";
+    expect(await uploading.ask(head)).toBe("100");
+    expect(await askAnew(doors)).toBe("closed");
+    expect(await uploading.ask("{}")).toBe("200");
+    expect(await askAnew(doors)).toBe("200");
+  });
+
+  test("behind TLS a token or a trusted certificate keeps the place [C89]", async () => {
+    const { tls, ca, client } = await serverTls();
+    const doors = await open("on", { maxConnections: 3, tls, clientCertOptional: true });
+    const secure = (certificate = {}): Client =>
+      new Client(connectTls({ port: doors.port, host: "127.0.0.1", servername: "localhost", ca, ...certificate }));
+    const byCertificate = secure(client);
+    expect(await byCertificate.ask(LIVE)).toBe("200");
+    const byToken = secure();
+    expect(await byToken.ask(request("/api/v1/me", ROOT.text))).toBe("200");
+    const stranger = secure();
+    expect(await stranger.ask(LIVE)).toBe("200");
+    expect(await secure().ask(LIVE)).toBe("200");
+    const answers = await Promise.all([byCertificate, byToken, stranger].map((each) => each.ask(LIVE)));
+    expect(answers).toEqual(["200", "200", "closed"]);
+  });
+});

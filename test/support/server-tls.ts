@@ -1,0 +1,43 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { onTestFinished } from "vitest";
+import { createAuthority, issueCertificate } from "../../node/certificates/pki.ts";
+import { SILENT_LOGGER } from "../../node/observability/log.ts";
+import { TlsSource } from "../../node/security/tls.ts";
+
+export interface ServerTls {
+  /** For doors at `localhost`. */
+  readonly tls: TlsSource;
+  readonly ca: string;
+  /** A certificate that the doors trust. */
+  readonly client: { readonly cert: string; readonly key: string };
+}
+
+/** TLS of a member for the time of one test. */
+export async function serverTls(): Promise<ServerTls> {
+  const directory = mkdtempSync(join(tmpdir(), "concord-tls-"));
+  const file = (name: string, text: string): string => {
+    writeFileSync(join(directory, name), text, { mode: 0o600 });
+    return join(directory, name);
+  };
+  const authority = await createAuthority({ commonName: "clients", days: 1 });
+  const { certificate, privateKey } = await issueCertificate(authority, {
+    commonName: "test",
+    days: 1,
+    dnsNames: ["localhost"],
+    usages: ["serverAuth", "clientAuth"],
+  });
+  const files = {
+    certificateFile: file("tls.crt", certificate),
+    privateKeyFile: file("tls.key", privateKey),
+    trustedCaFile: file("ca.crt", authority.certificate),
+  };
+  const tls = new TlsSource(files, { logger: SILENT_LOGGER });
+  tls.open();
+  onTestFinished(() => {
+    tls.close();
+    rmSync(directory, { recursive: true, force: true });
+  });
+  return { tls, ca: authority.certificate, client: { cert: certificate, key: privateKey } };
+}
