@@ -3,9 +3,16 @@ import type { Socket } from "node:net";
 
 interface Internals {
   readonly _parent?: Socket | null;
+  readonly _handle?: { readonly bytesWritten: number; readonly writeQueueSize: number } | null;
 }
 
 /** The socket that was accepted: this one, or the one below its TLS. */
 export function acceptedSocket(socket: Socket): Socket {
   return (socket as Internals)._parent ?? socket;
+}
+
+/** What the system has taken of all that was written, and what it has not. The public counters move only by whole writes. */
+export function outputOf(socket: Socket): { readonly takenBytes: number; readonly waitingBytes: number } {
+  const { bytesWritten = 0, writeQueueSize = 0 } = (acceptedSocket(socket) as Internals)._handle ?? {};
+  return { takenBytes: bytesWritten - writeQueueSize, waitingBytes: writeQueueSize };
 }

@@ -193,9 +193,9 @@ export const CASES: Catalogue = {
     87: { what: "Headers that come slowly" },
     88: {
       what: "A body that comes slowly, or an answer that is read slowly",
-      weakness:
-        "Over HTTP/1.1, a client that stops reading keeps its connection and the rows of its answer without a time " +
-        "limit.",
+      differs:
+        "An answer over HTTP/1.1 is cut only when it makes no progress for a minute. Watches, other streams, downloads " +
+        "of backups and calls over gRPC wait for their reader without a time limit.",
     },
     89: {
       what: "Idle connections in bulk",

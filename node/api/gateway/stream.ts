@@ -2,6 +2,7 @@ import { TIMER_MS_MAX } from "../grpc/call.ts";
 import type { CallFacts, MessageStream, StreamListener, StreamMethod } from "../grpc/method.ts";
 import { DEADLINE_EXCEEDED, STATUS, type GrpcStatus } from "../grpc/status.ts";
 import { badRequest, type Exchange } from "../http/exchange.ts";
+import { waitForReader } from "../http/stalled-answers.ts";
 import { ANSWER_HEADERS, errorBody, httpStatus, streamErrorBody } from "./answer.ts";
 import { encodeMessage } from "./encode.ts";
 import { JsonSplitter } from "./json-splitter.ts";
@@ -66,6 +67,7 @@ export class GatewayStream implements MessageStream<object> {
     }
     request.socket.setKeepAlive(true, KEEPALIVE_INTERVAL_MS);
     exchange.keepBodyOpen();
+    waitForReader(response);
     // A client that goes away ends the answer as well, which is where it is noticed.
     request.on("error", () => undefined);
     response.on("close", () => {

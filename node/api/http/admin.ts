@@ -32,6 +32,7 @@ import {
   PROBLEMS_OF_READS,
 } from "./endpoint.ts";
 import { flag, HEX_ID_PATTERN, hexId, isHexId, text, wholeNumber } from "./parameters.ts";
+import { waitForReader } from "./stalled-answers.ts";
 
 /** A transfer waits for the election of the next leader, a change for its commit. */
 const CHANGE_TIMEOUT_MS = 10_000;
@@ -359,6 +360,8 @@ async function sendStream(exchange: Exchange, pieces: AsyncIterable<Uint8Array>)
   const { response } = exchange;
   const iterator = pieces[Symbol.asyncIterator]();
   const first = await iterator.next();
+  // A backup stands still while the place that it goes to is tried again.
+  waitForReader(response);
   response.writeHead(200, { "content-type": "application/octet-stream", "cache-control": "no-store" });
   async function* all(): AsyncGenerator<Uint8Array> {
     if (first.done !== true) yield first.value;

@@ -20,6 +20,7 @@ import { sendProblem } from "./problem.ts";
 import { refuseWhereAtGateway } from "./query/where.ts";
 import { hangUp, Refusals } from "./refusals.ts";
 import { carryOut, Router } from "./router.ts";
+import { StalledAnswers } from "./stalled-answers.ts";
 
 export interface HttpDoorOptions extends Omit<DoorContext, "streams" | "openApiDocument"> {
   /** Only probes and metrics: for addresses that need no certificate. */
@@ -55,6 +56,7 @@ export class HttpDoor {
   readonly #refusals = new Refusals();
   readonly #streams: DoorContext["streams"] = new Set();
   readonly #unanswered = new Set<ServerResponse>();
+  readonly #stalled = new StalledAnswers(this.#unanswered);
   #draining = false;
 
   constructor(services: Services, options: HttpDoorOptions) {
@@ -117,6 +119,7 @@ export class HttpDoor {
   /** Ends idle connections at once, watches too, and busy ones after their answer. */
   close(): void {
     this.#server.close();
+    this.#stalled.close();
     for (const stream of this.#streams) stream.end();
     this.#server.closeIdleConnections();
   }

@@ -5,6 +5,7 @@ import type { Watch, WatchBatch, WatchedEvent } from "../../runtime/node-api.ts"
 import { isAuthRefusal } from "../../service/access/denials.ts";
 import { WatchDelivery } from "../watch-delivery.ts";
 import { problemOf } from "./problem.ts";
+import { waitForReader } from "./stalled-answers.ts";
 
 export interface EventStreamOptions {
   /** First revision wanted; 0 = from the next change on. */
@@ -45,6 +46,7 @@ export class EventStream {
   /** Resolves when the client, the watch or the server ended it. */
   async run(): Promise<void> {
     const response = this.#response;
+    waitForReader(response);
     const over = new Promise<void>((resolve, reject) => {
       this.#settle = resolve;
       this.#fail = reject;

@@ -1,5 +1,6 @@
 import { ANSWER_BYTES_MAX } from "../../../node/api/calls.ts";
 import { HEADER_BYTES_MAX, HEADERS_MAX, URL_BYTES_MAX } from "../../../node/api/http/exchange.ts";
+import { STALLED_ANSWER_MS } from "../../../node/api/http/stalled-answers.ts";
 import type { SettingName } from "../../../node/config/schema.ts";
 import { BULK_ITEMS_MAX, KEY_BYTES_MAX } from "../../../node/contract/rest-limits.ts";
 import { ACCESS_LIMITS } from "../../../node/machine/access/shape.ts";
@@ -45,6 +46,12 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         beyond:
           "The oldest idle connection that has never shown valid credentials is closed to make room. While auth is not on, " +
           "only one that has never sent a request is. If there is none, the new one is closed. The log has a warning.",
+        metrics: ["concord_connections_open"],
+      },
+      {
+        what: "Time in which a client of HTTP/1.1 reads nothing of its answer",
+        bound: `${STALLED_ANSWER_MS / 1000} seconds`,
+        beyond: "The connection is closed. Watches, other streams and downloads of backups wait without a limit.",
         metrics: ["concord_connections_open"],
       },
       {
