@@ -7,8 +7,6 @@ export interface Place {
   hasAsked: boolean;
   /** It has shown a trusted certificate, a valid token or a right password. */
   isProven: boolean;
-  /** Whether a request or a stream is under way. The door that has the connection knows. */
-  isBusy: () => boolean;
 }
 
 const placeBySocket = new WeakMap<Socket, Place>();
@@ -18,7 +16,7 @@ export function placeOf(socket: Socket): Place {
   const accepted = acceptedSocket(socket);
   let place = placeBySocket.get(accepted);
   if (place === undefined) {
-    place = { hasAsked: false, isProven: false, isBusy: () => false };
+    place = { hasAsked: false, isProven: false };
     placeBySocket.set(accepted, place);
   }
   return place;
@@ -37,10 +35,13 @@ export class Places {
     socket.once("close", () => this.#open.delete(socket));
   }
 
-  /** The oldest idle connection that has proven nobody. While auth is off there is nothing to prove, and a request is enough. */
+  /**
+   * The oldest connection that has proven nobody, even with a request under way: anybody can keep one open. While auth is off
+   * there is nothing to prove, and a request is enough.
+   */
   oldestStranger(isAuthOn: boolean): Socket | undefined {
-    for (const [socket, { isProven, hasAsked, isBusy }] of this.#open) {
-      if (!isProven && (isAuthOn || !hasAsked) && !isBusy()) return socket;
+    for (const [socket, { isProven, hasAsked }] of this.#open) {
+      if (!isProven && (isAuthOn || !hasAsked)) return socket;
     }
     return undefined;
   }

@@ -163,7 +163,7 @@ export class Port {
   #makeRoom(): boolean {
     const stranger = this.#places.oldestStranger(this.#options.isAuthOn());
     if (stranger === undefined) return false;
-    this.#refusals.refused(stranger, "too many connections: this idle one gave way to a new one");
+    this.#refusals.refused(stranger, "too many connections: this one had no user, and gave way to a new one");
     this.#places.cut(stranger);
     return true;
   }

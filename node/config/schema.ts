@@ -229,7 +229,7 @@ const LIMITS = {
     default: 128,
     placeholder: "operations",
   }),
-  maxConnections: whole("Most open connections at each client address; idle ones without a user give way", {
+  maxConnections: whole("Most open connections at each client address; those without a user give way", {
     minimum: 1,
     maximum: 1_000_000,
     default: 10_000,

@@ -199,9 +199,8 @@ export const CASES: Catalogue = {
     },
     89: {
       what: "Idle connections in bulk",
-      weakness:
-        "Only idle connections give way. A client without credentials can still take all places by keeping a request " +
-        "open on each, such as a stream or a slow body. Required client certificates prevent that.",
+      differs:
+        "Connections without a user give way. A user can take all places, and so can anybody while auth is not on.",
     },
     90: { what: "Abuse of WebSocket", untested: "A flood of pings, and odd close codes." },
     91: {

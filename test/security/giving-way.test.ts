@@ -117,15 +117,17 @@ describe("at the limit of connections, with auth on", () => {
     await session.close();
   });
 
-  test("a request that is under way is not cut, also without a user [C89]", async () => {
+  test("a request that is kept open holds no place without a user [C89]", async () => {
     const doors = await open("on", { maxConnections: 2 });
-    await once((await http2(doors)).call("/grpc.health.v1.Health/Watch"), "data");
+    const streaming = await http2(doors);
+    await once(streaming.call("/grpc.health.v1.Health/Watch"), "data");
     const uploading = await plain(doors);
     const head = "POST /v3/auth/status HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n";
     expect(await uploading.ask(head)).toBe("100");
-    expect(await askAnew(doors)).toBe("closed");
-    expect(await uploading.ask("{}")).toBe("200");
     expect(await askAnew(doors)).toBe("200");
+    await streaming.closed;
+    expect(await askAnew(doors)).toBe("200");
+    expect(await uploading.ask("{}")).toBe("closed");
   });
 
   test("behind TLS a token or a trusted certificate keeps the place [C89]", async () => {

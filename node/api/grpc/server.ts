@@ -69,7 +69,6 @@ export class GrpcServer {
         if (this.#connections.size === 0) this.#gone();
       },
     });
-    place.isBusy = () => connection.hasStreams;
     this.#connections.add(connection);
     if (this.#closing) connection.close();
   }

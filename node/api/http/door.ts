@@ -93,7 +93,6 @@ export class HttpDoor {
   }
 
   accept(socket: Socket): void {
-    placeOf(socket).isBusy = () => this.#refusals.hasOpenRequests(socket);
     this.#server.emit("connection", socket);
   }
 

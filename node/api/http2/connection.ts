@@ -80,10 +80,6 @@ export class Connection {
     socket.once("close", () => this.#end());
   }
 
-  get hasStreams(): boolean {
-    return this.#streams.size > 0;
-  }
-
   /**
    * Tells the client to disconnect: GOAWAY names the last request that will be processed. Requests in flight continue;
    * one that crossed the GOAWAY was not started, and the client retries it elsewhere (RFC 9113, section 6.8).

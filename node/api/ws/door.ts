@@ -5,7 +5,6 @@ import { SESSION_PATH, SUBPROTOCOL } from "../../contract/wire/requests.ts";
 import type { Configuration } from "../../config/configuration.ts";
 import type { Exchange } from "../http/exchange.ts";
 import { requestFacts } from "../http/own-page.ts";
-import { placeOf } from "../places.ts";
 import { presentedToken } from "../presented-token.ts";
 import { until } from "../until.ts";
 import { Session, SESSION_LIMITS, type SessionLimit, type SessionOptions } from "./session.ts";
@@ -130,7 +129,6 @@ export class SessionDoor {
       onLimit,
     });
     this.#sessions.add(session);
-    placeOf(request.socket).isBusy = () => session.requestCount + session.watchCount > 0;
     socket.once("close", () => this.#sessions.delete(session));
     if (this.#draining) session.drain();
   }

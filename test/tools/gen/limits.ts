@@ -44,7 +44,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         what: "Open connections at each client address",
         bound: ["maxConnections"],
         beyond:
-          "The oldest idle connection that has never shown valid credentials is closed to make room. While auth is not on, " +
+          "The oldest connection that has never shown valid credentials is closed to make room. While auth is not on, " +
           "only one that has never sent a request is. If there is none, the new one is closed. The log has a warning.",
         metrics: ["concord_connections_open"],
       },
