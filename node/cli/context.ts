@@ -3,11 +3,12 @@ import { ConcordError } from "../contract/errors.ts";
 import { baseUrl } from "../client/endpoint.ts";
 import { leaseOf } from "../contract/rest-row.ts";
 import { decodeText, variable } from "../text/file-text.ts";
+import { parseJson } from "../text/json-text.ts";
 import { addCredentialOptions, credentialsOf } from "./credential-options.ts";
 import { addOutputOption } from "./output.ts";
 import { StoredLogins } from "./stored-logins.ts";
 import type { Credentials } from "../client/credentials.ts";
-import type { Client as Store } from "../client/connect.ts";
+import { type Client as Store, connect } from "../client/connect.ts";
 import type { Transport } from "../client/session/member-connection.ts";
 import { type ClientTls, clientTlsFromFiles, hasTls } from "../client/client-tls.ts";
 import type { ConnectionOptions } from "../client/http-connection.ts";
@@ -136,9 +137,7 @@ export async function withSession<T>(options: ClientOptions, use: (store: Store)
   return await use(store);
 }
 
-/** A function of its own: beside a `using`, TypeScript leaves the address of an import as it is in the sources. */
-async function openStore(options: ClientOptions, transport: Transport | undefined): Promise<Store> {
-  const { connect } = await import("../client/connect.ts");
+function openStore(options: ClientOptions, transport: Transport | undefined): Promise<Store> {
   const endpoints = endpointsOf(options);
   return connect({
     endpoints,
@@ -226,5 +225,5 @@ export async function readInput(io: CommandIo, file: string | undefined): Promis
 export async function readJson(io: CommandIo, file: string | undefined): Promise<unknown> {
   const name = file === undefined || file === "-" ? "Standard input" : `The file "${file}"`;
   const text = decodeText(await readInput(io, file), name, "CONCORD_USAGE");
-  return (await import("../text/json-text.ts")).parseJson(text, name, "CONCORD_USAGE");
+  return parseJson(text, name, "CONCORD_USAGE");
 }

@@ -92,10 +92,20 @@ export const NODE_CHECK =
   'if (Number(process.versions.node.split(".")[0]) < 24) ' +
   "throw new Error(`Concord needs Node.js 24 or newer, this is ${process.version}`);\n";
 
+/**
+ * Each file costs a start about half a millisecond, and left alone the bundler spreads a client command over twenty. A group
+ * takes what its modules import, unless an earlier group has it.
+ */
+const PROGRAM_GROUPS = [
+  { name: "command-line", test: /\/node\/cli\/program\.ts$/, priority: 1 },
+  { name: "client", test: /\/node\/(cli\/commands\/kv|client\/connect)\.ts$/ },
+];
+
 async function bundle(
   directory: string,
   input: Readonly<Record<string, string>>,
   banner: (chunk: RenderedChunk) => string,
+  groups: typeof PROGRAM_GROUPS = [],
 ): Promise<void> {
   await build({
     cwd: ROOT,
@@ -111,6 +121,7 @@ async function bundle(
       format: "esm",
       cleanDir: true,
       chunkFileNames: "[name]-[hash].js",
+      codeSplitting: { groups },
       banner,
     },
   });
@@ -118,7 +129,7 @@ async function bundle(
 
 /** The executable. */
 export async function buildProgram(): Promise<void> {
-  await bundle("program", { node: "node/main.ts", operator: "operator/main.ts" }, licencesIn);
+  await bundle("program", { node: "node/main.ts", operator: "operator/main.ts" }, licencesIn, PROGRAM_GROUPS);
 }
 
 /** What programs import. Its types are those of the sources. */

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { Client } from "../../client/connect.ts";
+import { type Client, connect } from "../../client/connect.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import {
   addClientOptions,
@@ -63,7 +63,6 @@ async function measure(operation: "put" | "get", options: BenchFlags, io: Comman
   const keys = wholeNumber("--keys", options.keys, 1);
   const endpoints = endpointsOf(options);
   const connection = connectionOptions(options, endpoints);
-  const { connect } = await import("../../client/connect.ts");
   const value = Buffer.alloc(size, "v");
   const latencies = new Float64Array(requests);
   const interrupted = io.interrupted();

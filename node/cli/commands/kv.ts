@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { Client } from "../../client/connect.ts";
 import { ConcordError } from "../../contract/errors.ts";
-import type { HttpConnection } from "../../client/http-connection.ts";
+import { HttpConnection } from "../../client/http-connection.ts";
 import { idempotencyHeader, restCall } from "../../client/rest-call.ts";
 import type { TxnAnswer, TxnRequest, TxnResult } from "../../contract/rest.ts";
 import { bytesOf } from "../../client/store/checks.ts";
@@ -41,8 +41,6 @@ const MS_PER_SECOND = 1000;
 /** They become compares of a txn, and a txn has no `where`. */
 const CONDITIONS = ["ifRevision", "ifAbsent"];
 const IF_FITS = "write only if the row exists and fits this filter";
-const load = async (): Promise<typeof HttpConnection> =>
-  (await import("../../client/http-connection.ts")).HttpConnection;
 
 /** `concord put`, `merge`, `add`, `touch`, `del`, `txn`. */
 export function registerKv(program: Command, io: CommandIo): void {
@@ -188,7 +186,9 @@ async function txn(file: string | undefined, options: WriteFlags, io: CommandIo)
   // As it is: the member says what is wrong with it.
   const send = (connection: HttpConnection) =>
     restCall<TxnAnswer>(connection, "POST", "/api/v1/txn", { headers, json });
-  const answer = await atAnyEndpoint(options, load, send, { repeatable: key !== undefined });
+  const answer = await atAnyEndpoint(options, () => Promise.resolve(HttpConnection), send, {
+    repeatable: key !== undefined,
+  });
   print(io, options.output, answer, () => {
     const branch = answer.succeeded ? "success" : "failure";
     return `OK, carried out "${branch}", revision ${answer.revision}\n${resultLines(answer.results, "")}`;
