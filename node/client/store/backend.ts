@@ -53,13 +53,16 @@ export interface StoreBackend {
 }
 
 /**
- * Yields a watch's changes one by one until it ends, and whether each is the last of its revision. The watch is
- * cancelled when `signal` aborts or the consumer stops iterating.
+ * Yields a watch's changes one by one until it ends. The watch is cancelled when `signal` aborts or the consumer stops
+ * iterating.
+ *
+ * @param shape - makes what is yielded; a second generator for that would cost more than all the rest
  */
-export async function* changesOf(
+export async function* changesOf<T>(
   watch: BackendWatch,
   signal: AbortSignal | undefined,
-): AsyncGenerator<WireChange & { readonly last: boolean }, undefined> {
+  shape: (change: WireChange, isLastOfRevision: boolean) => T,
+): AsyncGenerator<T, undefined> {
   const cancel = (): void => watch.cancel();
   signal?.addEventListener("abort", cancel, { once: true });
   if (signal?.aborted === true) cancel();
@@ -67,7 +70,7 @@ export async function* changesOf(
     for (let batch = await watch.next(); batch !== undefined; batch = await watch.next()) {
       for (const [at, change] of batch.entries()) {
         const next = batch[at + 1]?.row.modRevision;
-        yield { last: next === undefined ? !watch.isPartial : next !== change.row.modRevision, ...change };
+        yield shape(change, next === undefined ? !watch.isPartial : next !== change.row.modRevision);
       }
     }
     return undefined;

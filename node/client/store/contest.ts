@@ -237,7 +237,7 @@ export async function* observe(
   async function* changes(range: KeyRange, startRevision: number): AsyncGenerator<LeaderSeen, undefined> {
     const watch = backend.watch({ ...range, startRevision, previous: false, filterPut: false, filterDelete: false });
     watch.started.catch(() => undefined);
-    for await (const { row } of changesOf(watch, signal)) yield { revision: row.modRevision, row };
+    yield* changesOf(watch, signal, ({ row }) => ({ revision: row.modRevision, row }));
     return undefined;
   }
   try {

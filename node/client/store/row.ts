@@ -90,15 +90,15 @@ export interface WatchedChange extends Change {
 }
 
 export function changeOf(changed: KeyValue, previous?: KeyValue, match?: Match): Change {
-  const row = new Row(changed);
-  const deleted = row.version === 0;
-  return {
-    type: deleted ? "delete" : "put",
-    key: row.key,
-    keyBytes: row.keyBytes,
-    value: deleted ? undefined : row,
+  const value = changed.version === 0 ? undefined : new Row(changed);
+  const keyBytes = value?.keyBytes ?? new Uint8Array(changed.key);
+  const change: Change = {
+    type: value === undefined ? "delete" : "put",
+    key: keyText(keyBytes),
+    keyBytes,
+    value,
     previous: previous === undefined ? undefined : new Row(previous),
-    revision: row.modRevision,
-    ...(match === undefined ? {} : { match }),
+    revision: changed.modRevision,
   };
+  return match === undefined ? change : { ...change, match };
 }

@@ -1,4 +1,5 @@
-import { type BackendWatch, changesOf, type StoreBackend } from "./backend.ts";
+import type { Change as WireChange } from "../../contract/wire/types.ts";
+import { changesOf, type StoreBackend } from "./backend.ts";
 import { type Names, oneOf, optionsOf, signalOf } from "./checks.ts";
 import { keyRange, type Selection } from "./operations.ts";
 import { changeOf, type WatchedChange } from "./row.ts";
@@ -44,16 +45,20 @@ export function watching(backend: StoreBackend, selection: Selection, options: W
   });
   // Avoids an unhandled rejection if the caller never awaits `started`.
   watch.started.catch(() => undefined);
-  return Object.assign(changes(watch, signal), { started: watch.started });
+  return Object.assign(changesOf(watch, signal, watchedChange), { started: watch.started });
 }
 
-async function* changes(
-  watch: BackendWatch,
-  signal: AbortSignal | undefined,
-): AsyncGenerator<WatchedChange, undefined> {
-  for await (const { row, previous, match, last } of changesOf(watch, signal)) {
-    const change = changeOf(row, previous, match);
-    yield Object.assign(change, { last, resumeFrom: change.revision + (last ? 1 : 0) });
-  }
-  return undefined;
+function watchedChange({ row, previous, match }: WireChange, last: boolean): WatchedChange {
+  const { type, key, keyBytes, value, previous: before, revision } = changeOf(row, previous);
+  const change = {
+    type,
+    key,
+    keyBytes,
+    value,
+    previous: before,
+    revision,
+    last,
+    resumeFrom: revision + (last ? 1 : 0),
+  };
+  return match === undefined ? change : { ...change, match };
 }

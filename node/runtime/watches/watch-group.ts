@@ -8,7 +8,8 @@ import type { WatchCursor } from "./watch-cursor.ts";
 const SLICE = { units: 1_000, bytes: 512 * 1024 } as const;
 /** What was read last is kept up to this size, for watches of the same that come to it a little later. */
 const KEPT_BYTES = 8 * 1024 * 1024;
-const EVENT_BYTES = 100;
+/** The objects of one event. Each young one that is kept lengthens the next garbage collection. */
+const EVENT_BYTES = 500;
 
 export interface WatchSlice {
   readonly batch: WatchBatch;
