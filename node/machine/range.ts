@@ -3,7 +3,7 @@ import type { Bytes, KeyRange, KeyValue, RangeOperation, Reply } from "./command
 import { EMPTY, isOpenEnd, isSingleKey } from "./key-range.ts";
 import { sortSlots } from "./tables/slot-sort.ts";
 import type { Store, View } from "./store.ts";
-import { countBefore, KeyCursor } from "./tables/tree-node.ts";
+import { countBetween, KeyCursor } from "./tables/tree-node.ts";
 import { ValueOrder } from "./value-order.ts";
 
 export type RangeReply = Extract<Reply, { type: "range" }>;
@@ -87,10 +87,7 @@ export function* countRange(store: Store, view: View, range: KeyRange, budget: B
 
 function countLive(store: Store, view: View, range: KeyRange): number {
   const isLive = (slot: number): boolean => store.versionOf(view, slot) !== 0;
-  const before = countBefore(view.root, store.keys, range.key, isLive);
-  const end = endOf(range);
-  const upTo = end === undefined ? view.root.live : countBefore(view.root, store.keys, end, isLive);
-  return Math.max(0, upTo - before);
+  return countBetween(view.root, store.keys, { start: range.key, end: endOf(range) }, isLive);
 }
 
 function endOf(range: KeyRange): Bytes | undefined {

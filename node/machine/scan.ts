@@ -4,7 +4,7 @@ import { plainLength } from "./compressed-value.ts";
 import type { Store, View } from "./store.ts";
 import type { Pin } from "./tables/pins.ts";
 import { isInSpan, type SlotWalk, type Span, walkSpan } from "./tables/slot-walk.ts";
-import { countBefore } from "./tables/tree-node.ts";
+import { countBetween } from "./tables/tree-node.ts";
 
 /** What a decompression costs: about 20 µs, and one more for each KiB. */
 const DECOMPRESSION_UNITS = 20;
@@ -50,11 +50,9 @@ export class Rows {
   }
 
   /** Rows that a span has now, in O(log n). */
-  count({ start, end }: Span): number {
+  count(span: Span): number {
     const { committed, keys } = this.#store;
-    const before = (key: Bytes): number =>
-      countBefore(committed.root, keys, key, (slot) => this.versionOf(committed, slot) !== 0);
-    return Math.max(0, (end === undefined ? committed.root.live : before(end)) - before(start));
+    return countBetween(committed.root, keys, span, (slot) => this.versionOf(committed, slot) !== 0);
   }
 
   key(slot: number): Bytes {
@@ -84,9 +82,12 @@ export class Rows {
     return { slot, before: live(versions.previous(version)), after: live(version) };
   }
 
-  /** A copy of a row as it is stored, so its value may be compressed. */
-  stored(version: number, budget: Budget, keysOnly = false): KeyValue {
-    const row = this.#store.rowIn(this.#store.committed, version, keysOnly);
+  /**
+   * A row as it is stored, so its value may be compressed. Its bytes are those of the store: copy what is to be kept
+   * beyond the pin.
+   */
+  stored(version: number, budget: Budget): KeyValue {
+    const row = this.#store.rowInPlace(version);
     budget.spendBytes(row.key.length + row.value.length);
     return row;
   }

@@ -262,6 +262,20 @@ export class Store {
     slab.copyTo(keys.address(slot), key.length, key, 0);
     const value = this.#arena.allocate(keysOnly ? 0 : versions.valueLength(version));
     slab.copyTo(versions.valueAddress(version), value.length, value, 0);
+    return this.#rowOf(version, key, value, !keysOnly && versions.isCompressed(version));
+  }
+
+  /** Like `rowIn` for the committed view, but without copies: valid only while the version is kept. */
+  rowInPlace(version: number): KeyValue {
+    const { keys, versions, slab } = this;
+    const slot = versions.key(version);
+    const key = slab.view(keys.address(slot), keys.length(slot));
+    const value = slab.view(versions.valueAddress(version), versions.valueLength(version));
+    return this.#withTtl(this.committed, version, this.#rowOf(version, key, value, versions.isCompressed(version)));
+  }
+
+  #rowOf(version: number, key: Bytes, value: Bytes, compressed: boolean): KeyValue {
+    const { versions } = this;
     const row = {
       key,
       value,
@@ -270,7 +284,6 @@ export class Store {
       version: versions.version(version),
       lease: versions.lease(version),
     };
-    const compressed = !keysOnly && versions.isCompressed(version);
     if (versions.typeLength(version) === 0 && !compressed) return row;
     const type = versions.contentType(version);
     return {
@@ -282,7 +295,10 @@ export class Store {
 
   /** A row that a reader of the view sees, with what is left of its time when it has an end. */
   rowIn(view: View, version: number, keysOnly: boolean): KeyValue {
-    const row = this.row(version, keysOnly);
+    return this.#withTtl(view, version, this.row(version, keysOnly));
+  }
+
+  #withTtl(view: View, version: number, row: KeyValue): KeyValue {
     const endMs = this.#endOf(view, version);
     return endMs === 0 ? row : { ...row, ttlMs: Math.max(0, endMs - STAMP_GRAIN_MS - this.nowMs) };
   }

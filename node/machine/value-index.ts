@@ -4,7 +4,7 @@ import { type Pin, Pins } from "./tables/pins.ts";
 import { Slab } from "./tables/slab.ts";
 import { type SlotWalk, type Span, walkSpan } from "./tables/slot-walk.ts";
 import { LEAF_BYTES_MAX, Tree } from "./tables/tree.ts";
-import { countBefore } from "./tables/tree-node.ts";
+import { countBetween } from "./tables/tree-node.ts";
 
 /** Beside its bytes: its place in the key table and in a leaf, and the rounding of its block. */
 const ENTRY_OVERHEAD_BYTES = 44;
@@ -60,9 +60,8 @@ export class ValueIndex {
   }
 
   /** In O(log n). */
-  count({ start, end }: Span): number {
-    const before = (entry: Bytes): number => countBefore(this.#tree.root, this.#entries, entry, () => true);
-    return Math.max(0, (end === undefined ? this.size : before(end)) - before(start));
+  count(span: Span): number {
+    return countBetween(this.#tree.root, this.#entries, span, () => true);
   }
 
   /** The store's key slots of the entries in a span. To go on after the index has changed, `pin` it first. */

@@ -10,7 +10,8 @@ export const RARE = { "/env": "test" };
 const IN_FLIGHT = 64;
 const LONG = { timeoutMs: 600_000 };
 const SPELL_MS = 300;
-const SPELLS = 4;
+/** So many that a checkpoint, which takes about one spell, does not decide the result. */
+const SPELLS = 12;
 const LOOKUPS = 20_000;
 
 /** 20 bytes each, in another order than the keys. */

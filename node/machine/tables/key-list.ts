@@ -80,6 +80,13 @@ export class KeyList {
     this.#marks.splice(at, 1);
   }
 
+  /** The slot at a place that `countBefore` gave for `key`, if it is that key; else 0. */
+  slotIfAt(keys: KeyTable, key: Bytes, at: number): number {
+    if (at === this.#slots.length || this.#marks[at] !== markOf(key, this.#common, key.length)) return 0;
+    const slot = this.#slots[at] as number;
+    return keys.compare(slot, key) === 0 ? slot : 0;
+  }
+
   #share(keys: KeyTable, slot: number, other: number): void {
     const common = keys.commonLength(slot, other, this.#common);
     if (common === this.#common) return;

@@ -63,6 +63,11 @@ export class Slab {
     return this.#chunk(address).bytes.slice(offset, offset + length);
   }
 
+  /** No copy: it must not be changed, and is valid until the block is freed. */
+  view(address: number, length: number): Uint8Array {
+    return length === 0 ? NOTHING : new Uint8Array(this.#chunk(address).buffer, offsetOf(address), length);
+  }
+
   copyTo(address: number, length: number, target: Uint8Array, at: number): void {
     if (length === 0) return;
     const { bytes } = this.#chunk(address);
@@ -130,6 +135,7 @@ export class Slab {
     if (index >= CHUNKS_MAX) throw new InvariantError("Slab has reached 32 GiB, its largest size");
     this.#chunks[index] = {
       bytes,
+      buffer: bytes.buffer,
       words: new Uint32Array(bytes.buffer, 0, bytes.length >>> 2),
       sizeClass,
       blockBytes: SIZES[sizeClass] as number,
@@ -166,6 +172,8 @@ export function offsetOf(address: number): number {
 
 interface Chunk {
   readonly bytes: Uint8Array;
+  /** Of `bytes`, whose getter is a call into the engine. */
+  readonly buffer: ArrayBufferLike;
   readonly words: Uint32Array;
   readonly sizeClass: number;
   readonly blockBytes: number;

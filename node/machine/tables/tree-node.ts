@@ -79,12 +79,29 @@ export function childIndex(branch: Branch, keys: KeyTable, key: Bytes): number {
 export function findKey(root: Node, keys: KeyTable, key: Bytes): number {
   let node = root;
   while (node instanceof Branch) node = node.children[childIndex(node, keys, key)] as Node;
-  const slot = node.keys.slots[node.keys.countBefore(keys, key)];
-  return slot !== undefined && keys.compare(slot, key) === 0 ? slot : 0;
+  return node.keys.slotIfAt(keys, key, node.keys.countBefore(keys, key));
+}
+
+/** Live keys from `start` up to `end`, which is not one of them. */
+export function countBetween(
+  root: Node,
+  keys: KeyTable,
+  { start, end }: { readonly start: Bytes; readonly end: Bytes | undefined },
+  isLive: (slot: number) => boolean,
+): number {
+  if (end === undefined) return root.live - countBefore(root, keys, start, isLive);
+  let node = root;
+  // Adding up the children of a branch is the slow part, and is needless while both ends lie in one child.
+  while (node instanceof Branch) {
+    const index = childIndex(node, keys, start);
+    if (index !== childIndex(node, keys, end)) break;
+    node = node.children[index] as Node;
+  }
+  return Math.max(0, countBefore(node, keys, end, isLive) - countBefore(node, keys, start, isLive));
 }
 
 /** Live keys before `key` under `root`. */
-export function countBefore(root: Node, keys: KeyTable, key: Bytes, isLive: (slot: number) => boolean): number {
+function countBefore(root: Node, keys: KeyTable, key: Bytes, isLive: (slot: number) => boolean): number {
   let count = 0;
   let node = root;
   while (node instanceof Branch) {

@@ -7,7 +7,7 @@ import { LEAF_BYTES_MAX, Tree } from "./tree.ts";
 import {
   Branch,
   BRANCH_CHILDREN_MAX,
-  countBefore,
+  countBetween,
   findKey,
   KeyCursor,
   type Leaf,
@@ -81,7 +81,15 @@ describe("tree", () => {
     expect(keys.list(keys.tree.root)).toEqual(Array.from({ length: count }, (_, n) => hex(number(n))));
     expect(keys.leaves().length).toBe(keys.tree.pageCount);
     const isLive = (): boolean => true;
-    expect(countBefore(keys.tree.root, keys.table, number(1234), isLive)).toBe(1234);
+    const between = (from: number, to?: number): number =>
+      countBetween(
+        keys.tree.root,
+        keys.table,
+        { start: number(from), end: to === undefined ? to : number(to) },
+        isLive,
+      );
+    expect([between(0, 1234), between(1234), between(1234, 77)]).toEqual([1234, count - 1234, 0]);
+    for (let from = 0; from < 300; from += 1) expect(between(from, 2 * from + 1)).toBe(from + 1);
     for (const n of shuffled) {
       keys.remove(number((n * 3) % count));
       if (n % 500 === 0) check(keys.tree.root);

@@ -31,8 +31,8 @@ export class Tree {
   #pageCount: number;
   #removedPages: { readonly page: number; readonly epoch: number }[] = [];
   /** The place found by `seek`: branches from the root down, the child taken in each, the leaf, the position in it. */
-  #branches: Branch[] = [];
-  #indexes: number[] = [];
+  readonly #branches: Branch[] = [];
+  readonly #indexes: number[] = [];
   #leaf: Leaf;
   #position = 0;
 
@@ -98,19 +98,18 @@ export class Tree {
 
   /** Slot of `key`, or 0; remembers the place. */
   seek(key: Bytes): number {
-    this.#branches = [];
-    this.#indexes = [];
     let node = this.#root;
-    while (node instanceof Branch) {
+    let level = 0;
+    for (; node instanceof Branch; level += 1) {
       const index = childIndex(node, this.#keys, key);
-      this.#branches.push(node);
-      this.#indexes.push(index);
+      this.#branches[level] = node;
+      this.#indexes[level] = index;
       node = node.children[index] as Node;
     }
+    if (this.#branches.length > level) this.#branches.length = level;
     this.#leaf = node;
     this.#position = node.keys.countBefore(this.#keys, key);
-    const slot = node.keys.slots[this.#position];
-    return slot !== undefined && this.#keys.compare(slot, key) === 0 ? slot : 0;
+    return node.keys.slotIfAt(this.#keys, key, this.#position);
   }
 
   /** Puts a live key at the sought place. */

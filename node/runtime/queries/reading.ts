@@ -96,7 +96,7 @@ export class Reading {
     return verdict === true ? row : undefined;
   }
 
-  /** A copy for the answer. The row shares a buffer with those that did not fit, and would keep them all in memory. */
+  /** A copy for the answer. The other rows of a reading lie in the memory of the store. */
   kept(row: KeyValue, keysOnly = false): KeyValue {
     const kept = { ...row, key: this.#copy(row.key), value: keysOnly ? EMPTY : this.#copy(row.value) };
     if (kept.compressed) delete kept.compressed;

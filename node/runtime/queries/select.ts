@@ -88,7 +88,8 @@ function* rowsOf(reading: Reading, versions: readonly number[], keysOnly: boolea
       const message = `The sorted rows have more than ${SORTED_BYTES_MAX} bytes; lower the limit, or ask for keys only`;
       throw new ConcordError("CONCORD_REQUEST_TOO_LARGE", message);
     }
-    const row = keysOnly ? reading.rows.stored(version, reading.budget, true) : reading.plainRow(version);
+    const found = keysOnly ? reading.rows.stored(version, reading.budget) : reading.plainRow(version);
+    const row = reading.kept(found, keysOnly);
     rows.push(row);
     bytes += bytesOfRow(row);
     if (reading.budget.spend()) yield;

@@ -47,6 +47,16 @@ describe("a query", () => {
     await expect(ask(request)).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
   });
 
+  test("or diff answers with copies, which stay when the store reuses its memory", async () => {
+    fill(3);
+    const shapes = [{}, { sortBy: "/n" }, { sortBy: "/n", keysOnly: true }];
+    const replies = [...(await Promise.all(shapes.map((shape) => ask(shape)))), await fixture.diff(diffOf())];
+    const before = JSON.stringify(replies, (_, value: unknown) => (typeof value === "bigint" ? "" : value));
+    expectNoPins();
+    for (const key of ["x/000007", "x/000008", "x/000009"]) fixture.write(put(key, "another"));
+    expect(JSON.stringify(replies, (_, value: unknown) => (typeof value === "bigint" ? "" : value))).toBe(before);
+  });
+
   test("or diff of a revision that the member does not have is refused", async () => {
     fill(5);
     fixture.write({ type: "compact", revision: 4 });
