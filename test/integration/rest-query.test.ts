@@ -211,11 +211,27 @@ describe("a filter is never ignored", () => {
   });
 
   test("in a body, or beside another condition", async () => {
-    for (const line of WITHOUT_BODY) await expectInvalid(line, /in the address/, asJson(PROD));
+    for (const line of [...WITHOUT_BODY, ...READS]) await expectInvalid(line, /in the address/, asJson(PROD));
     await expectInvalid("POST /txn", /where/, asJson('{"success":[{"delete":{"keyText":"a","where":{}}}]}'));
     await expectInvalid("POST /bulk/delete", /where/, asJson('{"keys":[{"keyText":"a"}],"where":{}}'));
     for (const line of WRITES) await expectInvalid(`${line}&${PROD}`, /If-Match/, { headers: { "if-match": "*" } });
   });
+});
+
+test("an until in the body of a revert is refused, because newer writes would be undone without it", async () => {
+  await expectInvalid("POST /revert?prefix=&revision=1", /until.*in the address/, asJson('{"until":2}'));
+});
+
+test("etcd's JSON gateway refuses a where, although it passes over other unknown fields", async () => {
+  const deletion = '{"key":"YQ==","where":{"/env":"test"}}';
+  for (const [path, body] of [
+    ["/v3/kv/deleterange", deletion],
+    ["/v3/kv/txn", `{"success":[{"request_delete_range":${deletion}}]}`],
+  ] as const) {
+    const answer = await fetch(doors.url + path, { method: "POST", body });
+    expect([answer.status, await answer.text()]).toEqual([400, expect.stringContaining("etcd's API has no where")]);
+  }
+  expect(keysOf(await list())).toBe("a b c");
 });
 
 test("bad input is named, and changes nothing", async () => {

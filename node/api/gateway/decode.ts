@@ -1,4 +1,5 @@
 import { badRequest } from "../http/exchange.ts";
+import { noWhereInEtcd } from "../http/query/where.ts";
 import { JsonNumber, JsonObject, shown, type JsonValue } from "./json.ts";
 import type { Field, FieldType, MessageSchema } from "./schema.ts";
 
@@ -8,7 +9,7 @@ type Message = Record<string, unknown>;
 /**
  * A message from its JSON form, as etcd 3.7 reads it: fields by their name in rpc.proto or in camel case, 64-bit numbers
  * as numbers or texts, bytes as base64 of either alphabet, enums by name or number. Null is as good as absent, and fields
- * and enum names that are not known are passed over.
+ * and enum names that are not known are passed over, except `where`.
  *
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` that names the field.
  */
@@ -31,6 +32,7 @@ function readMembers(schema: MessageSchema, object: JsonObject, path: string, re
     const at = path === "" ? name : `${path}.${name}`;
     const field = schema.byName.get(name);
     if (field === undefined) {
+      if (name === "where" && value !== null) throw noWhereInEtcd();
       if (name === schema.wrapper && value instanceof JsonObject) readMembers(schema, value, at, reading);
       continue;
     }

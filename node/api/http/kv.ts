@@ -32,7 +32,7 @@ import { deleteWhere } from "./query/delete.ts";
 import { fittingRow, list } from "./query/list.ts";
 import { merge } from "./query/merge.ts";
 import { PAGES_QUERY } from "./query/pages.ts";
-import { refuseConditionHeaders, refuseWhereInBody, whereParameter } from "./query/where.ts";
+import { refuseConditionHeaders, whereParameter } from "./query/where.ts";
 import { queriedRange, RANGE_QUERY } from "./range-query.ts";
 import { NO_BYTES, pathKey } from "./row.ts";
 
@@ -159,7 +159,6 @@ const remove = endpoint({
   async handle(exchange, { path, query: { where } }) {
     const key = pathKey(path.key);
     const range = { key, rangeEnd: NO_BYTES };
-    await refuseWhereInBody(exchange);
     const page = await (where === undefined
       ? deleteAll(exchange, range, condition(exchange, key))
       : deleteWhere(exchange, range, where));
@@ -184,7 +183,6 @@ const removeRange = endpoint({
     if (where === undefined && (cursor ?? timeoutMs) !== undefined)
       throw badRequest("cursor and timeoutMs are for a delete with where; send the where with every page");
     const range = queriedRange(query);
-    await refuseWhereInBody(exchange);
     const page = await (where === undefined ? deleteAll(exchange, range) : deleteWhere(exchange, range, where, query));
     exchange.send(page, { "concord-revision": String(page.revision) });
   },

@@ -1,5 +1,6 @@
 import { percentDecode, type Exchange } from "./exchange.ts";
 import type { DoorContext, Endpoint, EndpointGroup, Query } from "./endpoint.ts";
+import { hasStrayBody, refuseFiltersInBody } from "./query/where.ts";
 
 /** Endpoints at one path. */
 interface Place {
@@ -53,6 +54,7 @@ export async function carryOut({ place, segments }: Route, exchange: Exchange, c
   if (endpoint === undefined) throw exchange.methodNotAllowed([...place.endpoints.keys()]);
   const path = Object.fromEntries(Object.entries(segments).map(([name, text]) => [name, percentDecode(text, "path")]));
   const query = readQuery(endpoint.query, exchange);
+  if (hasStrayBody(endpoint, exchange)) await refuseFiltersInBody(endpoint, exchange);
   const body = async (): Promise<unknown> => endpoint.body?.read(exchange, context);
   await endpoint.handle(exchange, { path, query, body }, context);
 }

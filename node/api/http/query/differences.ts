@@ -10,7 +10,7 @@ import { queriedRange, RANGE_QUERY } from "../range-query.ts";
 import { NO_BYTES } from "../row.ts";
 import { later, sendRows } from "../row-answer.ts";
 import { pageJson, PAGES_QUERY, positionOf } from "./pages.ts";
-import { refuseConditionHeaders, refuseWhereInBody, whereParameter } from "./where.ts";
+import { refuseConditionHeaders, whereParameter } from "./where.ts";
 
 const SELECTION = { ...RANGE_QUERY, where: whereParameter("Selects the rows that fit at either revision") };
 
@@ -71,7 +71,6 @@ export const revert = endpoint({
     const { revision: past, until = 0, where = "", timeoutMs } = query;
     if (past === undefined) throw badRequest("Expected revision, the one to bring back");
     refuseConditionHeaders(exchange);
-    await refuseWhereInBody(exchange);
     const first = { type: "revert", ...queriedRange(query), where, cursor: NO_BYTES, revision: past, until } as const;
     const position = positionOf(first, query.cursor, until);
     const request = { ...first, until: position.revision, cursor: position.lastKey };

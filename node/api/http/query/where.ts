@@ -1,10 +1,13 @@
 import { isUtf8 } from "node:buffer";
 import { Type } from "typebox";
-import type { QueryParameter } from "../endpoint.ts";
+import type { ConcordError } from "../../../contract/errors.ts";
+import type { Endpoint, QueryParameter } from "../endpoint.ts";
 import { badRequest, type Exchange } from "../exchange.ts";
 
 /** Of a body that is only read to see whether it holds a filter. */
 const STRAY_BODY_BYTES_MAX = 64 * 1024;
+/** Without one of these parameters, a request reaches more rows than it was meant to. */
+const FILTERS = ["where", "until"];
 
 /** @param effect - what the filter does at this endpoint */
 export function whereParameter(effect: string): QueryParameter<string> {
@@ -25,17 +28,26 @@ export function utf8Of(name: string, bytes: Buffer): string {
   throw badRequest(`${name} is not valid UTF-8`);
 }
 
-/** For writes that take no body: curl puts `--data-urlencode where=…` there unless it is given `-G`. */
-export async function refuseWhereInBody(exchange: Exchange): Promise<void> {
-  const { "content-length": length = "0", "transfer-encoding": chunked } = exchange.request.headers;
-  if (length === "0" && chunked === undefined) return;
-  if ((await exchange.body(STRAY_BODY_BYTES_MAX)).includes("where"))
-    throw badRequest("The body contains a where, expected it in the address: ?where=…");
+/** Whether the request has a body at an endpoint that takes a `where` and would not look into it. */
+export function hasStrayBody({ query, body }: Endpoint, { request: { headers } }: Exchange): boolean {
+  if (body !== undefined || !("where" in query)) return false;
+  return (headers["content-length"] ?? "0") !== "0" || headers["transfer-encoding"] !== undefined;
 }
 
-/** Like etcd, the gateway ignores the query of an address. */
+/** curl puts `--data-urlencode where=…` into the body unless it is given `-G`. */
+export async function refuseFiltersInBody({ query }: Endpoint, exchange: Exchange): Promise<void> {
+  const body = await exchange.body(STRAY_BODY_BYTES_MAX);
+  const name = FILTERS.find((each) => each in query && body.includes(each));
+  if (name !== undefined) throw badRequest(`The body contains "${name}", expected it in the address: ?${name}=…`);
+}
+
+/** Like etcd, the gateway ignores the query of an address and unknown fields, but a filter is never ignored. */
+export function noWhereInEtcd(): ConcordError {
+  return badRequest("etcd's API has no where; use the REST API under /api/v1/");
+}
+
 export function refuseWhereAtGateway({ request: { url = "" } }: Exchange): void {
-  if (/[?&]where=/.test(url)) throw badRequest("etcd's API has no where; use the REST API under /api/v1/");
+  if (/[?&]where=/.test(url)) throw noWhereInEtcd();
 }
 
 /** For writes whose only condition is their `where`. */
