@@ -18,7 +18,7 @@ const SERVICES = {
 };
 const where = { "/env": "prod" };
 
-describe.each(["embedded", "session", "rest"] as const)("queries: %s", { timeout: 2 * LONG_MS }, (door) => {
+describe.each(["embedded", "session", "rest"] as const)("queries: %s", (door) => {
   let store: KeyValueStore;
   let server: Awaited<ReturnType<typeof openServer>> | undefined;
   let tests = 0;
@@ -32,9 +32,10 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", { timeout
     rows.map((row) => row.key.slice(all.prefix.length)).join("");
   const listed = async (options?: QueryOptions): Promise<string> => names(await store.list(all, options));
   const json = async (name: string): Promise<unknown> => (await store.read(key(name)))?.json();
-  const fill = async (rows: object): Promise<number> =>
-    (await store.txn({ then: Object.entries(rows).map(([name, value]) => op.put(key(name), JSON.stringify(value))) }))
-      .revision;
+  const fill = async (rows: object): Promise<number> => {
+    const then = Object.entries(rows).map(([name, value]) => op.put(key(name), JSON.stringify(value)));
+    return (await store.txn({ then }, { timeoutMs: LONG_MS })).revision;
+  };
 
   beforeAll(async () => {
     if (door === "embedded") store = await Concord.open({ memory: true, autoCompaction: { mode: "off" } });
@@ -42,12 +43,12 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", { timeout
       server = await openServer();
       store = await connect({ endpoints: [server.url], transport: door, timeoutMs: LONG_MS });
     }
-  }, LONG_MS);
+  });
   beforeEach(async () => {
     tests += 1;
     all = { prefix: `${tests}/` };
     filled = await fill(SERVICES);
-  }, LONG_MS);
+  });
   afterAll(async () => {
     await store.close();
     await server?.close();
@@ -353,7 +354,8 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", { timeout
 
   test("revisions outside the history are refused", async () => {
     const { cursor } = await store.page(all, { where, limit: 1 });
-    await expect(store.diff(all, filled + 1)).rejects.toMatchObject({ code: "CONCORD_FUTURE_REVISION" });
+    for (const call of [() => store.diff(all, filled + 1), () => store.revert(all, filled + 1)])
+      await expect(call()).rejects.toMatchObject({ code: "CONCORD_FUTURE_REVISION" });
     await store.compact(await fill({ a: 1 }));
     for (const call of [
       () => store.page(all, { where, cursor }),

@@ -103,10 +103,16 @@ export async function revert(
   const request = { type: "revert", ...keyRange(selection), where: whereOfMany(given), revision } as const;
   let until = wholeNumber("until", given.until ?? 0);
   // Left to the member, a retry would get a later one, and undo what others have written since the first attempt.
-  if (until === 0) until = (await readPage(backend, selection, { ...settings, countOnly: true })).revision;
+  if (until === 0) {
+    until = (await readPage(backend, selection, { ...settings, countOnly: true })).revision;
+    // The member would blame an until that the caller never gave.
+    if (wholeNumber("revision", revision, 1) > until)
+      throw new ConcordError("CONCORD_FUTURE_REVISION", undefined, { details: { revision: until } });
+  }
   const revisions: number[] = [];
   const total = { revision: until, until, revisions, reverted: 0, skippedChanged: 0, skippedAlive: 0, unread: 0 };
   const answers = pages((cursor) => ask(backend, "revert", { ...request, until, cursor }, settings));
+  let changed: number | undefined;
   try {
     for await (const { revision: now, reply } of answers) {
       total.revision = now;
@@ -115,9 +121,10 @@ export async function revert(
       total.skippedChanged += reply.skippedChanged;
       total.skippedAlive += reply.skippedAlive;
       total.unread += reply.unread;
+      changed = total.reverted;
     }
   } catch (error) {
-    throw interrupted(error, total.reverted, `Repeat the revert with until ${until} to finish it`);
+    throw interrupted(error, changed, `Repeat the revert with until ${until} to finish it`);
   }
   return total;
 }

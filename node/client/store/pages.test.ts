@@ -59,12 +59,19 @@ test("all pages of a diff end at the revision of the first", async () => {
   expect(backend.asked).toMatchObject([{ toRevision: 0 }, { toRevision: 7, cursor }]);
 });
 
-test.each([
-  [0, "failed"],
-  [3, "unknown"],
-])("a delete that is refused after %i rows has the outcome %s", async (deleted, outcome) => {
-  const backend = answering({ type: "deleteWhere", deleted, cursor, unread: 0 });
-  await expect(deleteRows(backend, ALL, { where })).rejects.toMatchObject({ outcome });
+test("a delete or revert that is refused at its first page has failed", async () => {
+  await expect(deleteRows(answering(), ALL, { where })).rejects.toMatchObject({ outcome: "failed" });
+  await expect(revert(answering(), ALL, 2, { until: 5 })).rejects.toMatchObject({ outcome: "failed" });
+});
+
+// A page whose answer was lost is sent again, and then does not count the rows that it changed the first time.
+test.each([0, 3])("one that is refused after a page that counted %i rows is unknown", async (rows) => {
+  const page = { cursor, unread: 0 };
+  const deleting = answering({ type: "deleteWhere", deleted: rows, ...page });
+  await expect(deleteRows(deleting, ALL, { where })).rejects.toMatchObject({ outcome: "unknown" });
+  const counts = { reverted: rows, skippedChanged: 3 - rows, skippedAlive: 0 };
+  const reverting = answering({ type: "revert", until: 5, revisions: [], ...counts, ...page });
+  await expect(revert(reverting, ALL, 2, { until: 5 })).rejects.toMatchObject({ outcome: "unknown" });
 });
 
 test("a revert that is interrupted says with which until to repeat it", async () => {

@@ -19,12 +19,13 @@ export async function* pages<T extends { readonly reply: PagedReply }>(
 
 /**
  * The error of a write that stopped between its pages. The outcome `failed` promises that nothing was changed, so it
- * cannot stand once an earlier page has changed rows.
+ * cannot stand after the first page. Not even if that page counted no rows: its first answer may have been lost.
  *
+ * @param changed - rows that the answers so far have counted; undefined before the first answer
  * @param advice - how to finish the work, as a sentence
  */
-export function interrupted(error: unknown, changed: number, advice: string): unknown {
-  if (!ConcordError.is(error) || (changed === 0 && error.outcome !== "unknown")) return error;
-  const message = `${error.message}. Rows known to be changed so far: ${changed}. ${advice}`;
+export function interrupted(error: unknown, changed: number | undefined, advice: string): unknown {
+  if (!ConcordError.is(error) || (changed === undefined && error.outcome !== "unknown")) return error;
+  const message = `${error.message}. Rows known to be changed so far: ${changed ?? 0}. ${advice}`;
   return new ConcordError("CONCORD_OUTCOME_UNKNOWN", message, { cause: error });
 }

@@ -51,14 +51,16 @@ async function deleteWhere(
   const settings = writeOptions(options);
   const answers = pages((cursor) => ask(backend, "deleteWhere", { ...request, cursor }, settings));
   const total = { revision: 0, deleted: 0, unread: 0 };
+  let changed: number | undefined;
   try {
     for await (const { revision, reply } of answers) {
       total.revision = revision;
       total.deleted += reply.deleted;
       total.unread += reply.unread;
+      changed = total.deleted;
     }
   } catch (error) {
-    throw interrupted(error, total.deleted, "Repeat the delete to finish it");
+    throw interrupted(error, changed, "Repeat the delete to finish it");
   }
   return total;
 }
