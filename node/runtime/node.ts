@@ -349,12 +349,15 @@ export class ConcordNode implements NodeApi {
     run: (queries: Queries, options: RunOptions) => Promise<Queried<R>>,
   ): Promise<QueryAnswer<R>> {
     const { environment } = this.#member.options;
-    const deadline = environment.now() + (options.timeoutMs ?? TIMEOUT_MS);
+    const { timeoutMs = TIMEOUT_MS } = options;
+    const deadline = environment.now() + timeoutMs;
     const confirm = this.#freshness.mustConfirm(this.#replica(), level, options);
     if (confirm) await this.barrier(options);
     const replica = this.#replica();
     const freshness = this.#freshness.of(replica, confirm);
-    const { revision, reply } = await run(replica.queries, { ...options, timeoutMs: deadline - environment.now() });
+    // A confirmation that is late and did not time out has waited through a pause of the process, which does not count.
+    const leftMs = deadline - environment.now();
+    const { revision, reply } = await run(replica.queries, { ...options, timeoutMs: leftMs > 0 ? leftMs : timeoutMs });
     return { revision, reply, freshness };
   }
 
