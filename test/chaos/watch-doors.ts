@@ -26,8 +26,11 @@ export class GrpcDoor implements WatchDoor {
   readonly name = "etcd gRPC";
   readonly #endpoints: readonly string[];
   readonly #prefix: string;
+  readonly #fields: object;
 
-  constructor(endpoints: readonly string[], prefix = WATCHED_PREFIX) {
+  /** @param fields - further ones of the request that creates the watch */
+  constructor(endpoints: readonly string[], prefix = WATCHED_PREFIX, fields: object = {}) {
+    this.#fields = fields;
     this.#endpoints = endpoints;
     this.#prefix = prefix;
   }
@@ -37,7 +40,7 @@ export class GrpcDoor implements WatchDoor {
     const stream = client.stream<object, EtcdWatchResponse>("Watch", "Watch");
     stream.on("error", () => undefined);
     try {
-      stream.write({ create_request: createRequest(from, this.#prefix) });
+      stream.write({ create_request: { ...createRequest(from, this.#prefix), ...this.#fields } });
       let messages = 0;
       for await (const response of stream as AsyncIterable<EtcdWatchResponse>) {
         messages += 1;

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { type ConsumedBatch, type ConsumeOptions, type KeyValueStore, op } from "../../node/index.ts";
 
-const OPTIONS: ConsumeOptions = { where: { "": { gt: 0 } }, ttlSeconds: 600, timeoutMs: 60_000 };
+const PATIENT = { timeoutMs: 60_000 };
+const OPTIONS: ConsumeOptions = { where: { "": { gt: 0 } }, ttlSeconds: 600, ...PATIENT };
 
 type Batches = ReturnType<KeyValueStore["consume"]>;
 
@@ -42,9 +43,9 @@ export const CASES = {
 
   async "a batch has whole revisions"(store, name) {
     for (const part of "abc")
-      await store.txn({ then: Array.from({ length: 400 }, (_, n) => op.put(`${name}/${part}${n}`, "1")) });
+      await store.txn({ then: Array.from({ length: 400 }, (_, n) => op.put(`${name}/${part}${n}`, "1")) }, PATIENT);
     await using batches = await begun(open(store, name));
-    await store.delete({ prefix: `${name}/` });
+    await store.delete({ prefix: `${name}/` }, PATIENT);
     assert.equal((await next(batches)).changes.length, 1200);
   },
 

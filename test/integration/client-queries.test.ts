@@ -12,87 +12,81 @@ import { FaultProxy } from "../support/fault-proxy.ts";
 const LONG_MS = 60_000;
 const where = { "/state": "ready" };
 
-describe.each(["session", "rest"] as const)(
-  "a client that loses its connection: %s",
-  { timeout: 2 * LONG_MS },
-  (transport) => {
-    let server: Awaited<ReturnType<typeof openServer>>;
-    let proxy: FaultProxy;
-    let client: Client;
-    /** Not behind the proxy. */
-    let other: Client;
+describe.each(["session", "rest"] as const)("a client that loses its connection: %s", (transport) => {
+  let server: Awaited<ReturnType<typeof openServer>>;
+  let proxy: FaultProxy;
+  let client: Client;
+  /** Not behind the proxy. */
+  let other: Client;
 
-    beforeAll(async () => {
-      server = await openServer();
-      proxy = await FaultProxy.open(() => server.port);
-      client = await connect({ endpoints: [proxy.url], transport, timeoutMs: LONG_MS });
-      other = await connect({ endpoints: [server.url], timeoutMs: LONG_MS });
-    }, LONG_MS);
-    afterAll(async () => {
-      for (const each of [client, other, proxy, server]) await each.close();
-    });
+  beforeAll(async () => {
+    server = await openServer();
+    proxy = await FaultProxy.open(() => server.port);
+    client = await connect({ endpoints: [proxy.url], transport, timeoutMs: LONG_MS });
+    other = await connect({ endpoints: [server.url], timeoutMs: LONG_MS });
+  });
+  afterAll(async () => {
+    for (const each of [client, other, proxy, server]) await each.close();
+  });
 
-    function reconnect(): void {
-      proxy.cut();
-      proxy.answersToPass = Infinity;
-    }
+  function reconnect(): void {
+    proxy.cut();
+    proxy.answersToPass = Infinity;
+  }
 
-    /** The write is applied, and the client hears nothing of it until it sends it again. */
-    async function withLostAnswer<T>(key: string, write: () => Promise<T>): Promise<T> {
-      await client.status();
-      const watch = other.watch({ key });
-      await watch.started;
-      proxy.answersToPass = 0;
-      const written = write();
-      await watch.next();
-      await watch.return?.();
-      reconnect();
-      return written;
-    }
+  /** The write is applied, and the client hears nothing of it until it sends it again. */
+  async function withLostAnswer<T>(key: string, write: () => Promise<T>): Promise<T> {
+    await client.status();
+    const watch = other.watch({ key });
+    await watch.started;
+    proxy.answersToPass = 0;
+    const written = write();
+    await watch.next();
+    await watch.return?.();
+    reconnect();
+    return written;
+  }
 
-    test("add, merge and put with a where are applied once, and succeed", async () => {
-      expect((await withLostAnswer("n", () => client.add("n", 5))).sum).toBe(5n);
-      await other.merge("job", { state: "ready" });
-      await withLostAnswer("job", () => client.merge("job", { state: "running" }, { where }));
-      await withLostAnswer("job", () => client.put("job", "done", { where: { "/state": "running" } }));
-      expect((await other.read("job"))?.version).toBe(3);
-    });
+  test("add, merge and put with a where are applied once, and succeed", async () => {
+    expect((await withLostAnswer("n", () => client.add("n", 5))).sum).toBe(5n);
+    await other.merge("job", { state: "ready" });
+    await withLostAnswer("job", () => client.merge("job", { state: "running" }, { where }));
+    await withLostAnswer("job", () => client.put("job", "done", { where: { "/state": "running" } }));
+    expect((await other.read("job"))?.version).toBe(3);
+  });
 
-    test("a delete with a where is sent again", async () => {
-      await other.merge("old", { state: "ready" });
-      expect(await withLostAnswer("old", () => client.delete("old", { where }))).toMatchObject({ deleted: 0 });
-    });
+  test("a delete with a where is sent again", async () => {
+    await other.merge("old", { state: "ready" });
+    expect(await withLostAnswer("old", () => client.delete("old", { where }))).toMatchObject({ deleted: 0 });
+  });
 
-    test("a watch resumes with its where, without a gap", async () => {
-      const watch = client.watch({ prefix: "w/" }, { where });
-      await client.merge("w/1", { state: "ready" });
-      expect((await watch.next()).value).toMatchObject({ key: "w/1", match: "enter" });
-      proxy.answersToPass = 0;
-      await other.merge("w/2", { state: "done" });
-      await other.merge("w/1", { state: "done" });
-      reconnect();
-      expect((await watch.next()).value).toMatchObject({ key: "w/1", match: "leave" });
-      await watch.return?.();
-    });
-  },
-);
+  test("a watch resumes with its where, without a gap", async () => {
+    const watch = client.watch({ prefix: "w/" }, { where });
+    await client.merge("w/1", { state: "ready" });
+    expect((await watch.next()).value).toMatchObject({ key: "w/1", match: "enter" });
+    proxy.answersToPass = 0;
+    await other.merge("w/2", { state: "done" });
+    await other.merge("w/1", { state: "done" });
+    reconnect();
+    expect((await watch.next()).value).toMatchObject({ key: "w/1", match: "leave" });
+    await watch.return?.();
+  });
+});
 
-test(
-  "on machine version 1, update keeps what the row has, and add needs raiseVersion",
-  { timeout: LONG_MS },
-  async () => {
-    const dataDir = mkdtempSync(join(tmpdir(), "concord-update-"));
-    onTestFinished(() => rmSync(dataDir, { recursive: true }));
-    execFileSync("tar", ["-xzf", new Release("0.1.0").path("data/stopped.tar.gz"), "-C", dataDir]);
-    await using store = await Concord.open({ name: "n1", dataDir });
-    await store.put("expiring", "1", { ttlMs: 3_600_000, contentType: "text/plain" });
-    await store.put("lasting", "1");
-    for (const key of ["expiring", "lasting"]) await store.update(key, () => "2");
-    expect(store.get("expiring")).toMatchObject({ version: 2, contentType: "text/plain" });
-    expect(store.get("expiring")?.ttlMs).toBeGreaterThan(3_000_000);
-    expect(store.get("lasting")).toMatchObject({ version: 2, ttlMs: undefined });
-    await expect(store.add("lasting", 1)).rejects.toMatchObject({ code: "CONCORD_UNIMPLEMENTED" });
-    await store.admin.raiseVersion();
-    expect((await store.add("lasting", 1)).sum).toBe(3n);
-  },
-);
+test("on machine version 1, update keeps what the row has, and add needs raiseVersion", async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), "concord-update-"));
+  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  execFileSync("tar", ["-xzf", new Release("0.1.0").path("data/stopped.tar.gz"), "-C", dataDir]);
+  await using store = await Concord.open({ name: "n1", dataDir });
+  // These writes wait for a real disk.
+  const patient = { timeoutMs: LONG_MS };
+  await store.put("expiring", "1", { ttlMs: 3_600_000, contentType: "text/plain", ...patient });
+  await store.put("lasting", "1", patient);
+  for (const key of ["expiring", "lasting"]) await store.update(key, () => "2", patient);
+  expect(store.get("expiring")).toMatchObject({ version: 2, contentType: "text/plain" });
+  expect(store.get("expiring")?.ttlMs).toBeGreaterThan(3_000_000);
+  expect(store.get("lasting")).toMatchObject({ version: 2, ttlMs: undefined });
+  await expect(store.add("lasting", 1, patient)).rejects.toMatchObject({ code: "CONCORD_UNIMPLEMENTED" });
+  await store.admin.raiseVersion(patient);
+  expect((await store.add("lasting", 1, patient)).sum).toBe(3n);
+});

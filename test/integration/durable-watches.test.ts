@@ -1,10 +1,21 @@
-import { expect, test } from "vitest";
-import { Concord, type ConsumedBatch } from "../../node/index.ts";
+import { expect, onTestFinished, test } from "vitest";
+import { connect } from "../../node/client/connect.ts";
+import { Concord, type ConsumedBatch, type KeyValueStore } from "../../node/index.ts";
 import { runMutant } from "../simulation/mutation.ts";
 import { IS_DEEP } from "../support/depth.ts";
+import { openDoors } from "../support/open-doors.ts";
 
-test("an idle position advances, but not past a batch that is not done", async () => {
-  await using store = await Concord.open({ memory: true });
+const DOORS = ["embedded", "session", "rest"] as const;
+
+async function storeAt(door: (typeof DOORS)[number]): Promise<KeyValueStore> {
+  if (door === "embedded") return Concord.open({ memory: true });
+  const doors = await openDoors();
+  onTestFinished(() => doors.close());
+  return connect({ endpoints: [doors.url], transport: door, timeoutMs: 60_000 });
+}
+
+test.each(DOORS)("an idle position advances, but not past a batch that is not done: %s", async (door) => {
+  await using store = await storeAt(door);
   const stop = new AbortController();
   const positionOf = async (name: string): Promise<number> =>
     ((await store.read(`.concord/watch/${name}`))?.json() as { revision: number } | undefined)?.revision ?? 0;

@@ -1,9 +1,11 @@
 import { once } from "node:events";
 import { setImmediate as turn } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { LocalWatch } from "../../node/api/embed/local-watch.ts";
+import { RequestEvents } from "../../node/api/request-events.ts";
 import { Concord, type Store } from "../../node/index.ts";
 import { ProcessCluster } from "../chaos/cluster.ts";
-import { EtcdClient } from "../chaos/etcd-client.ts";
+import { EtcdClient, prefixEnd } from "../chaos/etcd-client.ts";
 import { SessionDoor } from "../chaos/session-door.ts";
 import { GatewayDoor, GrpcDoor, RestDoor, type WatchDoor } from "../chaos/watch-doors.ts";
 import { WATCHED_PREFIX, type WatchedEvent } from "../chaos/watch-history.ts";
@@ -13,7 +15,8 @@ import { SessionTester, watchOf } from "../support/session-tester.ts";
 
 // What every door promises of its watches, at members that are well.
 
-const TIMEOUT_MS = 60_000;
+/** Longer than any test may run, so that no request times out however busy the machine is. */
+const TIMEOUT_MS = 3_600_000;
 const DELETES = sized(20_000, 1_000_000);
 const PUTS_PER_TXN = 128;
 /** Under way at once. */
@@ -150,8 +153,7 @@ describe("progress that is asked for with the watch itself is told behind its ch
   });
 });
 
-// A watch in process has no progress: it gives changes and nothing else.
-describe("progress over HTTP is told behind its changes", () => {
+describe("progress is told behind changes that wait for room", () => {
   const ROUNDS = 20;
   /** Together more than a response buffers, so that changes wait while progress is due. */
   const VALUE = "v".repeat(200_000);
@@ -173,6 +175,9 @@ describe("progress over HTTP is told behind its changes", () => {
       (url: string) => new GatewayDoor([url], [{ progress_request: {} }]),
     ],
     ["REST events, which tell it unasked: at the start and when idle", (url: string) => new RestDoor([url])],
+    ["a session, which tells it unasked when idle", (url: string) => new SessionDoor([url])],
+    ["gRPC with progress_notify", (url: string) => new GrpcDoor([url], WATCHED_PREFIX, { progress_notify: true })],
+    ["a watch in process, which durable watches ask", () => askingInProcess(doors.node)],
   ])("over %s", async (_, doorAt) => {
     for (let round = 0; round < ROUNDS; round += 1) {
       const told: number[] = [];
@@ -188,6 +193,29 @@ describe("progress over HTTP is told behind its changes", () => {
     }
   });
 });
+
+/** Asks for progress before each batch that it takes. */
+function askingInProcess(node: OpenDoors["node"]): WatchDoor {
+  return {
+    name: "in process",
+    open: async function* (startRevision) {
+      const request = watchOf(WATCHED_PREFIX, { rangeEnd: prefixEnd(WATCHED_PREFIX), startRevision });
+      const open = new RequestEvents(node.handle).begin("embed", "watch");
+      const watch = new LocalWatch((onWake) => node.watch(request, onWake), startRevision, open);
+      try {
+        for (;;) {
+          yield { type: "progress", revision: await watch.progress() };
+          const changes = await watch.next();
+          if (changes === undefined) return;
+          const events = changes.map(({ row }) => ({ revision: row.modRevision, key: "", value: undefined }));
+          yield { type: "changes", events };
+        }
+      } finally {
+        watch.cancel();
+      }
+    },
+  };
+}
 
 interface WatchAnswer {
   readonly created?: boolean;
