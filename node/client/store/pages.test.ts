@@ -3,7 +3,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import type { SessionReply, SessionRequest } from "../../contract/wire/types.ts";
 import type { StoreBackend } from "./backend.ts";
 import { diff, revert } from "./differences.ts";
-import { readAll } from "./reads.ts";
+import { readAll, readPage } from "./reads.ts";
 import { deleteRows } from "./writes.ts";
 
 // A real member ends a page only after 100 000 rows or 8 MiB, and cannot be made to fail between two of them.
@@ -44,6 +44,16 @@ test("list goes past an empty page, stays at the first revision, and asks for wh
     { revision: 7, limit: 2 },
     { revision: 7, limit: 1 },
   ]);
+});
+
+test("a sort or count whose client gives up before the member does still says what helps", async () => {
+  const silent = { ...answering(), carryOut: () => Promise.reject(new ConcordError("CONCORD_TIMEOUT")) };
+  for (const options of [{ where, countOnly: true }, { sortBy: "/n" }] as const) {
+    const page = readPage(silent, ALL, options);
+    await expect(page).rejects.toMatchObject({ code: "CONCORD_TIMEOUT", outcome: "failed" });
+    await expect(page).rejects.toThrow("add an index");
+  }
+  await expect(readPage(silent, ALL, { where })).rejects.toThrow(/^request timed out$/);
 });
 
 test("all pages of a diff end at the revision of the first", async () => {

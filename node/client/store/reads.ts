@@ -1,4 +1,4 @@
-import { ConcordError } from "../../contract/errors.ts";
+import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
 import type { Explanation, QueryRequest } from "../../contract/wire/query-types.ts";
 import { type ReadLevel, SORT_ORDERS, SORT_TARGETS, type SortTarget } from "../../contract/wire/types.ts";
 import { ask, type BackendAnswer, type StoreBackend } from "./backend.ts";
@@ -121,7 +121,9 @@ async function query(backend: StoreBackend, selection: Selection, options: PageO
     countOnly: options.countOnly ?? false,
     explain: options.explain ?? false,
   };
-  const answer = await ask(backend, "query", request, readOptions(options));
+  const answer = await ask(backend, "query", request, readOptions(options)).catch((error: unknown) => {
+    throw request.countOnly || request.sortBy !== "key" ? withAdvice(error) : error;
+  });
   const { rows, count, unread, cursor, readRevision, explanation } = answer.reply;
   return {
     rows: rows.map((row) => new Row(row)),
@@ -133,6 +135,14 @@ async function query(backend: StoreBackend, selection: Selection, options: PageO
     ...(cursor && { cursor: cursorText(readRevision, cursor) }),
     ...(explanation && { explanation }),
   };
+}
+
+/** A member says this too, but a client gives up at the same moment and does not hear it. */
+function withAdvice(error: unknown): unknown {
+  if (!ConcordError.is(error) || error.code !== "CONCORD_TIMEOUT") return error;
+  if (error.message !== ERROR_TABLE.CONCORD_TIMEOUT.message) return error;
+  const advice = "If the sort or count has many rows, add an index, narrow the range or allow a longer timeout";
+  return new ConcordError("CONCORD_TIMEOUT", `${error.message}. ${advice}`, { cause: error });
 }
 
 function freshnessOf({ freshness }: BackendAnswer, mode: ReadMode): Pick<Page, "consistency" | "term" | "stalenessMs"> {
