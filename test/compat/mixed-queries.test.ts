@@ -76,7 +76,7 @@ describe.each([
   ["a new", "a"],
 ])("with %s leader", (_, leader) => {
   beforeAll(async () => {
-    await a.succeeds(`members transfer-leadership ${leader}`);
+    await a.succeeds(`members transfer-leadership ${leader} --timeout ${PATIENT.timeoutMs}`);
   });
 
   test.each(TRANSPORTS)("an old member refuses each filter and changes nothing: %s", async (transport) => {

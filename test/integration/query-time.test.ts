@@ -23,7 +23,10 @@ test("a pause while the leader confirms a read does not use up the time of a cou
   pass(3_000);
 
   // After a pause, a member gives its confirmations more time than their requests had.
-  vi.spyOn(node, "barrier").mockImplementation(() => Promise.resolve(pass(10_000)));
+  vi.spyOn(node, "barrier").mockImplementation(() => {
+    pass(10_000);
+    return Promise.resolve();
+  });
   const counted = node.query(queryOf({ where: '{"":1}', countOnly: true }), "strong");
   const ended = Promise.allSettled([counted]);
   while ((await Promise.race([ended, nextTurn()])) === undefined) clock.step();
