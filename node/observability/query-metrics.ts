@@ -17,7 +17,7 @@ export interface QuerySnapshot {
 const OF_MEMBER = [
   ["looked", "counter", "concord_query_rows_looked_total", "Rows that queries and diffs have looked at"],
   ["unread", "counter", "concord_query_unread_total", "Rows that queries, diffs and watches could not judge"],
-  ["waiting", "gauge", "concord_reads_waiting", "Long reads, watches and indexes that wait for their next turn"],
+  ["waiting", "gauge", "concord_reads_waiting", "Long reads and indexes that wait for their next turn"],
 ] as const;
 
 const OF_INDEX = [
