@@ -275,6 +275,13 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (door) =>
     expect(await json("b")).toEqual(SERVICES.b);
   });
 
+  test("revert does not bring back the position of a durable watch, which would hold the history for ever", async () => {
+    const position = { key: `.concord/watch/gone-${tests}` };
+    const { revision } = await store.put(position.key, "{}", { ttlMs: HOUR_MS });
+    await store.delete(position.key);
+    expect(await store.revert(position, revision)).toMatchObject({ reverted: 0, skippedAlive: 1 });
+  });
+
   test("delete and revert go through all pages, and a sort does not drop rows silently", async () => {
     let full = 0;
     for (const part of "vwxyz")

@@ -1,4 +1,5 @@
 /** What a delete with `where` and a revert decide. Nothing here waits, so the simulator runs the same code. */
+import { WATCH_POSITION_PREFIX } from "../../contract/reserved-keys.ts";
 import { requestTooLarge } from "../../contract/rest-limits.ts";
 import type { RowDifference } from "../../contract/wire/query-types.ts";
 import type { DeleteOperation, KeyValue, Outcome, PutOperation, TxnOperation } from "../../machine/commands.ts";
@@ -11,6 +12,7 @@ import { canKeepTtl, ifUnchanged, type WriteLimits } from "./guard.ts";
 const TXN_ROWS_MAX = 400;
 /** Of keys and values. A larger row has a txn of its own. */
 const TXN_BYTES_MAX = 1024 * 1024;
+const POSITION_PREFIX = new TextEncoder().encode(WATCH_POSITION_PREFIX);
 
 export interface RowChange {
   /** Of the version that was tested; 0 for a missing row. */
@@ -24,7 +26,14 @@ export function deletionOf({ key, modRevision }: KeyValue): RowChange {
 
 /** Such a row stands for something that runs, such as the holder of a lock, and a revert cannot bring that back. */
 export function isAlive({ before, after }: RowDifference): boolean {
-  return [before, after].some((row) => row !== undefined && (row.lease !== 0n || row.ttlMs !== undefined));
+  return [before, after].some(
+    (row) => row !== undefined && (row.lease !== 0n || row.ttlMs !== undefined || isWatchPosition(row)),
+  );
+}
+
+/** It had a time to live, which the history does not show. Without one it would keep compaction waiting. */
+function isWatchPosition({ key }: KeyValue): boolean {
+  return POSITION_PREFIX.every((byte, at) => key[at] === byte);
 }
 
 /** @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` if the limit was lowered since the value was written. */
