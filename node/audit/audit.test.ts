@@ -124,6 +124,21 @@ describe("[C106] verifying a copy", () => {
     expect((await check(copyOf(lines))).flaw).toMatchObject({ kind, place });
   });
 
+  it("points out a start that follows no stop, also in a new chain", async () => {
+    let last: Link = newChain();
+    const lines = ["a start", "b start", "a stop", "a start", "a start", "new chain", "b start"].flatMap((step) => {
+      const [member, operation] = step.split(" ");
+      if (member === "new") {
+        last = newChain();
+        return [];
+      }
+      const line = chained(last, `"member":"${member}","event":"log","operation":"${operation}"`);
+      last = line;
+      return line;
+    });
+    expect(await check(copyOf(lines))).toMatchObject({ flaw: undefined, crashes: ["f:5", "f:6"] });
+  });
+
   it("names the line of any changed byte", async () => {
     const copy = copyOf([a, b, c]);
     for (let at = 0; at < copy.length; at += 1) {

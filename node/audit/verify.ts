@@ -25,6 +25,8 @@ export interface Verification {
   readonly chains: readonly Chain[];
   /** Places of lines without an end. Their chain must not go on behind them. */
   readonly torn: readonly string[];
+  /** Places at which a member started without having stopped. It may have lost the lines that it had not written yet. */
+  readonly crashes: readonly string[];
   /** The first one. */
   readonly flaw: Flaw | undefined;
 }
@@ -33,6 +35,9 @@ export interface Verification {
 export async function verify(lines: AsyncIterable<Found>): Promise<Verification> {
   const chains = new Map<string, Chain>();
   const torn: string[] = [];
+  const crashes: string[] = [];
+  /** By member, because on standard output a restart begins another chain. */
+  const running = new Set<string>();
   let flaw: Flaw | undefined;
   for await (const { place, line } of lines) {
     if (flaw !== undefined) {
@@ -45,10 +50,14 @@ export async function verify(lines: AsyncIterable<Found>): Promise<Verification>
       const known = chains.get(line.chain);
       flaw = known && flawOf(known, line, place);
       if (flaw === undefined) chains.set(line.chain, extended(known, line, place));
+      const own = line.event === "log" ? line.operation : undefined;
+      if (own === "start" && running.has(line.member)) crashes.push(place);
+      if (own === "stop") running.delete(line.member);
+      else running.add(line.member);
     }
     if (flaw !== undefined && flaw.kind !== "removed") break;
   }
-  return { chains: [...chains.values()], torn, flaw };
+  return { chains: [...chains.values()], torn, crashes, flaw };
 }
 
 function isMissing({ missing }: Flaw, { chain, seq }: AuditLine): boolean {

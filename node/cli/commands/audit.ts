@@ -125,8 +125,11 @@ function queryText(lines: readonly AuditLine[], matched: number): string {
   return table([["TIME", "MEMBER", "WHO", "FROM", "EVENT", "OPERATION", "OUTCOME", "DETAILS"], ...rows]) + note;
 }
 
-function verificationText({ chains, torn, flaw }: Verification): string {
-  const notes = torn.map((place) => `${place}: this line has no end, as when a member is killed\n`).join("");
+function verificationText({ chains, torn, crashes, flaw }: Verification): string {
+  const notes = [
+    ...torn.map((place) => `${place}: this line has no end, as when a member is killed\n`),
+    ...crashes.map((place) => `${place}: the member started without having stopped; its last lines may be missing\n`),
+  ].join("");
   if (flaw !== undefined) return `${notes}${flaw.place}: ${flaw.message}\n`;
   if (chains.length === 0) return `${notes}No audit lines were found\n`;
   const rows = chains.map(({ member, chain, firstSeq, lastSeq, dropped, lastHash }) =>
