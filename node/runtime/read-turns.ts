@@ -6,8 +6,6 @@ export const FIRST_UNITS = 100;
 const TURN_UNITS = 4_000;
 /** Units are estimates, and one row can cost more than a whole slice, so the clock ends a turn too. */
 const TURN_MS = 2;
-/** Reads let the replica go first for so long. They then run while it waits for the disk, which costs writes nothing. */
-const GIVE_WAY_MS = 4;
 const SLICE_UNITS = 500;
 /** A write needs several turns, and waits for one such slice in each. */
 const BACKGROUND_UNITS = 200;
@@ -26,14 +24,10 @@ export class ReadTurns {
   readonly #environment: Pick<Environment, "now" | "defer">;
   /** A set keeps its order, and gives its first element back in constant time. */
   readonly #queues = { read: new Set<Work>(), background: new Set<Work>() };
-  readonly #isWriteDue: () => boolean;
   #isScheduled = false;
-  #servedAt = -Infinity;
 
-  /** @param isWriteDue - whether the replica has asked for a turn */
-  constructor(environment: Pick<Environment, "now" | "defer">, isWriteDue = (): boolean => false) {
+  constructor(environment: Pick<Environment, "now" | "defer">) {
     this.#environment = environment;
-    this.#isWriteDue = isWriteDue;
   }
 
   get waiting(): number {
@@ -71,11 +65,8 @@ export class ReadTurns {
   #turn(): void {
     const { read, background } = this.#queues;
     this.#isScheduled = false;
-    if (!this.#isWriteDue() || this.#environment.now() - this.#servedAt >= GIVE_WAY_MS) {
-      this.#serve(read, TURN_UNITS, SLICE_UNITS);
-      this.#serve(background, BACKGROUND_UNITS, BACKGROUND_UNITS);
-      this.#servedAt = this.#environment.now();
-    }
+    this.#serve(read, TURN_UNITS, SLICE_UNITS);
+    this.#serve(background, BACKGROUND_UNITS, BACKGROUND_UNITS);
     if (read.size + background.size > 0) this.#schedule();
   }
 

@@ -10,8 +10,6 @@ const MUTANTS = [
     find: "if (!work(slice)) queue.add(work);",
     replace: "while (!work(slice));",
   },
-  { name: "writes do not go first", find: "!this.#isWriteDue()", replace: "true" },
-  { name: "reads give way without end", find: ">= GIVE_WAY_MS", replace: ">= Infinity" },
   { name: "slices are not counted", find: "left -= slice;", replace: "" },
   { name: "the clock ends no turn", find: "now() + TURN_MS", replace: "now() + Infinity" },
   {

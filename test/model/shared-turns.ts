@@ -11,15 +11,13 @@ const job = fc.record({
   sliceMs: fc.constantFrom(0, 0, 0, 10),
 });
 
-/** Any number of long reads: each turn is short, writes go first, nobody is served twice while another waits, and all of them end. */
+/** Any number of long reads: each turn is short, nobody is served twice while another waits, and all of them end. */
 export function checkSharedTurns(): void {
-  const property = fc.property(fc.array(job, { maxLength: 30 }), fc.infiniteStream(fc.boolean()), (given, writes) => {
-    let isWriteDue = false;
-    let servedAt = -Infinity;
+  const property = fc.property(fc.array(job, { maxLength: 30 }), (given) => {
     let now = 0;
     let spent = 0;
     const deferred: (() => void)[] = [];
-    const turns = new ReadTurns({ now: () => now, defer: (turn) => deferred.push(turn) }, () => isWriteDue);
+    const turns = new ReadTurns({ now: () => now, defer: (turn) => deferred.push(turn) });
     const jobs = given.map((each) => ({ ...each, slices: 0 }));
     const waiting = (priority: string) => jobs.filter((each) => each.units > 0 && each.priority === priority);
     const background = (): number => waiting("background").reduce((sum, { units }) => sum + units, 0);
@@ -37,14 +35,7 @@ export function checkSharedTurns(): void {
       }, each.priority);
     for (let turn = deferred.pop(); turn !== undefined; turn = deferred.pop()) {
       const before = { now, spent, background: background() };
-      isWriteDue = writes.next().value === true;
       turn();
-      if (isWriteDue && before.now - servedAt < 4) {
-        assert.equal(spent, before.spent, "a write had to wait");
-        now += 1;
-        continue;
-      }
-      servedAt = now;
       assert(spent - before.spent <= 4500 && now - before.now <= 20 && deferred.length <= 1, "a long turn");
       assert(before.background === 0 || background() < before.background, "background work starves");
       assert.equal(turns.waiting, waiting("read").length);

@@ -94,7 +94,7 @@ export class Replica {
     this.proposals = new Proposals(firstRequestNumber(options.environment));
     this.reads = new ReadRequests(firstRequestNumber(options.environment));
     const machine = (): Machine => this.#machine;
-    this.turns = new ReadTurns(options.environment, () => this.#turnScheduled);
+    this.turns = new ReadTurns(options.environment);
     this.queries = new Queries(this, options.machineOptions);
     this.watches = new WatchHub(machine, options.environment);
     this.#applyQueue = new ApplyQueue(machine, {
