@@ -1,11 +1,10 @@
 import { AccessTable } from "./access/table.ts";
 import { InvariantError, invariant } from "./assert.ts";
 import type { Bytes, KeyValue } from "./commands.ts";
-import { ByteArena } from "./tables/byte-arena.ts";
 import { ChangeLog } from "./tables/change-log.ts";
 import type { Decompress } from "./compressed-value.ts";
-import { contentTypeText } from "./content-type.ts";
 import { EMPTY } from "./key-range.ts";
+import { RowMaker } from "./row-maker.ts";
 import { KEY_OVERHEAD_BYTES, LEASE_BYTES, ROW_END_BYTES, VERSION_OVERHEAD_BYTES } from "./sizes.ts";
 import { KeyTable } from "./tables/keys.ts";
 import { Leases } from "./tables/leases.ts";
@@ -58,7 +57,7 @@ export class Store {
   readonly tree: Tree;
   readonly pins = new Pins();
   readonly decompress: Decompress;
-  readonly #arena = new ByteArena();
+  readonly #rowMaker = new RowMaker(this);
   #committed: View;
   #committedPages: number;
   #compactRevision = -1;
@@ -256,41 +255,12 @@ export class Store {
 
   /** A version as a row, with copies of its bytes; a compressed value as it is. */
   row(version: number, keysOnly = false): KeyValue {
-    const { keys, versions, slab } = this;
-    const slot = versions.key(version);
-    const key = this.#arena.allocate(keys.length(slot));
-    slab.copyTo(keys.address(slot), key.length, key, 0);
-    const value = this.#arena.allocate(keysOnly ? 0 : versions.valueLength(version));
-    slab.copyTo(versions.valueAddress(version), value.length, value, 0);
-    return this.#rowOf(version, key, value, !keysOnly && versions.isCompressed(version));
+    return this.#rowMaker.copied(version, keysOnly);
   }
 
   /** Like `rowIn` for the committed view, but without copies: valid only while the version is kept. */
   rowInPlace(version: number): KeyValue {
-    const { keys, versions, slab } = this;
-    const slot = versions.key(version);
-    const key = slab.view(keys.address(slot), keys.length(slot));
-    const value = slab.view(versions.valueAddress(version), versions.valueLength(version));
-    return this.#withTtl(this.committed, version, this.#rowOf(version, key, value, versions.isCompressed(version)));
-  }
-
-  #rowOf(version: number, key: Bytes, value: Bytes, compressed: boolean): KeyValue {
-    const { versions } = this;
-    const row = {
-      key,
-      value,
-      createRevision: versions.createRevision(version),
-      modRevision: versions.modRevision(version),
-      version: versions.version(version),
-      lease: versions.lease(version),
-    };
-    if (versions.typeLength(version) === 0 && !compressed) return row;
-    const type = versions.contentType(version);
-    return {
-      ...row,
-      ...(type.length === 0 ? {} : { contentType: contentTypeText(type) }),
-      ...(compressed ? { compressed } : {}),
-    };
+    return this.#withTtl(this.committed, version, this.#rowMaker.inPlace(version));
   }
 
   /** A row that a reader of the view sees, with what is left of its time when it has an end. */

@@ -1,0 +1,60 @@
+import type { Bytes, KeyValue } from "./commands.ts";
+import { contentTypeText } from "./content-type.ts";
+import { ByteArena } from "./tables/byte-arena.ts";
+import type { KeyTable } from "./tables/keys.ts";
+import type { Slab } from "./tables/slab.ts";
+import type { VersionTable } from "./tables/versions.ts";
+
+interface Tables {
+  readonly keys: KeyTable;
+  readonly versions: VersionTable;
+  readonly slab: Slab;
+}
+
+/** Makes the objects that readers get of a version. A compressed value stays as it is. */
+export class RowMaker {
+  readonly #tables: Tables;
+  readonly #arena = new ByteArena();
+
+  constructor(tables: Tables) {
+    this.#tables = tables;
+  }
+
+  copied(version: number, keysOnly: boolean): KeyValue {
+    const { keys, versions, slab } = this.#tables;
+    const slot = versions.key(version);
+    const key = this.#arena.allocate(keys.length(slot));
+    slab.copyTo(keys.address(slot), key.length, key, 0);
+    const value = this.#arena.allocate(keysOnly ? 0 : versions.valueLength(version));
+    slab.copyTo(versions.valueAddress(version), value.length, value, 0);
+    return this.#rowOf(version, key, value, !keysOnly && versions.isCompressed(version));
+  }
+
+  /** Its bytes are those of the slab: valid only while the version is kept. */
+  inPlace(version: number): KeyValue {
+    const { keys, versions, slab } = this.#tables;
+    const slot = versions.key(version);
+    const key = slab.view(keys.address(slot), keys.length(slot));
+    const value = slab.view(versions.valueAddress(version), versions.valueLength(version));
+    return this.#rowOf(version, key, value, versions.isCompressed(version));
+  }
+
+  #rowOf(version: number, key: Bytes, value: Bytes, compressed: boolean): KeyValue {
+    const { versions } = this.#tables;
+    const row = {
+      key,
+      value,
+      createRevision: versions.createRevision(version),
+      modRevision: versions.modRevision(version),
+      version: versions.version(version),
+      lease: versions.lease(version),
+    };
+    if (versions.typeLength(version) === 0 && !compressed) return row;
+    const type = versions.contentType(version);
+    return {
+      ...row,
+      ...(type.length === 0 ? {} : { contentType: contentTypeText(type) }),
+      ...(compressed ? { compressed } : {}),
+    };
+  }
+}
