@@ -64,10 +64,13 @@ test("a member keeps what its last reader may have lost, others let go of it beh
   CHANNELS.checkpoint.subscribe(hear);
   try {
     const value = Buffer.alloc(250);
-    for (let at = 0; at < 7_000; at += 500)
+    for (let at = 0; at < 7_000; at += 500) {
       await Promise.all(Array.from({ length: 500 }, (_, more) => store.put(`k${at + more}`, value)));
-    const { appliedIndex } = await admin.status();
-    const done = () => ["a", "b"].every((name) => (checkpoints.get(name) ?? 0) >= appliedIndex);
+      // The reader comes back in time, however slow the machine is.
+      (await admin.log(after)).on("error", () => undefined).destroy();
+    }
+    // It need not cover the last write: a pause brings the checkpoint forward, and the rest is too little for another.
+    const done = () => ["a", "b"].every((name) => (checkpoints.get(name) ?? 0) >= after + 2_000);
     await expect.poll(done).toBe(true);
   } finally {
     CHANNELS.checkpoint.unsubscribe(hear);
