@@ -1,0 +1,18 @@
+import { type Static, Type } from "typebox";
+
+/** What a member may offer. The navigation of the console leaves out the pages of the others. */
+export const CONSOLE_FEATURES = ["folders", "cluster", "revisions", "queues", "queries", "access", "audit"] as const;
+export type ConsoleFeature = (typeof CONSOLE_FEATURES)[number];
+
+/** `console/about.json`: what the page needs before anybody has signed in. */
+export const About = Type.Object({
+  name: Type.String({ description: "Of the cluster" }),
+  label: Type.String({ description: "--console-label; empty without one" }),
+  version: Type.String({ description: "Of the member that answers" }),
+  features: Type.Array(Type.String(), { description: CONSOLE_FEATURES.join(", ") }),
+  links: Type.Array(Type.Object({ name: Type.String(), url: Type.String() }), { description: "--console-links" }),
+  kubernetes: Type.Optional(
+    Type.Object({ name: Type.String(), namespace: Type.String() }, { description: "The ConcordCluster, if there is one" }),
+  ),
+});
+export type About = Readonly<Static<typeof About>>;
