@@ -8,7 +8,7 @@ import type { Sink } from "./audit/sink.ts";
 import { StdoutSink } from "./audit/stdout-sink.ts";
 import { ConcordError } from "./contract/errors.ts";
 import { BULK_ITEMS_MAX } from "./contract/rest-limits.ts";
-import { localEndpoint } from "./config/addresses.ts";
+import { consoleUrl, localEndpoint } from "./config/addresses.ts";
 import { authWarnings } from "./config/auth-defaults.ts";
 import type { Configuration } from "./config/configuration.ts";
 import type { ConfigurationSource } from "./config/source.ts";
@@ -105,7 +105,12 @@ export class NodeServer {
       this.#endSlowLog = logSlowRequests(node.handle, this.#logger, configuration, () => node.header().leaderId !== "");
       await this.#trace(node.handle);
       const { clientUrls, metricsUrls } = await this.#doors.open();
-      this.#logger.info("Listening", { clientUrls, metricsUrls, peerUrls: configuration.listenPeerUrls });
+      this.#logger.info("Listening", {
+        clientUrls,
+        metricsUrls,
+        peerUrls: configuration.listenPeerUrls,
+        consoleUrl: consoleUrl({ ...configuration, listenClientUrls: [...clientUrls] }),
+      });
     } catch (error) {
       await this.stop();
       throw error;

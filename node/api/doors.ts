@@ -14,6 +14,7 @@ import { ETCD_API_VERSION } from "./etcd/version.ts";
 import { EtcdDoor } from "./etcd/door.ts";
 import { Gateway } from "./gateway/gateway.ts";
 import { healthOf } from "./health.ts";
+import { ConsoleFiles } from "./http/console-files.ts";
 import { HttpDoor } from "./http/door.ts";
 import { OwnPages } from "./http/own-page.ts";
 import { memberNumbers } from "./member-numbers.ts";
@@ -29,6 +30,10 @@ export type DoorsConfiguration = Pick<
   | "listenClientUrls"
   | "listenClientHttpUrls"
   | "advertiseClientUrls"
+  | "initialClusterToken"
+  | "enableConsole"
+  | "consoleLabel"
+  | "consoleLinks"
   | "consoleOrigins"
   | "listenMetricsUrls"
   | "clientCertAuth"
@@ -63,6 +68,8 @@ export interface DoorsOptions {
   readonly peers?: () => readonly PeerSnapshot[];
   /** Whether the newest configuration file is not in force. @default never */
   readonly isConfigurationRejected?: () => boolean;
+  /** Where the built console lies. @default in the package */
+  readonly consoleFolder?: string | undefined;
   /** Between two pings of a session; a client that is silent for as long is gone. @default 15 s */
   readonly sessionPingMs?: number | undefined;
   /** How long a session may read slower than its watches run, before these end. @default 10 s */
@@ -146,6 +153,7 @@ export class Doors {
         ? undefined
         : new Gateway(this.#etcd.methods, { messageBytesMax: this.#etcd.messageBytesMax, pages, events, logger }),
       pages,
+      console: { files: new ConsoleFiles(options.consoleFolder), configuration },
       configuration,
       logger,
       events,

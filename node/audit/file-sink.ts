@@ -38,6 +38,7 @@ export async function auditFiles(directory: string): Promise<{ number: number; p
 
 /** Numbered files in one directory. None is kept open, so people may move or remove them at any time. */
 export class FileSink implements Sink {
+  readonly isReadable = true;
   readonly #directory: string;
   readonly #sizes: FileSizes;
   #full: { readonly path: string; readonly bytes: number }[] = [];

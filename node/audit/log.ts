@@ -51,6 +51,10 @@ export class AuditLog {
     if (this.#state !== "closed" && !this.#repeats.add(event)) this.#drop(1);
   }
 
+  get isReadable(): boolean {
+    return this.#sink.isReadable;
+  }
+
   read(query: AuditQuery): Promise<AuditPage> {
     return this.#sink.read(query);
   }

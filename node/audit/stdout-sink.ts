@@ -9,6 +9,7 @@ const FULL_PIPE_PAUSE_MS = 2;
 
 /** Writes past the stream `process.stdout`, which blocks on files and terminals, and ends the process without a reader. */
 export class StdoutSink implements Sink {
+  readonly isReadable = false;
   /** Of the current lines; a retry goes on from here. */
   #written = 0;
 

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
+import { DEV_CLUSTER_TOKEN } from "../config/cluster-name.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { packagePath } from "../package.ts";
 
@@ -58,7 +59,7 @@ export function memberArguments(member: LocalMember, all: readonly LocalMember[]
     `--listen-peer-urls=${member.peerUrl}`,
     `--initial-advertise-peer-urls=${member.peerUrl}`,
     `--initial-cluster=${all.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",")}`,
-    "--initial-cluster-token=concord-local",
+    `--initial-cluster-token=${DEV_CLUSTER_TOKEN}`,
   ];
 }
 

@@ -54,6 +54,14 @@ export function localEndpoint(settings: Pick<Settings, "listenClientUrls" | "adv
   return isEveryAddress(plain) ? withHost(plain, "127.0.0.1") : plain;
 }
 
+/** Where a browser finds the console; undefined when it is switched off, or behind sockets alone. */
+export function consoleUrl(
+  settings: Pick<Settings, "enableConsole" | "listenClientUrls" | "advertiseClientUrls">,
+): string | undefined {
+  const endpoint = localEndpoint(settings);
+  return settings.enableConsole && endpoint.startsWith("http") ? `${endpoint}/console/` : undefined;
+}
+
 function withHost(listenUrl: string, host: string): string {
   const { secure, port } = listenAddress(listenUrl);
   return `${secure ? "https" : "http"}://${host.includes(":") ? `[${host}]` : host}:${port}`;

@@ -298,3 +298,10 @@ describe("etcd's own flags and variables", () => {
       );
   });
 });
+
+test("links of the console lead to web pages, and hold no password", () => {
+  const links = ["Grafana=https://grafana.example.org/d?a=b", "Run book=http://wiki/concord"];
+  expect(load([`--console-links=${links.join(", ")}`]).consoleLinks).toEqual(links);
+  for (const wrong of ["a=javascript:alert(1)", "https://wiki", "=https://wiki", "a=https://ann:pw@wiki", "a=http://["])
+    expect(refusal([`--console-links=${wrong}`])).toContain("expected links like Grafana=");
+});

@@ -155,6 +155,17 @@ const SECURITY = {
     50,
     "suite,...",
   ),
+};
+
+const CONSOLE = {
+  enableConsole: yesNo("Serve the web console at /console/ on the client addresses", true),
+  consoleLabel: text("Shown in red beside the name of the cluster, such as production", "", "text", "^.{0,32}$"),
+  consoleLinks: Type.Array(Type.String({ format: "link" }), {
+    description: "Links to other tools, such as Grafana=https://grafana.example.org. They are shown without signing in",
+    default: [],
+    maxItems: 8,
+    placeholder: "name=url,...",
+  }),
   consoleOrigins: Type.Array(Type.String({ format: "origin" }), {
     description:
       "Web pages that may send requests, besides this member's own, such as https://ops.example.org. Needed when a proxy changes the host name, or the machine has a name that the member does not know",
@@ -323,6 +334,7 @@ export const SETTING_GROUPS = [
   { title: "Member", properties: MEMBER },
   { title: "Addresses", properties: ADDRESSES },
   { title: "Security", properties: SECURITY },
+  { title: "Console", properties: CONSOLE },
   { title: "Consensus", properties: CONSENSUS },
   { title: "Storage", properties: STORAGE },
   { title: "Limits", properties: LIMITS },
@@ -332,7 +344,18 @@ export const SETTING_GROUPS = [
 ] as const;
 
 export const SettingsSchema = Type.Object(
-  { ...MEMBER, ...ADDRESSES, ...SECURITY, ...CONSENSUS, ...STORAGE, ...LIMITS, ...LOGGING, ...AUDIT, ...TRACING },
+  {
+    ...MEMBER,
+    ...ADDRESSES,
+    ...SECURITY,
+    ...CONSOLE,
+    ...CONSENSUS,
+    ...STORAGE,
+    ...LIMITS,
+    ...LOGGING,
+    ...AUDIT,
+    ...TRACING,
+  },
   { additionalProperties: false },
 );
 
@@ -363,6 +386,9 @@ const RELOADABLE = [
   "watchProgressNotifyInterval",
   "shutdownDelayDuration",
   "shutdownTimeout",
+  "enableConsole",
+  "consoleLabel",
+  "consoleLinks",
 ] as const satisfies readonly SettingName[];
 
 /** Settings that may be others while a member runs. */

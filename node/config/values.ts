@@ -3,7 +3,12 @@ import { flagName, settingSchema, type SettingName } from "./schema.ts";
 /** What a value should have been. The loader adds where the value came from. */
 export class BadValue extends Error {}
 
-const READERS: Readonly<Record<string, (entry: unknown) => string>> = { origin, "client-url": clientUrl, name: entry };
+const READERS: Readonly<Record<string, (entry: unknown) => string>> = {
+  origin,
+  link,
+  "client-url": clientUrl,
+  name: entry,
+};
 
 /** One setting from a text (flag, variable) or from a value of a configuration file. @throws BadValue */
 export function parseSetting(name: SettingName, given: unknown): unknown {
@@ -93,6 +98,7 @@ const PATTERN_TEXT: Readonly<Record<string, string>> = {
   name: '1 to 253 characters without "=", "," and white space',
   "tls-min-version": "TLS1.2 or TLS1.3",
   "tls-max-version": "TLS1.2 or TLS1.3",
+  "console-label": "one line of at most 32 characters",
   "cluster-uid": "at most 64 letters, digits and dashes",
 };
 
@@ -185,6 +191,20 @@ function origin(given: unknown): string {
   const read = typeof given === "string" ? originOf(given.trim().replace(/\/$/, "")) : undefined;
   if (read !== undefined) return originText(read);
   throw new BadValue("origins of web pages like https://ops.example.org");
+}
+
+/** `Grafana=https://…`; undefined when it is none. Other schemes are left out, because `javascript:` would run in the page. */
+export function linkOf(text: string): { readonly name: string; readonly url: string } | undefined {
+  const [, name, address = ""] = /^([^=\s][^=]{0,39})=(https?:\/\/\S{1,2000})$/i.exec(text) ?? [];
+  const url = URL.parse(address);
+  // Everybody can read the links, so none may hold a password.
+  if (name === undefined || url === null || url.username + url.password !== "") return undefined;
+  return { name: name.trim(), url: url.href };
+}
+
+function link(given: unknown): string {
+  if (typeof given === "string" && linkOf(given.trim()) !== undefined) return given.trim();
+  throw new BadValue("links like Grafana=https://grafana.example.org, with http or https and without a password");
 }
 
 const UNIT_MS: Readonly<Record<string, number>> = {

@@ -30,6 +30,9 @@ export const RELOADABLE: ReadonlySet<string> = new Set([
   "watch-progress-notify-interval",
   "shutdown-delay-duration",
   "shutdown-timeout",
+  "enable-console",
+  "console-label",
+  "console-links",
 ]);
 
 export const CONFIGURATION_FILE = "concord.yaml";

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { EtcdDoor } from "../../node/api/etcd/door.ts";
 import { Gateway } from "../../node/api/gateway/gateway.ts";
 import { healthOf } from "../../node/api/health.ts";
+import { ConsoleFiles } from "../../node/api/http/console-files.ts";
 import { HttpDoor } from "../../node/api/http/door.ts";
 import { OwnPages } from "../../node/api/http/own-page.ts";
 import { RequestEvents } from "../../node/api/request-events.ts";
@@ -491,6 +492,17 @@ test("a body has to arrive in time, unless it is a stream of requests [C71] [C88
   const pages = new OwnPages({ advertiseClientUrls: [], consoleOrigins: [] });
   const door = new HttpDoor(services, {
     gateway: new Gateway(etcd.methods, { messageBytesMax: etcd.messageBytesMax, pages, events, logger: SILENT_LOGGER }),
+    console: {
+      files: new ConsoleFiles(),
+      configuration: {
+        enableConsole: false,
+        consoleLabel: "",
+        consoleLinks: [],
+        clusterUid: "",
+        advertiseClientUrls: [],
+        initialClusterToken: "",
+      },
+    },
     pages,
     version: "0.0.0-test",
     etcdVersion: "3.6.0",

@@ -132,6 +132,11 @@ export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
   getOpenApi: {},
   getDocs: {},
   getDocsFile: { path: { file: "start.js" } },
+  getRoot: {},
+  getConsoleWithoutSlash: {},
+  getConsole: {},
+  getConsoleAbout: {},
+  getConsoleFile: { path: { file: "licences.txt" } },
 };
 
 export const WHERE = '{"/a":1}';

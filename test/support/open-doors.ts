@@ -28,7 +28,7 @@ export interface OpenDoors {
 /** The real doors on real sockets, in front of a member of one. */
 export async function openDoors(
   options: Partial<DoorsConfiguration> &
-    Pick<DoorsOptions, "peerTls" | "sessionPingMs" | "sessionSlowMs"> & {
+    Pick<DoorsOptions, "peerTls" | "consoleFolder" | "sessionPingMs" | "sessionSlowMs"> & {
       readonly tls?: TlsSource;
       readonly node?: LocalNode;
       readonly logger?: DoorsOptions["logger"];
@@ -41,6 +41,7 @@ export async function openDoors(
     node = new LocalNode(),
     sessionPingMs,
     sessionSlowMs,
+    consoleFolder,
     ...settings
   } = options;
   const doors = new Doors(
@@ -50,6 +51,10 @@ export async function openDoors(
       clusterUid: "test-uid",
       listenClientUrls: [`${tls === undefined ? "http" : "https"}://127.0.0.1:0`],
       advertiseClientUrls: [],
+      initialClusterToken: "concord-cluster",
+      enableConsole: true,
+      consoleLabel: "",
+      consoleLinks: [],
       consoleOrigins: [],
       listenMetricsUrls: ["http://127.0.0.1:0"],
       listenClientHttpUrls: [],
@@ -71,7 +76,7 @@ export async function openDoors(
       configFile: undefined,
       ...settings,
     },
-    { logger, tls, peerTls, version: "0.0.0-test", sessionPingMs, sessionSlowMs },
+    { logger, tls, peerTls, version: "0.0.0-test", sessionPingMs, sessionSlowMs, consoleFolder },
   );
   const { clientUrls, metricsUrls } = await doors.open();
   const url = clientUrls[0]!;

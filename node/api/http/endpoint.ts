@@ -5,6 +5,7 @@ import type { Health } from "../../contract/health/health.ts";
 import { jsonBytesMax, requestTooLarge } from "../../contract/rest-limits.ts";
 import type { Configuration } from "../../config/configuration.ts";
 import type { NodeInfo } from "../../runtime/node-api.ts";
+import type { ConsoleContext } from "./console.ts";
 import type { Exchange } from "./exchange.ts";
 import { readJson, readSecretJson } from "./json-body.ts";
 
@@ -65,6 +66,7 @@ export interface DoorContext {
   readonly configuration: Pick<Configuration, "maxRequestBytes" | "watchProgressNotifyIntervalMs">;
   /** Streams that run, for the door to end. Each has a connection of its own, so there are no more than connections. */
   readonly streams: Set<{ end(): void }>;
+  readonly console: ConsoleContext;
   /** Everything that can be done here, OpenAPI 3.1. */
   readonly openApiDocument: () => object;
 }
@@ -99,7 +101,7 @@ export interface BodyForm<T> {
 }
 
 export interface Answer {
-  readonly status?: 101 | 200 | 304 | 503;
+  readonly status?: 101 | 200 | 302 | 304 | 503;
   readonly description: string;
   /** A schema for each content type. */
   readonly content: Readonly<Record<string, TSchema>>;

@@ -3,6 +3,7 @@ import { ACCESS } from "./access/auth.ts";
 import { ADMIN } from "./admin.ts";
 import { AUDIT } from "./audit.ts";
 import { BULK } from "./bulk.ts";
+import { CONSOLE } from "./console.ts";
 import { ELECTION } from "./election.ts";
 import { DOCUMENTS } from "./documents.ts";
 import { PROBES } from "./health.ts";
@@ -38,4 +39,5 @@ export const ENDPOINT_GROUPS: readonly EndpointGroup[] = [
   AUDIT,
   PROBES,
   DOCUMENTS,
+  CONSOLE,
 ];

@@ -1,4 +1,5 @@
 import type { WebSocket } from "ws";
+import { PatientTimeout } from "../../client/patient-timeout.ts";
 import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
 import { WireError } from "../../contract/wire/fields.ts";
 import { PROTOCOL_VERSION, readClientMessage, readFrame, type WireRecord } from "../../contract/wire/requests.ts";
@@ -40,6 +41,8 @@ export interface SessionOptions {
 const CLOSE = { goingAway: 1001, protocol: 1002, notBinary: 1003, policy: 1008, internal: 1011 } as const;
 /** Longest that a request may wait. */
 export const TIMEOUT_MAX_MS = 60_000;
+/** Until its hello a session has proved no user, and still takes one of `--max-sessions`. */
+const HELLO_MS = 5_000;
 /** HTTP status of what went well, as that of an error is in the error table. */
 const GOOD = 200;
 /** Longest reason that a close frame takes. */
@@ -61,6 +64,7 @@ export class Session {
   /** Requests without an answer; those that wait for a lock can be cancelled. */
   readonly #requests = new Map<number, AbortController | undefined>();
   readonly #timers: readonly NodeJS.Timeout[];
+  readonly #helloTimeout: PatientTimeout;
   /** From the hello; it takes precedence over that of the handshake. */
   #token: string | undefined;
   #guard: Guard | undefined;
@@ -88,6 +92,7 @@ export class Session {
       onFull: (full) => this.#inbox.regulate(full),
       onProgress: () => (this.#heard = true),
     });
+    this.#helloTimeout = new PatientTimeout(() => socket.terminate(), Math.min(HELLO_MS, options.pingIntervalMs));
     this.#timers = [
       setInterval(() => this.#checkAlive(), options.pingIntervalMs).unref(),
       setInterval(() => {
@@ -210,6 +215,7 @@ export class Session {
       return;
     }
     this.#greeted = true;
+    this.#helloTimeout.clear();
     const admit = (): unknown => {
       this.#token = presentedToken({ token });
       return this.#services.authority.authorize(this.#principal(this.#token), []);
@@ -358,7 +364,7 @@ export class Session {
     // What the client said while this process stood still is yet to be read.
     const stoodStill = now - this.#checkedAt > 2 * this.#options.pingIntervalMs;
     this.#checkedAt = now;
-    if (!stoodStill && !this.#inbox.isHeld && !(this.#heard && this.#greeted)) {
+    if (!stoodStill && !this.#inbox.isHeld && !this.#heard) {
       this.#socket.terminate();
       return;
     }
@@ -400,6 +406,7 @@ export class Session {
     if (this.#closed) return;
     this.#closed = true;
     for (const timer of this.#timers) clearInterval(timer);
+    this.#helloTimeout.clear();
     this.#guard?.release();
     this.#inbox.close();
     this.#outbox.close();

@@ -83,6 +83,7 @@ function announce(members: readonly LocalMember[], directory: string): void {
       `A cluster of ${members.length} is ready. Data and logs: ${directory}`,
       "",
       `  endpoints   ${endpoints}`,
+      `  console     ${first}/console/`,
       "",
       "Try it in another terminal:",
       "",

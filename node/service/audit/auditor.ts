@@ -43,6 +43,11 @@ export class Auditor {
     this.#form = options?.settings.auditKeys ?? "hashed";
   }
 
+  /** Whether lines are written, and `page` can give them back. */
+  get isReadable(): boolean {
+    return this.#log?.isReadable === true && this.#wants(LEVELS.access);
+  }
+
   /** Reading the log leaves a line too. */
   async page(principal: Principal, query: AuditQuery): Promise<AuditPage> {
     await this.#authority.authorize(principal, [{ type: "audit" }]);

@@ -1,0 +1,117 @@
+import { createHash } from "node:crypto";
+import { readdir, readFile } from "node:fs/promises";
+import type { IncomingHttpHeaders } from "node:http";
+import { extname, join } from "node:path";
+import { ConcordError } from "../../contract/errors.ts";
+import { packagePath } from "../../package.ts";
+
+export const PAGE = "index.html";
+
+export const CONTENT_TYPES: Readonly<Record<string, string>> = {
+  ".html": "text/html; charset=utf-8",
+  ".txt": "text/plain; charset=utf-8",
+  ".js": "text/javascript; charset=utf-8",
+  ".css": "text/css; charset=utf-8",
+  ".svg": "image/svg+xml",
+};
+
+/** Of everything below `/console/`. There is no HSTS, which would apply to every port of the host. */
+export const CONSOLE_HEADERS = {
+  "content-security-policy": [
+    "default-src 'none'",
+    "script-src 'self'",
+    "style-src 'self'",
+    "img-src 'self' data:",
+    "connect-src 'self'",
+    "base-uri 'none'",
+    "form-action 'none'",
+    "frame-ancestors 'none'",
+    "require-trusted-types-for 'script'",
+    "trusted-types 'none'",
+  ].join("; "),
+  "x-content-type-options": "nosniff",
+  "referrer-policy": "no-referrer",
+  "cross-origin-opener-policy": "same-origin",
+  "cross-origin-resource-policy": "same-origin",
+} as const;
+
+/** The build puts the hash of a script, a style or a picture into its name, so such a file never changes. */
+const HASHED = /-[\w-]+\.(js|css|svg)$/;
+
+export interface FileAnswer {
+  readonly status: 200 | 304;
+  readonly headers: Readonly<Record<string, string>>;
+  /** Also with 304, which tells its length and does not send it. */
+  readonly body: Buffer;
+}
+
+interface BuiltFile {
+  readonly type: string;
+  readonly etag: string;
+  readonly plain: Buffer;
+  readonly gzipped: Buffer | undefined;
+}
+
+/**
+ * The built console, for members and for `concord console`. The first request reads the whole folder, so the page and its
+ * scripts stay of one build. A name from a request is only ever a key of a map, never part of a path.
+ */
+export class ConsoleFiles {
+  readonly #folder: string;
+  #files: Promise<ReadonlyMap<string, BuiltFile>> | undefined;
+
+  constructor(folder = packagePath("dist/console")) {
+    this.#folder = folder;
+  }
+
+  /** @throws ConcordError `CONCORD_NOT_FOUND` for a name that the build does not have, and when there is no build. */
+  async answer(name: string, request: IncomingHttpHeaders): Promise<FileAnswer> {
+    const file = (await this.#read()).get(name);
+    if (file === undefined) throw new ConcordError("CONCORD_NOT_FOUND", "The console has no such file");
+    const gzipped = acceptsGzip(request["accept-encoding"]) ? file.gzipped : undefined;
+    const headers = {
+      ...CONSOLE_HEADERS,
+      "content-type": file.type,
+      "cache-control": HASHED.test(name) ? "public, max-age=31536000, immutable" : "no-cache",
+      // Weak, because it stands for both encodings.
+      etag: `W/${file.etag}`,
+      vary: "accept-encoding",
+      ...(gzipped === undefined ? {} : { "content-encoding": "gzip" }),
+    };
+    const isCached = request["if-none-match"]?.includes(file.etag) === true;
+    return { status: isCached ? 304 : 200, headers, body: gzipped ?? file.plain };
+  }
+
+  /** A failure is not remembered: whoever builds the console then needs no restart. */
+  #read(): Promise<ReadonlyMap<string, BuiltFile>> {
+    this.#files ??= readBuild(this.#folder).catch((error: unknown) => {
+      this.#files = undefined;
+      throw (error as NodeJS.ErrnoException).code === "ENOENT" ? notBuilt() : error;
+    });
+    return this.#files;
+  }
+}
+
+async function readBuild(folder: string): Promise<ReadonlyMap<string, BuiltFile>> {
+  const names = await readdir(folder);
+  if (!names.includes(PAGE)) throw notBuilt();
+  const files = new Map<string, BuiltFile>();
+  // One after the other: the threads that read files also write the log.
+  for (const name of names) {
+    const type = CONTENT_TYPES[extname(name)];
+    if (type === undefined) continue;
+    const plain = await readFile(join(folder, name));
+    const gzipped = names.includes(`${name}.gz`) ? await readFile(join(folder, `${name}.gz`)) : undefined;
+    const etag = `"${createHash("sha256").update(plain).digest("hex").slice(0, 32)}"`;
+    files.set(name, { type, etag, plain, gzipped });
+  }
+  return files;
+}
+
+function notBuilt(): ConcordError {
+  return new ConcordError("CONCORD_NOT_FOUND", "The console is not built. Run npm run build:console in the checkout");
+}
+
+function acceptsGzip(header = ""): boolean {
+  return header.split(",").some((each) => /^\s*gzip\s*($|;(?!\s*q=0(\.0*)?\s*$))/i.test(each));
+}

@@ -1,0 +1,100 @@
+import { Type } from "typebox";
+import { clusterName } from "../../config/cluster-name.ts";
+import type { Configuration } from "../../config/configuration.ts";
+import { linkOf } from "../../config/values.ts";
+import { About, CONSOLE_FEATURES } from "../../contract/console.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import { CONSOLE_HEADERS, type ConsoleFiles, CONTENT_TYPES, PAGE } from "./console-files.ts";
+import { type Answer, type DoorContext, type Endpoint, endpoint, type EndpointGroup, json } from "./endpoint.ts";
+import type { Exchange } from "./exchange.ts";
+
+export type ConsoleConfiguration = Pick<
+  Configuration,
+  "enableConsole" | "consoleLabel" | "consoleLinks" | "clusterUid" | "advertiseClientUrls" | "initialClusterToken"
+>;
+
+export interface ConsoleContext {
+  readonly files: ConsoleFiles;
+  readonly configuration: ConsoleConfiguration;
+}
+
+const NOT_MODIFIED: Answer = { status: 304, description: "The browser has this file already", content: {} };
+
+const redirect = (id: string, path: "/" | "/console"): Endpoint =>
+  endpoint({
+    id,
+    method: "GET",
+    path,
+    summary: "Redirects to the web console",
+    answers: [{ status: 302, description: "The console is at `console/`", content: {} }],
+    problems: ["CONCORD_NOT_FOUND"],
+    handle(exchange, _input, context) {
+      enabled(context);
+      // Relative, so that it also holds behind a proxy with a path prefix.
+      exchange.sendBytes(Buffer.alloc(0), { location: "console/" }, 302);
+    },
+  });
+
+const page = endpoint({
+  id: "getConsole",
+  method: "GET",
+  path: "/console/",
+  summary: "The web console",
+  answers: [{ description: "The page", content: { "text/html; charset=utf-8": Type.String() } }, NOT_MODIFIED],
+  problems: ["CONCORD_NOT_FOUND"],
+  handle: (exchange, _input, context) => sendFile(exchange, PAGE, context),
+});
+
+const about = endpoint({
+  id: "getConsoleAbout",
+  method: "GET",
+  path: "/console/about.json",
+  summary: "What the web console shows before anybody has signed in",
+  answers: [json("The name of the cluster, and what this member offers", About)],
+  problems: ["CONCORD_NOT_FOUND"],
+  handle(exchange, _input, context) {
+    const { configuration } = enabled(context);
+    const body: About = {
+      ...clusterName(configuration),
+      label: configuration.consoleLabel,
+      version: context.version,
+      features: CONSOLE_FEATURES.filter((name) => name !== "audit" || exchange.services.authority.audit.isReadable),
+      links: configuration.consoleLinks.flatMap((link) => linkOf(link) ?? []),
+    };
+    exchange.send(body, CONSOLE_HEADERS);
+  },
+});
+
+const file = endpoint({
+  id: "getConsoleFile",
+  method: "GET",
+  path: "/console/{file}",
+  summary: "Scripts, styles and licences of the web console",
+  parameters: { file: { description: "Name of the file", schema: Type.String() } },
+  answers: [
+    {
+      description: "The file",
+      content: Object.fromEntries(Object.values(CONTENT_TYPES).map((type) => [type, Type.String()])),
+    },
+    NOT_MODIFIED,
+  ],
+  problems: ["CONCORD_NOT_FOUND"],
+  handle: (exchange, { path }, context) => sendFile(exchange, path.file.toString("latin1"), context),
+});
+
+async function sendFile(exchange: Exchange, name: string, context: DoorContext): Promise<void> {
+  const { status, headers, body } = await enabled(context).files.answer(name, exchange.request.headers);
+  exchange.sendBytes(body, headers, status);
+}
+
+function enabled(context: DoorContext): ConsoleContext {
+  if (context.console.configuration.enableConsole) return context.console;
+  throw new ConcordError("CONCORD_NOT_FOUND", "This member serves no console: --enable-console is false");
+}
+
+export const CONSOLE: EndpointGroup = {
+  name: "console",
+  description: "The web console. Its files hold no data: the page uses this API with the rights of its user",
+  isPublic: true,
+  endpoints: [redirect("getRoot", "/"), redirect("getConsoleWithoutSlash", "/console"), page, about, file],
+};
