@@ -20,7 +20,7 @@ export function rowJson(row: KeyValue, keysOnly: boolean): Row {
 }
 
 export function keyJson(key: Uint8Array): KeyName {
-  return asText("key", key) as KeyName;
+  return asText("key", key);
 }
 
 /** The row that was sent as JSON; of a key alone, such as that of a delete, the numbers are 0. */
@@ -53,8 +53,12 @@ export function bytesOf(base64: string | undefined): Uint8Array {
   return Uint8Array.from(Buffer.from(base64 ?? "", "base64"));
 }
 
-function asText(name: "key" | "value", bytes: Uint8Array): Record<string, string> {
+type BytesJson<N extends string> = Record<N, string> & Partial<Record<`${N}Text`, string>>;
+
+/** A field of bytes: as base64, and as text beside it if they are valid UTF-8. */
+export function asText<N extends "key" | "value" | "name">(name: N, bytes: Uint8Array): BytesJson<N> {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const base64 = buffer.toString("base64");
-  return isUtf8(buffer) ? { [name]: base64, [`${name}Text`]: buffer.toString("utf8") } : { [name]: base64 };
+  const fields = isUtf8(buffer) ? { [name]: base64, [`${name}Text`]: buffer.toString("utf8") } : { [name]: base64 };
+  return fields as BytesJson<N>;
 }

@@ -3,6 +3,7 @@ import { Budget } from "./budget.ts";
 import type { ChangeEvent, KeyRange, KeyValue } from "./commands.ts";
 import { EMPTY, isOpenEnd, isSingleKey } from "./key-range.ts";
 import type { Pin } from "./tables/pins.ts";
+import { findKey } from "./tables/tree-node.ts";
 import type { Store } from "./store.ts";
 
 /** Changes of whole revisions, or a part of one that is too large to be read at once. */
@@ -67,6 +68,24 @@ export class ChangeHistory {
 
   keyAt(position: number): Uint8Array {
     return this.#store.keys.read(this.#store.versions.key(this.#store.changes.at(position)));
+  }
+
+  /**
+   * Whether a revision changed or created the key, as far as the versions that are left show it. A key may have many
+   * versions and a revision many changes, but seldom both, so the two are searched side by side. False also when the
+   * budget ends first.
+   */
+  hasChanged(key: Uint8Array, revision: number, budget: Budget): boolean {
+    const { committed, keys, versions, changes } = this.#store;
+    const slot = findKey(committed.root, keys, key);
+    let position = changes.firstAt(revision);
+    for (let at = slot === 0 ? 0 : keys.head(slot); at !== 0; at = versions.previous(at), position += 1) {
+      if (versions.modRevision(at) === revision || versions.createRevision(at) === revision) return true;
+      const isOfRevision = position < this.end && this.revisionAt(position) === revision;
+      if (isOfRevision && versions.key(changes.at(position)) === slot) return true;
+      if (versions.modRevision(at) < revision || budget.spend()) return false;
+    }
+    return false;
   }
 
   /** Keeps the changes from a position on, whatever is compacted meanwhile. */

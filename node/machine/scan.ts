@@ -3,6 +3,7 @@ import type { Bytes, KeyValue } from "./commands.ts";
 import { plainLength } from "./compressed-value.ts";
 import type { Store, View } from "./store.ts";
 import type { Pin } from "./tables/pins.ts";
+import type { QueueView } from "./tables/queues.ts";
 import { isInSpan, type SlotWalk, type Span, walkSpan } from "./tables/slot-walk.ts";
 import { countBetween } from "./tables/tree-node.ts";
 
@@ -26,6 +27,11 @@ export class Rows {
 
   constructor(store: Store) {
     this.#store = store;
+  }
+
+  /** Those of locks and elections. They are whole only between commands. */
+  get queues(): QueueView {
+    return this.#store.queues;
   }
 
   /** The state at a revision that is not compacted. To read it in a later turn, `pin` it in this one. */
@@ -57,6 +63,10 @@ export class Rows {
 
   key(slot: number): Bytes {
     return this.#store.keys.read(slot);
+  }
+
+  keyLength(slot: number): number {
+    return this.#store.keys.length(slot);
   }
 
   isIn(span: Span, slot: number): boolean {

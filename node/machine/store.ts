@@ -9,6 +9,7 @@ import { KEY_OVERHEAD_BYTES, LEASE_BYTES, ROW_END_BYTES, VERSION_OVERHEAD_BYTES 
 import { KeyTable } from "./tables/keys.ts";
 import { Leases } from "./tables/leases.ts";
 import { type Pin, Pins } from "./tables/pins.ts";
+import { Queues } from "./tables/queues.ts";
 import { RowEnds } from "./tables/row-ends.ts";
 import { Slab } from "./tables/slab.ts";
 import { Tree } from "./tables/tree.ts";
@@ -54,6 +55,7 @@ export class Store {
   readonly sessions = new WriteSessions();
   readonly access = new AccessTable();
   readonly changes: ChangeLog;
+  readonly queues: Queues;
   readonly tree: Tree;
   readonly pins = new Pins();
   readonly decompress: Decompress;
@@ -76,6 +78,7 @@ export class Store {
     this.keys = new KeyTable(this.slab);
     this.versions = new VersionTable(this.slab);
     this.changes = new ChangeLog(this.versions);
+    this.queues = new Queues(this.slab, this.keys, this.versions);
     this.tree = new Tree(this.keys, (slot) => this.isLive(slot));
     this.#committed = { root: this.tree.root, revision: 1, ...WHOLE };
     this.#committedPages = this.tree.pageCount;
@@ -375,6 +378,8 @@ export class Store {
   }
 
   #hang(slot: number, before: bigint, lease: bigint): void {
+    if (before !== 0n) this.queues.remove(this.versions.previous(this.keys.head(slot)));
+    if (lease !== 0n) this.queues.add(this.keys.head(slot));
     if (before === lease) return;
     if (before !== 0n) this.leases.detach(before, slot);
     if (lease !== 0n) this.leases.attach(lease, slot);

@@ -14,6 +14,7 @@ import type { AccessObject, Actor } from "../machine/access/objects.ts";
 import type { Command, Member, Outcome, ChangeEvent, KeyRange, ReadOperation } from "../machine/commands.ts";
 import type { Idempotency, Lease, Machine, ReadResult } from "../machine/machine.ts";
 import type { NodeHandle } from "../observability/events.ts";
+import type { Inspector } from "./inspection/inspector.ts";
 import type { NodeActivity } from "./replica/activity.ts";
 
 export interface RequestOptions {
@@ -186,6 +187,8 @@ export type AccessState = Pick<Machine, "access" | "permits" | "version">;
 export interface NodeApi {
   /** Whose events those of this node are. */
   readonly handle: NodeHandle;
+  /** Who made revisions, the queues of locks, and who renews leases. */
+  readonly inspector: Inspector;
   /** Makes copies; a request that needs no more than the header asks for that. */
   info(): NodeInfo;
   header(): NodeHeader;

@@ -9,6 +9,7 @@ import { activityOf, type NodeActivity } from "./replica/activity.ts";
 import { committedLog, wholeLog } from "./committed-log.ts";
 import { FoundingGate } from "./member/founding-gate.ts";
 import { FreshnessTracker } from "./freshness.ts";
+import { Inspector } from "./inspection/inspector.ts";
 import { restoredMachine } from "./restored-machine.ts";
 import type { Member } from "./member/member.ts";
 import { infoOf, roleOf } from "./node-info.ts";
@@ -47,6 +48,7 @@ const TRANSFER_TRY_MS = 1_000;
 
 /** The promises that doors and embedding programs use, over a member that speaks in completions. */
 export class ConcordNode implements NodeApi {
+  readonly inspector = new Inspector(() => this.#member.replica, this.#queried.bind(this));
   readonly #freshness = new FreshnessTracker();
   readonly #founding: FoundingGate;
   readonly #member: Member;

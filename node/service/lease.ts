@@ -25,10 +25,15 @@ export class LeaseService {
   ): Promise<Answer<"leaseGrant">> {
     // As it was asked for: an id that is chosen here is another one at the next attempt.
     const asked = { type: "leaseGrant", id, ttlSeconds } as const;
-    const outcome = await this.#authority.writing(principal, asked, (identity) =>
-      this.#node.grantLease(id, ttlSeconds, this.#keys.options(principal, identity, asked, options)),
-    );
-    return answerOf(outcome, "leaseGrant");
+    let user: string | undefined;
+    const outcome = await this.#authority.writing(principal, asked, (identity) => {
+      user = identity.user?.name;
+      return this.#node.grantLease(id, ttlSeconds, this.#keys.options(principal, identity, asked, options));
+    });
+    const answer = answerOf(outcome, "leaseGrant");
+    // The lease of a replayed grant may be gone.
+    if (!("replayed" in outcome)) this.#node.inspector.renewed(answer.reply.id, user, principal.address);
+    return answer;
   }
 
   /** Takes its keys away too. */
@@ -44,8 +49,14 @@ export class LeaseService {
   async renew(principal: Principal, id: bigint, options?: RequestOptions): Promise<Answer<"leaseKeepAlive">> {
     // Renewals of many users share an entry, so `apply` cannot check them again.
     const command = { type: "leaseKeepAlive", ids: [id] } as const;
-    const outcome = await this.#authority.writing(principal, command, () => this.#node.renewLease(id, options));
-    return answerOf(outcome, "leaseKeepAlive");
+    let user: string | undefined;
+    const outcome = await this.#authority.writing(principal, command, (identity) => {
+      user = identity.user?.name;
+      return this.#node.renewLease(id, options);
+    });
+    const answer = answerOf(outcome, "leaseKeepAlive");
+    if (answer.reply.ttls[0] !== 0) this.#node.inspector.renewed(id, user, principal.address);
+    return answer;
   }
 
   /** A lease that is not there has the time to live −1. */

@@ -10,6 +10,7 @@ import { ConditionalService } from "./conditional/service.ts";
 import { ElectionService } from "./election.ts";
 import { KvService } from "./kv.ts";
 import { IdempotencyKeys, type IdempotencyLimits } from "./idempotency.ts";
+import { InspectionService } from "./inspection.ts";
 import { LeaseService } from "./lease.ts";
 import { LockService } from "./lock.ts";
 import { MaintenanceService } from "./maintenance.ts";
@@ -38,6 +39,7 @@ export class Services {
   readonly lease: LeaseService;
   readonly lock: LockService;
   readonly election: ElectionService;
+  readonly inspection: InspectionService;
   readonly cluster: ClusterService;
   readonly maintenance: MaintenanceService;
   readonly access: AccessService;
@@ -65,6 +67,7 @@ export class Services {
     this.lease = new LeaseService(node, authority, keys);
     this.lock = new LockService(this);
     this.election = new ElectionService(this);
+    this.inspection = new InspectionService(node, authority);
     this.cluster = new ClusterService(node, authority, options.name);
     this.maintenance = new MaintenanceService(node, authority);
     this.#node = node;

@@ -209,7 +209,7 @@ test("the history of a key, as far back as there is one", async () => {
   for (const value of ["1", "2"]) await run(["put", "h", value]);
   await run(["del", "h"]);
   expect((await run(["history", "h"])).out).toBe(
-    "REVISION  WHAT    VERSION  LEASE  VALUE\n4         delete  -        -\n3         put     2        -      2\n2         put     1        -      1\n",
+    "REVISION  TIME  BY  WHAT    VERSION  LEASE  VALUE\n4         -     -   delete  -        -\n3         -     -   put     2        -      2\n2         -     -   put     1        -      1\n",
   );
   const part = await run(["history", "h", "--to", "3", "--limit", "1", "-o", "json"]);
   expect(JSON.parse(part.out)).toMatchObject({ items: [{ modRevision: 3, valueText: "2" }] });

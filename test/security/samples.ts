@@ -59,6 +59,9 @@ export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
   getLeader: { path: { name: "e" } },
   proclaim: { path: { name: "e", leaseId: LEASE }, ...json({ fencingToken: 1, valueText: "me" }) },
   resign: { path: { name: "e", leaseId: LEASE }, query: "fencingToken=1" },
+  lookUpChanges: json({ changes: [{ keyText: "k", revision: 2 }] }),
+  listQueues: { query: "prefix=k" },
+  listLeaseDetails: {},
   watch: { query: "key=k" },
   openSession: {
     headers: {

@@ -26,6 +26,8 @@ import type {
   Watch,
   WatchRequest,
 } from "../../node/runtime/node-api.ts";
+import { Inspector } from "../../node/runtime/inspection/inspector.ts";
+import { Provenance } from "../../node/runtime/inspection/provenance.ts";
 import { Queries } from "../../node/runtime/queries/queries.ts";
 import { parseDiff, parseQuery } from "../../node/runtime/queries/requests.ts";
 import { RunningWatch } from "../../node/runtime/watches/running-watch.ts";
@@ -62,6 +64,20 @@ export class LocalNode implements NodeApi {
     state: "running",
     nextWriteFails: undefined,
   };
+  readonly #provenance = new Provenance(Date.now);
+  readonly inspector = new Inspector(
+    () => ({
+      machine: this.machine,
+      provenance: this.#provenance,
+      environment: systemEnvironment,
+      betweenEntries: true,
+      stopped: false,
+    }),
+    async (level, _options, run) => {
+      if (level !== "eventual") await this.barrier();
+      return { ...(await run()), freshness: { level, term: 2, stalenessMs: 0 } };
+    },
+  );
   readonly #turns = new ReadTurns(systemEnvironment);
   readonly #queries: Queries;
   #hub: WatchHub;
@@ -339,10 +355,10 @@ export class LocalNode implements NodeApi {
   #apply(command: Command, { idempotency, actor }: ProposeOptions = { actor: MEMBER }): Outcome {
     this.#index += 1;
     const clusterTimeMs = this.#index + this.#passedMs;
-    const outcome = this.machine.apply(
-      { index: this.#index, clusterTimeMs, wallTimeMs: this.#index, idempotency, actor },
-      command,
-    );
+    const header = { index: this.#index, clusterTimeMs, wallTimeMs: this.#index, idempotency, actor };
+    const { revision } = this.machine;
+    const outcome = this.machine.apply(header, command);
+    this.#provenance.applied(this.machine, { header, command, madeRevision: this.machine.revision > revision });
     this.#hub.advanced();
     this.#queries.advanced();
     return outcome;

@@ -124,6 +124,7 @@ export const ROOMS: readonly Room[] = [
       "node/transport/*",
       "node/runtime/watches/",
       "node/runtime/queries/",
+      "node/runtime/inspection/",
       "node/runtime/*",
     ],
     packages: [],

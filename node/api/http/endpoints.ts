@@ -9,6 +9,7 @@ import { DOCUMENTS } from "./documents.ts";
 import { PROBES } from "./health.ts";
 import { HISTORY } from "./history.ts";
 import { IDEMPOTENCY } from "./idempotency.ts";
+import { INSPECTION } from "./inspection.ts";
 import { KV } from "./kv.ts";
 import { LEASE } from "./lease.ts";
 import { LOCK } from "./lock.ts";
@@ -30,6 +31,7 @@ export const ENDPOINT_GROUPS: readonly EndpointGroup[] = [
   LEASE,
   LOCK,
   ELECTION,
+  INSPECTION,
   WATCH,
   SESSION,
   STATUS,

@@ -94,10 +94,14 @@ export class Exchange {
     // A write that is done is answered, whatever the size of what it returns.
     if (freshness === undefined) return answer;
     checkSize(answer);
+    this.tellFreshness(freshness);
+    return answer;
+  }
+
+  tellFreshness(freshness: Freshness): void {
     this.response.setHeader("concord-consistency", freshness.level);
     this.response.setHeader("concord-term", freshness.term);
     if (freshness.stalenessMs !== undefined) this.response.setHeader("concord-staleness-ms", freshness.stalenessMs);
-    return answer;
   }
 
   /** For a method that this path does not have; to be thrown. */

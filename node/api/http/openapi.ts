@@ -4,6 +4,7 @@ import * as access from "../../contract/access.ts";
 import * as admin from "../../contract/admin.ts";
 import { ERROR_TABLE, type ErrorCode, generalCode } from "../../contract/errors.ts";
 import * as rest from "../../contract/rest.ts";
+import * as restInspection from "../../contract/rest-inspection.ts";
 import * as restQuery from "../../contract/rest-query.ts";
 import {
   ANSWER_HEADERS,
@@ -165,7 +166,14 @@ class Components {
   readonly #responses = new Map<string, Json>();
 
   constructor() {
-    for (const [name, value] of Object.entries({ ...rest, ...restQuery, ...admin, ...access, Problem })) {
+    for (const [name, value] of Object.entries({
+      ...rest,
+      ...restQuery,
+      ...restInspection,
+      ...admin,
+      ...access,
+      Problem,
+    })) {
       // A schema with definitions of its own brings the names along.
       if (typeof value === "object" && !("$defs" in value)) this.#names.set(JSON.stringify(value), name);
     }

@@ -1,7 +1,13 @@
 import type { Command } from "commander";
+import { HttpConnection } from "../../client/http-connection.ts";
+import { restCall } from "../../client/rest-call.ts";
+import { ConcordError } from "../../contract/errors.ts";
 import type { HistoryRow } from "../../contract/rest.ts";
+import type { ChangeOrigins, Origin } from "../../contract/rest-inspection.ts";
+import { BULK_ITEMS_MAX } from "../../contract/rest-limits.ts";
 import {
   addClientOptions,
+  atAnyEndpoint,
   type ClientOptions,
   type CommandIo,
   optionalNumber,
@@ -15,6 +21,8 @@ interface HistoryFlags extends ClientOptions {
   readonly to?: string;
   readonly limit: string;
 }
+
+const CAUSES = { leaseExpired: "(lease expired)", leaseRevoked: "(lease revoked)", ttlExpired: "(TTL)" } as const;
 
 /** `concord history`. */
 export function registerHistory(program: Command, io: CommandIo): void {
@@ -30,18 +38,41 @@ export function registerHistory(program: Command, io: CommandIo): void {
         limit: wholeNumber("--limit", options.limit, 1),
       };
       const { changes } = await withStore(options, (store) => store.history(key, wanted));
-      const items = changes.map(historyJson);
+      const rows = changes.map(historyJson);
+      const origins = await originsOf(options, rows.slice(0, BULK_ITEMS_MAX));
+      const items = rows.map((row, at) => ({ ...row, ...origins[at] }));
       print(io, options.output, { items }, () => historyTable(items));
     });
 }
 
-function historyTable(items: readonly HistoryRow[]): string {
+/** The history is worth printing without them, and a member of an earlier release has none. */
+async function originsOf(options: ClientOptions, rows: readonly HistoryRow[]): Promise<readonly Origin[]> {
+  if (rows[0] === undefined) return [];
+  const path = `/api/v1/changes/lookup?minRevision=${rows[0].modRevision}`;
+  const json = { changes: rows.map(({ key, modRevision }) => ({ key, revision: modRevision })) };
+  const ask = (connection: HttpConnection): Promise<ChangeOrigins> => restCall(connection, "POST", path, { json });
+  try {
+    return (await atAnyEndpoint(options, () => Promise.resolve(HttpConnection), ask, { repeatable: true })).items;
+  } catch (error) {
+    if (ConcordError.is(error)) return [];
+    throw error;
+  }
+}
+
+function authorOf({ user, administrator, cause }: Origin): string {
+  const who = administrator === true ? "(administrator)" : user;
+  return [who, cause && CAUSES[cause]].filter((each) => each !== undefined).join(" ") || "-";
+}
+
+function historyTable(items: readonly (HistoryRow & Origin)[]): string {
   const rows = items.map((row) => [
     String(row.modRevision),
+    row.timeMs === undefined ? "-" : new Date(row.timeMs).toISOString().replace(".000", ""),
+    authorOf(row),
     row.type,
     row.version === undefined ? "-" : String(row.version),
     row.lease ?? "-",
     row.type === "delete" ? "" : shown(row, "value"),
   ]);
-  return table([["REVISION", "WHAT", "VERSION", "LEASE", "VALUE"], ...rows]);
+  return table([["REVISION", "TIME", "BY", "WHAT", "VERSION", "LEASE", "VALUE"], ...rows]);
 }

@@ -96,11 +96,12 @@ export class StoreLoader {
   }
 
   #hang(slot: number, page: number): void {
-    const { keys, versions, leases } = this.#store;
+    const { keys, versions, leases, queues } = this.#store;
     const lease = versions.lease(keys.head(slot));
     if (lease === 0n) return;
     if (!leases.has(lease)) throw new CorruptPageError(`Page ${page} has a key of lease ${lease}, which is not there`);
     leases.attach(lease, slot);
+    queues.add(keys.head(slot));
   }
 
   /** Drops what is compacted, and collects the changes since the compacted revision. @returns the leaf of what is left. */

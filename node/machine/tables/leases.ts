@@ -51,7 +51,7 @@ const BOUNDED_KEYS_MIN = 4;
 const NO_KEYS: ReadonlySet<number> = new Set();
 
 /** What readers see of the leases. */
-export type LeaseView = Pick<Leases, "count" | "get" | "list" | "due">;
+export type LeaseView = Pick<Leases, "count" | "get" | "list" | "page" | "due" | "keysOf">;
 
 /**
  * The leases and the keys attached to each. Deadlines are kept in order, so the cost of finding expired leases depends
@@ -89,9 +89,19 @@ export class Leases {
 
   /** In the order of their ids. */
   list(): Lease[] {
-    return this.#buckets
-      .flatMap(({ leases }) => [...leases.values()])
-      .sort((left, right) => (left.id < right.id ? -1 : Number(left.id > right.id)));
+    return this.#buckets.flatMap(({ leases }) => [...leases.values()]).sort(byId);
+  }
+
+  /** At most `count` leases behind an id, by bucket and then by id: in that order a page sorts few besides its own. */
+  page(after: bigint | undefined, count: number): Lease[] {
+    const first = after === undefined ? 0 : bucketOf(after);
+    const found: Lease[] = [];
+    for (let number = first; number < LEASE_BUCKETS && found.length < count; number += 1) {
+      const all = [...(this.#buckets[number] as WorkingBucket).leases.values()];
+      const behind = after === undefined || number > first ? all : all.filter(({ id }) => id > after);
+      found.push(...behind.sort(byId).slice(0, count - found.length));
+    }
+    return found;
   }
 
   /** Grants or renews. */
@@ -202,6 +212,10 @@ export class Leases {
 
 /** Ends of leases that are gone may stay in the queue until there are as many of them as there are leases, and this. */
 const QUEUE_SLACK = 64;
+
+function byId(left: Lease, right: Lease): number {
+  return left.id < right.id ? -1 : Number(left.id > right.id);
+}
 
 /** Ids may be drawn by chance or counted up: both spread. */
 export function bucketOf(id: bigint): number {

@@ -3,9 +3,12 @@ import { decodeEntry, type EntryHeader } from "../../codec/entry-data.ts";
 import type { Command, Outcome } from "../../machine/commands.ts";
 import type { Machine } from "../../machine/machine.ts";
 import type { Entry } from "../../raft/types.ts";
+import type { Provenance } from "../inspection/provenance.ts";
 
 /** What the queue tells while it applies. */
 export interface AppliedHandler {
+  /** Notes who made each revision. */
+  readonly provenance?: Provenance;
   /** `result` is undefined for entries that carry no command. */
   applied(entry: Entry, result: AppliedCommand | undefined): void;
   /** A configuration entry took effect in the machine. The core must hear of it before the next entry is applied. */
@@ -33,6 +36,7 @@ export class ApplyQueue {
   #position = 0;
   /** Half applied. */
   #current: DecodedEntry | undefined;
+  #revisionBefore = 0;
 
   constructor(machine: () => Machine, handler: AppliedHandler) {
     this.#machine = machine;
@@ -62,6 +66,7 @@ export class ApplyQueue {
     this.#entries = this.#entries.slice(this.#position).filter((entry) => entry.index > index);
     this.#position = 0;
     this.#current = undefined;
+    this.#handler.provenance?.replaced();
   }
 
   /** Applies entries for at most about `units` keys of work. Returns whether work is left. */
@@ -96,6 +101,7 @@ export class ApplyQueue {
     }
     if (this.#current === undefined) {
       this.#current = decodeEntry(entry.data);
+      this.#revisionBefore = machine.revision;
       const { header, command } = this.#current;
       machine.start(
         {
@@ -112,6 +118,8 @@ export class ApplyQueue {
     if (outcome === undefined) return false;
     const { header, command } = this.#current;
     this.#current = undefined;
+    const madeRevision = machine.revision > this.#revisionBefore;
+    this.#handler.provenance?.applied(machine, { header, command, madeRevision });
     this.#handler.applied(entry, { header, command, outcome });
     return true;
   }

@@ -26,6 +26,7 @@ import { ReadRequests } from "./read-requests.ts";
 import { ReplicaEvents } from "./replica-events.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
+import { Provenance } from "../inspection/provenance.ts";
 import { Queries } from "../queries/queries.ts";
 import { ReadTurns } from "../read-turns.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
@@ -63,6 +64,7 @@ export class Replica {
   readonly checkpointer: Checkpointer;
   readonly events: ReplicaEvents;
   readonly version = new MachineVersion(this);
+  readonly provenance = new Provenance(() => this.environment.wallTime());
   readonly #options: ReplicaOptions;
   readonly #core: RaftCore;
   readonly #forwarding: Forwarding;
@@ -98,6 +100,7 @@ export class Replica {
     this.queries = new Queries(this, options.machineOptions);
     this.watches = new WatchHub(machine, options.environment);
     this.#applyQueue = new ApplyQueue(machine, {
+      provenance: this.provenance,
       applied: (entry, result) => this.#onApplied(entry, result),
       configurationApplied: (entry) => this.#onConfigurationApplied(entry),
     });

@@ -90,8 +90,12 @@ export class Authority {
   }
 
   /** For a request that was admitted, and may show more to some. A "no" refuses nothing, so it is not counted or audited. */
+  may(principal: Principal, access: Access): boolean {
+    return this.mode !== "on" || this.#judge(principal, [access]).refusal === undefined;
+  }
+
   mayRead(principal: Principal, range: KeyRange): boolean {
-    return this.mode !== "on" || this.#judge(principal, [{ type: "read", range }]).refusal === undefined;
+    return this.may(principal, { type: "read", range });
   }
 
   /** A read may bring this member up to date, so its result is handed out by the rights that hold afterwards. */

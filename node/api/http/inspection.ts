@@ -1,0 +1,140 @@
+import {
+  ChangeLookup,
+  ChangeOrigins,
+  type LeaseState,
+  LeasePage,
+  type Origin as OriginJson,
+  QueuePage,
+} from "../../contract/rest-inspection.ts";
+import { KEY_BYTES_MAX, LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from "../../contract/rest-limits.ts";
+import { asText, keyJson, leaseText } from "../../contract/rest-row.ts";
+import type { Origin } from "../../runtime/inspection/origins.ts";
+import type { LeaseReport } from "../../runtime/inspection/reports.ts";
+import { endpoint, type EndpointGroup, json, jsonBody, PROBLEMS_OF_READS, READ_HEADERS } from "./endpoint.ts";
+import { badRequest, type Exchange } from "./exchange.ts";
+import { bytes, leaseId, READ_QUERY, readMode, text, wholeNumber } from "./parameters.ts";
+import { keyOf, NO_BYTES } from "./row.ts";
+
+const PAGE_QUERY = {
+  limit: wholeNumber(`Maximum number of items; default: ${LIST_LIMIT_DEFAULT}`, {
+    minimum: 1,
+    maximum: LIST_LIMIT_MAX,
+  }),
+  cursor: text("The cursor of the page before"),
+  ...READ_QUERY,
+};
+
+const lookUp = endpoint({
+  id: "lookUpChanges",
+  method: "POST",
+  path: "/api/v1/changes/lookup",
+  summary: "Tells when and by whom keys were changed",
+  description:
+    "Give each key with a mod revision or a create revision that it has or had. The member answers from its memory, " +
+    "which begins at `oldest`, and needs no majority unless it has not reached `minRevision`.",
+  query: { minRevision: READ_QUERY.minRevision },
+  body: jsonBody(ChangeLookup, "value"),
+  answers: [json("What is known of each change", ChangeOrigins)],
+  problems: ["CONCORD_KEY_EMPTY", ...PROBLEMS_OF_READS],
+  async handle(exchange, { query, body }) {
+    const changes = (await body()).changes.map((each, at) => ({
+      key: keyOf(`/changes/${at}`, each),
+      revision: each.revision,
+    }));
+    const mode = { level: "eventual", options: { minRevision: query.minRevision } } as const;
+    const { revision, reply } = await exchange.services.inspection.origins(exchange.principal(), changes, mode);
+    exchange.send({ items: reply.origins.map(originJson), oldest: reply.oldest, revision });
+  },
+});
+
+const queues = endpoint({
+  id: "listQueues",
+  method: "GET",
+  path: "/api/v1/queues",
+  summary: "Lists locks and elections by name, with their holders and those who wait",
+  description: "Requires `read` on all keys with the prefix. A page may have fewer items than the limit.",
+  query: { prefix: bytes("Start of the names", 0, KEY_BYTES_MAX), ...PAGE_QUERY },
+  answers: [json("The queues", QueuePage, READ_HEADERS)],
+  problems: PROBLEMS_OF_READS,
+  async handle(exchange, { query }) {
+    const { prefix = NO_BYTES, limit = LIST_LIMIT_DEFAULT, cursor = "" } = query;
+    const from = Buffer.from(cursor, "base64url");
+    if (from.toString("base64url") !== cursor) throw badRequest("The cursor is not one of a page of queues");
+    const { inspection } = exchange.services;
+    const { revision, reply, freshness } = await inspection.queues(
+      exchange.principal(),
+      { prefix, from, limit },
+      readMode(query),
+    );
+    exchange.tellFreshness(freshness);
+    const leaseJson = leaseWriter(exchange);
+    const items = reply.queues.map(({ name, length, contenders }) => ({
+      ...asText("name", name),
+      waiting: length - 1,
+      contenders: contenders.map(({ key, createRevision, valueStart, valueBytes, origin, lease }) => ({
+        ...keyJson(key),
+        fencingToken: createRevision,
+        ...asText("value", valueStart),
+        valueBytes,
+        joined: originJson(origin),
+        lease: leaseJson(lease),
+      })),
+    }));
+    const next = reply.next === undefined ? {} : { cursor: Buffer.from(reply.next).toString("base64url") };
+    exchange.send({ items, revision, ...next } satisfies QueuePage);
+  },
+});
+
+const leases = endpoint({
+  id: "listLeaseDetails",
+  method: "GET",
+  path: "/api/v1/lease-details",
+  summary: "Lists leases with their TTLs, renewals and keys",
+  description: "Requires `read` on the keys of all leases. The order has no meaning, and is the same at all members.",
+  query: PAGE_QUERY,
+  answers: [json("The leases", LeasePage, READ_HEADERS)],
+  problems: PROBLEMS_OF_READS,
+  async handle(exchange, { query }) {
+    const { limit = LIST_LIMIT_DEFAULT, cursor } = query;
+    const after = cursor === undefined ? undefined : leaseId("cursor", cursor);
+    const { inspection } = exchange.services;
+    const { revision, reply, freshness } = await inspection.leases(exchange.principal(), after, limit, readMode(query));
+    exchange.tellFreshness(freshness);
+    const leaseJson = leaseWriter(exchange);
+    const items = reply.leases.map((each) => ({
+      ...leaseJson(each),
+      keyCount: each.keyCount,
+      keys: each.keys.map(keyJson),
+    }));
+    const last = reply.more ? items.at(-1) : undefined;
+    exchange.send({ items, count: reply.count, revision, ...(last && { cursor: last.id }) } satisfies LeasePage);
+  },
+});
+
+export const INSPECTION: EndpointGroup = {
+  name: "inspection",
+  description: "Who changed a key, who holds a lock, and who renews a lease",
+  endpoints: [lookUp, queues, leases],
+};
+
+function originJson(origin: Origin | undefined): OriginJson {
+  const { timeMs, user, cause } = origin ?? {};
+  return {
+    ...(timeMs === undefined ? {} : { timeMs }),
+    ...(user === undefined ? {} : user === "" ? { administrator: true } : { user }),
+    ...(cause === undefined ? {} : { cause }),
+  };
+}
+
+/** Shows leases as this caller may see them. */
+function leaseWriter(exchange: Exchange): (lease: LeaseReport) => LeaseState {
+  const showsAddresses = exchange.services.inspection.showsAddresses(exchange.principal());
+  const member = exchange.services.info().memberName;
+  return ({ id, grantedSeconds, leftMs, renewedMs, renewer }) => {
+    const state = { id: leaseText(id), grantedTtlSeconds: grantedSeconds, ttlSeconds: leftMs / 1000, renewedMs };
+    if (renewer === undefined) return state;
+    const { user, address, timeMs } = renewer;
+    const where = address !== undefined && showsAddresses ? { address } : {};
+    return { ...state, renewer: { ...(user === undefined ? {} : { user }), ...where, member, timeMs } };
+  };
+}

@@ -1,0 +1,98 @@
+/** Who changed a key, who waits for a lock, and who renews a lease, in the JSON of the REST door. */
+import { type Static, Type } from "typebox";
+import { BulkGet, KeyName, LeaseId, Revision, Row } from "./rest.ts";
+import { BULK_ITEMS_MAX } from "./rest-limits.ts";
+
+const Count = Type.Integer({ minimum: 0 });
+const Cursor = Type.Optional(Type.String({ description: "Cursor for the next page; absent on the last page" }));
+const Time = Type.Optional(Type.Integer({ description: "By the leader's clock, unix ms, rounded down to a second" }));
+
+/** When and by whom a revision was made. What the member does not know is absent. */
+export const Origin = Type.Object({
+  timeMs: Time,
+  user: Type.Optional(Type.String()),
+  administrator: Type.Optional(
+    Type.Boolean({ description: "True instead of a user: an administrator's certificate, or the embedding program" }),
+  ),
+  cause: Type.Optional(
+    Type.Enum(["leaseExpired", "leaseRevoked", "ttlExpired"], { description: "Of a delete that no request named" }),
+  ),
+});
+export type Origin = Static<typeof Origin>;
+
+const CLOSED = { additionalProperties: false } as const;
+const Change = Type.Object({ ...BulkGet.properties.keys.items.properties, revision: Revision }, CLOSED);
+export const ChangeLookup = Type.Object(
+  { changes: Type.Array(Change, { minItems: 1, maxItems: BULK_ITEMS_MAX }) },
+  CLOSED,
+);
+export type ChangeLookup = Static<typeof ChangeLookup>;
+
+export const ChangeOrigins = Type.Object({
+  items: Type.Array(Origin, { description: "In the order of the request; empty where nothing is known" }),
+  oldest: Type.Optional(
+    Type.Object({ revision: Revision, timeMs: Time }, { description: "This member knows the revisions from here on" }),
+  ),
+  revision: Revision,
+});
+export type ChangeOrigins = Static<typeof ChangeOrigins>;
+
+export const LeaseState = Type.Object({
+  id: LeaseId,
+  grantedTtlSeconds: Type.Integer(),
+  ttlSeconds: Type.Number({ minimum: 0, description: "Remaining TTL; it stands still while there is no leader" }),
+  renewedMs: Type.Integer({
+    description: "The last renewal or the grant, unix ms; too late by any time without a leader since then",
+  }),
+  renewer: Type.Optional(
+    Type.Object(
+      {
+        user: Type.Optional(Type.String()),
+        address: Type.Optional(Type.String({ description: "While auth is on, only with the capability monitor" })),
+        member: Type.String({ description: "Name of the member that took the request" }),
+        timeMs: Type.Integer({ description: "When it did so, unix ms" }),
+      },
+      { description: "Who last had it granted or renewed, as far as that is known" },
+    ),
+  ),
+});
+export type LeaseState = Static<typeof LeaseState>;
+
+export const Contender = Type.Object({
+  ...KeyName.properties,
+  fencingToken: Revision,
+  value: Type.String({ contentEncoding: "base64", description: "At most the first 256 bytes" }),
+  valueText: Row.properties.valueText,
+  valueBytes: Type.Integer({ minimum: 0, description: "Length of the whole value" }),
+  joined: Origin,
+  lease: LeaseState,
+});
+export type Contender = Static<typeof Contender>;
+
+export const QueuePage = Type.Object({
+  items: Type.Array(
+    Type.Object({
+      name: Type.String({ contentEncoding: "base64" }),
+      nameText: Row.properties.keyText,
+      waiting: Type.Integer({ minimum: 0, description: "Number of contenders behind the holder" }),
+      contenders: Type.Array(Contender, { description: "The holder, then those who wait; at most 20" }),
+    }),
+  ),
+  revision: Revision,
+  cursor: Cursor,
+});
+export type QueuePage = Static<typeof QueuePage>;
+
+export const LeasePage = Type.Object({
+  items: Type.Array(
+    Type.Object({
+      ...LeaseState.properties,
+      keyCount: Count,
+      keys: Type.Array(KeyName, { description: "At most 5 of its keys" }),
+    }),
+  ),
+  count: Type.Integer({ minimum: 0, description: "Number of leases on all pages" }),
+  revision: Revision,
+  cursor: Cursor,
+});
+export type LeasePage = Static<typeof LeasePage>;

@@ -1,0 +1,140 @@
+import { invariant } from "../assert.ts";
+import type { Bytes } from "../commands.ts";
+import { countWhile } from "../count-while.ts";
+import type { KeyTable } from "./keys.ts";
+import { offsetOf, type Slab } from "./slab.ts";
+import type { VersionTable } from "./versions.ts";
+
+/** Longer keys are left out, so that a name fits into a cursor. The native doors allow no longer ones. */
+const KEY_BYTES_MAX = 1024;
+/** A slash, a sign and 16 digits. */
+const SUFFIX_BYTES_MAX = 18;
+const SLASH = 0x2f;
+/** A run that grows beyond this is cut in two. */
+const RUN_MAX = 512;
+
+/** The contenders of one lock or election. */
+export interface Queue {
+  readonly name: Bytes;
+  readonly length: number;
+  /** The versions of the first ones; the very first is the holder. */
+  readonly first: readonly number[];
+}
+
+type Position = readonly [run: number, at: number];
+
+/** What readers see of the queues. */
+export type QueueView = Pick<Queues, "next">;
+
+/**
+ * The live rows `<name>/<lease id in hex>` that are attached to that very lease, the writer's included: as versions, in
+ * the order of name and create revision. They follow from the rows, so they are neither stored nor hashed.
+ */
+export class Queues {
+  readonly #slab: Slab;
+  readonly #keys: KeyTable;
+  readonly #versions: VersionTable;
+  /** One sorted list in pieces, so that a change moves few elements. None is empty. */
+  readonly #runs: number[][] = [];
+
+  constructor(slab: Slab, keys: KeyTable, versions: VersionTable) {
+    this.#slab = slab;
+    this.#keys = keys;
+    this.#versions = versions;
+  }
+
+  /** A version with a lease is now the newest of its key. */
+  add(version: number): void {
+    if (!this.#isContender(version)) return;
+    const [index, at] = this.#seek((other) => this.#compare(other, version) < 0);
+    const run = this.#runs[index];
+    if (run === undefined) {
+      this.#runs.push([version]);
+      return;
+    }
+    run.splice(at, 0, version);
+    if (run.length > RUN_MAX) this.#runs.splice(index + 1, 0, run.splice(RUN_MAX / 2));
+  }
+
+  /** A version with a lease is no longer the newest of its key. */
+  remove(version: number): void {
+    if (!this.#isContender(version)) return;
+    const [index, at] = this.#seek((other) => this.#compare(other, version) < 0);
+    const run = this.#runs[index] ?? [];
+    invariant(run[at] === version, "A contender leaves a queue that it is not in");
+    run.splice(at, 1);
+    if (run.length === 0) this.#runs.splice(index, 1);
+  }
+
+  /** The first queue whose name is not before `from`, with at most `count` of its contenders. */
+  next(from: Bytes, count: number): Queue | undefined {
+    const [firstRun, start] = this.#seek((version) => this.#compareName(version, from) < 0);
+    const holder = this.#runs[firstRun]?.[start];
+    if (holder === undefined) return undefined;
+    const slot = this.#versions.key(holder);
+    const name = this.#keys.read(slot).subarray(0, this.#nameLength(slot));
+    const [lastRun, end] = this.#seek((version) => this.#compareName(version, name) <= 0);
+    const first: number[] = [];
+    let length = 0;
+    for (let index = firstRun; index <= lastRun; index += 1) {
+      const run = this.#runs[index] as number[];
+      const [low, high] = [index === firstRun ? start : 0, index === lastRun ? end : run.length];
+      length += high - low;
+      if (first.length < count) first.push(...run.slice(low, Math.min(high, low + count - first.length)));
+    }
+    return { name, length, first };
+  }
+
+  /** Of the first version that is not before; else the end of the last run. */
+  #seek(isBefore: (version: number) => boolean): Position {
+    const runs = this.#runs;
+    const index = countWhile(runs.length - 1, (each) => isBefore(runs[each]?.at(-1) as number));
+    const run = runs[index] ?? [];
+    return [index, countWhile(run.length, (at) => isBefore(run[at] as number))];
+  }
+
+  #compare(left: number, right: number): number {
+    const [keys, versions] = [this.#keys, this.#versions];
+    const [a, b] = [versions.key(left), versions.key(right)];
+    return (
+      this.#slab.compareBlocks(keys.address(a), this.#nameLength(a), keys.address(b), this.#nameLength(b)) ||
+      versions.createRevision(left) - versions.createRevision(right) ||
+      keys.compareSlots(a, b)
+    );
+  }
+
+  #compareName(version: number, name: Bytes): number {
+    const slot = this.#versions.key(version);
+    return this.#slab.compare(this.#keys.address(slot), this.#nameLength(slot), name);
+  }
+
+  #isContender(version: number): boolean {
+    const slot = this.#versions.key(version);
+    const nameLength = this.#nameLength(slot);
+    if (nameLength < 0 || this.#keys.length(slot) > KEY_BYTES_MAX) return false;
+    const lease = this.#versions.lease(version);
+    // etcd's clients write a negative id with a sign.
+    return (
+      this.#endsIn(slot, nameLength + 1, lease) ||
+      (lease < 0n && this.#endsIn(slot, nameLength + 1, BigInt.asUintN(64, lease)))
+    );
+  }
+
+  #endsIn(slot: number, from: number, id: bigint): boolean {
+    const digits = id.toString(16);
+    if (from + digits.length !== this.#keys.length(slot)) return false;
+    const address = this.#keys.address(slot);
+    const [bytes, offset] = [this.#slab.bytesAt(address), offsetOf(address) + from];
+    for (let i = 0; i < digits.length; i += 1) if (bytes[offset + i] !== digits.charCodeAt(i)) return false;
+    return true;
+  }
+
+  /** Bytes before the last slash; −1 if no lease id is long enough to follow it. */
+  #nameLength(slot: number): number {
+    const address = this.#keys.address(slot);
+    const [bytes, offset, length] = [this.#slab.bytesAt(address), offsetOf(address), this.#keys.length(slot)];
+    const lowest = Math.max(0, length - SUFFIX_BYTES_MAX);
+    for (let at = length - 1; at >= lowest; at -= 1) if (bytes[offset + at] === SLASH) return at;
+    return -1;
+  }
+}

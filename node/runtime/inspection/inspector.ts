@@ -1,0 +1,43 @@
+import { ConcordError } from "../../contract/errors.ts";
+import type { Environment } from "../environment.ts";
+import type { QueryAnswer, ReadLevel, ReadOptions } from "../node-api.ts";
+import type { Queried } from "../queries/queries.ts";
+import type { Inspected } from "./reports.ts";
+
+interface Host extends Inspected {
+  readonly environment: Pick<Environment, "defer">;
+  readonly betweenEntries: boolean;
+  readonly stopped: boolean;
+}
+
+/** Runs a read once this member is as fresh as the level demands. */
+type AtLevel = <R>(level: ReadLevel, options: ReadOptions, run: () => Promise<Queried<R>>) => Promise<QueryAnswer<R>>;
+
+/** The way of the services to the reports. It does not check who asks. */
+export class Inspector {
+  readonly #host: () => Host | undefined;
+  readonly #atLevel: AtLevel;
+
+  constructor(host: () => Host | undefined, atLevel: AtLevel) {
+    this.#host = host;
+    this.#atLevel = atLevel;
+  }
+
+  /** Leases and queues have no views of earlier revisions, so a report waits for a command that is half applied. */
+  report<R>(level: ReadLevel, options: ReadOptions, make: (inspected: Inspected) => R): Promise<QueryAnswer<R>> {
+    return this.#atLevel(level, options, async () => {
+      const host = this.#host();
+      while (host?.stopped === false && !host.betweenEntries)
+        await new Promise<void>((resolve) => host.environment.defer(resolve));
+      if (host?.betweenEntries !== true) throw new ConcordError("CONCORD_STOPPED");
+      const { revision } = host.machine;
+      if ((options.minRevision ?? 0) > revision) throw new ConcordError("CONCORD_FUTURE_REVISION");
+      return { revision, reply: make(host) };
+    });
+  }
+
+  /** A grant or a renewal through this member has succeeded. It never throws, because that is still to be answered. */
+  renewed(id: bigint, user: string | undefined, address: string | undefined): void {
+    this.#host()?.provenance.renewed(id, user, address);
+  }
+}

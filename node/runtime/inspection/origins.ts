@@ -1,0 +1,102 @@
+import { countWhile } from "../../machine/count-while.ts";
+
+/** Why keys were deleted that no request named. */
+export const CAUSES = ["leaseExpired", "leaseRevoked", "ttlExpired"] as const;
+
+/** When and by whom a revision was made. */
+export interface Origin {
+  /** Unix ms; it is kept to the second. */
+  readonly timeMs: number | undefined;
+  /** Empty for an administrator who is no user. */
+  readonly user: string | undefined;
+  readonly cause: (typeof CAUSES)[number] | undefined;
+}
+
+const BYTES_MAX = 4 * 1024 * 1024;
+const BLOCK_RUNS = 4096;
+const RUN_BYTES = 8 + 4 + 2 + 1;
+/** What a name takes besides its characters. */
+const NAME_BYTES = 32;
+
+/** Runs of revisions with the same origin. A block has the names of its own users, so they are forgotten with it. */
+class Block {
+  readonly firstRevisions = new Float64Array(BLOCK_RUNS);
+  /** 0 = not known, in all three. */
+  readonly seconds = new Uint32Array(BLOCK_RUNS);
+  readonly users = new Uint16Array(BLOCK_RUNS);
+  readonly causes = new Uint8Array(BLOCK_RUNS);
+  readonly names: (string | undefined)[] = [undefined];
+  length = 0;
+  bytes = BLOCK_RUNS * RUN_BYTES;
+}
+
+/** The origins of the newest revisions, without a gap, in a bounded amount of memory (adr/0030). */
+export class Origins {
+  readonly #bytesMax: number;
+  #blocks: Block[] = [];
+  /** Where the names of the newest block are. */
+  readonly #places = new Map<string, number>();
+  #newest = 0;
+
+  constructor(bytesMax = BYTES_MAX) {
+    this.#bytesMax = bytesMax;
+  }
+
+  get oldestRevision(): number | undefined {
+    return this.#blocks[0]?.firstRevisions[0];
+  }
+
+  /** @param revision - follows the one before, unless all are forgotten */
+  add(revision: number, { timeMs = 0, user, cause }: Origin): void {
+    this.#newest = revision;
+    const second = Math.floor(timeMs / 1000);
+    const code = cause === undefined ? 0 : CAUSES.indexOf(cause) + 1;
+    let block = this.#blocks.at(-1);
+    if (block !== undefined) {
+      const last = block.length - 1;
+      const isSameUser = block.names[block.users[last] as number] === user;
+      if (isSameUser && block.seconds[last] === second && block.causes[last] === code) return;
+    }
+    if (block === undefined || block.length === BLOCK_RUNS) block = this.#beginBlock();
+    block.firstRevisions[block.length] = revision;
+    block.seconds[block.length] = second;
+    block.users[block.length] = user === undefined ? 0 : this.#placeOf(block, user);
+    block.causes[block.length] = code;
+    block.length += 1;
+  }
+
+  of(revision: number): Origin | undefined {
+    const block = this.#blocks.findLast(({ firstRevisions }) => (firstRevisions[0] as number) <= revision);
+    if (block === undefined || revision > this.#newest) return undefined;
+    const run = countWhile(block.length, (each) => (block.firstRevisions[each] as number) <= revision) - 1;
+    const second = block.seconds[run] as number;
+    return {
+      timeMs: second === 0 ? undefined : 1000 * second,
+      user: block.names[block.users[run] as number],
+      cause: CAUSES[(block.causes[run] as number) - 1],
+    };
+  }
+
+  forgetAll(): void {
+    this.#blocks = [];
+  }
+
+  #beginBlock(): Block {
+    const block = new Block();
+    this.#places.clear();
+    this.#blocks.push(block);
+    let bytes = this.#blocks.reduce((sum, each) => sum + each.bytes, 0);
+    while (bytes > this.#bytesMax && this.#blocks.length > 1) bytes -= (this.#blocks.shift() as Block).bytes;
+    return block;
+  }
+
+  #placeOf(block: Block, name: string): number {
+    let place = this.#places.get(name);
+    if (place === undefined) {
+      place = block.names.push(name) - 1;
+      block.bytes += NAME_BYTES + name.length;
+      this.#places.set(name, place);
+    }
+    return place;
+  }
+}

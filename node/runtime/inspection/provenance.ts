@@ -1,0 +1,74 @@
+import type { Actor } from "../../machine/access/objects.ts";
+import type { Command } from "../../machine/commands.ts";
+import type { EntryContext, Machine } from "../../machine/machine.ts";
+import { type Origin, Origins } from "./origins.ts";
+
+/** Who last had a lease granted or renewed through this member. */
+export interface Renewer {
+  readonly user: string | undefined;
+  readonly address: string | undefined;
+  /** By this member's clock, unix ms. */
+  readonly timeMs: number;
+}
+
+interface Applied {
+  readonly header: Pick<EntryContext, "wallTimeMs" | "actor">;
+  readonly command: Command;
+  readonly madeRevision: boolean;
+}
+
+/** Stamps never go back: after a leader whose clock was ahead, they stand still in the future and tell no time. */
+const STAMP_AHEAD_MAX_MS = 60_000;
+const RENEWERS_MAX = 100_000;
+const CAUSE_OF: Partial<Record<Command["type"], Origin["cause"]>> = {
+  leaseExpire: "leaseExpired",
+  leaseRevoke: "leaseRevoked",
+  expireRows: "ttlExpired",
+};
+
+/** Who made revisions and who renews leases: what a member remembers beside the replicated state (adr/0030). */
+export class Provenance {
+  readonly origins = new Origins();
+  readonly #renewers = new Map<bigint, Renewer>();
+  readonly #wallTime: () => number;
+
+  constructor(wallTime: () => number) {
+    this.#wallTime = wallTime;
+  }
+
+  applied(machine: Machine, { header, command, madeRevision }: Applied): void {
+    const mayEndLease = command.type === "leaseRevoke" || command.type === "leaseExpire";
+    if (mayEndLease && machine.leases.get(command.id) === undefined) this.#renewers.delete(command.id);
+    if (!madeRevision) return;
+    const cause = CAUSE_OF[command.type];
+    const isExpiry = cause === "leaseExpired" || cause === "ttlExpired";
+    this.origins.add(machine.revision, {
+      timeMs: header.wallTimeMs > this.#wallTime() + STAMP_AHEAD_MAX_MS ? undefined : header.wallTimeMs,
+      user: isExpiry ? undefined : userOf(machine, header.actor),
+      cause,
+    });
+  }
+
+  /** A snapshot has skipped entries, which may have given the id of a lease to another one. */
+  replaced(): void {
+    this.origins.forgetAll();
+    this.#renewers.clear();
+  }
+
+  renewed(id: bigint, user: string | undefined, address: string | undefined): void {
+    // The next renewals bring back those that still matter.
+    if (this.#renewers.size >= RENEWERS_MAX && !this.#renewers.has(id)) this.#renewers.clear();
+    this.#renewers.set(id, { user, address, timeMs: Math.floor(this.#wallTime()) });
+  }
+
+  renewerOf(id: bigint): Renewer | undefined {
+    return this.#renewers.get(id);
+  }
+}
+
+/** The owner of a token is looked up now, because the token may be gone when somebody asks. */
+function userOf({ access }: Machine, actor: Actor | undefined): string | undefined {
+  if (actor === undefined) return undefined;
+  if (actor.kind === "member") return "";
+  return actor.kind === "token" ? access.get("token", actor.id)?.user : actor.user;
+}

@@ -1,0 +1,155 @@
+/** What a member tells about changes, queues and leases. Each report is made in one turn, so its work has a fixed bound. */
+import { ConcordError } from "../../contract/errors.ts";
+import { KEY_BYTES_MAX } from "../../contract/rest-limits.ts";
+import { Budget } from "../../machine/budget.ts";
+import type { Bytes } from "../../machine/commands.ts";
+import { compareBytes } from "../../machine/key-range.ts";
+import type { Lease, Machine } from "../../machine/machine.ts";
+import { STAMP_GRAIN_MS } from "../../machine/store.ts";
+import type { Origin } from "./origins.ts";
+import type { Provenance, Renewer } from "./provenance.ts";
+
+/** A member's state between two entries. */
+export interface Inspected {
+  readonly machine: Machine;
+  readonly provenance: Provenance;
+}
+
+export interface OriginsReport {
+  readonly origins: readonly (Origin | undefined)[];
+  readonly oldest: { readonly revision: number; readonly timeMs: number | undefined } | undefined;
+}
+
+export interface LeaseReport {
+  readonly id: bigint;
+  readonly grantedSeconds: number;
+  readonly leftMs: number;
+  /** Unix ms. */
+  readonly renewedMs: number;
+  readonly renewer: Renewer | undefined;
+}
+
+export interface ContenderReport {
+  readonly key: Bytes;
+  readonly createRevision: number;
+  readonly valueStart: Bytes;
+  readonly valueBytes: number;
+  readonly origin: Origin | undefined;
+  readonly lease: LeaseReport;
+}
+
+export interface QueuesReport {
+  readonly queues: readonly {
+    readonly name: Bytes;
+    readonly length: number;
+    readonly contenders: readonly ContenderReport[];
+  }[];
+  /** The name of the first queue that did not fit. */
+  readonly next: Bytes | undefined;
+}
+
+export interface LeasesReport {
+  readonly leases: readonly (LeaseReport & { readonly keyCount: number; readonly keys: readonly Bytes[] })[];
+  readonly count: number;
+  readonly more: boolean;
+}
+
+/** Versions that all lookups of a request may pass: a few milliseconds. */
+const LOOKUP_UNITS = 100_000;
+/** A page of queues ends after this much work: 500 contenders, or fewer with long values. */
+const PAGE_UNITS = 5_000;
+const CONTENDER_UNITS = 9;
+const CONTENDERS_MAX = 20;
+const VALUE_START_BYTES = 256;
+const LEASE_KEYS_MAX = 5;
+
+/** Tells only of revisions that changed their key: reading one key is no right to know who wrote the others. */
+export function reportOrigins(
+  { machine, provenance: { origins } }: Inspected,
+  changes: readonly { readonly key: Bytes; readonly revision: number }[],
+): OriginsReport {
+  const budget = new Budget();
+  budget.fill(LOOKUP_UNITS);
+  const { oldestRevision } = origins;
+  return {
+    origins: changes.map(({ key, revision }) => {
+      const origin = origins.of(revision);
+      return origin !== undefined && machine.changes.hasChanged(key, revision, budget) ? origin : undefined;
+    }),
+    oldest:
+      oldestRevision === undefined
+        ? undefined
+        : { revision: oldestRevision, timeMs: origins.of(oldestRevision)?.timeMs },
+  };
+}
+
+/** The queues whose names have the prefix, from a name on. */
+export function reportQueues(
+  inspected: Inspected,
+  { prefix, from, limit }: { readonly prefix: Bytes; readonly from: Bytes; readonly limit: number },
+): QueuesReport {
+  const budget = new Budget();
+  budget.fill(PAGE_UNITS);
+  const queues: QueuesReport["queues"][number][] = [];
+  for (let start = compareBytes(from, prefix) > 0 ? from : prefix; ;) {
+    const queue = inspected.machine.rows.queues.next(start, CONTENDERS_MAX);
+    if (queue === undefined || compareBytes(queue.name.subarray(0, prefix.length), prefix) !== 0)
+      return { queues, next: undefined };
+    const { name, length, first } = queue;
+    if (queues.length === limit || budget.spend(0)) return { queues, next: name };
+    queues.push({ name, length, contenders: first.map((version) => reportContender(inspected, version, budget)) });
+    start = Buffer.concat([name, Uint8Array.of(0)]);
+  }
+}
+
+export function reportLeases(inspected: Inspected, after: bigint | undefined, limit: number): LeasesReport {
+  const { leases, rows } = inspected.machine;
+  const found = leases.page(after, limit + 1);
+  const reports = found.slice(0, limit).map((lease) => {
+    const slots = leases.keysOf(lease.id);
+    const some = firstOf(slots, LEASE_KEYS_MAX).filter((slot) => rows.keyLength(slot) <= KEY_BYTES_MAX);
+    const keys = some.map((slot) => rows.key(slot)).sort(compareBytes);
+    return { ...reportLease(inspected, lease), keyCount: slots.size, keys };
+  });
+  return { leases: reports, count: leases.count, more: found.length > limit };
+}
+
+function reportContender(inspected: Inspected, version: number, budget: Budget): ContenderReport {
+  const { rows, leases } = inspected.machine;
+  budget.spend(CONTENDER_UNITS);
+  const { key, value, createRevision, lease, compressed } = rows.plain(rows.stored(version, budget), budget);
+  if (compressed) throw new ConcordError("CONCORD_STORAGE_DAMAGED", "The value of a contender cannot be decompressed");
+  return {
+    key: Uint8Array.from(key),
+    createRevision,
+    valueStart: startOf(value),
+    valueBytes: value.length,
+    origin: inspected.provenance.origins.of(createRevision),
+    lease: reportLease(inspected, leases.get(lease) as Lease),
+  };
+}
+
+/** By the time of the newest entry, which is at most half a second old while there are leases and a leader. */
+function reportLease({ machine, provenance }: Inspected, { id, ttlSeconds, deadlineMs }: Lease): LeaseReport {
+  const leftMs = deadlineMs - STAMP_GRAIN_MS - machine.clusterTimeMs;
+  return {
+    id,
+    grantedSeconds: ttlSeconds,
+    leftMs: Math.max(0, leftMs),
+    renewedMs: machine.wallTimeMs - (1000 * ttlSeconds - leftMs),
+    renewer: provenance.renewerOf(id),
+  };
+}
+
+function firstOf<T>(all: Iterable<T>, count: number): T[] {
+  const first: T[] = [];
+  for (const each of all) if (first.push(each) === count) break;
+  return first;
+}
+
+/** A copy that does not end within a character of UTF-8, so that the start of a text is a text. */
+function startOf(value: Bytes): Bytes {
+  let end = VALUE_START_BYTES;
+  while (end > VALUE_START_BYTES - 3 && ((value[end] ?? 0) & 0xc0) === 0x80) end -= 1;
+  return Uint8Array.from(value.subarray(0, end));
+}

@@ -1,0 +1,77 @@
+import { prefixRange } from "../client/store/prefix-range.ts";
+import type { Access } from "../machine/access/accesses.ts";
+import { EMPTY } from "../machine/key-range.ts";
+import {
+  type Inspected,
+  type LeasesReport,
+  type OriginsReport,
+  type QueuesReport,
+  reportLeases,
+  reportOrigins,
+  reportQueues,
+} from "../runtime/inspection/reports.ts";
+import type { NodeApi, QueryAnswer, ReadLevel, ReadOptions } from "../runtime/node-api.ts";
+import type { Authority } from "./access/authority.ts";
+import type { Principal } from "./principal.ts";
+
+interface Mode {
+  readonly level: ReadLevel;
+  readonly options: ReadOptions;
+}
+
+/** Who changed a key, who waits for a lock, who renews a lease: for those who may read the keys concerned. */
+export class InspectionService {
+  readonly #node: NodeApi;
+  readonly #authority: Authority;
+
+  constructor(node: NodeApi, authority: Authority) {
+    this.#node = node;
+    this.#authority = authority;
+  }
+
+  origins(
+    principal: Principal,
+    changes: Parameters<typeof reportOrigins>[1],
+    mode: Mode,
+  ): Promise<QueryAnswer<OriginsReport>> {
+    const accesses = changes.map(({ key }) => ({ type: "read", range: { key, rangeEnd: EMPTY } }) as const);
+    return this.#report(principal, "lookUpChanges", accesses, mode, (state) => reportOrigins(state, changes));
+  }
+
+  queues(
+    principal: Principal,
+    page: Parameters<typeof reportQueues>[1],
+    mode: Mode,
+  ): Promise<QueryAnswer<QueuesReport>> {
+    const accesses = [{ type: "read", range: prefixRange(page.prefix) }] as const;
+    return this.#report(principal, "listQueues", accesses, mode, (state) => reportQueues(state, page));
+  }
+
+  leases(
+    principal: Principal,
+    after: bigint | undefined,
+    limit: number,
+    mode: Mode,
+  ): Promise<QueryAnswer<LeasesReport>> {
+    const accesses = [{ type: "leaseKeys", verb: "read", id: "all" }] as const;
+    return this.#report(principal, "listLeases", accesses, mode, (state) => reportLeases(state, after, limit));
+  }
+
+  /** Whether the addresses of renewers are for this caller. */
+  showsAddresses(principal: Principal): boolean {
+    return this.#authority.may(principal, { type: "monitor" });
+  }
+
+  #report<R>(
+    principal: Principal,
+    operation: string,
+    accesses: readonly Access[],
+    { level, options }: Mode,
+    make: (inspected: Inspected) => R,
+  ): Promise<QueryAnswer<R>> {
+    const answer = this.#authority.reading(principal, accesses, () =>
+      this.#node.inspector.report(level, options, make),
+    );
+    return this.#authority.audit.read(principal, operation, accesses, answer);
+  }
+}
