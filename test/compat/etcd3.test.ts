@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
-import { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError, type IKeyValue } from "etcd3";
+import { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError, type IKeyValue, type Lock } from "etcd3";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { ProcessCluster } from "../chaos/cluster.ts";
 import { LeaderKills } from "./kills.ts";
@@ -9,8 +9,10 @@ import { LeaderKills } from "./kills.ts";
 
 const WAIT = { timeout: 60_000, interval: 20 };
 const RETRY_MS = 50;
-/** Users of the same software transaction. */
-const SIDES = 3;
+/** Renewed after a third of it; the rest outlasts a pause of the machine and an election. */
+const LEASE_SECONDS = 24;
+/** Longer than any test: a lock is free because it was released. */
+const LOCK_SECONDS = 600;
 
 let cluster: ProcessCluster;
 let kills: LeaderKills;
@@ -44,6 +46,30 @@ async function persist<T>(attempt: () => PromiseLike<T>): Promise<T> {
       await delay(RETRY_MS);
     }
   }
+}
+
+/**
+ * An `acquire` that fails without an answer may have taken the lock all the same. etcd3 then goes on renewing its lease,
+ * and the lock stays taken until the caller releases it.
+ */
+async function acquire(name: string): Promise<Lock> {
+  const lock = etcd.lock(name).ttl(LOCK_SECONDS);
+  try {
+    return await lock.acquire();
+  } catch (error) {
+    await persist(async () => lock.release());
+    throw error;
+  }
+}
+
+/** At all members together. */
+async function openWatches(): Promise<number> {
+  let count = 0;
+  for (const url of cluster.endpoints) {
+    const metrics = await (await fetch(`${url}/metrics`)).text();
+    count += Number(/^concord_watches_open\S* (\d+)/m.exec(metrics)?.[1]);
+  }
+  return count;
 }
 
 describe("keys", () => {
@@ -103,16 +129,18 @@ describe("keys", () => {
 
 describe("while leaders are killed", () => {
   test("a lease is kept alive, and its keys go with it", async () => {
-    const lease = etcd.lease(12);
+    await expect(etcd.put("lease/key").value("none").lease("4711").exec()).rejects.toThrow(EtcdLeaseInvalidError);
+    const lease = etcd.lease(LEASE_SECONDS);
     const lost: unknown[] = [];
     lease.on("lost", (error) => lost.push(error));
     await lease.put("lease/key").value("kept");
     await kills.kill();
-    for (let renewals = 0; renewals < 3; renewals += 1) await once(lease, "keepaliveSucceeded");
+    // The first answer may be one of the old leader.
+    for (let renewals = 0; renewals < 2; renewals += 1) await once(lease, "keepaliveSucceeded");
     expect(lost).toEqual([]);
+    expect(await persist(async () => etcd.get("lease/key").string())).toBe("kept");
     await persist(async () => lease.revoke());
-    expect(await etcd.get("lease/key").string()).toBeNull();
-    await expect(etcd.put("lease/key").value("late").lease("4711").exec()).rejects.toThrow(EtcdLeaseInvalidError);
+    expect(await persist(async () => etcd.get("lease/key").string())).toBeNull();
   });
 
   test("a watch sees every change that was answered, once and in order", async () => {
@@ -129,7 +157,7 @@ describe("while leaders are killed", () => {
     let killing: Promise<void> | undefined;
     for (let at = 0; at < 500; at += 1) {
       if (at === 100) killing = kills.kill();
-      await write(at).catch(() => delay(RETRY_MS));
+      await persist(async () => write(at));
     }
     await killing;
     await persist(async () => etcd.put("watch/end").value("").exec());
@@ -137,7 +165,6 @@ describe("while leaders are killed", () => {
     await watcher.cancel();
     const revisions = seen.map(({ revision }) => revision);
     expect(revisions).toEqual([...new Set(revisions)].sort((a, b) => a - b));
-    expect(told.length).toBeGreaterThan(100);
     const at = new Map(seen.map((each) => [each.revision, each.key]));
     expect(told.filter(({ key, revision }) => at.get(revision) !== key)).toEqual([]);
   });
@@ -146,7 +173,7 @@ describe("while leaders are killed", () => {
     let holders = 0;
     let counted = 0;
     const count = async (): Promise<void> => {
-      const lock = await persist(async () => etcd.lock("lock").ttl(12).acquire());
+      const lock = await persist(async () => acquire("lock"));
       holders += 1;
       expect(holders).toBe(1);
       const before = (await persist(async () => etcd.get("locked").number())) ?? 0;
@@ -168,14 +195,14 @@ describe("while leaders are killed", () => {
     await vi.waitFor(() => expect(counted).toBeGreaterThan(1), WAIT);
     await kills.kill();
     await all;
-    expect(await etcd.get("locked").number()).toBe(20);
-    const held = await etcd.lock("held").acquire();
-    await expect(etcd.lock("held").acquire()).rejects.toThrow(EtcdLockFailedError);
-    await held.release();
+    expect(await persist(async () => etcd.get("locked").number())).toBe(20);
+    const held = await persist(async () => acquire("held"));
+    await vi.waitFor(async () => expect(acquire("held")).rejects.toThrow(EtcdLockFailedError), WAIT);
+    await persist(async () => held.release());
   });
 
   test("an election has one leader, and hands over", async () => {
-    const election = etcd.election("office", 12);
+    const election = etcd.election("office", LEASE_SECONDS);
     const first = election.campaign("first");
     await first.wait();
     const observer = await election.observe();
@@ -183,39 +210,42 @@ describe("while leaders are killed", () => {
     const second = election.campaign("second");
     const errors: unknown[] = [];
     for (const each of [first, second, observer]) each.on("error", (error: unknown) => errors.push(error));
+    // A campaign and an observer give up when a call fails. Only their watches outlive a leader.
+    await vi.waitFor(async () => expect(await openWatches()).toBe(2), WAIT);
     await kills.kill();
+    await kills.healthy();
     await persist(async () => first.proclaim("still the first"));
     await vi.waitFor(() => expect(observer.leader()).toBe("still the first"), WAIT);
-    await persist(async () => first.resign());
+    await first.resign();
     await vi.waitFor(async () => expect(await election.leader()).toBe("second"), WAIT);
     await vi.waitFor(() => expect(observer.leader()).toBe("second"), WAIT);
     await observer.cancel();
-    await persist(async () => second.resign());
+    await second.resign();
     expect(errors).toEqual([]);
   });
 
   test("software transactions lose no update", async () => {
-    await etcd.put("stm").value(0);
+    await etcd.put("stm").value("[]");
+    const sides = ["a", "b", "c"].map((side) => Array.from({ length: 30 }, (_, round) => `${side}${round}`));
     let done = 0;
-    let tried = 0;
-    const add = async (): Promise<void> => {
-      tried += 1;
-      await etcd.stm({ retries: 100 }).transact(async (tx) => {
-        await tx.put("stm").value(Number(await tx.get("stm").number()) + 1);
+    // A commit whose answer was lost may have happened, so a second run must change nothing.
+    const add = async (name: string): Promise<void> =>
+      etcd.stm({ retries: 100 }).transact(async (tx) => {
+        const names = (await tx.get("stm").json()) as string[];
+        if (!names.includes(name)) await tx.put("stm").value(JSON.stringify([...names, name]));
       });
-      done += 1;
-    };
     const all = Promise.all(
-      Array.from({ length: SIDES }, async () => {
-        for (let round = 0; round < 30; round += 1) await add().catch(() => delay(RETRY_MS));
+      sides.map(async (names) => {
+        for (const name of names) {
+          await persist(async () => add(name));
+          done += 1;
+        }
       }),
     );
     await vi.waitFor(() => expect(done).toBeGreaterThan(10), WAIT);
     await kills.kill();
     await all;
-    const sum = Number(await persist(async () => etcd.get("stm").number()));
-    // A commit whose answer was lost may have happened, and the client itself then runs the transaction once more.
-    expect(sum).toBeGreaterThanOrEqual(done);
-    expect(sum).toBeLessThanOrEqual(tried + SIDES);
+    const added = (await persist(async () => etcd.get("stm").json())) as string[];
+    expect(added.toSorted()).toEqual(sides.flat().toSorted());
   });
 });

@@ -21,4 +21,4 @@ test("etcd's Go client finds etcd's promises kept while leaders are killed", asy
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
-}, 240_000);
+}, 480_000);

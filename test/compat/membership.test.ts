@@ -10,6 +10,8 @@ import { etcdBinary } from "./binaries.ts";
 import { type CommandResult, runCommand } from "./command.ts";
 
 const LAUNCHER = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.url));
+/** etcdctl's own limits are shorter than a pause of the machine, and a change that it gave up on cannot be repeated. */
+const PATIENT = ["--dial-timeout=30s", "--command-timeout=30s"];
 const WAIT = { timeout: 60_000, interval: 100 };
 
 let cluster: ProcessCluster;
@@ -26,7 +28,7 @@ afterAll(async () => {
 });
 
 const etcdctl = async (...args: string[]): Promise<CommandResult> =>
-  runCommand(etcdBinary("etcdctl"), [`--endpoints=${cluster.endpoints.join(",")}`, ...args]);
+  runCommand(etcdBinary("etcdctl"), [`--endpoints=${cluster.endpoints.join(",")}`, ...PATIENT, ...args]);
 
 /** Until the command goes well. */
 async function succeeds(...args: string[]): Promise<string> {

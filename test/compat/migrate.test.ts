@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { createAuthority, issueCertificate } from "../../node/certificates/pki.ts";
 import { startEtcd, type Subject } from "../bench/subjects.ts";
 import { ProcessCluster } from "../chaos/cluster.ts";
@@ -13,6 +13,8 @@ import { etcdBinary } from "./binaries.ts";
 import { runCommand as runProgram } from "./command.ts";
 
 // From a running etcd to Concord: the same rows with the same revisions, and clients that go on where they were.
+
+const WAIT = { timeout: 60_000, interval: 50 };
 
 let directory: string;
 let file: string;
@@ -81,7 +83,9 @@ async function restored(size: number, ...flags: readonly string[]): Promise<stri
     }
   });
   open.push(cluster);
-  await cluster.leader();
+  // Not `healthy`, whose writes would change the revision.
+  for (const url of cluster.endpoints)
+    await vi.waitFor(async () => expect((await fetch(`${url}/readyz`)).status).toBe(200), WAIT);
   return cluster.members[0]!.clientUrl;
 }
 
@@ -207,6 +211,7 @@ test("TLS with a client certificate, and a user with a password", async () => {
   };
   open.push({ stop });
   const tls = Object.keys(files).map((name) => `--${name}=${join(directory, name)}`);
+  await vi.waitFor(async () => etcdctl(url, `${tls.join(" ")} endpoint health`), WAIT);
   // Where there are no users yet, a name does no harm, as with etcdctl.
   expect(await save(url, ...tls, "--user=root:se:cret")).toMatchObject({ status: 0 });
   await etcdctl(url, `${tls.join(" ")} put k v`);

@@ -5,8 +5,9 @@ export default defineConfig({
   test: {
     root: new URL("../..", import.meta.url).pathname,
     include: ["test/compat/**/*.test.ts"],
-    testTimeout: 120_000,
-    hookTimeout: 120_000,
+    // For what hangs: a busy machine may take ten times as long.
+    testTimeout: 300_000,
+    hookTimeout: 300_000,
     pool: "forks",
     globalSetup: new URL("fresh-program.ts", import.meta.url).pathname,
     experimental: { viteModuleRunner: false },

@@ -13,8 +13,6 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-const leaseSeconds = 12
-
 func checkLease(ctx context.Context, c *cluster) error {
 	lease, err := c.Grant(ctx, leaseSeconds)
 	if err != nil {
@@ -33,11 +31,14 @@ func checkLease(ctx context.Context, c *cluster) error {
 	if err := c.killOnce(ctx, func() bool { return true }); err != nil {
 		return err
 	}
-	// The answers that were under way when the leader died may come before: two come from the new one for certain.
-	for range 3 {
+	// The first answer may be one of the old leader.
+	for range 2 {
 		if answer := <-alive; answer == nil {
 			return errors.New("the lease was lost although it was kept alive")
 		}
+	}
+	if err := c.recovered(); err != nil {
+		return err
 	}
 	left, err := c.TimeToLive(ctx, lease.ID, clientv3.WithAttachedKeys())
 	if err != nil || left.TTL <= 0 || len(left.Keys) != 1 {
@@ -57,11 +58,15 @@ func checkLease(ctx context.Context, c *cluster) error {
 
 // checkLeaseEnd leaves a lease alone and waits for its key to go.
 func checkLeaseEnd(ctx context.Context, c *cluster) error {
-	lease, err := c.Grant(ctx, 1)
-	if err != nil {
+	var put *clientv3.PutResponse
+	// On a slow machine the lease may end before its key is written.
+	err := retry(ctx, func() error {
+		lease, err := c.Grant(ctx, 1)
+		if err == nil {
+			put, err = c.Put(ctx, "lease/left", "", clientv3.WithLease(lease.ID))
+		}
 		return err
-	}
-	put, err := c.Put(ctx, "lease/left", "", clientv3.WithLease(lease.ID))
+	})
 	if err != nil {
 		return err
 	}
@@ -103,6 +108,9 @@ func checkMutex(ctx context.Context, c *cluster) error {
 		return err
 	default:
 	}
+	if err := c.recovered(); err != nil {
+		return err
+	}
 	count, err := c.Get(ctx, "mutex/count")
 	if err != nil {
 		return err
@@ -113,12 +121,16 @@ func checkMutex(ctx context.Context, c *cluster) error {
 	return tryLock(ctx, c)
 }
 
-func countLocked(ctx context.Context, c *cluster, holders *atomic.Int64) error {
-	var session *concurrency.Session
-	err := retry(ctx, func() (err error) {
+func openSession(ctx context.Context, c *cluster) (session *concurrency.Session, err error) {
+	err = retry(ctx, func() error {
 		session, err = concurrency.NewSession(c.Client, concurrency.WithTTL(leaseSeconds), concurrency.WithContext(ctx))
 		return err
 	})
+	return session, err
+}
+
+func countLocked(ctx context.Context, c *cluster, holders *atomic.Int64) error {
+	session, err := openSession(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -200,20 +212,22 @@ func checkElection(ctx context.Context, c *cluster) error {
 	}()
 	var leading, led atomic.Int64
 	failures := make(chan error, candidates)
+	killed := make(chan struct{})
 	for candidate := range candidates {
-		go func() { failures <- lead(ctx, c, strconv.Itoa(candidate), &leading, &led) }()
+		go func() { failures <- lead(ctx, c, strconv.Itoa(candidate), killed, &leading, &led) }()
 	}
-	if err := c.killOnce(ctx, func() bool { return leading.Load() == 1 }); err != nil {
+	// An observer gives up when a read fails, so it has its first look before the kill.
+	if value, open := <-observed; !open || value == "" {
+		return errors.New("the observer saw nobody")
+	}
+	if err := c.killOnce(ctx, func() bool { return leading.Load() > 0 }); err != nil {
 		return err
 	}
+	close(killed)
 	for range candidates {
 		if err := <-failures; err != nil {
 			return err
 		}
-	}
-	// An observer sees the newest leader, not every one that came and went between two looks.
-	if value, open := <-observed; !open || value == "" {
-		return errors.New("the observer saw nobody")
 	}
 	if led.Load() != candidates {
 		return fmt.Errorf("%d of %d were elected", led.Load(), candidates)
@@ -221,12 +235,9 @@ func checkElection(ctx context.Context, c *cluster) error {
 	return nil
 }
 
-func lead(ctx context.Context, c *cluster, name string, leading, led *atomic.Int64) error {
-	var session *concurrency.Session
-	err := retry(ctx, func() (err error) {
-		session, err = concurrency.NewSession(c.Client, concurrency.WithTTL(leaseSeconds), concurrency.WithContext(ctx))
-		return err
-	})
+// lead campaigns, and stays in office until the leader of the cluster has been killed.
+func lead(ctx context.Context, c *cluster, name string, killed <-chan struct{}, leading, led *atomic.Int64) error {
+	session, err := openSession(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -238,6 +249,7 @@ func lead(ctx context.Context, c *cluster, name string, leading, led *atomic.Int
 	if leading.Add(1) != 1 {
 		return errors.New("two lead")
 	}
+	<-killed
 	var current *clientv3.GetResponse
 	err = retry(ctx, func() (err error) { current, err = election.Leader(ctx); return err })
 	if err != nil {
@@ -249,7 +261,10 @@ func lead(ctx context.Context, c *cluster, name string, leading, led *atomic.Int
 	time.Sleep(300 * time.Millisecond)
 	led.Add(1)
 	leading.Add(-1)
-	return retry(ctx, func() error { return election.Resign(ctx) })
+	// An election forgets its key when Resign fails, and would do nothing the second time.
+	return retry(ctx, func() error {
+		return concurrency.ResumeElection(session, "election/", election.Key(), election.Rev()).Resign(ctx)
+	})
 }
 
 const (
@@ -280,6 +295,9 @@ func checkTransfers(ctx context.Context, c *cluster) error {
 		return err
 	}
 	group.Wait()
+	if err := c.recovered(); err != nil {
+		return err
+	}
 	all, err := c.Get(ctx, "stm/", clientv3.WithPrefix())
 	if err != nil {
 		return err

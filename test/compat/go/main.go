@@ -17,8 +17,11 @@ import (
 	"go.uber.org/zap"
 )
 
-// Longer than any election on a loaded machine.
-const patience = 60 * time.Second
+// For one check, on a loaded machine.
+const patience = 120 * time.Second
+
+// Renewed after a third of it; the rest outlasts a pause of the machine and an election.
+const leaseSeconds = 24
 
 type check struct {
 	name string
@@ -63,6 +66,11 @@ func (c *cluster) killOnce(ctx context.Context, underWay func() bool) error {
 	return c.ask("KILL")
 }
 
+// recovered waits until the cluster is whole again, and calls need no retries.
+func (c *cluster) recovered() error {
+	return c.ask("HEALTHY")
+}
+
 func (c *cluster) connect() (*clientv3.Client, error) {
 	return clientv3.New(clientv3.Config{
 		Endpoints:            c.endpoints,
@@ -87,7 +95,7 @@ func main() {
 	defer client.Close()
 	c.Client = client
 	for _, each := range checks {
-		if err := c.ask("HEALTHY"); err != nil {
+		if err := c.recovered(); err != nil {
 			fmt.Println("FAILED", err)
 			os.Exit(1)
 		}

@@ -14,7 +14,7 @@ const restartWriters = 8
 // checkRestart writes without a pause, and without retries but the client's own, while every member is told to stop and
 // started again. A lease that is kept alive and a watch outlive it.
 func checkRestart(ctx context.Context, c *cluster) error {
-	lease, err := c.Grant(ctx, 10)
+	lease, err := c.Grant(ctx, leaseSeconds)
 	if err != nil {
 		return err
 	}

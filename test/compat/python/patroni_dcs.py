@@ -8,7 +8,8 @@ from urllib.parse import urlsplit
 from asking import ask, ok, until
 from patroni.dcs import get_dcs
 
-TTL = 30
+# Nothing here renews in the background, as Patroni's loop would.
+TTL = 600
 
 
 def node(name: str, urls: list[str]):
@@ -48,8 +49,10 @@ def configure(one) -> None:
 def survive(one, other) -> None:
     """The leader of the store dies; the leader of PostgreSQL stays."""
     ask("KILL")
-    until("the leader is kept", lambda: one.update_leader(one.get_cluster(), 4712))
-    until("the other sees it", lambda: other.get_cluster().status.last_lsn == 4712)
+    # update_leader succeeds although the position could not be written, and writes it the next time.
+    until("the leader is kept, and the other sees it",
+          lambda: one.update_leader(one.get_cluster(), 4712) and other.get_cluster().status.last_lsn == 4712)
+    ask("HEALTHY")
     assert other.get_cluster().leader.name == "one" and not other.attempt_to_acquire_leader()
     ok("leader key: kept across the death of the store's leader")
 
@@ -58,7 +61,8 @@ def fail_over(one, other) -> None:
     """The other is woken by its watch when the leader gives up, and takes over."""
     other.event.clear()
     woken = []
-    watching = threading.Thread(target=lambda: woken.append(other.watch(other.get_cluster().leader.version, 50)))
+    version = other.get_cluster().leader.version
+    watching = threading.Thread(target=lambda: woken.append(other.watch(version, 50)))
     watching.start()
     until("the leader gives up", lambda: one.delete_leader(one.get_cluster().leader))
     watching.join()
