@@ -110,6 +110,21 @@ test("members are added before they run, with the ids that they get", async () =
   expect(left.members?.map(({ name }) => name).sort()).toEqual(["a", "b", "c"]);
 });
 
+test("a member that is added as a voter never answers as a learner, as one that is added as a learner does", async () => {
+  const [a, b, c] = [await place("a"), await place("b"), await place("c")];
+  const refusal = "etcdserver: rpc not supported for learner";
+  await start(a, [a], []);
+  await vi.waitFor(async () => expect(await put(a)).toHaveProperty("header"), WAIT);
+  await call(a, "cluster/member/add", { peerURLs: [b.peer] });
+  await call(a, "cluster/member/add", { peerURLs: [c.peer], isLearner: true });
+  for (const joins of [c, b]) await start(joins, [a, b, c], ["--initial-cluster-state=existing"]);
+  const votes = async (): Promise<boolean> =>
+    (await listed(a)).some(({ name, isLearner }) => name === "b" && isLearner !== true);
+  // Without a pause, so that requests arrive between its joining and its promotion.
+  while (!(await votes())) expect((await put(b)).message).not.toBe(refusal);
+  await vi.waitFor(async () => expect(await put(c)).toMatchObject({ message: refusal }), WAIT);
+});
+
 test("a member that waits joins a cluster with a token of its own", async () => {
   const [a, b] = [await place("a"), await place("b")];
   await start(a, [a], ["--initial-cluster-token=of-the-founding"]);

@@ -178,9 +178,11 @@ export class LocalNode implements NodeApi {
       compressedValues: stats.compressed,
       savedBytes: stats.savedBytes,
       alarms: this.machine.alarms,
-      members: this.machine
-        .members()
-        .map((member) => ({ ...member, matchIndex: this.#index, active: true, caughtUp: true, answers: true })),
+      members: this.machine.members().map((member) => ({
+        ...member,
+        learner: member.id === OWN_ID ? this.situation.learner : member.learner,
+        ...{ matchIndex: this.#index, active: true, caughtUp: true, answers: true },
+      })),
     };
   }
 

@@ -72,9 +72,16 @@ export class EtcdCalls {
     if (wantsLeader(call) && this.services.header().leaderId === "") throw new ConcordError("CONCORD_NO_LEADER");
   }
 
-  /** etcd's learners answer nothing that needs the quorum; its clients then turn to a voter. */
+  /**
+   * etcd's learners answer nothing that needs the quorum; its clients then turn to a voter. A member that will get its
+   * vote without being asked is a voter to them, and so is one that does not know yet how it was added.
+   */
   refuseLearner(): void {
-    if (this.services.header().role === "learner") throw new ConcordError("CONCORD_LEARNER_UNSUPPORTED");
+    if (this.services.header().role !== "learner") return;
+    const { members, memberId, awaited } = this.info();
+    const own = members.find(({ id }) => id === memberId);
+    if (own?.learner === true && own.promoteWhenReady !== true && !awaited.includes(own.name))
+      throw new ConcordError("CONCORD_LEARNER_UNSUPPORTED");
   }
 
   /** The client's deadline, when it is nearer than the door's own limit. */

@@ -1,4 +1,4 @@
-import { ConcordError } from "../../contract/errors.ts";
+import type { ConcordError } from "../../contract/errors.ts";
 import type { MessageStream, StreamListener } from "../grpc/method.ts";
 import { type EtcdCalls, wantsLeader } from "./calls.ts";
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "./messages.ts";
@@ -79,7 +79,7 @@ export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
   }
 
   async #renew(id: string): Promise<LeaseKeepAliveResponse> {
-    if (this.#calls.services.header().role === "learner") throw new ConcordError("CONCORD_LEARNER_UNSUPPORTED");
+    this.#calls.refuseLearner();
     const { timeoutMs } = this.#calls;
     const { principal } = this.#credential;
     const { revision, reply } = await this.#calls.services.lease.renew(principal, BigInt(id), { timeoutMs });
