@@ -92,15 +92,25 @@ export function secretData(object: SecretObject): ReadonlyMap<string, string> {
   );
 }
 
+/** Reading certificates would be half the work of a reconcile. A Secret that has changed is another object. */
+const certificatesRead = new WeakMap<
+  SecretObject,
+  { readonly issuers: string; readonly certificates: SecretFacts["certificates"] }
+>();
+
 export function secretFacts(
   object: SecretObject,
   authorities: readonly AuthorityKey[],
   lastApplied: LastApplied,
 ): SecretFacts {
   const data = secretData(object);
+  const issuers = authorities.map(({ certificate }) => certificate.fingerprint256).join();
+  const read = certificatesRead.get(object);
+  const certificates = read?.issuers === issuers ? read.certificates : certificateFactsOf(data, authorities);
+  certificatesRead.set(object, { issuers, certificates });
   return {
     ...objectFacts("Secret", object, lastApplied),
-    certificates: certificateFactsOf(data, authorities),
+    certificates,
     keys: [...data].filter(([, value]) => value !== "").map(([key]) => key),
   };
 }
