@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { LOGGER_OFF } from "../../node/api/embed/options.ts";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { type Client, connect } from "../../node/client/connect.ts";
@@ -13,6 +13,7 @@ import { CHANNELS } from "../../node/observability/channels.ts";
 import type { Checkpointed } from "../../node/observability/events.ts";
 import { NodeServer } from "../../node/server.ts";
 import { runCommand } from "../support/command.ts";
+import { sized } from "../support/depth.ts";
 import { FakeBucket } from "../support/fake-bucket.ts";
 import { freePort } from "../support/free-port.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
@@ -79,7 +80,10 @@ async function verified(place = prefix, env: Record<string, string> = {}): Promi
 
 const shippedUpTo = async (revision: number, place = prefix, env: Record<string, string> = {}): Promise<void> => {
   const last = async (): Promise<number> => (await verified(place, env))?.ranges.at(-1)?.to.revision ?? 0;
-  await expect.poll(last, { timeout: 60_000, interval: 300 }).toBeGreaterThanOrEqual(revision);
+  await vi.waitFor(async () => expect(await last()).toBeGreaterThanOrEqual(revision), {
+    timeout: 60_000,
+    interval: 300,
+  });
 };
 
 const contentsOf = async (store: Client): Promise<Record<string, string>> =>
@@ -104,11 +108,12 @@ describe("a cluster whose log is shipped", () => {
       await sleep(5);
     };
     const first = ship(cluster.urls);
-    for (let at = 0; at < 50; at += 1) await write(at);
+    const step = sized(15, 50);
+    for (let at = 0; at < step; at += 1) await write(at);
     await shippedUpTo([...history.keys()].at(-1)!);
-    for (let at = 50; at < 300; at += 1) {
-      if (at === 100) await first.end("SIGKILL");
-      if (at === 200) ship(cluster.urls);
+    for (let at = step; at < 6 * step; at += 1) {
+      if (at === 2 * step) await first.end("SIGKILL");
+      if (at === 4 * step) ship(cluster.urls);
       await write(at);
     }
     const revisions = [...history.keys()];
@@ -125,7 +130,7 @@ describe("a cluster whose log is shipped", () => {
       await using copy = await connect({ endpoints: [member.url] });
       return await contentsOf(copy);
     };
-    const wanted = [known[0]!, known[Math.floor(known.length / 3)]!, known.at(-2)!];
+    const wanted = [known[0]!, ...sized([], [known[Math.floor(known.length / 3)]!]), known.at(-2)!];
     for (const revision of wanted)
       expect(await restored(`r${revision}`, "--to-revision", String(revision))).toEqual(
         history.get(revision)!.contents,
@@ -252,21 +257,31 @@ describe("what cannot be restored", () => {
   const restore = (...flags: string[]) =>
     runCommand(["snapshot", "restore", `${prefix}/`, "--data-dir", join(directory, "restored"), ...flags]);
 
-  /** Three segments that are full, and one that is not. */
-  beforeEach(async () => {
-    const { url } = await startMember(join(directory, "a"));
-    await using store = await connect({ endpoints: [url] });
-    const shipper = ship([url]);
-    await shippedUpTo(1);
+  let once: string;
+  const original = (): string => join(once, "backup");
+
+  /** Three segments that are full, and one that is not. Shipping them takes seconds, so each test gets a copy. */
+  beforeAll(async () => {
+    once = mkdtempSync(join(tmpdir(), "concord-shipped-"));
+    const { url, server } = await startMember(join(once, "a"));
+    const store = await connect({ endpoints: [url] });
+    const shipper = ship([url], original());
+    await shippedUpTo(1, original());
     for (let at = 0; at < 3; at += 1) {
       await store.put("k", randomBytes(700_000));
-      await shippedUpTo((await store.put("k", randomBytes(700_000))).revision);
+      await shippedUpTo((await store.put("k", randomBytes(700_000))).revision, original());
     }
-    await shippedUpTo((await store.put("k", "end")).revision);
+    await shippedUpTo((await store.put("k", "end")).revision, original());
     await shipper.end("SIGTERM");
-    ({ ranges } = (await verified())!);
-    segments = readdirSync(prefix, { recursive: true, encoding: "utf8" }).filter((name) => name.includes("/log-"));
+    await store.close();
+    await server.stop();
+    ({ ranges } = (await verified(original()))!);
+    segments = readdirSync(original(), { recursive: true, encoding: "utf8" }).filter((name) => name.includes("/log-"));
   });
+
+  beforeEach(() => cpSync(original(), prefix, { recursive: true }));
+
+  afterAll(() => rmSync(once, { recursive: true, force: true }));
 
   test("is refused with a sentence that says what can be, or what is wrong", async () => {
     const [{ from, to }] = ranges as [Verified["ranges"][0]];

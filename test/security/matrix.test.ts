@@ -1,5 +1,6 @@
-import { request as plainRequest } from "node:http";
-import { request as secureRequest } from "node:https";
+import { Agent as PlainAgent, request as plainRequest } from "node:http";
+import { Agent as SecureAgent, request as secureRequest } from "node:https";
+import { createSecureContext } from "node:tls";
 import { credentials, type ServiceError } from "@grpc/grpc-js";
 import { format } from "prettier";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -33,10 +34,24 @@ interface Row {
 }
 
 let callers: Callers;
+/** Each caller keeps its connection: a TLS handshake costs far more than a request. */
+const agents = new Map<Caller, PlainAgent>();
 beforeAll(async () => {
   callers = await openCallers();
+  for (const caller of [...callers.on, ...callers.off]) {
+    const { tls } = caller;
+    const kept = { keepAlive: true };
+    const secureContext = tls && createSecureContext(tls);
+    agents.set(
+      caller,
+      secureContext ? new SecureAgent({ ...kept, secureContext, servername: "" }) : new PlainAgent(kept),
+    );
+  }
 });
-afterAll(() => callers.close());
+afterAll(async () => {
+  for (const agent of agents.values()) agent.destroy();
+  await callers.close();
+});
 
 /** Asks as each of them, in turn. */
 async function ask(
@@ -75,7 +90,7 @@ function codeOf({ code, details }: { readonly code: string | number; readonly de
 }
 
 /** No answer at all. */
-const LOST = ["ECONNRESET", "14"];
+const LOST = ["ECONNRESET", "EPIPE", "14"];
 const TRIES_MAX = 5;
 const INVALID = [
   "CONCORD_INTERNAL",
@@ -87,18 +102,17 @@ const INVALID = [
 ];
 
 /** @returns the code of the problem, or the status where there is none */
-function http({ url, tls, headers }: Caller, method: string, path: string, sample: RestSample): Promise<string> {
+function http(caller: Caller, method: string, path: string, sample: RestSample): Promise<string> {
+  const { url, headers } = caller;
   return new Promise((resolve, reject) => {
     const send = url.startsWith("https:") ? secureRequest : plainRequest;
     const request = send(`${url}${path}`, {
-      ...tls,
-      servername: "",
       method,
       headers: { ...headers, ...sample.headers },
-      agent: false,
+      agent: agents.get(caller),
     });
     request.on("error", (error: NodeJS.ErrnoException) =>
-      error.code === "ECONNRESET" ? resolve(error.code) : reject(error),
+      error.code !== undefined && LOST.includes(error.code) ? resolve(error.code) : reject(error),
     );
     request.on("upgrade", (_, socket) => {
       socket.destroy();
@@ -112,7 +126,7 @@ function http({ url, tls, headers }: Caller, method: string, path: string, sampl
           resolve(
             /"canceled":true|^\{"error"/.test(chunk.toString()) ? String(DENIED_STATUS) : String(response.statusCode),
           );
-          response.destroy();
+          if (response.headers["content-length"] === undefined) response.destroy();
         });
         response.once("end", () => resolve(String(response.statusCode)));
         return;

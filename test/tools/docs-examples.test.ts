@@ -90,9 +90,9 @@ function complaints(examples: readonly Example[]): readonly string[] {
 }
 
 test("examples compile", () => {
-  expect(complaints(EXAMPLES)).toEqual([]);
+  // One that is wrong shows that the compiler looks. It goes with the others: reading the sources takes seconds.
   const wrong = { path: "README.md", line: 1, code: 'import { Concord } from "concord-kv";\nawait Concord.open(7);\n' };
-  expect(complaints([wrong])).toEqual([expect.stringContaining("README.md:2 ")]);
+  expect(complaints([...EXAMPLES, wrong])).toEqual([expect.stringContaining("README.md:2 ")]);
 });
 
 const directory = mkdtempSync(join(tmpdir(), "concord-examples-"));
