@@ -108,3 +108,10 @@ test("a long history is compacted as it comes", () => {
   const machine = machineOf(store);
   expect(machine.revision - machine.compactRevision).toBeGreaterThan(49_000);
 });
+
+test("a lock may change hands while it is imported", () => {
+  const store = new ImportedStore(OPTIONS.decompress, 9);
+  expect([store.add(row("job/5", [3, 3, 1], 5n)), store.add(row("job/6", [4, 4, 1], 6n))]).toEqual([true, true]);
+  expect(store.change([deleted("job/5", 10)])).toBe(true);
+  expect(machineOf(store).rows.queues.next(bytes(""), 1)).toMatchObject({ name: bytes("job"), length: 1 });
+});

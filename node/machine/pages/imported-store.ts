@@ -83,7 +83,7 @@ export class ImportedStore {
       return false;
     if (version < 1 || (version === 1) !== isFirst) return false;
     this.#last = key;
-    const { keys, versions, tree, leases } = this.#store;
+    const { keys, versions, tree, leases, queues } = this.#store;
     tree.seek(key);
     const slot = keys.add(key);
     const facts = { createRevision, modRevision, version, lease, sub: 0, tombstone: false, compressed: false };
@@ -91,7 +91,10 @@ export class ImportedStore {
     const weight = PAGE_KEY_BYTES + key.length + PAGE_VERSION_BYTES + value.length;
     keys.addWeight(slot, weight);
     tree.insert(slot, weight);
-    if (lease !== 0n) leases.attach(lease, slot);
+    if (lease !== 0n) {
+      leases.attach(lease, slot);
+      queues.add(keys.head(slot));
+    }
     this.#note(lease);
     this.#liveBytes += this.#store.liveBytesOf(slot);
     return true;
