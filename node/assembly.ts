@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { readdirSync, mkdirSync } from "node:fs";
 import { ConcordError } from "./contract/errors.ts";
+import type { Peers } from "./contract/peer-question.ts";
 import type { AutoCompaction } from "./config/configuration.ts";
 import { decompressValue } from "./codec/value.ts";
 import { CHANNELS } from "./observability/channels.ts";
@@ -23,6 +24,7 @@ import { NodeDisk } from "./storage/node-disk.ts";
 import type { Disk } from "./storage/disk.ts";
 import { logSizes, roomAt } from "./storage/volume.ts";
 import { createLog, openLog } from "./storage/wal/open.ts";
+import { PeerQuestions } from "./transport/questions.ts";
 import { TcpTransport, type TcpTransportOptions } from "./transport/tcp/transport.ts";
 import type { PeerStatistics } from "./transport/tcp/statistics.ts";
 
@@ -61,6 +63,7 @@ export interface Assembled {
   readonly node: ConcordNode;
   /** Traffic with the other members; one row for each. */
   readonly peerStatistics: () => readonly PeerStatistics[];
+  readonly peers: Peers;
   /** Stops the loop and gives the data directory back. */
   close(): Promise<void>;
 }
@@ -70,6 +73,7 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
   const handle = { name: options.name };
   const storage = options.dataDir === undefined ? memoryStorage() : await diskStorage(options.dataDir, options, handle);
   let transport: TcpTransport | undefined;
+  const peers = new PeerQuestions((to, payload) => transport?.sendAside(to, payload) ?? "dropped");
   const member = new Member({
     environment: systemEnvironment,
     handle,
@@ -79,7 +83,7 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
     setAside: storage.setAside,
     formerId: storage.formerId,
     checkpoints: storage.checkpoints,
-    transport: (identity) => (transport = transportOf(options, identity, handle)),
+    transport: (identity) => (transport = transportOf(options, identity, handle, peers)),
     name: options.name,
     peerUrls: options.advertisePeerUrls,
     clientUrls: options.clientUrls,
@@ -129,6 +133,7 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
     member,
     node: new ConcordNode(member, new ValueCompression(options)),
     peerStatistics: () => transport?.statistics() ?? [],
+    peers,
     close,
   };
 }
@@ -138,11 +143,13 @@ function transportOf(
   options: AssemblyOptions,
   identity: Parameters<MemberOptions["transport"]>[0],
   node: NodeHandle,
+  peers: PeerQuestions,
 ): TcpTransport {
   return new TcpTransport({
     listenUrls: options.listenPeerUrls,
     identity,
     logger: options.logger,
+    onAside: (from, payload) => peers.receive(from, payload),
     onRoundTrip: (memberId, durationMs) => {
       if (CHANNELS.peer.hasSubscribers) CHANNELS.peer.publish({ node, memberId, durationMs });
     },

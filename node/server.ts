@@ -15,6 +15,7 @@ import type { ConfigurationSource } from "./config/source.ts";
 import type { TlsSettings } from "./config/tls-settings.ts";
 import type { MachineLimits } from "./machine/machine.ts";
 import type { NodeHandle } from "./observability/events.ts";
+import { LastErrorLogger } from "./observability/last-error.ts";
 import type { Logger } from "./observability/log.ts";
 import { logSlowRequests } from "./observability/slow-requests.ts";
 import { wantsTraces } from "./observability/otlp-endpoint.ts";
@@ -28,7 +29,7 @@ import { RootToken } from "./root-token.ts";
 /** A member with its doors, as `concord node` runs it. */
 export class NodeServer {
   readonly #source: ConfigurationSource;
-  readonly #logger: Logger;
+  readonly #logger: LastErrorLogger;
   readonly #sources: TlsSource[] = [];
   readonly #rootToken: RootToken;
   #assembled: Assembled | undefined;
@@ -44,7 +45,7 @@ export class NodeServer {
 
   constructor(source: ConfigurationSource, logger: Logger) {
     this.#source = source;
-    this.#logger = logger;
+    this.#logger = new LastErrorLogger(logger);
     this.#rootToken = new RootToken(source.configuration.dataDir, logger);
     this.failed = new Promise((resolve) => {
       this.#fail = resolve;
@@ -89,7 +90,7 @@ export class NodeServer {
         logger: this.#logger,
         onFatal: (error) => this.#fail(error),
       });
-      const { node, peerStatistics } = this.#assembled;
+      const { member, node, peers, peerStatistics } = this.#assembled;
       this.#audit = new AuditLog(configuration.name, auditSinkOf(configuration), this.#logger);
       this.#doors = new Doors(node, configuration, {
         audit: { log: this.#audit, settings: configuration },
@@ -98,7 +99,12 @@ export class NodeServer {
         peerTls,
         version: VERSION,
         peers: peerStatistics,
-        isConfigurationRejected: () => this.#source.rejection !== undefined,
+        process: {
+          peers,
+          source: this.#source,
+          lastError: () => this.#logger.last,
+          absentFounders: () => member.absentFounders,
+        },
       });
       this.#source.on("changed", () => this.#doors?.reconfigure(configuration));
       this.#source.open(this.#logger);

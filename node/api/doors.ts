@@ -1,19 +1,18 @@
 import type { Configuration } from "../config/configuration.ts";
 import { listenAddress } from "../config/values.ts";
 import { CHANNELS } from "../observability/channels.ts";
-import { Delays } from "../observability/delays.ts";
 import type { NodeHandle } from "../observability/events.ts";
 import type { Logger } from "../observability/log.ts";
 import { NodeMetrics, type NodeSnapshot } from "../observability/metrics.ts";
 import type { PeerSnapshot } from "../observability/peer-metrics.ts";
-import type { NodeApi, NodeInfo } from "../runtime/node-api.ts";
+import type { NodeApi } from "../runtime/node-api.ts";
 import type { TlsSource } from "../security/tls.ts";
 import type { AuditOptions } from "../service/audit/auditor.ts";
 import { Services } from "../service/services.ts";
+import { ClusterMonitor, type MemberProcess } from "./cluster/monitor.ts";
 import { ETCD_API_VERSION } from "./etcd/version.ts";
 import { EtcdDoor } from "./etcd/door.ts";
 import { Gateway } from "./gateway/gateway.ts";
-import { healthOf } from "./health.ts";
 import { ConsoleFiles } from "./http/console-files.ts";
 import { HttpDoor } from "./http/door.ts";
 import { OwnPages } from "./http/own-page.ts";
@@ -66,10 +65,10 @@ export interface DoorsOptions {
   readonly version: string;
   /** Traffic with the other members, for the metrics. @default none */
   readonly peers?: () => readonly PeerSnapshot[];
-  /** Whether the newest configuration file is not in force. @default never */
-  readonly isConfigurationRejected?: () => boolean;
   /** Where the built console lies. @default in the package */
   readonly consoleFolder?: string | undefined;
+  /** For the status of the cluster. @default it has this member alone, without its settings */
+  readonly process?: MemberProcess;
   /** Between two pings of a session; a client that is silent for as long is gone. @default 15 s */
   readonly sessionPingMs?: number | undefined;
   /** How long a session may read slower than its watches run, before these end. @default 10 s */
@@ -98,7 +97,7 @@ export class Doors {
   readonly #ports: readonly Port[];
   readonly #metricsPorts: readonly Port[];
   readonly #metrics: NodeMetrics;
-  readonly #delays: Delays;
+  readonly #monitor: ClusterMonitor;
   readonly #handle: NodeHandle;
   readonly #healthChecks = { passed: 0, failed: 0 };
   readonly #tls: TlsSource | undefined;
@@ -118,7 +117,11 @@ export class Doors {
     this.#node = node;
     this.services = services;
     this.#metrics = new NodeMetrics(this.#handle, () => this.#snapshot(node, configuration, options), options.peers);
-    this.#delays = new Delays(this.#handle, logger);
+    this.#monitor = new ClusterMonitor(node, {
+      ...options,
+      clients: () => ({ sessions: this.#sessions.numbers().sessions, watches: this.#watchCount() }),
+      backups: () => services.maintenance.backups,
+    });
     const events = new RequestEvents(this.#handle);
     this.#etcd = new EtcdDoor(services, configuration, events);
     this.#sessions = new SessionDoor({
@@ -142,12 +145,7 @@ export class Doors {
           ...(options.peerTls === undefined ? {} : { peer: options.peerTls.status }),
         },
       }),
-      health: (info: NodeInfo) =>
-        healthOf(info, {
-          version: options.version,
-          certificateNotAfter: tls?.notAfter.toISOString() ?? "",
-          ...this.#delays.longest(),
-        }),
+      monitor: this.#monitor,
       metrics: () => this.#metrics.text(),
       gateway: !configuration.enableGrpcGateway
         ? undefined
@@ -247,12 +245,17 @@ export class Doors {
     await Promise.all(ports.map(async (port) => port.destroyConnections(LINGER_MS)));
     this.#tls?.off("changed", this.#onCertificate);
     this.#metrics.close();
-    this.#delays.close();
+    this.#monitor.close();
   }
 
   #isBusy(): boolean {
     const requests = this.#http.reduce((sum, door) => sum + door.requestCount, this.#sessions.numbers().requests);
     return requests + this.#etcd.connectionCount > 0;
+  }
+
+  #watchCount(): number {
+    const others = this.#etcd.watchCount + this.#sessions.numbers().watches;
+    return this.#http.reduce((sum, door) => sum + door.watchCount, others);
   }
 
   #snapshot(node: NodeApi, configuration: DoorsConfiguration, options: DoorsOptions): NodeSnapshot {
@@ -271,12 +274,12 @@ export class Doors {
       watchStreams: this.#etcd.watchStreamCount,
       grpcTraffic: this.#etcd.traffic,
       healthChecks: this.#healthChecks,
-      watches: this.#http.reduce((sum, door) => sum + door.watchCount, this.#etcd.watchCount + sessions.watches),
+      watches: this.#watchCount(),
       sessions: sessions.sessions,
       sessionRequests: sessions.requests,
       sessionBufferedBytes: sessions.bufferedBytes,
       sessionLimitHits: sessions.limitHits,
-      isConfigurationRejected: options.isConfigurationRejected?.() ?? false,
+      isConfigurationRejected: options.process?.source.rejection !== undefined,
       certificateNotAfter: (this.#tls?.notAfter.getTime() ?? 0) / 1000,
       connections: this.#ports.reduce((sum, port) => sum + port.connectionCount, 0),
     };

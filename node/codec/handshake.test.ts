@@ -63,8 +63,8 @@ describe("hello", () => {
   });
 
   it.each([
-    [{ protocolVersion: 9, minimumVersion: 4 }, "Peer speaks protocol versions 4 to 9, wanted 1 to 3"],
-    [{ protocolVersion: 0, minimumVersion: 0 }, "Peer speaks protocol versions 0 to 0, wanted 1 to 3"],
+    [{ protocolVersion: 9, minimumVersion: 5 }, "Peer speaks protocol versions 5 to 9, wanted 1 to 4"],
+    [{ protocolVersion: 0, minimumVersion: 0 }, "Peer speaks protocol versions 0 to 0, wanted 1 to 4"],
     [{ from: { id: "", name: "m1" } }, "Hello names no sender"],
     [{ from: { id: "0000000000000001", name: "x".repeat(257) } }, "Field of 257 bytes, at most 256 are allowed"],
     [{ tokenHash: new Uint8Array(65) }, "Field of 65 bytes, at most 64 are allowed"],

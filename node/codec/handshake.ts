@@ -8,15 +8,21 @@ import { ByteReader, ByteWriter, CodecError } from "./bytes.ts";
  */
 
 /** The newest version of the peer protocol this program speaks. */
-export const PROTOCOL_VERSION = 3;
+export const PROTOCOL_VERSION = 4;
 /** The oldest version of the peer protocol this program still speaks. */
 export const PROTOCOL_VERSION_MIN = 1;
 /** The first whose waiting members take an id that the cluster gave out before they ran. */
 export const GIVEN_ID_VERSION = 2;
+/** The first that knows frames of the kind `aside`. */
+export const ASIDE_VERSION = 4;
 
-/** The first version of the peer protocol whose speakers all run this machine version. Protocols 1 and 2 both mean machine 1. */
+/**
+ * The first version of the peer protocol whose speakers all run this machine version. Protocols 1 and 2 both mean machine 1,
+ * 3 and 4 machine 2.
+ */
 export function protocolOf(machineVersion: number): number {
-  return machineVersion === 1 ? PROTOCOL_VERSION_MIN : machineVersion + 1;
+  if (machineVersion === 1) return PROTOCOL_VERSION_MIN;
+  return machineVersion === 2 ? 3 : machineVersion + 2;
 }
 
 /** Every release refuses a hello of an unknown version with these words, so they are part of the protocol. */

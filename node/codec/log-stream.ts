@@ -64,6 +64,9 @@ export function encodeLogMark({ index, revision, wallTimeMs }: LogMark): Uint8Ar
   return sealed(new ByteWriter(MARK_BYTES + CRC_BYTES).u8(MARK_TAG).u53(index).u53(revision).u53(wallTimeMs));
 }
 
+/** @param piece - the header or one record */
+export const isLogMark = (piece: Uint8Array): boolean => piece[0] === MARK_TAG;
+
 /** Chunks in, records out. */
 export class LogStreamDecoder {
   readonly #queue = new ByteQueue(64 << 10);

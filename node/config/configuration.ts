@@ -26,6 +26,12 @@ export interface ConfigurationFile {
   readonly settings: readonly SettingName[];
 }
 
+/** A setting as somebody gave it. */
+export interface GivenSetting {
+  readonly from: "flag" | "variable" | "file";
+  readonly value: unknown;
+}
+
 /** All settings, checked against each other, defaults worked out, deeply frozen. */
 export interface Configuration extends Readonly<
   Omit<
@@ -38,6 +44,8 @@ export interface Configuration extends Readonly<
     | "shutdownTimeout"
   >
 > {
+  /** The settings that are not left to their defaults. */
+  readonly given: Readonly<Partial<Record<SettingName, GivenSetting>>>;
   /** The founding list; empty in mode `wait`. */
   readonly initialMembers: readonly InitialMember[];
   /** Of a cluster that this member founds. */
@@ -172,6 +180,9 @@ function deriveAll(settings: Settings, circumstances: Circumstances): Configurat
   };
   return deepFreeze({
     ...resolved,
+    given: Object.fromEntries(
+      [...given].map(([name, label]) => [name, { from: sourceOf(label), value: settings[name] }]),
+    ),
     initialMembers: initialMembers(resolved, given),
     foundingAuth: foundingAuth(
       { ...resolved, advertiseClientUrls: settings.advertiseClientUrls },
@@ -192,6 +203,12 @@ function deriveAll(settings: Settings, circumstances: Circumstances): Configurat
       budgetBytes: idempotencyBytesMax > 0 ? idempotencyBytesMax : Math.floor(resolved.quotaBackendBytes / 2),
     },
   });
+}
+
+/** Labels are `--a-flag`, `A_VARIABLE`, or `"a-key"` with its place in the file. */
+function sourceOf(label: string): GivenSetting["from"] {
+  if (label.startsWith("--")) return "flag";
+  return label.startsWith('"') ? "file" : "variable";
 }
 
 /** Writes are rejected before the member runs out of memory or disk; reads and deletes still work. */

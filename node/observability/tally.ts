@@ -19,6 +19,25 @@ export class Tally {
     this.#counts = Array.from({ length: bounds.length + 1 }, () => 0);
   }
 
+  /** Below which this share of the durations lies, as Prometheus estimates it. Undefined: there are none. */
+  static quantileMs(tallies: readonly Tally[], share: number): number | undefined {
+    const [first] = tallies;
+    if (first === undefined) return undefined;
+    const all = new Tally(first.#bounds);
+    for (const tally of tallies) all.merge(tally);
+    let rank = share * all.count;
+    for (const [bucket, count] of all.#counts.entries()) {
+      const lower = all.#bounds[bucket - 1] ?? 0;
+      if (count > 0 && rank <= count) return 1000 * (lower + ((all.#bounds[bucket] ?? lower) - lower) * (rank / count));
+      rank -= count;
+    }
+    return undefined;
+  }
+
+  get count(): number {
+    return this.#counts.reduce((sum, count) => sum + count, 0);
+  }
+
   add(durationMs: number): void {
     const seconds = durationMs / 1000;
     let bucket = 0;

@@ -35,6 +35,7 @@ export interface Loaded {
   readonly clientMaterial: SecureContextOptions;
   readonly context: SecureContext;
   readonly identity: CertificateIdentity | undefined;
+  readonly subject: string | undefined;
   readonly notAfter: Date;
   readonly status: TlsStatus;
   readonly revocations: Revocations | undefined;
@@ -99,9 +100,9 @@ export function load(contents: Contents, files: TlsFiles, protocol: TlsProtocol 
   } catch (cause) {
     throw invalid(`"${files.certificateFile}" and the files beside it are not accepted by OpenSSL`, cause);
   }
-  const { fingerprint, notAfter } = certificateInfo(own);
+  const { fingerprint, notAfter, subject } = certificateInfo(own);
   return {
-    ...{ material, clientMaterial, context, notAfter, digest: digestOf(contents) },
+    ...{ material, clientMaterial, context, subject, notAfter, digest: digestOf(contents) },
     identity: found.identity,
     status: { certificate: fingerprint, trusted: authorities.map((each) => certificateInfo(each).fingerprint) },
     revocations: revocations && readRevocations(revocations),

@@ -106,6 +106,11 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
     return this.#present().context;
   }
 
+  /** Of the certificate; empty if it has only alternative names. */
+  get subject(): string {
+    return this.#present().subject ?? "";
+  }
+
   /** End of the certificate's validity. */
   get notAfter(): Date {
     return this.#present().notAfter;

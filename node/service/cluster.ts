@@ -36,6 +36,12 @@ export class ClusterService {
     return this.#node.info();
   }
 
+  /** Admits a request for the status of the cluster. @returns whether it may see the details too */
+  async admitViewer(principal: Principal): Promise<boolean> {
+    await this.#authority.authorize(principal, [{ type: "status" }]);
+    return this.#authority.mayMonitor(principal);
+  }
+
   /** @param linearizable - as the quorum sees them, instead of as this member does. */
   async members(principal: Principal, linearizable: boolean, options?: RequestOptions): Promise<readonly Member[]> {
     await this.#authority.reading(principal, [{ type: "status" }], async () => {

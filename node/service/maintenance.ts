@@ -1,3 +1,5 @@
+import { isLogMark } from "../codec/log-stream.ts";
+import type { BackupReads } from "../contract/cluster/status.ts";
 import { ConcordError } from "../contract/errors.ts";
 import type { Access } from "../machine/access/accesses.ts";
 import type { NodeApi, NodeInfo, RequestOptions } from "../runtime/node-api.ts";
@@ -11,10 +13,16 @@ const BACKUP: readonly Access[] = [{ type: "backup" }];
 export class MaintenanceService {
   readonly #node: NodeApi;
   readonly #authority: Authority;
+  #backups: BackupReads = {};
 
   constructor(node: NodeApi, authority: Authority) {
     this.#node = node;
     this.#authority = authority;
+  }
+
+  /** The last ones that were read here. For the status of the cluster, which decides who sees them. */
+  get backups(): BackupReads {
+    return this.#backups;
   }
 
   async alarms(principal: Principal): Promise<NodeInfo["alarms"]> {
@@ -47,19 +55,51 @@ export class MaintenanceService {
   }
 
   /** All keys and values. */
-  snapshot(principal: Principal): AsyncIterable<Uint8Array> {
-    return this.#backup(principal, "snapshot", () => this.#node.snapshot());
+  async *snapshot(principal: Principal): AsyncIterable<Uint8Array> {
+    const began = performance.now();
+    let bytes = 0;
+    for await (const piece of this.#backup(principal, "snapshot", () => this.#node.snapshot())) {
+      bytes += piece.length;
+      yield piece;
+    }
+    const durationMs = Math.round(performance.now() - began);
+    this.#backups = { ...this.#backups, full: { by: this.#nameOf(principal), atMs: Date.now(), bytes, durationMs } };
   }
 
   /** Everything that is written. @param after - the first entry is the one behind it */
-  log(principal: Principal, after: number, options: { readonly uncommitted: boolean }): AsyncIterable<Uint8Array> {
-    return this.#backup(principal, "readLog", () => {
+  async *log(
+    principal: Principal,
+    after: number,
+    options: { readonly uncommitted: boolean },
+  ): AsyncIterable<Uint8Array> {
+    const pieces = this.#backup(principal, "readLog", () => {
       const { leaderId, appliedIndex, commitIndex } = this.#node.info();
       // The whole log includes entries that are not applied yet, and one of them may have turned auth on.
       if (options.uncommitted && leaderId === "" && appliedIndex < commitIndex)
         throw new ConcordError("CONCORD_UNHEALTHY", "This member has not applied its log yet");
       return this.#node.log(after, options);
     });
+    let log: BackupReads["log"];
+    try {
+      for await (const piece of pieces) {
+        yield piece;
+        const atMs = Date.now();
+        const { by = this.#nameOf(principal), bytes = 0 } = log ?? {};
+        const caughtUp = isLogMark(piece) ? { caughtUpAtMs: atMs } : {};
+        log = { ...log, ...caughtUp, by, atMs, bytes: bytes + piece.length, isReading: true };
+        this.#backups = { ...this.#backups, log };
+      }
+    } finally {
+      if (log !== undefined && this.#backups.log === log)
+        this.#backups = { ...this.#backups, log: { ...log, isReading: false } };
+    }
+  }
+
+  #nameOf(principal: Principal): string {
+    const { access, credentials } = this.#authority;
+    const actor = credentials.actorOf(principal, access, Date.now());
+    const user = actor && access.userOf(actor, Date.now())?.name;
+    return user ?? (principal.kind === "anonymous" ? (principal.address ?? "") : principal.name);
   }
 
   /** A refusal comes in place of the first piece, or of the first one after the right was revoked. */

@@ -171,7 +171,10 @@ test("status and members", async () => {
   const dead = "http://127.0.0.1:1";
   const partly = await run(["status", "-o", "json"], { endpoints: `${dead},${doors.url}` });
   expect(partly.status).toBe(1);
-  const health = { state: "degraded", findings: [{ code: "endpointMissing", severity: "warning" }] };
+  const health = {
+    state: "degraded",
+    findings: [{ code: "endpointMissing", severity: "warning" }, { code: "fewVoters" }],
+  };
   expect(JSON.parse(partly.out)).toMatchObject([
     { endpoint: dead, error: { code: "CONCORD_UNREACHABLE" }, health },
     { endpoint: doors.url, status: { name: "a", health: { state: "healthy" } }, health },

@@ -5,7 +5,6 @@ import { createInterface } from "node:readline";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { EtcdDoor } from "../../node/api/etcd/door.ts";
 import { Gateway } from "../../node/api/gateway/gateway.ts";
-import { healthOf } from "../../node/api/health.ts";
 import { ConsoleFiles } from "../../node/api/http/console-files.ts";
 import { HttpDoor } from "../../node/api/http/door.ts";
 import { OwnPages } from "../../node/api/http/own-page.ts";
@@ -508,7 +507,7 @@ test("a body has to arrive in time, unless it is a stream of requests [C71] [C88
     etcdVersion: "3.6.0",
     healthChecks: { passed: 0, failed: 0 },
     processStatus: () => ({ certificateNotAfter: "", configHash: "", tls: {} }),
-    health: (info) => healthOf(info, { version: "", certificateNotAfter: "", slowestSyncMs: 0, longestPauseMs: 0 }),
+    monitor: { health: () => expect.unreachable(), status: () => expect.unreachable(), settings: expect.unreachable },
     metrics: () => Promise.resolve({ text: "", contentType: "text/plain" }),
     configuration,
     healthOnly: false,

@@ -31,7 +31,7 @@ async function start(
   number: number,
   limits: Partial<TransportLimits> = {},
   host = "127.0.0.1",
-): Promise<Member & Pick<TcpTransport, "statistics"> & { log: string[] }> {
+): Promise<Member & Pick<TcpTransport, "statistics" | "sendAside"> & { log: string[] }> {
   const log: string[] = [];
   const note = (message: string, fields?: Readonly<Record<string, unknown>>) => {
     log.push(`${message} ${JSON.stringify(fields ?? {})}`);
@@ -45,7 +45,12 @@ async function start(
   });
   const member = await startMember({ create: () => transport }, identity(number));
   open.push(() => close(member.transport));
-  return { ...member, log, statistics: () => transport.statistics() };
+  return {
+    ...member,
+    log,
+    statistics: () => transport.statistics(),
+    sendAside: (to, payload) => transport.sendAside(to, payload),
+  };
 }
 
 const portOf = (member: Member): number => Number(new URL(member.urls[0]!).port);
@@ -116,6 +121,17 @@ const frame = (kind: FrameKind, payload: Uint8Array): Buffer =>
 const helloTo = (member: Member): Uint8Array =>
   encodeHello(sessionHello(identity(9), { id: member.id, name: member.name }));
 
+it.each([
+  [1, "unsupported"],
+  [3, "unsupported"],
+  [4, "sent"],
+])("an aside to a member that speaks protocol %i is %s", async (protocolVersion, outcome) => {
+  const a = await start(1);
+  const { socket } = await client(a);
+  socket.write(frame("hello", encodeHello({ ...sessionHello(identity(9), a), protocolVersion })));
+  await vi.waitFor(() => expect(a.sendAside(idOf(9), Buffer.from("{}"))).toBe(outcome), WAIT);
+});
+
 describe("strangers at the peer port", () => {
   it("that send random bytes are cut, and members go on [C109]", async () => {
     const [a, b] = [await start(1), await start(2)];
@@ -146,7 +162,7 @@ describe("strangers at the peer port", () => {
     [
       "a hello of a later protocol",
       frame("hello", Buffer.from("0900090000000000", "hex")),
-      "Peer speaks protocol versions 9 to 9, wanted 1 to 3",
+      "Peer speaks protocol versions 9 to 9, wanted 1 to 4",
     ],
     ["a hello that is cut short", frame("hello", Buffer.from("01000100000000", "hex")), "Ends at byte 7"],
   ])("that send %s are told what is wrong", async (_, bytes, reason) => {

@@ -73,6 +73,8 @@ export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
     },
   },
   getStoreStatus: {},
+  getClusterStatus: {},
+  getClusterSettings: {},
   getStatus: {},
   grant: json({ clusterId: "c000000000000001", clusterUid: "test-uid", memberName: "a", size: 1 }),
   restore: {

@@ -346,7 +346,7 @@ function memberStatus({ services }: Exchange, info: NodeInfo, options: DoorConte
     alarms: info.alarms.map(({ member, alarm }) => `${alarm} at ${member}`),
     quotaBytes: info.quotaBytes,
     ...options.processStatus(),
-    health: options.health(info),
+    health: options.monitor.health(info),
   };
 }
 

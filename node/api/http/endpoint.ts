@@ -1,11 +1,10 @@
 import { type Static, type TSchema, Type } from "typebox";
 import type { MemberStatus } from "../../contract/admin.ts";
 import type { ConcordError, ErrorCode } from "../../contract/errors.ts";
-import type { Health } from "../../contract/health/health.ts";
 import { jsonBytesMax, requestTooLarge } from "../../contract/rest-limits.ts";
 import type { Configuration } from "../../config/configuration.ts";
-import type { NodeInfo } from "../../runtime/node-api.ts";
 import type { ConsoleContext } from "./console.ts";
+import type { ClusterMonitor } from "../cluster/monitor.ts";
 import type { Exchange } from "./exchange.ts";
 import { readJson, readSecretJson } from "./json-body.ts";
 
@@ -57,8 +56,7 @@ export interface DoorContext {
   readonly version: string;
   readonly etcdVersion: string;
   readonly processStatus: () => ProcessStatus;
-  /** The cluster as this member sees it. */
-  readonly health: (info: NodeInfo) => Health;
+  readonly monitor: Pick<ClusterMonitor, "health" | "status" | "settings">;
   /** How often etcd's health was asked for, by the answer. */
   readonly healthChecks: { passed: number; failed: number };
   /** The Prometheus text and its content type. */

@@ -1,6 +1,11 @@
+import { ClusterSettings } from "../../contract/cluster/settings.ts";
+import { ClusterStatus } from "../../contract/cluster/status.ts";
 import { StoreStatus } from "../../contract/rest.ts";
 import { storeStatus } from "../calls.ts";
 import { json, endpoint, type EndpointGroup } from "./endpoint.ts";
+import { text } from "./parameters.ts";
+
+const JSON_HEADERS = { "content-type": "application/json" };
 
 const status = endpoint({
   id: "getStoreStatus",
@@ -9,18 +14,47 @@ const status = endpoint({
   summary: "Returns this member's local status, for clients",
   answers: [json("The status", StoreStatus)],
   problems: ["CONCORD_PERMISSION_DENIED"],
-  async handle(exchange, _input, { version, configuration, health }) {
+  async handle(exchange, _input, { version, configuration, monitor }) {
     const { services } = exchange;
     const { alarms, ...rest } = await storeStatus({ services, principal: exchange.principal(), version });
     const { revision } = services.header();
     const { maxRequestBytes: valueBytesMax } = configuration;
-    const known = health(services.info());
+    const known = monitor.health(services.info());
     exchange.send({ ...rest, alarms: [...alarms], revision, valueBytesMax, health: known } satisfies StoreStatus);
+  },
+});
+
+const cluster = endpoint({
+  id: "getClusterStatus",
+  method: "GET",
+  path: "/api/v1/cluster",
+  summary: "Returns the state of the cluster and of all members",
+  description:
+    "Needs no majority. The member asks the others at most once a second, and waits 250 ms for them. Details and history need the capability `monitor`.",
+  query: { since: text("`history.cursor` of an earlier answer: only newer events and steps are returned") },
+  answers: [json("The status", ClusterStatus)],
+  problems: ["CONCORD_PERMISSION_DENIED"],
+  async handle(exchange, { query }, { monitor }) {
+    const mayMonitor = await exchange.services.cluster.admitViewer(exchange.principal());
+    exchange.sendBytes(await monitor.status(mayMonitor, query.since ?? ""), JSON_HEADERS);
+  },
+});
+
+const settings = endpoint({
+  id: "getClusterSettings",
+  method: "GET",
+  path: "/api/v1/cluster/settings",
+  summary: "Returns the settings of all members that answer, without secrets",
+  answers: [json("The settings", ClusterSettings)],
+  problems: ["CONCORD_PERMISSION_DENIED"],
+  async handle(exchange, _input, { monitor }) {
+    await exchange.services.cluster.details(exchange.principal());
+    exchange.sendBytes(await monitor.settings(), JSON_HEADERS);
   },
 });
 
 export const STATUS: EndpointGroup = {
   name: "status",
-  description: "The member that serves this request",
-  endpoints: [status],
+  description: "The member that serves this request, and its cluster",
+  endpoints: [status, cluster, settings],
 };

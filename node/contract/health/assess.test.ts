@@ -66,9 +66,21 @@ describe("one thing is wrong", () => {
 
   test("what is no trouble is told, and the cluster is healthy", () => {
     const { state, findings } = assessed({ role: "learner", caughtUp: true, version: "1.1.0" });
-    expect([state, findings.map(({ code }) => code)]).toEqual(["healthy", ["learner", "versions"]]);
+    expect([state, findings.map(({ code }) => code)]).toEqual(["healthy", ["learner", "fewVoters", "versions"]]);
     expect(findings[0]?.command).toBe("concord members promote n2 --endpoints=http://n1:2379");
   });
+});
+
+test.each([
+  [{ lagMs: 6_000 }, "lag"],
+  [{ fullInMs: 3 * 86_400_000 }, "fillsUp"],
+  [{ slowDiskSince: "2025-12-31T23:50:00Z" }, "slowDisk"],
+  [{ overloadedSince: "2025-12-31T23:50:00Z" }, "overloaded"],
+  [{ certificateNotAfter: "2026-01-13T00:00:00Z" }, "certificate"],
+  [{ configurationRejected: true }, "configurationRejected"],
+  [{ lastBackupAt: "2025-12-30T00:00:00Z" }, "backupOld"],
+] as const)("%o is told, and leaves the cluster healthy", (fact, code) => {
+  expect(assessed(fact)).toMatchObject({ state: "healthy", findings: [{ severity: "info", code }] });
 });
 
 test("the most urgent comes first, whatever member it is of", () => {

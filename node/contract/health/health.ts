@@ -16,6 +16,7 @@ export const MemberHealth = Type.Object({
   clientUrls: Names,
   alarms: Type.Array(Type.Enum(["noSpace"])),
   lag: Type.Optional(Type.Integer({ description: "Committed entries that the member does not have yet" })),
+  lagMs: Type.Optional(Type.Integer({ description: "For how long the oldest of them has been committed, at least" })),
   caughtUp: Type.Optional(Type.Boolean({ description: "For a learner: whether it can be promoted" })),
   /** From here on: known to the member itself, and to `concord status`, which asks it. */
   state: Type.Optional(Type.String({ description: "The `state` in the member's own status" })),
@@ -29,6 +30,19 @@ export const MemberHealth = Type.Object({
   certificateNotAfter: Type.Optional(Type.String({ description: "Expiry of its server certificate, RFC 3339" })),
   slowestSyncMs: Type.Optional(Type.Number({ description: "Longest write to its log in the last minute" })),
   longestPauseMs: Type.Optional(Type.Number({ description: "Longest stall of its process in the last minute" })),
+  slowDiskSince: Type.Optional(
+    Type.String({ description: "Since when writes to its log take over 25 ms (p99), after 5 minutes; RFC 3339" }),
+  ),
+  overloadedSince: Type.Optional(
+    Type.String({ description: "Since when its event loop is over 100 ms late (p99), after 5 minutes; RFC 3339" }),
+  ),
+  fullInMs: Type.Optional(
+    Type.Integer({ description: "Time until its data reaches the quota, at the growth of the last hour" }),
+  ),
+  configurationRejected: Type.Optional(Type.Boolean({ description: "Its newest configuration file is not used" })),
+  lastBackupAt: Type.Optional(
+    Type.String({ description: "When a backup last had all its data, since its start; RFC 3339" }),
+  ),
   clockAheadMs: Type.Optional(
     Type.Integer({ description: "How far its clock is ahead of the others'; negative if it is behind" }),
   ),
@@ -53,6 +67,10 @@ export const FINDING_CODES = [
   "clock",
   "learner",
   "versions",
+  "fewVoters",
+  "overloaded",
+  "configurationRejected",
+  "backupOld",
 ] as const;
 export type FindingCode = (typeof FINDING_CODES)[number];
 

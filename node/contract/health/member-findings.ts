@@ -1,4 +1,5 @@
 import type { ClusterFacts, Finding, MemberHealth } from "./health.ts";
+import { notices } from "./notices.ts";
 import { percent, shareText, spaceAdvice } from "./space.ts";
 
 /** As the alerts of the operator's chart have them. */
@@ -127,7 +128,7 @@ export function memberFindings(facts: ClusterFacts): readonly Finding[] {
       return finding === undefined ? [] : [{ ...finding, members: [member.name] }];
     }),
   );
-  return [...found, ...versions(facts.members)];
+  return [...found, ...notices(facts, found), ...versions(facts.members)];
 }
 
 function versions(members: readonly MemberHealth[]): readonly Finding[] {

@@ -42,6 +42,12 @@ export class FoundingWait {
     this.#report = new FoundingReport(member.options);
   }
 
+  /** Names of the founding list that have not answered. */
+  get absent(): readonly string[] {
+    const { name: own, initialCluster } = this.#member.options;
+    return initialCluster.map(({ name }) => name).filter((name) => name !== own && !this.#answers.has(name));
+  }
+
   start(): void {
     this.#round();
   }
@@ -64,7 +70,7 @@ export class FoundingWait {
     }
     const answers = [...this.#answers.values()];
     if (initialClusterState === "existing" || answers.some(({ state }) => state === "member")) this.#report.joins();
-    else this.#report.founds(others.flatMap((peer) => (this.#answers.has(peer.name) ? [] : [peer.name])));
+    else this.#report.founds(this.absent);
     let open = others.length;
     const next = (): void => {
       open -= 1;

@@ -78,6 +78,10 @@ export class Member {
     return this.#transport;
   }
 
+  get absentFounders(): readonly string[] {
+    return this.#wait?.absent ?? [];
+  }
+
   get closed(): boolean {
     return this.#closed;
   }
@@ -341,11 +345,10 @@ export class Member {
 
   #startReplica(recovered: CoreOptions["recovered"], machine: Machine, machineMissing: boolean): void {
     const { environment, logger, core } = this.#options;
-    const { transport } = this;
     const replica = new Replica({
       environment,
       logger,
-      transport,
+      transport: this.transport,
       machine,
       machineOptions: this.#options.machine,
       slots: this.slots,
@@ -363,7 +366,7 @@ export class Member {
       }),
       onFatal: (error) => this.#fail(error),
       onRemoved: () => this.#removed(),
-      onVersionRaised: () => transport.setIdentity(this.#transportIdentity()),
+      onVersionRaised: () => this.transport.setIdentity(this.#transportIdentity()),
       logEntriesKept: this.#options.logEntriesKept,
       ...this.#options.replica,
     });

@@ -98,6 +98,13 @@ export class Authority {
     return this.may(principal, { type: "read", range });
   }
 
+  /** The same for the details of the cluster. */
+  mayMonitor(principal: Principal): boolean {
+    const accesses = [{ type: "monitor" }] as const;
+    if (this.mode !== "on") return refusalWithoutUsers(principal, accesses) === undefined;
+    return this.#judge(principal, accesses).refusal === undefined;
+  }
+
   /** A read may bring this member up to date, so its result is handed out by the rights that hold afterwards. */
   async reading<T>(principal: Principal, accesses: readonly Access[], read: () => Promise<T>): Promise<T> {
     const admitted = this.authorize(principal, accesses);

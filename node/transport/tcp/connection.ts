@@ -23,6 +23,8 @@ const KEEP_ALIVE_MS = 15_000;
  * half is not listened to any longer, for its death is news.
  */
 export class Connection {
+  /** Of the peer protocol, as the handshake settled it; 0 before. */
+  protocolVersion = 0;
   readonly #socket: Socket;
   readonly #limits: TransportLimits;
   readonly #groupId: number;

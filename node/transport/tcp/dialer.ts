@@ -19,6 +19,7 @@ export interface DialerEvents {
   onDown(connection: Connection): void;
   /** The peer writes over our connection as long as it has none of its own. */
   onFrame(payload: Uint8Array): void;
+  onAside(payload: Uint8Array): void;
   /** The peer answered a ping. */
   onRoundTrip(durationMs: number): void;
   onRemoved(): void;
@@ -92,8 +93,9 @@ export class Dialer {
   }
 
   #judge(peer: Peer, answered: Answered): void {
-    const { connection } = answered;
-    const verdict = judgeAnswer(this.#context.identity(), peer, answered.answer, answered.certificateName);
+    const { connection, answer } = answered;
+    if (answer.type === "accepted") connection.protocolVersion = answer.protocolVersion;
+    const verdict = judgeAnswer(this.#context.identity(), peer, answer, answered.certificateName);
     if (verdict.type === "accepted") {
       this.#becomeConnected(connection);
       return;
@@ -113,6 +115,7 @@ export class Dialer {
     connection.becomeSession({
       onFrame: (kind, payload) => {
         if (kind === "message") this.#events.onFrame(payload);
+        else if (kind === "aside") this.#events.onAside(payload);
         else connection.destroy(`the peer sent a ${kind} after its handshake`);
       },
       onRoundTrip: (durationMs) => this.#events.onRoundTrip(durationMs),

@@ -203,6 +203,7 @@ export class Listener {
         const { hello, answer } = this.#answer(kind, payload, certificateName, rejection);
         connection.send("answer", [encodeHelloAnswer(answer)]);
         if (answer.type === "accepted" && hello !== undefined && key !== undefined && this.#settlePending(key)) {
+          connection.protocolVersion = answer.protocolVersion;
           this.#events.onSession(hello, connection);
           return;
         }

@@ -1,8 +1,9 @@
-import type { Hello, HelloAnswer } from "../../codec/handshake.ts";
+import { ASIDE_VERSION, type Hello, type HelloAnswer } from "../../codec/handshake.ts";
 import { InvariantError } from "../../raft/assert.ts";
 import type { MemberId } from "../../raft/types.ts";
 import { answerHello, probeHello, requireSameMember, sessionHello } from "../admission.ts";
 import type { TransportLogger } from "../logger.ts";
+import { ASIDE_BYTES_MAX, type AsideOutcome } from "../questions.ts";
 import type { Peer, ProbeAnswer, Transport, TransportHandler, TransportIdentity } from "../transport.ts";
 import type { Connection } from "./connection.ts";
 import type { PeerCredentials } from "../credentials.ts";
@@ -35,6 +36,8 @@ export interface TcpTransportOptions {
   readonly logger: TransportLogger;
   /** Told how long a peer took to answer a ping, ms; about every `pingIntervalMs` on each connection. */
   readonly onRoundTrip?: (memberId: MemberId, durationMs: number) => void;
+  /** Takes what a peer gave to `sendAside`. `payload` is valid during the call only. @default it is dropped */
+  readonly onAside?: (from: MemberId, payload: Uint8Array) => void;
   /** @default c-ares with /etc/hosts and the search list of /etc/resolv.conf */
   readonly resolver?: NameResolver;
   /** A number in [0, 1), for the jitter of dials. @default Math.random */
@@ -153,6 +156,15 @@ export class TcpTransport implements Transport {
     return false;
   }
 
+  /** Sends a frame that the handler never hears of, whatever becomes of it. A busy connection is left to Raft. */
+  sendAside(to: MemberId, payload: Uint8Array): AsideOutcome {
+    const connection = this.#connectionTo(to);
+    if (connection === undefined || connection.ended) return "dropped";
+    if (connection.protocolVersion < ASIDE_VERSION) return "unsupported";
+    const hasRoom = connection.bufferedBytes + ASIDE_BYTES_MAX < this.#limits.bufferBytesMax / 2;
+    return hasRoom && connection.send("aside", [payload]) ? "sent" : "dropped";
+  }
+
   connected(member: MemberId): boolean {
     return this.#connectionTo(member)?.ended === false;
   }
@@ -214,6 +226,7 @@ export class TcpTransport implements Transport {
       },
       onDown: (connection) => this.#onEnd(peer.id, connection),
       onFrame: (payload) => this.#deliver(peer.id, payload),
+      onAside: (payload) => this.#options.onAside?.(peer.id, payload),
       onRoundTrip: (durationMs) => this.#options.onRoundTrip?.(peer.id, durationMs),
       onRemoved: () => this.#handler?.onRemoved(),
     });
@@ -252,6 +265,7 @@ export class TcpTransport implements Transport {
     connection.becomeSession({
       onFrame: (kind, payload) => {
         if (kind === "message") this.#deliver(from, payload);
+        else if (kind === "aside") this.#options.onAside?.(from, payload);
         else connection.destroy(`the peer sent a ${kind} after its handshake`);
       },
       onRoundTrip: (durationMs) => this.#options.onRoundTrip?.(from, durationMs),

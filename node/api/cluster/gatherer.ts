@@ -1,0 +1,151 @@
+import type { ClusterMember, ClusterStatus } from "../../contract/cluster/status.ts";
+import { assess } from "../../contract/health/assess.ts";
+import type { Health } from "../../contract/health/health.ts";
+import { mergeViews } from "../../contract/health/merge.ts";
+import { majorityOf } from "../../contract/health/no-leader.ts";
+import type { Peers } from "../../contract/peer-question.ts";
+import type { NodeInfo } from "../../runtime/node-api.ts";
+import { flagsOf } from "../health.ts";
+import { silentSince } from "./contacts.ts";
+import { History } from "./history.ts";
+import { type Report, REPORT } from "./report.ts";
+import { oncePerSecond, PATIENCE_MS, patiently } from "./rounds.ts";
+import { rounded } from "./sampler.ts";
+
+/** A reply that comes too late for its round serves the next ones for this long. */
+const FRESH_MS = 5_000;
+/** Viewers that ask every second share one or two cursors. */
+const ENCODINGS_MAX = 16;
+
+export interface GathererOptions {
+  readonly peers: Peers | undefined;
+  readonly info: () => NodeInfo;
+  /** Of this member. */
+  readonly report: (since: string) => Report;
+  readonly roundTripMs: (memberId: string) => number | undefined;
+  /** Names of the founding list that do not answer, while this member waits for its cluster. */
+  readonly absentFounders: () => readonly string[];
+}
+
+interface Heard {
+  readonly report: Omit<Report, "events" | "steps">;
+  /** Monotonic. */
+  readonly at: number;
+  /** Its clock against this member's. */
+  readonly clockMs: number;
+}
+
+/** Asks the other members for their reports, and makes the status of the cluster of them. */
+export class Gatherer {
+  readonly #options: GathererOptions;
+  readonly #history = new History();
+  /** The last report of each member, however old. */
+  readonly #heard = new Map<string, Heard>();
+  /** Members that have not replied yet. They are not asked again, and no later round waits for them. */
+  readonly #asked = new Set<string>();
+  readonly #older = new Set<string>();
+  readonly #round = oncePerSecond(async () => ({ status: await this.#gather(), encoded: new Map<string, Buffer>() }));
+  #ownCursor = "";
+
+  constructor(options: GathererOptions) {
+    this.#options = options;
+  }
+
+  /** The status as JSON. @param since - the cursor of an earlier answer */
+  async encoded(mayMonitor: boolean, since: string): Promise<Buffer> {
+    const { status, encoded } = await this.#round();
+    const position = this.#history.positionOf(since);
+    const key = mayMonitor ? String(position) : "public";
+    const known = encoded.get(key);
+    if (known !== undefined) return known;
+    const shown: ClusterStatus = mayMonitor
+      ? { ...status, history: this.#history.after(position) }
+      : { ...status, members: status.members.map(withoutDetails) };
+    const bytes = Buffer.from(JSON.stringify(shown));
+    if (encoded.size < ENCODINGS_MAX) encoded.set(key, bytes);
+    return bytes;
+  }
+
+  async #gather(): Promise<ClusterStatus> {
+    const { memberId, members } = this.#options.info();
+    const others = members.filter(({ id }) => id !== memberId && !this.#asked.has(id));
+    await patiently(others.map(async ({ id, name }) => this.#ask(id, name)));
+    const info = this.#options.info();
+    for (const id of this.#heard.keys()) if (!info.members.some((each) => each.id === id)) this.#heard.delete(id);
+    const own = this.#options.report(this.#ownCursor);
+    this.#ownCursor = own.cursor;
+    this.#take(info.memberId, info.memberName, own, 0);
+    return this.#statusOf(info, own);
+  }
+
+  async #ask(id: string, name: string): Promise<void> {
+    const before = this.#heard.get(id);
+    const askedAtMs = Date.now();
+    this.#asked.add(id);
+    const reply = await this.#options.peers?.ask(id, REPORT, { since: before?.report.cursor ?? "" }, FRESH_MS);
+    this.#asked.delete(id);
+    if (reply?.type === "unsupported") this.#older.add(id);
+    else this.#older.delete(id);
+    if (reply?.type !== "replied") return;
+    const tookMs = Date.now() - askedAtMs;
+    // A slow reply says little about the clock.
+    const clockMs = tookMs > PATIENCE_MS ? (before?.clockMs ?? 0) : reply.body.details.atMs - askedAtMs - tookMs / 2;
+    this.#take(id, name, reply.body, clockMs);
+  }
+
+  #take(id: string, name: string, { events, steps, ...report }: Report, clockMs: number): void {
+    this.#heard.set(id, { report, at: performance.now(), clockMs });
+    this.#history.add(name, { events, steps });
+  }
+
+  #statusOf(info: NodeInfo, own: Report): ClusterStatus {
+    const { memberId, memberName, clusterId, clusterUid } = info;
+    const { atMs } = own.details;
+    const isConnected = (id: string): boolean => info.members.some((each) => each.id === id && each.answers);
+    // Of two members that claim to lead, the first is believed.
+    const fresh = [...this.#heard]
+      .filter(([id, { at }]) => id === memberId || (isConnected(id) && performance.now() - at < FRESH_MS))
+      .sort(([, a], [, b]) => b.report.term - a.report.term);
+    const reports = fresh.map(([, { report }]) => report);
+    const facts = mergeViews(fresh.map(([id, { report, clockMs }]) => ({ ...report, memberId: id, clockMs })));
+    const health = assess({ ...facts, flags: flagsOf(facts.members, memberId), now: atMs });
+    const silences = reports.flatMap((report) => report.silences);
+    const members = health.members.map(({ id, name, answers }): ClusterMember => {
+      const report = this.#heard.get(id)?.report;
+      const roundTripMs = this.#options.roundTripMs(id);
+      return {
+        id,
+        name,
+        ...(answers ? {} : { silentSinceMs: silentSince(silences.filter((each) => each.id === id)) ?? atMs }),
+        ...(this.#older.has(id) ? { isOlderRelease: true } : {}),
+        ...(roundTripMs === undefined ? {} : { roundTripMs: rounded(roundTripMs) }),
+        ...(report && { stateSinceMs: report.stateSinceMs, details: report.details }),
+      };
+    });
+    const isLed = health.members.some(({ role, answers }) => role === "leader" && answers);
+    const noMajoritySinceMs = majorityLostAt(health, members);
+    return {
+      ...{ memberId, memberName, clusterId, clusterUid, atMs, health, members },
+      awaited: info.state === "waiting" ? [...this.#options.absentFounders()] : health.awaited,
+      ...(isLed ? {} : { noLeaderSinceMs: Math.min(...reports.map((report) => report.noLeaderSinceMs ?? atMs)) }),
+      ...(noMajoritySinceMs === undefined ? {} : { noMajoritySinceMs }),
+    };
+  }
+}
+
+/** When one voter too many fell silent. */
+function majorityLostAt(health: Health, members: readonly ClusterMember[]): number | undefined {
+  const voters = members.filter((_, at) => health.members[at]?.role !== "learner");
+  const times = voters.flatMap(({ silentSinceMs }) => silentSinceMs ?? []).sort((a, b) => a - b);
+  return times[voters.length - majorityOf(voters.length)];
+}
+
+/** Names what stays, so that a new field is hidden until somebody decides otherwise. */
+function withoutDetails({ id, name, silentSinceMs, stateSinceMs, isOlderRelease }: ClusterMember): ClusterMember {
+  return {
+    ...{ id, name },
+    ...(silentSinceMs === undefined ? {} : { silentSinceMs }),
+    ...(stateSinceMs === undefined ? {} : { stateSinceMs }),
+    ...(isOlderRelease === undefined ? {} : { isOlderRelease }),
+  };
+}

@@ -1,0 +1,174 @@
+import type { ConfigurationSource } from "../../config/source.ts";
+import type { ClusterSettings } from "../../contract/cluster/settings.ts";
+import type { BackupReads, CertificateInUse, MemberDetails } from "../../contract/cluster/status.ts";
+import type { Health } from "../../contract/health/health.ts";
+import type { Peers } from "../../contract/peer-question.ts";
+import { Delays } from "../../observability/delays.ts";
+import type { Logger } from "../../observability/log.ts";
+import type { NodeApi, NodeInfo } from "../../runtime/node-api.ts";
+import type { TlsSource } from "../../security/tls.ts";
+import { roomAt } from "../../storage/volume.ts";
+import { healthOf, historyBytesOf } from "../health.ts";
+import { Gatherer } from "./gatherer.ts";
+import { Recorder } from "./recorder.ts";
+import { type Report, REPORT, SETTINGS } from "./report.ts";
+import { oncePerSecond, PATIENCE_MS } from "./rounds.ts";
+import { compareSettings, settingsHash, type ShownSettings, shownSettings, withoutSecrets } from "./settings.ts";
+
+/** What a member has when `concord node` runs it. */
+export interface MemberProcess {
+  readonly peers: Peers;
+  readonly source: ConfigurationSource;
+  readonly lastError: () => MemberDetails["lastError"];
+  /** Names of the founding list that do not answer, while this member waits for its cluster. */
+  readonly absentFounders: () => readonly string[];
+}
+
+export interface MonitorOptions {
+  readonly version: string;
+  readonly logger: Logger;
+  readonly tls: TlsSource | undefined;
+  readonly peerTls?: TlsSource | undefined;
+  readonly process?: MemberProcess | undefined;
+  readonly clients: () => Pick<MemberDetails, "sessions" | "watches">;
+  readonly backups: () => BackupReads;
+}
+
+/** How this member and its cluster are doing: tells it to the doors, and to other members that ask. */
+export class ClusterMonitor {
+  readonly #node: NodeApi;
+  readonly #options: MonitorOptions;
+  readonly #delays: Delays;
+  readonly #recorder: Recorder;
+  readonly #gatherer: Gatherer;
+  /** The settings of all members, as JSON. */
+  readonly settings = oncePerSecond(async () => Buffer.from(JSON.stringify(await this.#gatherSettings())));
+
+  constructor(node: NodeApi, options: MonitorOptions) {
+    const { process } = options;
+    this.#node = node;
+    this.#options = options;
+    this.#delays = new Delays(node.handle, options.logger);
+    this.#recorder = new Recorder(node, options.backups);
+    this.#gatherer = new Gatherer({
+      peers: process?.peers,
+      info: () => node.info(),
+      report: (since) => this.#report(since),
+      roundTripMs: (id) => this.#recorder.contacts.roundTripMs(id),
+      absentFounders: () => process?.absentFounders() ?? [],
+    });
+    if (process !== undefined) this.#attend(process);
+  }
+
+  /** The cluster as this member sees it by itself. */
+  health(info: NodeInfo): Health {
+    const { version, tls, process, backups } = this.#options;
+    const { full, log } = backups();
+    const backupAtMs = Math.max(full?.atMs ?? 0, log?.caughtUpAtMs ?? 0);
+    const own = {
+      version,
+      ...this.#delays.longest(),
+      ...this.#recorder.trends,
+      ...(tls && { certificateNotAfter: tls.notAfter.toISOString() }),
+      ...(process?.source.rejection && { configurationRejected: true }),
+      ...(backupAtMs === 0 ? {} : { lastBackupAt: new Date(backupAtMs).toISOString() }),
+    };
+    return healthOf(info, own, (index) => this.#recorder.contacts.behindMs(index, Date.now()));
+  }
+
+  /** The cluster as all members see it, as JSON. @param since - the cursor of an earlier answer */
+  status(mayMonitor: boolean, since: string): Promise<Buffer> {
+    return this.#gatherer.encoded(mayMonitor, since);
+  }
+
+  close(): void {
+    this.#delays.close();
+    this.#recorder.close();
+  }
+
+  #attend({ peers, source }: MemberProcess): void {
+    peers.answer(REPORT, ({ since }) => this.#report(since));
+    peers.answer(SETTINGS, () => shownSettings(source.configuration));
+    let hash = source.configuration.configFile?.hash;
+    source.on("changed", () => {
+      // The quota also changes with the size of the disk.
+      if (hash !== source.configuration.configFile?.hash) this.#recorder.noteOwn({ type: "configurationReloaded" });
+      hash = source.configuration.configFile?.hash;
+    });
+    source.on("rejected", ({ message }) =>
+      this.#recorder.noteOwn({ type: "configurationRejected", reason: withoutSecrets(message) }),
+    );
+  }
+
+  #report(since: string): Report {
+    const info = this.#recorder.look();
+    const { members, revision, awaited } = this.health(info);
+    return {
+      clusterId: info.clusterId,
+      term: info.term,
+      health: { members, revision, awaited },
+      details: this.#details(info),
+      ...this.#recorder.recall(since),
+    };
+  }
+
+  #details(info: NodeInfo): MemberDetails {
+    const { version, tls, peerTls, clients, backups } = this.#options;
+    const { keys, databaseBytes, quotaBytes, compactRevision } = info;
+    return {
+      ...{ version, keys, databaseBytes, quotaBytes, compactRevision },
+      ...clients(),
+      atMs: Date.now(),
+      startedAtMs: this.#recorder.startedAtMs,
+      load: this.#recorder.load,
+      historyBytes: historyBytesOf(info),
+      memoryBytes: process.memoryUsage.rss(),
+      certificates: [...certificateOf("clients", tls), ...certificateOf("peers", peerTls)],
+      backups: backups(),
+      settingsHash: "",
+      ...(this.#options.process && detailsOf(this.#options.process)),
+    };
+  }
+
+  async #gatherSettings(): Promise<ClusterSettings> {
+    const { memberId, memberName, members } = this.#node.info();
+    const { peers, source } = this.#options.process ?? {};
+    const told: (readonly [string, ShownSettings])[] = source
+      ? [[memberName, shownSettings(source.configuration)]]
+      : [];
+    const others = members.filter(({ id }) => id !== memberId);
+    const replies = await Promise.all(others.map(async ({ id }) => peers?.ask(id, SETTINGS, {}, PATIENCE_MS)));
+    const missing: string[] = [];
+    for (const [at, { name }] of others.entries()) {
+      const reply = replies[at];
+      if (reply?.type === "replied") told.push([name, reply.body]);
+      else missing.push(name);
+    }
+    return { memberName, missing, settings: compareSettings(told) };
+  }
+}
+
+function certificateOf(use: CertificateInUse["use"], tls: TlsSource | undefined): CertificateInUse[] {
+  if (tls === undefined) return [];
+  return [{ use, subject: tls.subject, notAfterMs: tls.notAfter.getTime(), fingerprint: tls.status.certificate }];
+}
+
+function detailsOf({ source: { configuration, rejection }, lastError }: MemberProcess): Partial<MemberDetails> {
+  const error = lastError();
+  return {
+    ...diskOf(configuration.dataDir),
+    autoCompaction: configuration.autoCompaction,
+    settingsHash: settingsHash(configuration),
+    ...(rejection && { configurationRejection: withoutSecrets(rejection.message) }),
+    ...(error && { lastError: { atMs: error.atMs, message: withoutSecrets(error.message) } }),
+  };
+}
+
+/** A member whose volume is gone still tells the rest. */
+function diskOf(dataDir: string): Pick<MemberDetails, "disk"> {
+  try {
+    return { disk: roomAt(dataDir) };
+  } catch {
+    return {};
+  }
+}

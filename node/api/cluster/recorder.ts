@@ -1,0 +1,192 @@
+import { type ClusterEvent, EVENTS_MAX } from "../../contract/cluster/events.ts";
+import { type BackupReads, type Load, STEPS_MAX } from "../../contract/cluster/status.ts";
+import type { MemberHealth } from "../../contract/health/health.ts";
+import { CHANNELS } from "../../observability/channels.ts";
+import { listen } from "../../observability/listen.ts";
+import type { NodeApi, NodeInfo } from "../../runtime/node-api.ts";
+import { Contacts } from "./contacts.ts";
+import { Cursors, Journal } from "./journal.ts";
+import type { MemberStep, Report } from "./report.ts";
+import { Sampler } from "./sampler.ts";
+import { fullInMs, lastingSince } from "./trends.ts";
+
+/** Times of what no event announces, such as a lost connection, are as exact as this. */
+const LOOK_MS = 1_000;
+/** An election takes less, and is told by its result. */
+const LEADERLESS_MS = 2_000;
+const MEMBERSHIP = { addLearner: "memberAdded", promote: "memberPromoted", remove: "memberRemoved" } as const;
+const TROUBLES = [
+  {
+    fact: "slowDiskSince",
+    begins: "diskSlow",
+    ends: "diskRecovered",
+    shows: ({ syncP99Ms = 0 }: MemberStep) => syncP99Ms > 25,
+  },
+  {
+    fact: "overloadedSince",
+    begins: "overloaded",
+    ends: "overloadEnded",
+    shows: ({ loopDelayP99Ms }: MemberStep) => loopDelayP99Ms > 100,
+  },
+] as const;
+
+type Trouble = (typeof TROUBLES)[number]["fact"];
+type Happening = Omit<ClusterEvent, "atMs" | "seenBy"> & { readonly atMs?: number };
+
+/** What a member remembers of the time since its start, whether or not anybody asks. It sends nothing. */
+export class Recorder {
+  readonly startedAtMs = Date.now();
+  readonly contacts = new Contacts();
+  readonly #node: NodeApi;
+  readonly #backups: () => BackupReads;
+  readonly #cursors = new Cursors();
+  readonly #events = new Journal<ClusterEvent>(this.#cursors, EVENTS_MAX);
+  readonly #steps = new Journal<MemberStep>(this.#cursors, STEPS_MAX);
+  readonly #sampler: Sampler;
+  readonly #timer: NodeJS.Timeout;
+  readonly #ends: readonly (() => void)[];
+  readonly #troubles = new Map<Trouble, number>();
+  /** At the last look. It still has the name of a member that was removed since. */
+  #seen: NodeInfo;
+  #stateSinceMs = this.startedAtMs;
+  #leaderless: { readonly sinceMs: number; isTold: boolean } | undefined;
+  /** Until then this member applies entries of the past, which are no news. */
+  #hasCaughtUp = false;
+  #ledTerm = 0;
+  #lastBackupMs = 0;
+  #fullInMs: number | undefined;
+
+  constructor(node: NodeApi, backups: () => BackupReads) {
+    const { handle } = node;
+    this.#node = node;
+    this.#backups = backups;
+    this.#seen = node.info();
+    this.#sampler = new Sampler(node, this.startedAtMs);
+    if (this.#seen.leaderId === "") this.#leaderless = { sinceMs: this.startedAtMs, isTold: true };
+    this.noteOwn({ type: "memberStarted" });
+    this.#ends = [
+      listen(CHANNELS.peer, handle, (ping) => this.contacts.pinged(ping.memberId, ping.durationMs, Date.now())),
+      listen(CHANNELS.leader, handle, ({ leaderId, term }) => this.#leaderChanged(leaderId, term)),
+      listen(CHANNELS.membership, handle, ({ change, memberId }) => this.#applied(MEMBERSHIP[change], memberId)),
+      listen(CHANNELS.alarm, handle, ({ action, memberId }) =>
+        this.#applied(action === "set" ? "alarmRaised" : "alarmCleared", memberId),
+      ),
+      listen(CHANNELS.compaction, handle, ({ revision }) => {
+        if (this.#hasCaughtUp) this.#note({ type: "compacted", revision });
+      }),
+      listen(CHANNELS.certificate, handle, () => this.noteOwn({ type: "certificateReloaded" })),
+    ];
+    this.#timer = setInterval(() => this.look(), LOOK_MS).unref();
+  }
+
+  get load(): Load {
+    return this.#sampler.load;
+  }
+
+  /** What findings need to know of the past. */
+  get trends(): Pick<MemberHealth, Trouble | "fullInMs"> {
+    const troubles = [...this.#troubles].map(([fact, sinceMs]) => [fact, new Date(sinceMs).toISOString()] as const);
+    return { ...Object.fromEntries(troubles), ...(this.#fullInMs === undefined ? {} : { fullInMs: this.#fullInMs }) };
+  }
+
+  /** Its part of a report. @param since - the cursor of an earlier one */
+  recall(since: string): Omit<Report, "clusterId" | "term" | "health" | "details"> {
+    const position = this.#cursors.positionOf(since);
+    return {
+      stateSinceMs: this.#stateSinceMs,
+      ...(this.#leaderless && { noLeaderSinceMs: this.#leaderless.sinceMs }),
+      silences: this.contacts.silences,
+      cursor: this.#cursors.current,
+      events: this.#events.after(position),
+      steps: this.#steps.after(position),
+    };
+  }
+
+  /** Notes what happened to this member itself. */
+  noteOwn(happening: Happening): void {
+    this.#note({ ...happening, member: this.#seen.memberName });
+  }
+
+  /** Notes what has changed since the last look. */
+  look(): NodeInfo {
+    const nowMs = Date.now();
+    const info = this.#node.info();
+    if (info.state !== this.#seen.state) this.#stateSinceMs = nowMs;
+    this.#seen = info;
+    this.#hasCaughtUp ||= info.leaderId !== "" && info.appliedIndex >= info.commitIndex;
+    for (const { id, answers, atMs } of this.contacts.look(info, nowMs))
+      this.#note({ type: answers ? "beganResponding" : "stoppedResponding", member: this.#nameOf(id), atMs });
+    if (this.#leaderless?.isTold === false && nowMs - this.#leaderless.sinceMs >= LEADERLESS_MS) {
+      this.#leaderless.isTold = true;
+      this.#note({ type: "leaderLost", atMs: this.#leaderless.sinceMs });
+    }
+    const { full } = this.#backups();
+    if (full !== undefined && full.atMs !== this.#lastBackupMs) {
+      this.#lastBackupMs = full.atMs;
+      this.noteOwn({ type: "backupRead", ...full });
+    }
+    const step = this.#sampler.look(nowMs, info.databaseBytes);
+    if (step !== undefined) this.#stepEnded(step, nowMs);
+    return info;
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+    for (const end of this.#ends) end();
+    this.#sampler.close();
+  }
+
+  #stepEnded(step: MemberStep, nowMs: number): void {
+    // What a member has while it gets its data is not the size of the store.
+    if (!this.#hasCaughtUp && this.#seen.leaderId !== "") return;
+    this.#steps.add(step);
+    const steps = this.#steps.after();
+    this.#fullInMs = fullInMs(steps, this.#seen.quotaBytes);
+    for (const { fact, begins, ends, shows } of TROUBLES) {
+      const before = this.#troubles.get(fact);
+      const sinceMs = lastingSince(steps, shows, before);
+      if (sinceMs === undefined) this.#troubles.delete(fact);
+      else this.#troubles.set(fact, sinceMs);
+      if (before === undefined && sinceMs !== undefined) this.noteOwn({ type: begins, atMs: sinceMs });
+      if (before !== undefined && sinceMs === undefined) {
+        const atMs = steps.findLast(shows)?.atMs ?? nowMs;
+        this.noteOwn({ type: ends, atMs, durationMs: atMs - before });
+      }
+    }
+  }
+
+  #leaderChanged(leaderId: string, term: number): void {
+    if (leaderId === "") {
+      this.#leaderless ??= { sinceMs: Date.now(), isTold: false };
+      return;
+    }
+    this.#leaderless = undefined;
+    if (term === this.#ledTerm) return;
+    this.#ledTerm = term;
+    // A member that starts finds a leader who may have been there for weeks.
+    if (this.#hasCaughtUp || leaderId === this.#seen.memberId)
+      this.#noteLater((nameOf) => ({ type: "leaderChanged", member: nameOf(leaderId), term }));
+  }
+
+  #applied(type: ClusterEvent["type"], memberId: string): void {
+    if (this.#hasCaughtUp) this.#noteLater((nameOf) => ({ type, member: nameOf(memberId) }));
+  }
+
+  /** Channels call in the middle of a turn of the replica, whose state is to be read only behind it. */
+  #noteLater(happening: (nameOf: (id: string) => string) => Happening): void {
+    queueMicrotask(() => {
+      const before = this.#seen;
+      const now = this.#node.info();
+      this.#note(happening((id) => this.#nameOf(id, [...now.members, ...before.members])));
+    });
+  }
+
+  /** A member that was added before it ran has no name yet. */
+  #nameOf(id: string, members = this.#seen.members): string {
+    return members.find((member) => member.id === id && member.name !== "")?.name ?? id;
+  }
+
+  #note(happening: Happening): void {
+    this.#events.add({ atMs: Date.now(), seenBy: this.#seen.memberName, ...happening });
+  }
+}

@@ -1,0 +1,20 @@
+import { setTimeout } from "node:timers/promises";
+
+const ROUND_MS = 1_000;
+/** How long an answer waits for other members. */
+export const PATIENCE_MS = 250;
+
+/** Shares one result among all who ask within a second. While nobody asks, nothing runs. */
+export function oncePerSecond<T>(gather: () => Promise<T>): () => Promise<T> {
+  let round: { readonly beganAt: number; readonly result: Promise<T> } | undefined;
+  return () => {
+    const now = performance.now();
+    if (round === undefined || now - round.beganAt >= ROUND_MS) round = { beganAt: now, result: gather() };
+    return round.result;
+  };
+}
+
+/** Waits for the questions of a round, but not for a member that hangs. */
+export async function patiently(questions: readonly Promise<void>[]): Promise<void> {
+  await Promise.race([Promise.all(questions), setTimeout(PATIENCE_MS, undefined, { ref: false })]);
+}

@@ -1,0 +1,70 @@
+import { createHash } from "node:crypto";
+import type { Configuration } from "../../config/configuration.ts";
+import { flagName, isReloadable, SETTING_GROUPS, SETTING_NAMES, settingSchema } from "../../config/schema.ts";
+import type { SettingName } from "../../config/schema.ts";
+import type { ClusterSetting, SettingValue } from "../../contract/cluster/settings.ts";
+
+/** By the names of the flags. */
+export type ShownSettings = Readonly<Record<string, SettingValue>>;
+
+/** The address of a collector may hold a password or a key. */
+const SECRET: readonly SettingName[] = ["initialClusterToken", "otlpEndpoint"];
+/** Besides addresses and paths. The founding flags are those of the day on which each member joined. */
+const PER_MEMBER: readonly SettingName[] = [
+  "name",
+  "initialCluster",
+  "initialClusterState",
+  "distributedTracingInstanceId",
+];
+const TEXT_LENGTH_MAX = 500;
+
+const isPerMember = (name: SettingName): boolean =>
+  PER_MEMBER.includes(name) || ["path", "url,..."].includes(settingSchema(name).placeholder);
+
+/** The settings of this member, without its secrets. */
+export function shownSettings(configuration: Configuration): ShownSettings {
+  const inEffect: Partial<Record<SettingName, unknown>> = configuration;
+  return Object.fromEntries(
+    SETTING_NAMES.map((name) => {
+      const given = configuration.given[name];
+      const value = (inEffect[name] ?? given?.value ?? settingSchema(name).default) as Required<SettingValue>["value"];
+      return [flagName(name), { from: given?.from ?? "default", ...(SECRET.includes(name) ? {} : { value }) }];
+    }),
+  );
+}
+
+/** Of what was given, not of what follows from it: the default quota depends on the machine. */
+export function settingsHash({ given }: Configuration): string {
+  const shared = SETTING_NAMES.filter((name) => !isPerMember(name) && !SECRET.includes(name));
+  const changed = shared
+    .map((name) => [name, JSON.stringify(given[name]?.value), JSON.stringify(settingSchema(name).default)])
+    .filter(([, value, fallback]) => value !== undefined && value !== fallback);
+  return createHash("sha256").update(JSON.stringify(changed)).digest("hex").slice(0, 16);
+}
+
+/** A message about a configuration file may quote it. */
+export function withoutSecrets(message: string): string {
+  const secret = SECRET.map(flagName).find((flag) => message.includes(flag));
+  return secret === undefined
+    ? message.slice(0, TEXT_LENGTH_MAX)
+    : `The configuration has a problem with "${secret}"; the log of the member has the details`;
+}
+
+/** Each setting with the values that the members have. */
+export function compareSettings(members: readonly (readonly [name: string, ShownSettings])[]): ClusterSetting[] {
+  return SETTING_GROUPS.flatMap(({ title: group, properties }) =>
+    (Object.keys(properties) as SettingName[]).map((setting) => {
+      const name = flagName(setting);
+      const { description, placeholder: unit } = settingSchema(setting);
+      const values = members.flatMap(([member, { [name]: shown }]) => (shown ? [{ member, ...shown }] : []));
+      const areEqual = new Set(values.map(({ value }) => JSON.stringify(value))).size < 2;
+      return {
+        ...{ name, group, description, unit, values },
+        isReloadable: isReloadable(setting),
+        isSecret: SECRET.includes(setting),
+        isPerMember: isPerMember(setting),
+        differs: !areEqual && !isPerMember(setting) && values.some(({ from }) => from !== "default"),
+      };
+    }),
+  );
+}

@@ -1,0 +1,115 @@
+import type { ClusterFacts, Finding, MemberHealth } from "./health.ts";
+import { spaceAdvice } from "./space.ts";
+
+/** What deserves a look although the cluster is healthy. All of it is `info`, so scripts and probes are not alarmed. */
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+const CERTIFICATE_MS = 14 * DAY_MS;
+const FULL_MS = 7 * DAY_MS;
+const LAG_MS = 5_000;
+/** A daily backup may be an hour late. */
+const BACKUP_MS = 25 * HOUR_MS;
+const VOTERS_MIN = 3;
+
+type Notice = Omit<Finding, "severity" | "members">;
+type Rule = (member: MemberHealth, facts: ClusterFacts) => Notice | undefined;
+
+function roughly(ms: number): string {
+  const [count, unit] = ms < 2 * DAY_MS ? [Math.ceil(ms / HOUR_MS), "hour"] : [Math.round(ms / DAY_MS), "day"];
+  return count <= 1 ? "an hour" : `${count} ${unit}s`;
+}
+
+const lag: Rule = ({ name, answers, role, lagMs = 0 }) =>
+  !answers || role === "learner" || lagMs < LAG_MS
+    ? undefined
+    : {
+        code: "lag",
+        message: `${name} is ${Math.round(lagMs / 1000)} s behind the others`,
+        next: "Wait until it has caught up; when it does not, its disk or its network is too slow",
+      };
+
+const fillsUp: Rule = (member, { revision }) => {
+  const { name, fullInMs = Infinity, quotaBytes = 0, alarms } = member;
+  if (fullInMs > FULL_MS || alarms.length > 0) return undefined;
+  const { next, command } = spaceAdvice({ ...member, databaseBytes: quotaBytes }, revision);
+  const message = `${name} reaches its quota in about ${roughly(fullInMs)} if its data grows as in the last hour`;
+  return { code: "fillsUp", message, next, command };
+};
+
+const slowDisk: Rule = ({ name, slowDiskSince }) =>
+  slowDiskSince === undefined
+    ? undefined
+    : {
+        code: "slowDisk",
+        message: `The disk of ${name} is slow: writes to its log have taken over 25 ms since ${slowDiskSince}`,
+        next: "Check what else uses its disk; if it leads, transfer the leadership",
+      };
+
+const overloaded: Rule = ({ name, overloadedSince }) =>
+  overloadedSince === undefined
+    ? undefined
+    : {
+        code: "overloaded",
+        message: `${name} is overloaded: its work has waited over 100 ms since ${overloadedSince}`,
+        next: "Check what else uses its machine; if it leads, transfer the leadership",
+      };
+
+const certificate: Rule = ({ name, certificateNotAfter = "" }, { now }) =>
+  Date.parse(certificateNotAfter) - now < CERTIFICATE_MS
+    ? {
+        code: "certificate",
+        message: `The certificate of ${name} ends at ${certificateNotAfter}`,
+        next: "Put new files in the place of the old ones: they are read without a restart",
+      }
+    : undefined;
+
+const configuration: Rule = ({ name, configurationRejected }) =>
+  configurationRejected === true
+    ? {
+        code: "configurationRejected",
+        message: `${name} has rejected its configuration file, and still runs with the old settings`,
+        next: "Its log says why; correct the file, and try it with concord config check",
+      }
+    : undefined;
+
+const RULES: readonly Rule[] = [lag, fillsUp, slowDisk, overloaded, certificate, configuration];
+
+/** @param found - what is wrong with members; no notice repeats it */
+export function notices(facts: ClusterFacts, found: readonly Finding[]): readonly Finding[] {
+  const isFound = ({ code }: Notice, name: string): boolean =>
+    found.some((finding) => finding.code === code && finding.members.includes(name));
+  const ofMembers = RULES.flatMap((rule) =>
+    facts.members.flatMap((member) => {
+      const notice = rule(member, facts);
+      return notice === undefined || isFound(notice, member.name) ? [] : [{ ...notice, members: [member.name] }];
+    }),
+  );
+  const ofCluster = (notice: Notice | undefined) => (notice === undefined ? [] : [{ ...notice, members: [] }]);
+  const all = [...ofCluster(fewVoters(facts)), ...ofMembers, ...ofCluster(backupOld(facts))];
+  return all.map((notice) => ({ severity: "info", ...notice }));
+}
+
+function fewVoters({ members, awaited }: ClusterFacts): Notice | undefined {
+  const voters = members.filter(({ role }) => role !== "learner");
+  if (voters.length === 0 || voters.length >= VOTERS_MIN || awaited.length > 0) return undefined;
+  if (!voters.every(({ answers, state }) => answers && state !== "waiting")) return undefined;
+  return {
+    code: "fewVoters",
+    message: `A single failure stops writes: the cluster has ${voters.length === 1 ? "one voter" : "two voters"}`,
+    next: "For production, add members until three of them vote",
+  };
+}
+
+/** Any member may have served the last backup, so all of them must have been heard. */
+function backupOld({ members, now }: ClusterFacts): Notice | undefined {
+  const times = members.flatMap(({ lastBackupAt }) => (lastBackupAt === undefined ? [] : [Date.parse(lastBackupAt)]));
+  if (times.length === 0 || members.some(({ state }) => state === undefined)) return undefined;
+  const agoMs = now - Math.max(...times);
+  if (agoMs < BACKUP_MS) return undefined;
+  return {
+    code: "backupOld",
+    message: `The last backup that the members know of was ${roughly(agoMs)} ago`,
+    next: "Check the ConcordBackupSchedule, or the job that runs concord snapshot",
+  };
+}

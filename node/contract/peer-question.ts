@@ -1,0 +1,34 @@
+import type { Static, TSchema } from "typebox";
+import { Value } from "typebox/value";
+
+/** Something that one member may ask another, outside the log. Both bodies are JSON, and are checked on arrival. */
+export interface PeerQuestion<Question, Reply> {
+  readonly kind: string;
+  isQuestion(body: unknown): body is Question;
+  isReply(body: unknown): body is Reply;
+}
+
+/** Releases of different age talk to each other: add only optional fields to a schema, or take a new `kind`. */
+export function peerQuestion<Q extends TSchema, R extends TSchema>(
+  kind: string,
+  question: Q,
+  reply: R,
+): PeerQuestion<Static<Q>, Static<R>> {
+  return {
+    kind,
+    isQuestion: (body): body is Static<Q> => Value.Check(question, body),
+    isReply: (body): body is Static<R> => Value.Check(reply, body),
+  };
+}
+
+/** `unsupported`: the member runs a release that does not know the question. `silent`: no usable reply came in time. */
+export type PeerReply<Reply> =
+  { readonly type: "replied"; readonly body: Reply } | { readonly type: "unsupported" | "silent" };
+
+/** Questions between the members of a cluster. They need no leader, and may get lost. */
+export interface Peers {
+  /** Never rejects. Resolves at once when there is no connection with the member. */
+  ask<Q, R>(memberId: string, question: PeerQuestion<Q, R>, body: Q, timeoutMs: number): Promise<PeerReply<R>>;
+  /** @param reply - runs between two turns of the Raft loop, so it must be quick */
+  answer<Q, R>(question: PeerQuestion<Q, R>, reply: (body: Q) => R): void;
+}

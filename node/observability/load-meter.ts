@@ -1,0 +1,59 @@
+import { monitorEventLoopDelay } from "node:perf_hooks";
+import { CHANNELS } from "./channels.ts";
+import type { ApiRequest, NodeHandle } from "./events.ts";
+import { listen } from "./listen.ts";
+import { Tally } from "./tally.ts";
+
+/** From 0.1 ms to 16 s, each 30 % above the one before: the buckets of the metrics are too wide for a chart. */
+const BUCKETS = Array.from({ length: 47 }, (_, at) => 0.0001 * 1.3 ** at);
+const LOOP_RESOLUTION_MS = 100;
+/** What the doors call a read of keys. Over REST it is a request for `kv` that wrote nothing. */
+const READS: ReadonlySet<string> = new Set(["Range", "range", "kv"]);
+
+/** What was measured in a stretch of time. */
+export interface Stretch {
+  readonly writes: Tally;
+  readonly reads: Tally;
+  readonly syncs: Tally;
+  readonly loopDelayMs: number;
+}
+
+const begin = () => ({ writes: new Tally(BUCKETS), reads: new Tally(BUCKETS), syncs: new Tally(BUCKETS) });
+
+/** Durations of writes, reads and syncs. It hears events that are made for the metrics anyway, at one addition each. */
+export class LoadMeter {
+  readonly #loop = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS });
+  readonly #ends: readonly (() => void)[];
+  #tallies = begin();
+
+  constructor(node: NodeHandle) {
+    const wroteOverRest = new WeakSet<ApiRequest>();
+    this.#loop.enable();
+    this.#ends = [
+      listen(CHANNELS.synced, node, ({ durationMs }) => this.#tallies.syncs.add(durationMs)),
+      listen(CHANNELS.answered, node, ({ request, outcome, durationMs }) => {
+        if (request === undefined) return;
+        if (request.door === "http") wroteOverRest.add(request);
+        if (outcome === "ok") this.#tallies.writes.add(durationMs);
+      }),
+      listen(CHANNELS.finished, node, ({ request, durationMs }) => {
+        if (READS.has(request.operation) && !wroteOverRest.has(request)) this.#tallies.reads.add(durationMs);
+      }),
+    ];
+  }
+
+  /** Since the last `restart`. */
+  get stretch(): Stretch {
+    return { ...this.#tallies, loopDelayMs: Math.max(0, this.#loop.percentile(99) / 1e6 - LOOP_RESOLUTION_MS) };
+  }
+
+  restart(): void {
+    this.#tallies = begin();
+    this.#loop.reset();
+  }
+
+  close(): void {
+    for (const end of this.#ends) end();
+    this.#loop.disable();
+  }
+}

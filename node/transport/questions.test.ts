@@ -1,0 +1,40 @@
+import { Type } from "typebox";
+import { expect, test } from "vitest";
+import { peerQuestion } from "../contract/peer-question.ts";
+import { ASIDE_BYTES_MAX, PeerQuestions } from "./questions.ts";
+
+const FOREVER_MS = 3_600_000;
+const REPEAT = peerQuestion("repeat", Type.Integer(), Type.String());
+
+function pair(): readonly [PeerQuestions, PeerQuestions] {
+  const to = (receiver: () => PeerQuestions, from: string) => (_to: string, payload: Uint8Array) => {
+    queueMicrotask(() => receiver().receive(from, payload));
+    return "sent" as const;
+  };
+  const a: PeerQuestions = new PeerQuestions(to(() => b, "a"));
+  const b: PeerQuestions = new PeerQuestions(to(() => a, "b"));
+  b.answer(REPEAT, (count) => "x".repeat(count));
+  return [a, b];
+}
+
+test("a reply comes back, unless it is too large or does not fit its schema", async () => {
+  const [a] = pair();
+  expect(await a.ask("b", REPEAT, 2, FOREVER_MS)).toEqual({ type: "replied", body: "xx" });
+  expect(await a.ask("b", REPEAT, ASIDE_BYTES_MAX, FOREVER_MS)).toEqual({ type: "silent" });
+  const other = peerQuestion("repeat", Type.Integer(), Type.Boolean());
+  expect(await a.ask("b", other, 2, FOREVER_MS)).toEqual({ type: "silent" });
+});
+
+test("a question of another kind or form is unsupported", async () => {
+  const [a] = pair();
+  for (const kind of ["new", "repeat"]) {
+    const question = peerQuestion(kind, Type.String(), Type.String());
+    expect(await a.ask("b", question, "", FOREVER_MS)).toEqual({ type: "unsupported" });
+  }
+});
+
+test("nonsense is dropped, and so is the reply of another member", async () => {
+  const [a] = pair();
+  for (const text of ["", "{", "null", "7", '{"id":"1"}', '{"id":1}']) a.receive("b", Buffer.from(text));
+  expect(await a.ask("c", REPEAT, 1, 1)).toEqual({ type: "silent" });
+});

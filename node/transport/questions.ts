@@ -1,0 +1,84 @@
+import type { PeerQuestion, PeerReply, Peers } from "../contract/peer-question.ts";
+import { InvariantError } from "../raft/assert.ts";
+import type { MemberId } from "../raft/types.ts";
+
+/** Of a question or a reply. They share a connection with heartbeats, which must not wait long behind one. */
+export const ASIDE_BYTES_MAX = 512 << 10;
+
+/** `unsupported`: the member would end the connection over a frame of this kind, so none was sent. */
+export type AsideOutcome = "sent" | "dropped" | "unsupported";
+
+/** A question has a `kind`. A reply has the `id` of its question, and a `body` or the reason why it has none. */
+interface Aside {
+  readonly id: number;
+  readonly kind?: unknown;
+  readonly body?: unknown;
+  readonly failure?: unknown;
+}
+
+/** Questions and replies as JSON, in frames that the replica never sees: adr/0029. */
+export class PeerQuestions implements Peers {
+  readonly #send: (to: MemberId, payload: Uint8Array) => AsideOutcome;
+  readonly #answerers = new Map<string, (body: unknown) => Omit<Aside, "id">>();
+  /** By member and id, so that nobody replies for another. */
+  readonly #open = new Map<string, (reply: Aside) => void>();
+  /** A reply to the process that ran before this one fits no question. */
+  #lastId = Date.now();
+
+  constructor(send: (to: MemberId, payload: Uint8Array) => AsideOutcome) {
+    this.#send = send;
+  }
+
+  ask<Q, R>(to: MemberId, question: PeerQuestion<Q, R>, body: Q, timeoutMs: number): Promise<PeerReply<R>> {
+    const id = (this.#lastId += 1);
+    const outcome = this.#write(to, { id, kind: question.kind, body });
+    if (outcome !== "sent") return Promise.resolve({ type: outcome === "unsupported" ? outcome : "silent" });
+    return new Promise((resolve) => {
+      const settle = (reply: PeerReply<R>): void => {
+        clearTimeout(timer);
+        this.#open.delete(`${to} ${id}`);
+        resolve(reply);
+      };
+      const timer = setTimeout(() => settle({ type: "silent" }), timeoutMs).unref();
+      this.#open.set(`${to} ${id}`, ({ body: reply, failure }) => {
+        if (failure === undefined && question.isReply(reply)) settle({ type: "replied", body: reply });
+        else settle({ type: failure === "unsupported" ? failure : "silent" });
+      });
+    });
+  }
+
+  answer<Q, R>(question: PeerQuestion<Q, R>, reply: (body: Q) => R): void {
+    if (this.#answerers.has(question.kind)) throw new InvariantError(`"${question.kind}" is answered twice`);
+    this.#answerers.set(question.kind, (body) =>
+      question.isQuestion(body) ? { body: reply(body) } : { failure: "unsupported" },
+    );
+  }
+
+  /** What cannot be read is dropped. The connection stays, because Raft needs it. */
+  receive(from: MemberId, payload: Uint8Array): void {
+    const aside = read(payload);
+    if (aside === undefined) return;
+    const { id, kind, body } = aside;
+    if (typeof kind !== "string") {
+      this.#open.get(`${from} ${id}`)?.(aside);
+      return;
+    }
+    const reply = this.#answerers.get(kind)?.(body) ?? { failure: "unsupported" };
+    if (this.#write(from, { id, ...reply }) === "tooLarge") this.#write(from, { id, failure: "tooLarge" });
+  }
+
+  #write(to: MemberId, aside: Aside): AsideOutcome | "tooLarge" {
+    const payload = Buffer.from(JSON.stringify(aside));
+    return payload.length > ASIDE_BYTES_MAX ? "tooLarge" : this.#send(to, payload);
+  }
+}
+
+function read(payload: Uint8Array): Aside | undefined {
+  if (payload.length > ASIDE_BYTES_MAX) return undefined;
+  try {
+    const aside = JSON.parse(new TextDecoder().decode(payload)) as Partial<Aside> | null;
+    return typeof aside?.id === "number" ? { ...aside, id: aside.id } : undefined;
+  } catch {
+    return undefined;
+  }
+}

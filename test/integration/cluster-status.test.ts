@@ -1,0 +1,78 @@
+import { Value } from "typebox/value";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { ClusterSettings } from "../../node/contract/cluster/settings.ts";
+import { ClusterStatus } from "../../node/contract/cluster/status.ts";
+import { SILENT_LOGGER } from "../../node/observability/log.ts";
+import { ServerCluster } from "../support/server-cluster.ts";
+
+/** A request through a proxy does not have the rights of the local machine. */
+const STRANGER = { "x-forwarded-for": "192.0.2.1" };
+let cluster: ServerCluster;
+
+beforeAll(async () => {
+  cluster = await ServerCluster.start(SILENT_LOGGER, ["--initial-cluster-token=hush-hush"]);
+});
+afterAll(() => cluster.stop());
+
+const request = (path: string, init: RequestInit = {}) => fetch(`${cluster.urls[0]}${path}`, init);
+const eventually = <T>(check: () => Promise<T>) => vi.waitFor(check, { timeout: 60_000, interval: 100 });
+
+async function status(query = "", headers = {}): Promise<ClusterStatus> {
+  const body: unknown = await (await request(`/api/v1/cluster${query}`, { headers })).json();
+  Value.Assert(ClusterStatus, body);
+  return body;
+}
+
+test("one member tells of all, and after the first answer only what is new", async () => {
+  await eventually(async () => expect((await request("/api/v1/kv/k", { method: "PUT", body: "v" })).ok).toBe(true));
+  await (await fetch(`${cluster.urls[1]}/admin/v1/snapshot`)).arrayBuffer();
+  const { history } = await eventually(async () => {
+    await (await request("/api/v1/kv/k", { method: "PUT", body: "v" })).text();
+    await (await request("/api/v1/kv/k")).text();
+    const all = await status();
+    expect(all.members.map(({ details }) => details?.keys)).toEqual([1, 1, 1]);
+    expect(Object.keys(all.members[0]?.details?.load ?? {})).toEqual(
+      expect.arrayContaining(["writeP99Ms", "readP99Ms", "syncP99Ms"]),
+    );
+    expect(new Set(all.members.map(({ details }) => details?.settingsHash)).size).toBe(1);
+    expect(all.history?.events).toContainEqual(expect.objectContaining({ type: "backupRead", member: "b" }));
+    expect([all.noLeaderSinceMs, all.noMajoritySinceMs]).toEqual([undefined, undefined]);
+    return all;
+  });
+  const next = (await status(`?since=${history?.cursor}`)).history;
+  expect([history?.isComplete, next?.isComplete]).toEqual([true, false]);
+  expect(next?.events.filter(({ type }) => type === "backupRead")).toEqual([]);
+  expect((await status("?since=nonsense")).history?.isComplete).toBe(true);
+});
+
+test("details, history and settings need monitor, and secrets are never shown", async () => {
+  const seen = await status("", STRANGER);
+  expect(seen.members.map(({ name }) => name)).toEqual(["a", "b", "c"]);
+  expect(JSON.stringify(seen)).not.toMatch(/"(details|history|roundTripMs)"/);
+  expect((await request("/api/v1/cluster/settings", { headers: STRANGER })).status).toBe(403);
+  await eventually(async () => {
+    const body: unknown = await (await request("/api/v1/cluster/settings")).json();
+    Value.Assert(ClusterSettings, body);
+    expect([body.missing, body.settings.filter(({ differs }) => differs)]).toEqual([[], []]);
+    expect(JSON.stringify(body)).not.toContain("hush");
+  });
+});
+
+test("members that stop keep their last details, and the last one tells since when it has no majority", async () => {
+  await cluster.servers[2]!.stop();
+  const silentSinceMs = await eventually(async () => {
+    const { members, health, history, noMajoritySinceMs } = await status();
+    expect(health.findings).toContainEqual(expect.objectContaining({ code: "memberMissing", members: ["c"] }));
+    expect(history?.events).toContainEqual(expect.objectContaining({ type: "stoppedResponding", member: "c" }));
+    expect([members[2]?.details?.keys, noMajoritySinceMs]).toEqual([1, undefined]);
+    return members[2]!.silentSinceMs!;
+  });
+  await cluster.servers[1]!.stop();
+  await eventually(async () => {
+    const { members, health, noLeaderSinceMs, noMajoritySinceMs } = await status();
+    expect(health.state).toBe("unavailable");
+    expect(noLeaderSinceMs).toBeDefined();
+    expect(noMajoritySinceMs).toBe(members[1]?.silentSinceMs);
+    expect(noMajoritySinceMs).toBeGreaterThanOrEqual(silentSinceMs);
+  });
+});
