@@ -46,6 +46,8 @@ export type CallSettings = RequestSettings & {
 /** Rows of one answer to a read; more are read in pages. */
 export const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
+const CUT_READS: readonly SessionRequest["type"][] = ["range", "history", "query", "txn"];
+
 /**
  * Carries one request of a session or of an embedding program out, with the services that REST has.
  *
@@ -54,6 +56,8 @@ export const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 export async function carryOut(request: SessionRequest, settings: CallSettings, context: CallContext): Promise<Done> {
   const { level = "strong", ...options } = settings;
   const { services, principal } = context;
+  if (settings.valueBytesMax !== undefined && !CUT_READS.includes(request.type))
+    throw badRequest(`A ${request.type} takes no valueBytesMax`);
   switch (request.type) {
     case "range":
       checkKeys(request);
@@ -106,6 +110,10 @@ async function dataCall(
       return checkSize(await query.query(principal, request, level, options));
     case "diff":
       return query.diff(principal, request, level, options);
+    case "folder":
+      checkLength("prefix", request.prefix, KEY_BYTES_MAX);
+      checkLength("startAt", request.startAt, KEY_BYTES_MAX);
+      return query.folder(principal, request, level, options);
     case "indexes":
       return query.indexes(principal, options);
     case "putWhere":

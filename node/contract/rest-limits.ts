@@ -9,6 +9,11 @@ export const BULK_ITEMS_MAX = 500;
 export const TXN_OPERATIONS_MAX = 500;
 export const LIST_LIMIT_MAX = 1000;
 export const LIST_LIMIT_DEFAULT = 100;
+/** Entries on a page of a folder; at most `LIST_LIMIT_MAX`. */
+export const FOLDER_LIMIT_DEFAULT = 200;
+export const SEPARATOR_BYTES_MAX = 16;
+/** Separate ranges that a user may read within one folder. Each of them costs as much as an entry. */
+export const FOLDER_RANGES_MAX = 2000;
 /** Longest time to live of a row or a lease: about 285 years. It is judged by the store, which has a code for it at every door. */
 export const TTL_SECONDS_MAX = 9_000_000_000;
 /** What has a form in milliseconds. */

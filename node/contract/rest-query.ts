@@ -22,10 +22,30 @@ export const QueryPage = Type.Object({
     "Plain list: the keys on this page and all later pages. Query: the rows that fit on this page, or in the whole " +
       "range if it is counted or sorted by something other than the key",
   ),
+  looked: Type.Optional(count("Query: the rows that were looked at for this page, whether they fit or not")),
   unread: Type.Optional(unread),
   explanation: Type.Optional(QueryExplanation),
 });
 export type QueryPage = Static<typeof QueryPage>;
+
+const FolderSize = {
+  keys: count("Keys below the prefix, at any depth, that the caller may read"),
+  bytes: count("Their keys, content types and uncompressed values; without history"),
+};
+export const SubFolder = Type.Object({
+  type: Type.Literal("folder"),
+  prefix: Type.String({ contentEncoding: "base64", description: "The whole prefix, which ends with the separator" }),
+  prefixText: Row.properties.keyText,
+  ...FolderSize,
+});
+export type SubFolder = Static<typeof SubFolder>;
+export const FolderPage = Type.Object({
+  entries: Type.Array(Type.Union([SubFolder, Type.Object({ type: Type.Literal("key"), ...Row.properties })])),
+  ...FolderSize,
+  revision: Revision,
+  cursor,
+});
+export type FolderPage = Static<typeof FolderPage>;
 
 export const RowWritten = Type.Object({ ...Written.properties, previous: Type.Optional(Row) });
 export type RowWritten = Static<typeof RowWritten>;

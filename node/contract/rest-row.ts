@@ -10,6 +10,7 @@ export function rowJson(row: KeyValue, keysOnly: boolean): Row {
   return {
     ...keyJson(row.key),
     ...(keysOnly ? {} : asText("value", row.value)),
+    ...(row.valueBytes === undefined ? {} : { valueBytes: row.valueBytes }),
     createRevision: row.createRevision,
     modRevision: row.modRevision,
     version: row.version,
@@ -25,7 +26,7 @@ export function keyJson(key: Uint8Array): KeyName {
 
 /** The row that was sent as JSON; of a key alone, such as that of a delete, the numbers are 0. */
 export function keyValue(row: Partial<Row>): KeyValue {
-  const { lease, ttlSeconds, contentType } = row;
+  const { lease, ttlSeconds, contentType, valueBytes } = row;
   return {
     key: bytesOf(row.key),
     value: bytesOf(row.value),
@@ -35,6 +36,7 @@ export function keyValue(row: Partial<Row>): KeyValue {
     lease: lease === undefined ? 0n : leaseOf(lease),
     ...(ttlSeconds === undefined ? {} : { ttlMs: Math.round(1000 * ttlSeconds) }),
     ...(contentType === undefined ? {} : { contentType }),
+    ...(valueBytes === undefined ? {} : { valueBytes }),
   };
 }
 
@@ -56,7 +58,7 @@ export function bytesOf(base64: string | undefined): Uint8Array {
 type BytesJson<N extends string> = Record<N, string> & Partial<Record<`${N}Text`, string>>;
 
 /** A field of bytes: as base64, and as text beside it if they are valid UTF-8. */
-export function asText<N extends "key" | "value" | "name">(name: N, bytes: Uint8Array): BytesJson<N> {
+export function asText<N extends "key" | "value" | "name" | "prefix">(name: N, bytes: Uint8Array): BytesJson<N> {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const base64 = buffer.toString("base64");
   const fields = isUtf8(buffer) ? { [name]: base64, [`${name}Text`]: buffer.toString("utf8") } : { [name]: base64 };

@@ -54,6 +54,9 @@ export const Row = Type.Object({
   keyText: Type.Optional(Text),
   value: Type.Optional(Base64),
   valueText: Type.Optional(Text),
+  valueBytes: Type.Optional(
+    Type.Integer({ minimum: 1, description: "Length of the whole value; present only if `value` is cut or left out" }),
+  ),
   createRevision: Revision,
   modRevision: Revision,
   version: Type.Integer({ minimum: 0, description: "Puts since the row was created" }),

@@ -1,6 +1,7 @@
 import { invariant } from "./assert.ts";
 import { Budget } from "./budget.ts";
 import type { ChangeEvent, KeyRange, KeyValue } from "./commands.ts";
+import { plainLength } from "./compressed-value.ts";
 import { EMPTY, isOpenEnd, isSingleKey } from "./key-range.ts";
 import type { Pin } from "./tables/pins.ts";
 import { findKey } from "./tables/tree-node.ts";
@@ -23,6 +24,8 @@ export interface ChangeSlice {
   /** Changes to look at, and bytes of rows to return. Whatever is reached first ends the slice. */
   readonly units: number;
   readonly bytes: number;
+  /** Values are cut to this, unless they are compressed. The filter sees them whole. */
+  readonly valueBytesMax?: number | undefined;
   /**
    * Sees each event with the row before it, and spends what its work costs. Its reader must hold the changes up to the
    * compacted revision, or those rows may be gone.
@@ -94,7 +97,7 @@ export class ChangeHistory {
   }
 
   /** The next changes that touch a range. */
-  read(range: KeyRange, from: number, { previous, units, bytes, filter }: ChangeSlice): Changes {
+  read(range: KeyRange, from: number, { previous, units, bytes, filter, valueBytesMax }: ChangeSlice): Changes {
     const store = this.#store;
     const { changes, versions } = store;
     const { end } = this;
@@ -118,16 +121,19 @@ export class ChangeHistory {
         return { ...cut, next: begun, revision: revision - 1, partial: false };
       }
       if (!touches(store, range, versions.key(version))) continue;
-      const event = eventOf(store, version);
+      const event = eventOf(store, version, valueBytesMax);
       events.push(event);
-      // As clients get it: a small slice of compressed values may be a large one of plain ones.
-      read += event.row.key.length + versions.plainLength(version);
+      read += bytesOf(event.row, valueBytesMax);
       // Whether or not the sweep has taken the row before a compacted change, all members leave it out.
       const isShown = previous && modRevision > store.compactRevision;
-      const row = isShown || filter !== undefined ? rowBefore(store, version) : undefined;
-      filter?.inspect(event, row, budget);
+      const row = isShown || filter !== undefined ? rowBefore(store, version, valueBytesMax) : undefined;
+      filter?.inspect(
+        wholeEvent(store, event, version),
+        row && wholeRow(store, row, versions.previous(version)),
+        budget,
+      );
       if (previous) previousRows.push(isShown ? row : undefined);
-      if (row !== undefined) read += row.key.length + versions.plainLength(versions.previous(version));
+      if (row !== undefined) read += bytesOf(row, valueBytesMax);
     }
     return { events, previousRows, next: end, revision: store.revision, partial: false };
   }
@@ -139,10 +145,23 @@ function touches({ keys }: Store, range: KeyRange, slot: number): boolean {
   return order >= 0 && (isOpenEnd(range.rangeEnd) || keys.compare(slot, range.rangeEnd) < 0);
 }
 
-function eventOf(store: Store, version: number): ChangeEvent {
+/** A small slice of compressed values may be a large one of plain ones, and the reverse once they are cut. */
+function bytesOf({ key, value, compressed }: KeyValue, valueBytesMax = Infinity): number {
+  return key.length + Math.max(value.length, compressed ? Math.min(plainLength(value), valueBytesMax) : 0);
+}
+
+function wholeRow(store: Store, row: KeyValue, version: number): KeyValue {
+  return row.valueBytes === undefined ? row : store.rowInPlace(version);
+}
+
+function wholeEvent(store: Store, event: ChangeEvent, version: number): ChangeEvent {
+  return { ...event, row: wholeRow(store, event.row, version) };
+}
+
+function eventOf(store: Store, version: number, valueBytesMax: number | undefined): ChangeEvent {
   const { versions, keys } = store;
   const sub = versions.sub(version);
-  if (!versions.isTombstone(version)) return { type: "put", row: store.row(version), sub };
+  if (!versions.isTombstone(version)) return { type: "put", row: store.row(version, false, valueBytesMax), sub };
   const row = {
     key: keys.read(versions.key(version)),
     value: EMPTY,
@@ -155,7 +174,7 @@ function eventOf(store: Store, version: number): ChangeEvent {
 }
 
 /** Compaction keeps what each key was at its revision, so the row before is there for every later change. */
-function rowBefore(store: Store, version: number): KeyValue | undefined {
+function rowBefore(store: Store, version: number, valueBytesMax: number | undefined): KeyValue | undefined {
   const before = store.versions.previous(version);
-  return before === 0 || store.versions.isTombstone(before) ? undefined : store.row(before);
+  return before === 0 || store.versions.isTombstone(before) ? undefined : store.row(before, false, valueBytesMax);
 }

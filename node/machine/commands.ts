@@ -193,6 +193,8 @@ export interface KeyValue {
   readonly ttlMs?: number;
   /** Absent when the put named none. */
   readonly contentType?: string;
+  /** The length of the whole value; only where `value` is less than that. */
+  readonly valueBytes?: number;
   /** The value is compressed; it is plain before anybody outside the runtime sees it. */
   readonly compressed?: true;
 }

@@ -1,4 +1,5 @@
 import { invariant } from "./assert.ts";
+import { bytesOfKey } from "./access/ledger.ts";
 import { countTenants } from "./access/tenant-limits.ts";
 import { atOnce, Budget } from "./budget.ts";
 import { PAGE_KEY_BYTES, PAGE_VERSION_BYTES, type Store } from "./store.ts";
@@ -30,6 +31,8 @@ export function checkStore(store: Store): void {
       liveBytes += store.liveBytesOf(slot);
     }
     invariant(leaf.live === live, "Live keys of a leaf are miscounted");
+    const bytes = leaf.keys.slots.reduce((sum, slot) => sum + bytesOfKey(store, slot), 0);
+    invariant(leaf.bytes === bytes, "Bytes of a leaf are miscounted");
     invariant(leaf.weight === weight, "A leaf weighs something else");
   }
   invariant(store.versions.count === versions, "Some version belongs to no key");
@@ -101,6 +104,8 @@ function collectLeaves(node: Node, leaves: Leaf[]): void {
     collectLeaves(child, leaves);
   }
   invariant(node.live === live, "Live keys of a branch are miscounted");
+  const bytes = node.children.reduce((sum, child) => sum + child.bytes, 0);
+  invariant(node.bytes === bytes, "Bytes of a branch are miscounted");
 }
 
 function checkKey({ keys, versions, revision }: Store, slot: number): { versions: number; weight: number } {

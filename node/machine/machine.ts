@@ -233,10 +233,10 @@ export class Machine {
     return { ok: true, revision: this.revision, reply };
   }
 
-  /** Any range, a txn without writes, or the history of a key, in slices. */
-  read(operation: ReadOperation): ReadTask {
+  /** Any range, a txn without writes, or the history of a key, in slices. For `valueBytesMax` see `View`. */
+  read(operation: ReadOperation, valueBytesMax?: number): ReadTask {
     invariant(operation.type === "history" || isReadOnly(operation), "Only reads may be read");
-    return readTask(this.#store, operation, checkRead(operation, this.#options.limits));
+    return readTask(this.#store, operation, checkRead(operation, this.#options.limits), valueBytesMax);
   }
 
   /** Whether a command only reads. */

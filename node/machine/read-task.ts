@@ -22,8 +22,14 @@ type ReadReason = Extract<ReadResult, { ok: false }>["reason"];
  *
  * @param refused - what the shape of the operation is refused for, if anything
  */
-export function readTask(store: Store, operation: ReadOperation, refused: RefusedReason | undefined): ReadTask {
-  const views = new FrozenViews(store.committed, store.compactRevision);
+export function readTask(
+  store: Store,
+  operation: ReadOperation,
+  refused: RefusedReason | undefined,
+  valueBytesMax?: number,
+): ReadTask {
+  const view = valueBytesMax === undefined ? store.committed : { ...store.committed, valueBytesMax };
+  const views = new FrozenViews(view, store.compactRevision);
   const pin = operation.type === "history" ? store.pinHistory() : store.pin(oldestToKeep(store, operation));
   return new PinnedTask(pin, (budget) =>
     refused === undefined ? read(store, views, operation, budget) : refuse(views, refused),

@@ -20,14 +20,24 @@ export class RowMaker {
     this.#tables = tables;
   }
 
-  copied(version: number, keysOnly: boolean): KeyValue {
+  /** Like `copied`, and tells the length of a value that it has cut. */
+  cut(version: number, valueBytesMax: number): KeyValue {
+    const row = this.copied(version, valueBytesMax);
+    const valueBytes = this.#tables.versions.plainLength(version);
+    return row.compressed || row.value.length === valueBytes ? row : { ...row, valueBytes };
+  }
+
+  /** A compressed value comes whole or not at all: only who decompresses it can cut it. */
+  copied(version: number, valueBytesMax: number): KeyValue {
     const { keys, versions, slab } = this.#tables;
     const slot = versions.key(version);
     const key = this.#arena.allocate(keys.length(slot));
     slab.copyTo(keys.address(slot), key.length, key, 0);
-    const value = this.#arena.allocate(keysOnly ? 0 : versions.valueLength(version));
+    const compressed = valueBytesMax > 0 && versions.isCompressed(version);
+    const length = versions.valueLength(version);
+    const value = this.#arena.allocate(compressed || length <= valueBytesMax ? length : valueBytesMax);
     slab.copyTo(versions.valueAddress(version), value.length, value, 0);
-    return this.#rowOf(version, key, value, !keysOnly && versions.isCompressed(version));
+    return this.#rowOf(version, key, value, compressed);
   }
 
   /** Its bytes are those of the slab: valid only while the version is kept. */

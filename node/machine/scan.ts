@@ -1,6 +1,7 @@
 import type { Budget } from "./budget.ts";
 import type { Bytes, KeyValue } from "./commands.ts";
 import { plainLength } from "./compressed-value.ts";
+import { type FolderPage, type FolderRead, readFolder } from "./folder.ts";
 import type { Store, View } from "./store.ts";
 import type { Pin } from "./tables/pins.ts";
 import type { QueueView } from "./tables/queues.ts";
@@ -59,6 +60,11 @@ export class Rows {
   count(span: Span): number {
     const { committed, keys } = this.#store;
     return countBetween(committed.root, keys, span, (slot) => this.versionOf(committed, slot) !== 0);
+  }
+
+  /** The children that a prefix has now. */
+  folder(read: FolderRead): FolderPage {
+    return readFolder(this.#store, read);
   }
 
   key(slot: number): Bytes {

@@ -1,3 +1,4 @@
+import { bytesOfKey, bytesOfVersion } from "./access/ledger.ts";
 import { AccessTable } from "./access/table.ts";
 import { InvariantError, invariant } from "./assert.ts";
 import type { Bytes, KeyValue } from "./commands.ts";
@@ -28,6 +29,8 @@ export interface View {
   readonly changes: number;
   /** The writer's own: it sees what it has set of the ends of rows. */
   readonly writer: boolean;
+  /** Values are cut to this, and a row that lacks some of its value tells the length. Never in the view of a command. */
+  readonly valueBytesMax?: number;
 }
 
 export const ALL_CHANGES = Infinity;
@@ -79,7 +82,7 @@ export class Store {
     this.versions = new VersionTable(this.slab);
     this.changes = new ChangeLog(this.versions);
     this.queues = new Queues(this.slab, this.keys, this.versions);
-    this.tree = new Tree(this.keys, (slot) => this.isLive(slot));
+    this.tree = new Tree(this.keys, (slot) => this.isLive(slot), bytesOfKey.bind(undefined, this));
     this.#committed = { root: this.tree.root, revision: 1, ...WHOLE };
     this.#committedPages = this.tree.pageCount;
   }
@@ -257,8 +260,9 @@ export class Store {
   }
 
   /** A version as a row, with copies of its bytes; a compressed value as it is. */
-  row(version: number, keysOnly = false): KeyValue {
-    return this.#rowMaker.copied(version, keysOnly);
+  row(version: number, keysOnly = false, valueBytesMax?: number): KeyValue {
+    if (valueBytesMax === undefined) return this.#rowMaker.copied(version, keysOnly ? 0 : Infinity);
+    return this.#rowMaker.cut(version, keysOnly ? 0 : valueBytesMax);
   }
 
   /** Like `rowIn` for the committed view, but without copies: valid only while the version is kept. */
@@ -268,7 +272,7 @@ export class Store {
 
   /** A row that a reader of the view sees, with what is left of its time when it has an end. */
   rowIn(view: View, version: number, keysOnly: boolean): KeyValue {
-    return this.#withTtl(view, version, this.row(version, keysOnly));
+    return this.#withTtl(view, version, this.row(version, keysOnly, view.valueBytesMax));
   }
 
   #withTtl(view: View, version: number, row: KeyValue): KeyValue {
@@ -371,6 +375,7 @@ export class Store {
   }
 
   #append(slot: number, version: number): void {
+    this.tree.addBytes(bytesOfVersion(this, version) - bytesOfKey(this, slot), this.revision + 1);
     this.keys.setHead(slot, version);
     this.changes.append(version);
     if (!this.access.ledger.isEmpty) this.access.ledger.record(this, version);

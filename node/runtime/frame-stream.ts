@@ -4,6 +4,8 @@ interface Job {
   readonly input: Uint8Array;
   /** Most that may come of it. */
   readonly bytesMax: number;
+  /** More is no failure: the work ends there. */
+  readonly isHead: boolean;
   readonly done: (output: Uint8Array | undefined) => void;
 }
 
@@ -31,8 +33,17 @@ export class FrameStream {
    * than `bytesMax`.
    */
   run(input: Uint8Array, bytesMax: number): Promise<Uint8Array | undefined> {
+    return this.#add({ input, bytesMax, isHead: false });
+  }
+
+  /** The beginning of what comes of `input`: more than `bytes`, if there is that much. The rest is never made. */
+  head(input: Uint8Array, bytes: number): Promise<Uint8Array | undefined> {
+    return this.#add({ input, bytesMax: bytes, isHead: true });
+  }
+
+  #add(job: Omit<Job, "done">): Promise<Uint8Array | undefined> {
     return new Promise((done) => {
-      this.#waiting.push({ input, bytesMax, done });
+      this.#waiting.push({ ...job, done });
       if (this.#job === undefined) this.#next();
     });
   }
@@ -44,9 +55,7 @@ export class FrameStream {
     this.#stream ??= this.#open();
     this.#stream.write(job.input, (error) => {
       if (this.#job !== job) return;
-      const [first, ...others] = this.#parts;
-      if (error) this.#end(job, undefined);
-      else this.#end(job, others.length === 0 ? first : Buffer.concat(this.#parts));
+      this.#end(job, error ? undefined : this.#output());
     });
   }
 
@@ -61,11 +70,21 @@ export class FrameStream {
       if (this.#stream !== stream) return;
       this.#parts.push(part);
       this.#length += part.length;
-      if (this.#length > (this.#job?.bytesMax ?? 0)) fail();
+      const job = this.#job;
+      if (this.#length <= (job?.bytesMax ?? 0)) return;
+      if (job?.isHead === true) {
+        // It is in the middle of a frame.
+        this.#drop();
+        this.#end(job, this.#output());
+      } else fail();
     });
     stream.on("error", fail);
     stream.on("end", fail);
     return stream;
+  }
+
+  #output(): Uint8Array | undefined {
+    return this.#parts.length > 1 ? Buffer.concat(this.#parts) : this.#parts[0];
   }
 
   #end({ done }: Job, output: Uint8Array | undefined): void {

@@ -5,6 +5,8 @@
 import type {
   DiffReply,
   DiffRequest,
+  FolderReply,
+  FolderRequest,
   IndexStatus,
   Match,
   QueryReply,
@@ -45,6 +47,8 @@ export interface ReadOptions extends RequestOptions {
   readonly minRevision?: number | undefined;
   /** Everything is seen that was acknowledged this long before the read. */
   readonly maxStalenessMs?: number | undefined;
+  /** At most so many bytes of each value. A row that lacks some tells the whole length. */
+  readonly valueBytesMax?: number | undefined;
 }
 
 /** What an answer is worth. */
@@ -66,6 +70,11 @@ export interface QueryOptions extends ReadOptions {
   readonly mayRead?: ((range: KeyRange) => boolean) | undefined;
 }
 
+export interface FolderOptions extends ReadOptions {
+  /** The keys of the folder that the user may read, in order. Asked at the moment of the read. */
+  readonly readable: () => readonly KeyRange[];
+}
+
 export interface QueryAnswer<R> {
   /** Of the store when the read began. */
   readonly revision: number;
@@ -81,6 +90,8 @@ export interface WatchRequest extends KeyRange {
   readonly filterDelete: boolean;
   /** JSON text: only changes of rows that fit before or after them. */
   readonly where?: string | undefined;
+  /** As in `ReadOptions`. */
+  readonly valueBytesMax?: number | undefined;
 }
 
 export interface WatchedEvent {
@@ -215,6 +226,7 @@ export interface NodeApi {
   /** Checks the request, but not who sent it. A page ends after half of the timeout; a sort or count fails after all of it. */
   query(request: QueryRequest, level: ReadLevel, options?: QueryOptions): Promise<QueryAnswer<QueryReply>>;
   diff(request: DiffRequest, level: ReadLevel, options?: ReadOptions): Promise<QueryAnswer<DiffReply>>;
+  folder(request: FolderRequest, level: ReadLevel, options: FolderOptions): Promise<QueryAnswer<FolderReply>>;
   /** The state at this member of every index that was defined before the call. */
   indexes(options?: RequestOptions): Promise<readonly IndexStatus[]>;
   /**

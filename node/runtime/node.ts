@@ -162,12 +162,12 @@ export class ConcordNode implements NodeApi {
       const { revision, compactRevision } = machine;
       return { ok: false, revision, reason: "futureRevision", compactRevision, freshness };
     }
-    const task = machine.read(operation);
+    const task = machine.read(operation, options.valueBytesMax ?? Infinity);
     try {
       const result = task.advance(FIRST_UNITS) ?? (await replica.turns.finish(untilAborted(task, options)));
       if (!result.ok) return { ...result, freshness };
       replica.events.activity.done(result.reply);
-      const reply = this.#values.plain(result.reply);
+      const reply = this.#values.plain(result.reply, options.valueBytesMax);
       return { ...result, reply: reply instanceof Promise ? await reply : reply, freshness };
     } finally {
       task.close();
@@ -182,6 +182,10 @@ export class ConcordNode implements NodeApi {
   async diff(request: DiffRequest, level: ReadLevel, options: ReadOptions = {}): Promise<QueryAnswer<DiffReply>> {
     const parsed = parseDiff(request, this.#replica().machine);
     return this.#queried(level, options, (queries, left) => queries.diff(parsed, left));
+  }
+
+  async folder(...[request, level, options]: Parameters<NodeApi["folder"]>): ReturnType<NodeApi["folder"]> {
+    return this.#queried(level, options, (queries) => Promise.resolve(queries.folder(request, options)));
   }
 
   async indexes(options: RequestOptions = {}): Promise<readonly IndexStatus[]> {

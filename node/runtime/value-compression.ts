@@ -51,21 +51,21 @@ export class ValueCompression {
     return this.#newest;
   }
 
-  /** The reply with plain values. @throws ConcordError `CONCORD_STORAGE_DAMAGED`, `CONCORD_REQUEST_TOO_LARGE` */
-  plain<R extends ReadReply>(reply: R): R | Promise<R> {
-    const bytes = compressedBytes(reply);
+  /** The reply with plain values, of which those that were compressed are cut. @throws ConcordError `CONCORD_STORAGE_DAMAGED`, `CONCORD_REQUEST_TOO_LARGE` */
+  plain<R extends ReadReply>(reply: R, valueBytesMax = Infinity): R | Promise<R> {
+    const bytes = compressedBytes(reply, valueBytesMax);
     if (bytes === 0) return reply;
-    if (bytes <= PLAIN_BYTES_MAX) return this.#plain(reply) as Promise<R>;
+    if (bytes <= PLAIN_BYTES_MAX) return this.#plain(reply, valueBytesMax) as Promise<R>;
     const message = `The answer is larger than ${PLAIN_BYTES_MAX} bytes; ask for fewer rows at a time`;
     throw new ConcordError("CONCORD_REQUEST_TOO_LARGE", message);
   }
 
-  /** The same for what a watch gives. */
-  plainBatch(batch: WatchBatch): WatchBatch | Promise<WatchBatch> {
+  /** The same for what a watch gives. Watches that share a batch have the same `valueBytesMax`. */
+  plainBatch(batch: WatchBatch, valueBytesMax = Infinity): WatchBatch | Promise<WatchBatch> {
     if (batch.events.every(({ event, previous }) => !event.row.compressed && !previous?.compressed)) return batch;
     const known = this.#plainBatches.get(batch);
     if (known !== undefined) return known;
-    const plain = this.#plainBatch(batch);
+    const plain = this.#plainBatch(batch, valueBytesMax);
     this.#plainBatches.set(batch, plain);
     return plain;
   }
@@ -90,18 +90,18 @@ export class ValueCompression {
     return { ...put, value: compressedValue(value.length, frame), compressed: true };
   }
 
-  async #plain(reply: ReadReply): Promise<ReadReply> {
+  async #plain(reply: ReadReply, valueBytesMax: number): Promise<ReadReply> {
     switch (reply.type) {
       case "put":
-        return { ...reply, previous: reply.previous && (await this.#plainRow(reply.previous)) };
+        return { ...reply, previous: reply.previous && (await this.#plainRow(reply.previous, valueBytesMax)) };
       case "range":
       case "history":
-        return { ...reply, rows: await this.#plainRows(reply.rows) };
+        return { ...reply, rows: await this.#plainRows(reply.rows, valueBytesMax) };
       case "delete":
-        return { ...reply, previous: await this.#plainRows(reply.previous) };
+        return { ...reply, previous: await this.#plainRows(reply.previous, valueBytesMax) };
       case "txn": {
         const replies = [];
-        for (const each of reply.replies) replies.push(await this.plain(each));
+        for (const each of reply.replies) replies.push(await this.plain(each, valueBytesMax));
         return { ...reply, replies };
       }
       default:
@@ -109,29 +109,37 @@ export class ValueCompression {
     }
   }
 
-  async #plainBatch(batch: WatchBatch): Promise<WatchBatch> {
+  async #plainBatch(batch: WatchBatch, valueBytesMax: number): Promise<WatchBatch> {
     const events: WatchedEvent[] = [];
     for (const { event, previous, ...rest } of batch.events)
       events.push({
         ...rest,
-        event: { ...event, row: await this.#plainRow(event.row) },
-        previous: previous && (await this.#plainRow(previous)),
+        event: { ...event, row: await this.#plainRow(event.row, valueBytesMax) },
+        previous: previous && (await this.#plainRow(previous, valueBytesMax)),
       });
     return { ...batch, events };
   }
 
-  async #plainRows(rows: readonly KeyValue[]): Promise<readonly KeyValue[]> {
+  async #plainRows(rows: readonly KeyValue[], valueBytesMax: number): Promise<readonly KeyValue[]> {
     const plain: KeyValue[] = [];
-    for (const row of rows) plain.push(row.compressed ? await this.#plainRow(row) : row);
+    for (const row of rows) plain.push(row.compressed ? await this.#plainRow(row, valueBytesMax) : row);
     return plain;
   }
 
-  async #plainRow(row: KeyValue): Promise<KeyValue> {
+  async #plainRow(row: KeyValue, valueBytesMax: number): Promise<KeyValue> {
     if (!row.compressed) return row;
     const length = plainLength(row.value);
     const frame = frameOf(row.value);
-    const value = frame && (await this.#decompressor.run(frame, length));
-    return plainRow(row, value?.length === length ? value : undefined);
+    // To stop early costs a new stream, which is worth it only if it saves a chunk.
+    const stopsEarly = length > valueBytesMax + CHUNK_BYTES;
+    const decompressor = this.#decompressor;
+    const value =
+      frame && (await (stopsEarly ? decompressor.head(frame, valueBytesMax) : decompressor.run(frame, length)));
+    const isSound = value !== undefined && (stopsEarly ? value.length > valueBytesMax : value.length === length);
+    const plain = plainRow(row, isSound ? value : undefined);
+    return length <= valueBytesMax
+      ? plain
+      : { ...plain, value: plain.value.slice(0, valueBytesMax), valueBytes: length };
   }
 }
 
@@ -154,7 +162,9 @@ function hasLonger(command: Command, over: number): boolean {
 }
 
 /** How long the compressed values of a reply are when they are plain, each with its length; 0 when there are none. */
-function compressedBytes(reply: ReadReply): number {
+function compressedBytes(reply: ReadReply, valueBytesMax: number): number {
+  const rowBytes = (sum: number, row: KeyValue): number =>
+    row.compressed ? sum + PLAIN_LENGTH_BYTES + Math.min(plainLength(row.value), valueBytesMax) : sum;
   switch (reply.type) {
     case "put":
       return reply.previous === undefined ? 0 : rowBytes(0, reply.previous);
@@ -164,12 +174,8 @@ function compressedBytes(reply: ReadReply): number {
     case "delete":
       return reply.previous.reduce(rowBytes, 0);
     case "txn":
-      return reply.replies.reduce((sum, each) => sum + compressedBytes(each), 0);
+      return reply.replies.reduce((sum, each) => sum + compressedBytes(each, valueBytesMax), 0);
     default:
       return 0;
   }
-}
-
-function rowBytes(sum: number, row: KeyValue): number {
-  return row.compressed ? sum + PLAIN_LENGTH_BYTES + plainLength(row.value) : sum;
 }

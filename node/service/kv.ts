@@ -1,3 +1,4 @@
+import { ConcordError } from "../contract/errors.ts";
 import { requestTooLarge } from "../contract/rest-limits.ts";
 import { accessesOf } from "../machine/access/accesses.ts";
 import type {
@@ -91,7 +92,11 @@ export class KvService {
     level: ReadLevel,
     options?: WriteOptions & ReadOptions,
   ): Promise<Answer<"txn">> {
-    if (!isReadOnly(operation)) return this.#written(await this.#write(principal, operation, options), "txn");
+    if (!isReadOnly(operation)) {
+      if (options?.valueBytesMax !== undefined)
+        throw new ConcordError("CONCORD_INVALID_ARGUMENT", "valueBytesMax is for reads, and this txn can write");
+      return this.#written(await this.#write(principal, operation, options), "txn");
+    }
     // A key that no write could have is refused here too: whether a txn can write is not the client's concern.
     this.#keys.options(principal, { actor: undefined, user: undefined }, operation, options);
     return answerOf(await this.#read(principal, operation, level, options), "txn");

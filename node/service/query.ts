@@ -1,11 +1,20 @@
-import type { DiffReply, DiffRequest, IndexesReply, QueryReply, QueryRequest } from "../contract/wire/query-types.ts";
+import { prefixRange } from "../client/store/prefix-range.ts";
+import type {
+  DiffReply,
+  DiffRequest,
+  FolderReply,
+  FolderRequest,
+  IndexesReply,
+  QueryReply,
+  QueryRequest,
+} from "../contract/wire/query-types.ts";
 import type { KeyRange } from "../machine/commands.ts";
 import type { NodeApi, QueryAnswer, ReadLevel, ReadOptions, RequestOptions } from "../runtime/node-api.ts";
 import { DEFINITIONS, rangeOfPrefix } from "../runtime/queries/index-definitions.ts";
 import type { Authority } from "./access/authority.ts";
 import type { Principal } from "./principal.ts";
 
-/** Reads that select rows by their content. Each needs `read` on its whole range, whatever it returns. */
+/** Reads that select rows by their content. Each needs `read` on its whole range, whatever it returns; except a folder. */
 export class QueryService {
   readonly #node: NodeApi;
   readonly #authority: Authority;
@@ -34,6 +43,24 @@ export class QueryService {
     return this.#read(principal, "diff", request, () => this.#node.diff(request, level, options));
   }
 
+  /** Needs `read` on a part of the prefix, and answers as if no other keys existed. */
+  folder(
+    principal: Principal,
+    request: FolderRequest,
+    level: ReadLevel,
+    options?: ReadOptions,
+  ): Promise<QueryAnswer<FolderReply>> {
+    const range = prefixRange(request.prefix);
+    const readable = (): readonly KeyRange[] => this.#authority.readable(principal, range);
+    return this.#read(
+      principal,
+      "folder",
+      range,
+      () => this.#node.folder(request, level, { ...options, readable }),
+      "browse",
+    );
+  }
+
   /** It shows the definitions, so it needs `read` on their rows. */
   indexes(
     principal: Principal,
@@ -59,8 +86,9 @@ export class QueryService {
     operation: string,
     range: KeyRange,
     read: () => Promise<T>,
+    type: "read" | "browse" = "read",
   ): Promise<T> {
-    const accesses = [{ type: "read", range }] as const;
+    const accesses = [{ type, range }];
     return this.#authority.audit.read(
       principal,
       operation,

@@ -87,6 +87,10 @@ describe.each([
     const requests: (() => Promise<unknown>)[] = [
       () => store.list({ prefix }, { where }),
       () => store.list({ key }, { where }),
+      () => store.folder(prefix),
+      () => store.read(key, { valueBytesMax: 0 }),
+      () => store.history(key, { valueBytesMax: 1 }),
+      () => store.watch({ key }, { valueBytesMax: 1 }).next(),
       () => store.list({ prefix }, { sortBy: "/state" }),
       () => store.count({ prefix }, { where }),
       () => firstMatch(store, prefix),

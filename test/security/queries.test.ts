@@ -58,6 +58,18 @@ describe("a user who may read one prefix", () => {
     await expect(ask(USER, "POST /txn", { compare })).rejects.toMatchObject(DENIED);
   });
 
+  test("browses to it from the root, and learns nothing of other keys", async () => {
+    const own = await ask(ROOT, "GET /kv?prefix=k&separator=e");
+    expect(await ask(USER, "GET /kv?prefix=&separator=e")).toEqual(own);
+    expect(await ask(USER, "GET /kv?prefix=&separator=e&startAt=l")).toEqual({ ...own, entries: [] });
+    expect(await ask(USER, "GET /kv?prefix=&separator=k&limit=1")).toEqual({
+      ...own,
+      entries: [expect.objectContaining({ prefixText: "k", keys: 41 })],
+    });
+    for (const prefix of ["secret", "missing"])
+      await expect(ask(USER, `GET /kv?prefix=${prefix}&separator=/`)).rejects.toMatchObject(DENIED);
+  });
+
   test("cannot leave it with a forged cursor [C43] [C76]", async () => {
     const { query, deleteWhere, diff, revert } = SESSION_SAMPLES;
     const { revision } = doors.node.machine;

@@ -156,7 +156,7 @@ export const REST_VARIANTS: Readonly<Record<string, Readonly<Record<string, Rest
     " (keepTtl)": { ...KEY, query: "keepTtl=true" },
   },
   deleteKey: { " (where)": { ...KEY, query: FILTER } },
-  listKeys: { " (where)": { query: `prefix=k&${FILTER}` } },
+  listKeys: { " (where)": { query: `prefix=k&${FILTER}` }, " (folder)": { query: "prefix=k&separator=/" } },
   deleteRange: { " (where)": { query: `prefix=k&${FILTER}` } },
   watch: { " (where)": { query: `key=k&${FILTER}` } },
   txn: {
@@ -199,6 +199,7 @@ export const SESSION_SAMPLES: { readonly [T in SessionRequest["type"]]: Extract<
   diff: { type: "diff", ...PAGE, fromRevision: 1, toRevision: 0, limit: 0 },
   revert: { type: "revert", ...PAGE, revision: 1, until: 0 },
   indexes: { type: "indexes" },
+  folder: { type: "folder", prefix: BYTES, separator: BYTES, startAt: NONE, cursor: NONE, limit: 0 },
   compact: { type: "compact", revision: 1 },
   leaseGrant: { type: "leaseGrant", id: 0n, ttlSeconds: 60 },
   leaseRevoke: { type: "leaseRevoke", id: 0xa7n },

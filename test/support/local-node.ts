@@ -2,6 +2,8 @@ import { ConcordError } from "../../node/contract/errors.ts";
 import type {
   DiffReply,
   DiffRequest,
+  FolderReply,
+  FolderRequest,
   IndexStatus,
   QueryReply,
   QueryRequest,
@@ -14,6 +16,7 @@ import { type Lease, Machine, type ReadResult } from "../../node/machine/machine
 import { ROW_EXPIRIES_MAX } from "../../node/machine/limits.ts";
 import { activityOf, type NodeActivity } from "../../node/runtime/replica/activity.ts";
 import type {
+  FolderOptions,
   NodeApi,
   NodeHeader,
   NodeInfo,
@@ -248,6 +251,11 @@ export class LocalNode implements NodeApi {
     if (level !== "eventual") await this.barrier();
     const answer = await this.#queries.diff(parsed, { ...options, timeoutMs: QUERY_TIMEOUT_MS });
     return { ...answer, freshness: { level, term: 2, stalenessMs: 0 } };
+  }
+
+  async folder(request: FolderRequest, level: ReadLevel, options: FolderOptions): Promise<QueryAnswer<FolderReply>> {
+    if (level !== "eventual") await this.barrier();
+    return { ...this.#queries.folder(request, options), freshness: { level, term: 2, stalenessMs: 0 } };
   }
 
   async indexes(): Promise<readonly IndexStatus[]> {

@@ -11,7 +11,7 @@ import {
   PROBLEMS_OF_WRITES,
   READ_HEADERS,
 } from "./endpoint.ts";
-import { KEY_PARAMETER, READ_QUERY, readMode, wholeNumber } from "./parameters.ts";
+import { CUT_QUERY, KEY_PARAMETER, READ_QUERY, readMode, wholeNumber } from "./parameters.ts";
 import { diff, revert } from "./query/differences.ts";
 import { pathKey } from "./row.ts";
 import { later, sendRows } from "./row-answer.ts";
@@ -30,6 +30,7 @@ const show = endpoint({
     from: wholeNumber("Oldest mod revision to return; 0: no lower bound"),
     to: wholeNumber("Newest mod revision to return; 0: no upper bound"),
     limit: wholeNumber(`Maximum number of items; 0: no limit; default: ${LIST_LIMIT_DEFAULT}`),
+    ...CUT_QUERY,
     ...READ_QUERY,
   },
   answers: [json("The history", History, READ_HEADERS)],

@@ -18,6 +18,7 @@ import {
   VALUE_BODY,
 } from "./endpoint.ts";
 import {
+  CUT_QUERY,
   flag,
   KEY_PARAMETER,
   LEASE_QUERY,
@@ -46,6 +47,7 @@ const PROBLEMS_OF_KEY_WRITES = ["CONCORD_KEY_EMPTY", "CONCORD_CONDITION_FAILED",
 const GET_QUERY = {
   revision: REVISION_QUERY,
   where: whereParameter("A row that does not fit is not found"),
+  ...CUT_QUERY,
   ...READ_QUERY,
 };
 
@@ -66,10 +68,13 @@ const get = endpoint({
   ],
   problems: ["CONCORD_KEY_EMPTY", "CONCORD_KEY_NOT_FOUND", ...PROBLEMS_OF_READS],
   async handle(exchange, { path, query }) {
+    const isRaw = exchange.request.headers.accept === OCTET_STREAM;
+    if (isRaw && query.valueBytesMax !== undefined)
+      throw badRequest("valueBytesMax needs an answer in JSON: a raw value could not tell that it is cut");
     const read = query.where === undefined ? plainRow : fittingRow;
     const { revision, row } = await read(exchange, pathKey(path.key), query);
     const headers = { etag: `"${row.modRevision}"`, "concord-revision": String(revision) };
-    if (exchange.request.headers.accept === OCTET_STREAM) {
+    if (isRaw) {
       exchange.sendBytes(row.value, { "content-type": row.contentType ?? OCTET_STREAM, ...SANDBOX, ...headers });
     } else {
       exchange.send({ ...rowJson(row, false), revision } satisfies RowRead, headers);

@@ -115,6 +115,11 @@ export const READ_QUERY = {
   ),
 };
 
+/** Parameter of the reads and watches that can cut values. */
+export const CUT_QUERY = {
+  valueBytesMax: wholeNumber("Returns at most this many bytes of each value; a row that is cut has `valueBytes`"),
+};
+
 export const REVISION_QUERY = wholeNumber("Revision to read at; 0: the newest");
 
 /** Parameter of everything that writes values. */
@@ -131,12 +136,14 @@ export interface ReadMode {
   readonly options: ReadOptions;
 }
 
-export function readMode({ consistency, minRevision, maxStalenessMs }: QueryValues<typeof READ_QUERY>): ReadMode {
+export function readMode(query: QueryValues<typeof READ_QUERY & typeof CUT_QUERY>): ReadMode {
+  const { consistency, minRevision, maxStalenessMs, valueBytesMax } = query;
   return {
     level: consistency ?? "strong",
     options: {
       ...(minRevision === undefined ? {} : { minRevision }),
       ...(maxStalenessMs === undefined ? {} : { maxStalenessMs }),
+      ...(valueBytesMax === undefined ? {} : { valueBytesMax }),
     },
   };
 }

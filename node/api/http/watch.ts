@@ -3,7 +3,7 @@ import { WatchChanges, WatchCompacted, WatchProgress } from "../../contract/rest
 import type { Watch } from "../../runtime/node-api.ts";
 import { EventStream } from "./event-stream.ts";
 import { endpoint, type EndpointGroup, REQUEST_HEADERS } from "./endpoint.ts";
-import { choice, flag, wholeNumber } from "./parameters.ts";
+import { choice, CUT_QUERY, flag, wholeNumber } from "./parameters.ts";
 import { Problem } from "./problem.ts";
 import { whereParameter } from "./query/where.ts";
 import { queriedRange, RANGE_QUERY } from "./range-query.ts";
@@ -39,6 +39,7 @@ const watch = endpoint({
     revision: wholeNumber("Revision to start from; 0: the next change"),
     previous: flag("Includes the previous row in each change"),
     filter: choice("Omits puts or deletes", ["noput", "nodelete"]),
+    ...CUT_QUERY,
   },
   headers: ["Last-Event-ID"],
   answers: [
@@ -58,6 +59,7 @@ const watch = endpoint({
         : LAST_EVENT_ID.read("Last-Event-ID", Buffer.from(String(lastEventId), "latin1")) + 1;
     const wanted = {
       ...queriedRange(query),
+      valueBytesMax: query.valueBytesMax,
       startRevision,
       previous: query.previous ?? false,
       filterPut: query.filter === "noput",

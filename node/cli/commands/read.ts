@@ -8,6 +8,7 @@ import type { Explanation } from "../../contract/wire/query-types.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, optionalNumber, withStore } from "../context.ts";
 import { examples, print, rowJson, shown, shownText, table } from "../output.ts";
 import { isPath, reportUnread, type RowFlags, selectionOf, toOption, whereOption } from "../row-flags.ts";
+import { listFolder } from "./folder.ts";
 
 interface ReadFlags extends ClientOptions, RowFlags {
   readonly limit?: string;
@@ -19,6 +20,7 @@ interface ReadFlags extends ClientOptions, RowFlags {
   readonly explain?: boolean;
   readonly keysOnly?: boolean;
   readonly raw?: boolean;
+  readonly separator?: string;
 }
 
 /** What an answer says besides its rows. */
@@ -72,17 +74,27 @@ export function registerRead(program: Command, io: CommandIo): void {
 
   addReadOptions(addClientOptions(program.command("list [prefix]"), io))
     .description("list keys with their revisions, versions, leases and times to live")
+    .addOption(
+      new Option(
+        "--separator <text>",
+        "list one level: keys, and folders that end with this, with their sizes",
+      ).conflicts(["to", "where", "sort", "descending", "count", "explain", "revision"]),
+    )
     .addHelpText(
       "after",
       examples(
         `list services/ --where '{"/env": "prod", "/port": {"gte": 8000}}'`,
         `list jobs/ --where '{"/state": {"in": ["ready", "running"]}}' --count --explain`,
         "list --sort mod --descending --limit 10",
+        "list services/ --separator /",
       ),
     )
     .action(async (prefix: string | undefined, options: ReadFlags) => {
       const selection = selectionOf(prefix ?? "", "prefix", options);
-      if (options.count === true) await count(selection, options, io);
+      const { separator } = options;
+      if (separator !== undefined && "prefix" in selection)
+        await listFolder(selection.prefix, { ...options, separator }, io);
+      else if (options.count === true) await count(selection, options, io);
       else await getMany(selection, { ...options, keysOnly: true }, io, rowTable);
     });
 }

@@ -1,8 +1,10 @@
 import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
+import { folderCursorBytes } from "../../contract/folder-cursor.ts";
 import { decodeCursor, type RequestWithPages } from "../../contract/rest-cursor.ts";
 import type {
   DeletedPage,
   DiffPage,
+  FolderPage,
   IndexList,
   QueryPage,
   RevertedPage,
@@ -49,6 +51,8 @@ export function replyOf(request: SessionRequest, body: Body): SessionReply {
     case "diff":
     case "revert":
       return pageReply(request, body);
+    case "folder":
+      return folderReply(body as FolderPage);
     case "indexes": {
       const indexes = (body as IndexList).items.map(({ entries, bytes, ...index }) => ({ ...index, entries, bytes }));
       return { type: "indexes", indexes };
@@ -119,9 +123,9 @@ function pageReply(request: RequestWithPages, body: Body): SessionReply {
   const page = { unread, cursor: cursor === undefined ? undefined : decodeCursor(request, cursor).lastKey };
   switch (request.type) {
     case "query": {
-      const { items, count, revision: readRevision, explanation: how } = body as QueryPage;
+      const { items, count, looked = 0, revision: readRevision, explanation: how } = body as QueryPage;
       const explanation = how && { ...how, index: how.index, entries: how.entries };
-      return { type: "query", ...page, rows: items.map(keyValue), count, readRevision, explanation };
+      return { type: "query", ...page, rows: items.map(keyValue), count, looked, readRevision, explanation };
     }
     case "deleteWhere":
       return { type: "deleteWhere", ...page, deleted: (body as DeletedPage).deleted };
@@ -138,6 +142,20 @@ function pageReply(request: RequestWithPages, body: Body): SessionReply {
       return { type: "revert", ...page, until, revisions, reverted, skippedChanged, skippedAlive };
     }
   }
+}
+
+function folderReply({ entries, keys, bytes, cursor }: FolderPage): SessionReply {
+  return {
+    type: "folder",
+    entries: entries.map((entry) =>
+      entry.type === "key"
+        ? { type: "key", row: keyValue(entry) }
+        : { type: "folder", prefix: bytesOf(entry.prefix), keys: entry.keys, bytes: entry.bytes },
+    ),
+    keys,
+    bytes,
+    cursor: cursor === undefined ? undefined : folderCursorBytes(cursor),
+  };
 }
 
 function onlyReply({ results }: TxnAnswer): OperationReply {

@@ -1,5 +1,6 @@
 import type { Call } from "../http-connection.ts";
 import { base64, escapeBytes, idempotencyHeader, isHeaderText, queryOf, writeSessionHeader } from "../rest-call.ts";
+import { folderCursorText } from "../../contract/folder-cursor.ts";
 import { encodeCursor, type RequestWithPages } from "../../contract/rest-cursor.ts";
 import { leaseText } from "../../contract/rest-row.ts";
 import type { TxnCompare, TxnOperation, TxnRequest } from "../../contract/rest.ts";
@@ -37,6 +38,7 @@ export function watchCallOf(watch: WatchRequest): Call {
     ...whereQuery(where),
     revision: startRevision === 0 ? undefined : startRevision,
     previous: flag(previous),
+    valueBytesMax: watch.valueBytesMax,
     filter: filterPut ? "noput" : filterDelete ? "nodelete" : undefined,
   });
   return { method: "GET", path: `/api/v1/watch${query}` };
@@ -65,6 +67,18 @@ function plainCallOf(request: SessionRequest, settings: RequestSettings): Call {
     case "diff":
     case "revert":
       return pageCallOf(request, settings);
+    case "folder": {
+      const { prefix, separator, startAt, cursor, limit } = request;
+      const query = queryOf({
+        prefix: escapeBytes(prefix),
+        separator: escapeBytes(separator),
+        startAt: escapeBytes(startAt),
+        cursor: cursor.length === 0 ? undefined : folderCursorText(cursor),
+        limit,
+        ...readQuery(settings),
+      });
+      return { method: "GET", path: `/api/v1/kv${query}` };
+    }
     case "indexes":
       return { method: "GET", path: "/api/v1/indexes" };
     case "add":
@@ -186,8 +200,8 @@ function rangeQuery({ key, rangeEnd }: KeyRange): Query {
   return { key: escapeBytes(key), rangeEnd: rangeEnd.length === 0 ? undefined : escapeBytes(rangeEnd) };
 }
 
-function readQuery({ level, minRevision, maxStalenessMs }: RequestSettings): Query {
-  return { consistency: level, minRevision, maxStalenessMs };
+function readQuery({ level, minRevision, maxStalenessMs, valueBytesMax }: RequestSettings): Query {
+  return { consistency: level, minRevision, maxStalenessMs, valueBytesMax };
 }
 
 function writeQuery({ compress }: RequestSettings): Query {

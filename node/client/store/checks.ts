@@ -355,6 +355,8 @@ function checkedDataRequest(request: DataRequest): DataRequest {
       const revision = wholeNumber("revision", request.revision, 1);
       return { ...request, revision, until: wholeNumber("until", request.until) };
     }
+    case "folder":
+      return { ...request, limit: wholeNumber("limit", request.limit) };
     case "merge":
     case "deleteWhere":
     case "indexes":
@@ -368,6 +370,7 @@ export function checkedOptions(options: BackendOptions): BackendOptions {
   const level = options.level ?? undefined;
   const minRevision = options.minRevision ?? undefined;
   const maxStalenessMs = options.maxStalenessMs ?? undefined;
+  const valueBytesMax = options.valueBytesMax ?? undefined;
   const idempotencyKey = options.idempotencyKey ?? undefined;
   const timeoutMs = options.timeoutMs ?? undefined;
   const compress = options.compress ?? undefined;
@@ -375,6 +378,7 @@ export function checkedOptions(options: BackendOptions): BackendOptions {
     level: level === undefined ? undefined : oneOf("consistency", level, READ_LEVELS),
     minRevision: minRevision === undefined ? undefined : wholeNumber("minRevision", minRevision),
     maxStalenessMs: maxStalenessMs === undefined ? undefined : wholeNumber("maxStalenessMs", maxStalenessMs),
+    valueBytesMax: valueBytesMax === undefined ? undefined : wholeNumber("valueBytesMax", valueBytesMax),
     idempotencyKey: idempotencyKey === undefined ? undefined : bytesOf(idempotencyKey, "idempotencyKey"),
     timeoutMs: timeoutMs === undefined ? undefined : timeoutOf(timeoutMs),
     compress: compress === undefined ? undefined : flagOf(compress),
@@ -390,6 +394,7 @@ function timeoutOf(ms: number): number {
 
 /** @throws as `checkedRequest` */
 export function checkedWatch(request: Omit<WatchRequest, "fragment">): Omit<WatchRequest, "fragment"> {
+  const { valueBytesMax } = request;
   return {
     ...rangeOf(request),
     startRevision: wholeNumber("fromRevision", request.startRevision),
@@ -397,5 +402,6 @@ export function checkedWatch(request: Omit<WatchRequest, "fragment">): Omit<Watc
     filterPut: flagOf(request.filterPut),
     filterDelete: flagOf(request.filterDelete),
     ...(request.where === undefined ? {} : { where: request.where }),
+    ...(valueBytesMax === undefined ? {} : { valueBytesMax: wholeNumber("valueBytesMax", valueBytesMax) }),
   };
 }

@@ -36,6 +36,7 @@ test("list goes past an empty page, stays at the first revision, and asks for wh
     unread: 0,
     readRevision: 7,
     explanation: undefined,
+    looked: 1,
   } as const;
   const backend = answering({ ...page, rows: [], count: 0 }, page, page);
   expect(await readAll(backend, ALL, { where, limit: 2 })).toHaveLength(2);

@@ -6,10 +6,10 @@ import { flagOf, type Names, oneOf, textOf, unexpected } from "./checks.ts";
 import { getOf, keyRange, RANGE_OPTIONS, type RangeOptions, type Selection } from "./operations.ts";
 import { FIRST_PAGE } from "./pages.ts";
 import { Row } from "./row.ts";
-import { READ_MODE, type ReadMode, readOptions } from "./settings.ts";
+import { type CutOption, READ_MODE, type ReadMode, readOptions } from "./settings.ts";
 import { type Path, type WhereOption, whereText } from "./where.ts";
 
-export interface ListOptions extends ReadMode, RangeOptions {}
+export interface ListOptions extends ReadMode, RangeOptions, CutOption {}
 
 /** Options of `list`. `timeoutMs` applies to each page. */
 export interface QueryOptions extends Omit<ListOptions, "sortBy">, WhereOption {
@@ -45,6 +45,8 @@ export interface Page {
   readonly cursor?: string;
   /** Rows that `where` could not judge, such as JSON longer than 1 MiB. They are neither returned nor counted. */
   readonly unread: number;
+  /** Rows that were examined for this page, whether they fit or not. Present with `where`, `cursor` or `explain`. */
+  readonly looked?: number;
   /** Present with the option `explain`. */
   readonly explanation?: Explanation;
   readonly revision: number;
@@ -55,7 +57,13 @@ export interface Page {
   readonly stalenessMs: number | undefined;
 }
 
-export const QUERY_OPTIONS: Names<QueryOptions> = { ...RANGE_OPTIONS, where: true, cursor: true, ...READ_MODE };
+export const QUERY_OPTIONS: Names<QueryOptions> = {
+  ...RANGE_OPTIONS,
+  where: true,
+  cursor: true,
+  valueBytesMax: true,
+  ...READ_MODE,
+};
 export const PAGE_OPTIONS: Names<PageOptions> = { ...QUERY_OPTIONS, countOnly: true, explain: true };
 export const COUNT_OPTIONS: Names<CountOptions> = { where: true, revision: true, ...READ_MODE };
 
@@ -124,11 +132,12 @@ async function query(backend: StoreBackend, selection: Selection, options: PageO
   const answer = await ask(backend, "query", request, readOptions(options)).catch((error: unknown) => {
     throw request.countOnly || request.sortBy !== "key" ? withAdvice(error) : error;
   });
-  const { rows, count, unread, cursor, readRevision, explanation } = answer.reply;
+  const { rows, count, looked, unread, cursor, readRevision, explanation } = answer.reply;
   return {
     rows: rows.map((row) => new Row(row)),
     count,
     more: cursor !== undefined || (!request.countOnly && count > rows.length),
+    looked,
     unread,
     revision: readRevision,
     ...freshnessOf(answer, options),
@@ -145,7 +154,10 @@ function withAdvice(error: unknown): unknown {
   return new ConcordError("CONCORD_TIMEOUT", `${error.message}. ${advice}`, { cause: error });
 }
 
-function freshnessOf({ freshness }: BackendAnswer, mode: ReadMode): Pick<Page, "consistency" | "term" | "stalenessMs"> {
+export function freshnessOf(
+  { freshness }: BackendAnswer,
+  mode: ReadMode,
+): Pick<Page, "consistency" | "term" | "stalenessMs"> {
   const { level: consistency = mode.consistency ?? "strong", term = 0, stalenessMs } = freshness ?? {};
   return { consistency, term, stalenessMs };
 }

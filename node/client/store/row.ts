@@ -9,6 +9,8 @@ const ASCII_MAX = 0x7f;
 export class Row {
   readonly keyBytes: Uint8Array;
   readonly value: Uint8Array;
+  /** Length of the whole value. More than `value.length` if `valueBytesMax` or `keysOnly` has cut it. */
+  readonly valueBytes: number;
   /** Revision that created the key, after its last deletion. */
   readonly createRevision: number;
   /** Revision of the last change. */
@@ -25,6 +27,7 @@ export class Row {
   constructor(row: KeyValue) {
     this.keyBytes = new Uint8Array(row.key);
     this.value = new Uint8Array(row.value);
+    this.valueBytes = row.valueBytes ?? row.value.length;
     this.createRevision = row.createRevision;
     this.modRevision = row.modRevision;
     this.version = row.version;
@@ -54,7 +57,7 @@ export class Row {
 }
 
 /** The decoder first moves a short array out of the heap, which takes longer than all else that a change costs. */
-function keyText(bytes: Uint8Array): string {
+export function keyText(bytes: Uint8Array): string {
   if (bytes.length > SHORT_KEY_BYTES) return decoder.decode(bytes);
   const codes = [];
   for (const byte of bytes) {

@@ -26,6 +26,12 @@ export interface ReadMode extends RequestOptions {
   readonly maxStalenessMs?: number | undefined;
 }
 
+/** An option of reads and watches. */
+export interface CutOption {
+  /** Returns at most this many bytes of each value; 0 for none. `Row.valueBytes` tells the whole length. @default all */
+  readonly valueBytesMax?: number | undefined;
+}
+
 export const WRITE_OPTIONS: Names<WriteOptions> = { idempotencyKey: true, compress: true, ...REQUEST_OPTIONS };
 export const READ_MODE: Names<ReadMode> = {
   consistency: true,
@@ -34,8 +40,9 @@ export const READ_MODE: Names<ReadMode> = {
   ...REQUEST_OPTIONS,
 };
 
-export function readOptions({ consistency, minRevision, maxStalenessMs, timeoutMs, signal }: ReadMode): BackendOptions {
-  return { level: consistency, minRevision, maxStalenessMs, timeoutMs, signal };
+export function readOptions(options: ReadMode & CutOption): BackendOptions {
+  const { consistency, minRevision, maxStalenessMs, valueBytesMax, timeoutMs, signal } = options;
+  return { level: consistency, minRevision, maxStalenessMs, valueBytesMax, timeoutMs, signal };
 }
 
 export function writeOptions({ idempotencyKey, compress, timeoutMs, signal }: WriteOptions): BackendOptions {

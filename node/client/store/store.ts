@@ -23,6 +23,7 @@ import {
   observe,
 } from "./contest.ts";
 import { diff, type Diff, type DiffOptions, revert, type Reverted, type RevertOptions } from "./differences.ts";
+import { folder, type Folder, type FolderOptions } from "./folder.ts";
 import { deleteIndexOf, type IndexDefinition, putIndexOf } from "./indexes.ts";
 import { consume, type ConsumedBatch, type ConsumeOptions } from "./consume.ts";
 import { grantLease, Lease } from "./lease.ts";
@@ -40,13 +41,21 @@ import {
   readPage,
 } from "./reads.ts";
 import { type Change, changeOf, type Row } from "./row.ts";
-import { READ_MODE, type ReadMode, readOptions, WRITE_OPTIONS, type WriteOptions, writeOptions } from "./settings.ts";
+import {
+  type CutOption,
+  READ_MODE,
+  type ReadMode,
+  readOptions,
+  WRITE_OPTIONS,
+  type WriteOptions,
+  writeOptions,
+} from "./settings.ts";
 import { update, type Updated, type UpdateOptions, type Updater } from "./update.ts";
 import { watching, type Watching, type WatchOptions } from "./watching.ts";
 import { type WhereOption, whereText } from "./where.ts";
 import { type Deleted, deleteRows, MERGE_OPTIONS, mergeOf, type MergeOptions } from "./writes.ts";
 
-export interface HistoryOptions extends ReadMode {
+export interface HistoryOptions extends ReadMode, CutOption {
   /** Oldest revision to return. If omitted: all changes since the last compaction, and the row it retained. */
   readonly fromRevision?: number;
   /** Newest revision to return. If omitted: the current one. */
@@ -70,7 +79,8 @@ export interface Transaction {
   readonly else?: readonly Operation[];
 }
 
-const HISTORY_OPTIONS: Names<HistoryOptions> = { fromRevision: true, toRevision: true, limit: true, ...READ_MODE };
+const READ_OPTIONS: Names<ReadMode & CutOption> = { ...READ_MODE, valueBytesMax: true };
+const HISTORY_OPTIONS: Names<HistoryOptions> = { fromRevision: true, toRevision: true, limit: true, ...READ_OPTIONS };
 const TRANSACTION: Names<Transaction> = { if: true, then: true, else: true };
 
 /**
@@ -90,8 +100,8 @@ export abstract class KeyValueStore implements AsyncDisposable {
   abstract get(key: Bytes, options?: { readonly revision?: number }): Row | undefined | Promise<Row | undefined>;
 
   /** Reads one key. Linearizable by default: it sees every write acknowledged before this call. */
-  async read(key: Bytes, options: ReadMode = {}): Promise<Row | undefined> {
-    return (await readPage(this.#backend, { key }, optionsOf("read", options, READ_MODE))).rows[0];
+  async read(key: Bytes, options: ReadMode & CutOption = {}): Promise<Row | undefined> {
+    return (await readPage(this.#backend, { key }, optionsOf("read", options, READ_OPTIONS))).rows[0];
   }
 
   /** Reads many keys. By default the read is linearizable and the rows are in byte order of their keys. */
@@ -105,6 +115,11 @@ export abstract class KeyValueStore implements AsyncDisposable {
    */
   async page(selection: Selection, options: PageOptions = {}): Promise<Page> {
     return readPage(this.#backend, selection, optionsOf("page", options, PAGE_OPTIONS));
+  }
+
+  /** Reads a page of the keys and sub-folders directly below a prefix. Keys that the caller may not read do not count. */
+  async folder(prefix: Bytes, options: FolderOptions = {}): Promise<Folder> {
+    return folder(this.#backend, prefix, options);
   }
 
   /** Counts the rows of a selection, or those that fit `where`. */

@@ -3,9 +3,10 @@ import { changesOf, type StoreBackend } from "./backend.ts";
 import { type Names, oneOf, optionsOf, signalOf } from "./checks.ts";
 import { keyRange, type Selection } from "./operations.ts";
 import { changeOf, type WatchedChange } from "./row.ts";
+import type { CutOption } from "./settings.ts";
 import { type WhereOption, whereText } from "./where.ts";
 
-export interface WatchOptions extends WhereOption {
+export interface WatchOptions extends WhereOption, CutOption {
   /** Revision to start from. If omitted, the watch starts with the next change. */
   readonly fromRevision?: number;
   /** Includes the previous row in each change. @default false */
@@ -27,6 +28,7 @@ const WATCH_OPTIONS: Names<WatchOptions> = {
   previous: true,
   only: true,
   where: true,
+  valueBytesMax: true,
   signal: true,
 };
 
@@ -35,6 +37,7 @@ export function watching(backend: StoreBackend, selection: Selection, options: W
   const signal = signalOf(given.signal);
   const only = given.only ?? "all";
   oneOf("only", only, ["all", "put", "delete"]);
+  const valueBytesMax = given.valueBytesMax ?? undefined;
   const watch = backend.watch({
     ...keyRange(selection),
     startRevision: given.fromRevision ?? 0,
@@ -42,6 +45,7 @@ export function watching(backend: StoreBackend, selection: Selection, options: W
     filterPut: only === "delete",
     filterDelete: only === "put",
     ...(given.where === undefined ? {} : { where: whereText(given.where) }),
+    ...(valueBytesMax === undefined ? {} : { valueBytesMax }),
   });
   // Avoids an unhandled rejection if the caller never awaits `started`.
   watch.started.catch(() => undefined);

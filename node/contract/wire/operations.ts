@@ -230,11 +230,12 @@ function readCompare(reader: WireReader): Compare {
 export function writeRow(writer: WireWriter, row: KeyValue): void {
   writer.bytes(1, row.key).bytes(2, row.value).number(3, row.createRevision).number(4, row.modRevision);
   writer.number(5, row.version).id(6, row.lease).optional(7, row.ttlMs).optionalText(8, row.contentType);
+  writer.optional(9, row.valueBytes);
 }
 
 export function readRow(reader: WireReader): KeyValue {
   let [key, value, lease] = [EMPTY, EMPTY, 0n];
-  let [createRevision, modRevision, version] = [0, 0, 0];
+  let [createRevision, modRevision, version, valueBytes] = [0, 0, 0, 0];
   let ttlMs: number | undefined;
   let contentType: string | undefined;
   while (reader.next()) {
@@ -246,9 +247,11 @@ export function readRow(reader: WireReader): KeyValue {
     else if (reader.tag === 6) lease = reader.id();
     else if (reader.tag === 7) ttlMs = reader.number();
     else if (reader.tag === 8) contentType = reader.text();
+    else if (reader.tag === 9) valueBytes = reader.number();
     else reader.unknown();
   }
-  return { key, value, createRevision, modRevision, version, lease, ...given({ ttlMs, contentType }) };
+  const row = { key, value, createRevision, modRevision, version, lease, ...given({ ttlMs, contentType }) };
+  return valueBytes === 0 ? row : { ...row, valueBytes };
 }
 
 /** Of a row or a put what is there: most have neither. */

@@ -1,4 +1,5 @@
 import type { WireReader, WireWriter } from "./fields.ts";
+import { readFolderReply, writeFolderReply } from "./folders.ts";
 import { type OtherField, readRow, writeRow } from "./operations.ts";
 import { DATA_KIND } from "./query-requests.ts";
 import {
@@ -17,6 +18,10 @@ export function isDataReply(reply: SessionReply): reply is DataReply {
 }
 
 export function writeDataReply(fields: WireWriter, reply: DataReply): void {
+  if (reply.type === "folder") {
+    writeFolderReply(fields, reply);
+    return;
+  }
   if (reply.type === "indexes") {
     for (const index of reply.indexes) fields.nested(2, (inner) => writeIndex(inner, index));
     return;
@@ -29,6 +34,7 @@ export function writeDataReply(fields: WireWriter, reply: DataReply): void {
       for (const row of reply.rows) fields.nested(4, (inner) => writeRow(inner, row));
       fields.number(5, reply.count).number(6, reply.readRevision);
       if (explanation !== undefined) fields.nested(7, (inner) => writeExplanation(inner, explanation));
+      fields.number(8, reply.looked);
       return;
     }
     case "deleteWhere":
@@ -72,6 +78,8 @@ export function readDataReply(fields: WireReader, kind: number, other: OtherFiel
       return readDiff(fields, other);
     case DATA_KIND.revert:
       return readRevert(fields, other);
+    case DATA_KIND.folder:
+      return readFolderReply(fields, other);
     case DATA_KIND.indexes: {
       const indexes: IndexStatus[] = [];
       while (fields.next())
@@ -97,16 +105,17 @@ function readPaged(fields: WireReader, other: OtherField): PagedReply {
 
 function readQuery(fields: WireReader, other: OtherField): DataReply {
   const rows: KeyValue[] = [];
-  let [count, readRevision] = [0, 0];
+  let [count, readRevision, looked] = [0, 0, 0];
   let explanation: Explanation | undefined;
   const paged = readPaged(fields, ({ tag }) => {
     if (tag === 4) rows.push(readRow(fields.each()));
     else if (tag === 5) count = fields.number();
     else if (tag === 6) readRevision = fields.number();
     else if (tag === 7) explanation = readExplanation(fields.nested());
+    else if (tag === 8) looked = fields.number();
     else other(fields);
   });
-  return { type: "query", ...paged, rows, count, readRevision, explanation };
+  return { type: "query", ...paged, rows, count, looked, readRevision, explanation };
 }
 
 function readExplanation(fields: WireReader): Explanation {

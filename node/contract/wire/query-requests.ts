@@ -1,9 +1,10 @@
 import type { WireReader, WireWriter } from "./fields.ts";
+import { readFolderRequest, writeFolderRequest } from "./folders.ts";
 import { type OtherField, readPut, writeOperation } from "./operations.ts";
 import type { DataRequest, PagedRequest } from "./query-types.ts";
 import type { SessionRequest } from "./types.ts";
 
-/** Requests that look into values. */
+/** Requests that look into values, or into the names of keys. */
 export const DATA_KIND = {
   query: 0x30,
   putWhere: 0x31,
@@ -12,6 +13,7 @@ export const DATA_KIND = {
   diff: 0x34,
   revert: 0x35,
   indexes: 0x36,
+  folder: 0x37,
 } as const;
 
 /** Leaves room for further fields of a put. */
@@ -47,6 +49,9 @@ export function writeDataRequest(fields: WireWriter, request: DataRequest): void
     case "revert":
       writePaged(fields, request).number(5, request.revision).number(6, request.until);
       return;
+    case "folder":
+      writeFolderRequest(fields, request);
+      return;
     case "indexes":
       return;
   }
@@ -71,6 +76,8 @@ export function readDataRequest(fields: WireReader, kind: number, other: OtherFi
       return readDiff(fields, other);
     case DATA_KIND.revert:
       return readRevert(fields, other);
+    case DATA_KIND.folder:
+      return readFolderRequest(fields, other);
     case DATA_KIND.indexes:
       while (fields.next()) other(fields);
       return { type: "indexes" };

@@ -42,6 +42,8 @@ export interface QueryReply extends PagedReply {
   readonly rows: readonly KeyValue[];
   /** Rows that fit among those that were looked at: all of the range for a count or a sort, else those of this page. */
   readonly count: number;
+  /** Rows that were looked at for this answer, whether they fit or not. */
+  readonly looked: number;
   /** The revision that the rows show. */
   readonly readRevision: number;
   readonly explanation: Explanation | undefined;
@@ -149,7 +151,39 @@ export interface IndexesReply {
   readonly indexes: readonly IndexStatus[];
 }
 
+/** The children of a prefix, in the newest state. */
+export interface FolderRequest {
+  readonly type: "folder";
+  readonly prefix: Uint8Array;
+  readonly separator: Uint8Array;
+  /** Entries are skipped if what follows the prefix comes before this. Not looked at with a cursor. */
+  readonly startAt: Uint8Array;
+  /** The `cursor` of the page before. Empty for the first page. */
+  readonly cursor: Uint8Array;
+  /** 0 = the default. */
+  readonly limit: number;
+}
+
+/** Of all rows below a prefix, at any depth. A row counts for its key, its content type and its uncompressed value. */
+export interface FolderSize {
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+/** The prefix of a folder ends with the separator. A row has no value, only `valueBytes`. */
+export type FolderEntry =
+  | ({ readonly type: "folder"; readonly prefix: Uint8Array } & FolderSize)
+  | { readonly type: "key"; readonly row: KeyValue };
+
+export interface FolderReply extends FolderSize {
+  readonly type: "folder";
+  readonly entries: readonly FolderEntry[];
+  /** The key or prefix of the last entry. Undefined on the last page. */
+  readonly cursor: Uint8Array | undefined;
+}
+
 export type DataRequest =
+  | FolderRequest
   | QueryRequest
   | PutWhereRequest
   | MergeRequest
@@ -158,7 +192,7 @@ export type DataRequest =
   | RevertRequest
   | { readonly type: "indexes" };
 
-export type DataReply = QueryReply | DeleteWhereReply | DiffReply | RevertReply | IndexesReply;
+export type DataReply = QueryReply | DeleteWhereReply | DiffReply | RevertReply | IndexesReply | FolderReply;
 
 /** What a change means for the rows that fit the `where` of a watch. */
 export const MATCHES = ["enter", "change", "leave"] as const;

@@ -96,7 +96,7 @@ export function encodeClientMessages(messages: readonly ClientMessage[]): Uint8A
 function writeWatch(fields: WireWriter, watch: WatchRequest): void {
   fields.bytes(1, watch.key).bytes(2, watch.rangeEnd).number(3, watch.startRevision).flag(4, watch.previous);
   fields.flag(5, watch.filterPut).flag(6, watch.filterDelete).flag(7, watch.fragment);
-  fields.text(8, watch.where ?? "");
+  fields.text(8, watch.where ?? "").optional(9, watch.valueBytesMax);
 }
 
 function writeRequest(fields: WireWriter, request: SessionRequest): void {
@@ -147,6 +147,7 @@ function writeSettings(fields: WireWriter, settings: RequestSettings): void {
     const { session, sequence, acknowledgedBelow } = sessionWrite;
     fields.nested(37, (inner) => inner.bytes(1, session).number(2, sequence).number(3, acknowledgedBelow));
   }
+  fields.optional(38, settings.valueBytesMax);
   if (settings.compress !== undefined) fields.number(128, settings.compress ? COMPRESS.yes : COMPRESS.no);
 }
 
@@ -184,6 +185,7 @@ export function decodeClientMessages(frame: Uint8Array): readonly ClientMessage[
 function readWatch(fields: WireReader): WatchRequest {
   let [key, rangeEnd, startRevision, where] = [EMPTY, EMPTY, 0, ""];
   let [previous, filterPut, filterDelete, fragment] = [false, false, false, false];
+  let cut: Pick<WatchRequest, "valueBytesMax"> = {};
   while (fields.next()) {
     // Copies: a watch lives on, its frame need not.
     if (fields.tag === 1) key = Uint8Array.from(fields.bytes());
@@ -194,9 +196,10 @@ function readWatch(fields: WireReader): WatchRequest {
     else if (fields.tag === 6) filterDelete = fields.flag();
     else if (fields.tag === 7) fragment = fields.flag();
     else if (fields.tag === 8) where = fields.text();
+    else if (fields.tag === 9) cut = { valueBytesMax: fields.number() };
     else fields.unknown();
   }
-  const watch = { key, rangeEnd, startRevision, previous, filterPut, filterDelete, fragment };
+  const watch = { key, rangeEnd, startRevision, previous, filterPut, filterDelete, fragment, ...cut };
   return where === "" ? watch : { ...watch, where };
 }
 
@@ -262,6 +265,7 @@ class SettingsReader {
   #idempotencyKey: Uint8Array | undefined;
   #timeoutMs: number | undefined;
   #sessionWrite: SessionWrite | undefined;
+  #valueBytesMax: number | undefined;
   #compress = 0;
 
   readonly take: OtherField = (fields) => {
@@ -271,6 +275,7 @@ class SettingsReader {
     else if (fields.tag === 35) this.#idempotencyKey = fields.bytes();
     else if (fields.tag === 36) this.#timeoutMs = fields.number();
     else if (fields.tag === 37) this.#sessionWrite = readSessionWrite(fields.nested());
+    else if (fields.tag === 38) this.#valueBytesMax = fields.number();
     else if (fields.tag === 128) this.#compress = fields.number();
     else fields.unknown();
   };
@@ -284,6 +289,7 @@ class SettingsReader {
       ...(this.#idempotencyKey === undefined ? {} : { idempotencyKey: this.#idempotencyKey }),
       ...(this.#timeoutMs === undefined ? {} : { timeoutMs: this.#timeoutMs }),
       ...(this.#sessionWrite === undefined ? {} : { sessionWrite: this.#sessionWrite }),
+      ...(this.#valueBytesMax === undefined ? {} : { valueBytesMax: this.#valueBytesMax }),
       ...(this.#compress === COMPRESS.yes ? { compress: true } : {}),
       ...(this.#compress === COMPRESS.no ? { compress: false } : {}),
     };

@@ -115,6 +115,8 @@ export interface KeyValue {
   readonly ttlMs?: number;
   /** Absent when the put named none. */
   readonly contentType?: string;
+  /** The length of the whole value; only where `value` is less than that. */
+  readonly valueBytes?: number;
 }
 
 /** What an operation gives. */
@@ -191,6 +193,8 @@ export interface RequestSettings {
   readonly minRevision?: number | undefined;
   /** Of an eventual read: everything is seen that was acknowledged this long before. */
   readonly maxStalenessMs?: number | undefined;
+  /** Of a range, a history, a query or a txn without writes: at most so many bytes of each value. */
+  readonly valueBytesMax?: number | undefined;
   /** Of a write, 1 to 255 bytes: it is applied once, however often it is sent. */
   readonly idempotencyKey?: Uint8Array | undefined;
   /** Of a write, in place of a key: so much for clients that send many. */
@@ -209,6 +213,8 @@ export interface WatchRequest extends KeyRange {
   readonly filterDelete: boolean;
   /** JSON text: only changes of rows that fit before or after them. */
   readonly where?: string;
+  /** At most so many bytes of each value. */
+  readonly valueBytesMax?: number;
   /** The changes of a large revision may come in several messages. */
   readonly fragment: boolean;
 }

@@ -87,6 +87,7 @@ const settings = fc.record(
     timeoutMs: natural,
     sessionWrite: fc.record({ session: bytes, sequence: natural, acknowledgedBelow: natural }),
     compress: flag,
+    valueBytesMax: natural,
   },
   { requiredKeys: [] },
 );
@@ -105,6 +106,7 @@ const request = fc.oneof(
     countOnly: flag,
     explain: flag,
   }),
+  fc.record({ type: is("folder"), prefix: bytes, separator: bytes, startAt: bytes, cursor: bytes, limit: natural }),
   fc.record({ type: is("putWhere"), put, where: name }),
   fc.record({ type: is("merge"), key: bytes, where: name, patch: bytes, ttlMs: natural }),
   fc.record({ type: is("deleteWhere"), ...paged }),
@@ -208,7 +210,20 @@ const reply = fc.oneof(
     rows,
     count: natural,
     readRevision: natural,
+    looked: natural,
     explanation: maybe(explanation),
+  }),
+  fc.record({
+    type: is("folder"),
+    entries: fc.array(
+      fc.oneof(
+        fc.record({ type: is("key"), row }),
+        fc.record({ type: is("folder"), prefix: bytes, keys: natural, bytes: natural }),
+      ),
+    ),
+    cursor: page.cursor,
+    keys: natural,
+    bytes: natural,
   }),
   fc.record({ type: is("deleteWhere"), ...page, deleted: natural }),
   fc.record({ type: is("diff"), ...page, differences, toRevision: natural }),

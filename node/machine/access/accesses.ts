@@ -6,6 +6,8 @@ import type { Capability, Verb } from "./objects.ts";
 /** One thing a request touches. A request is allowed when all of its accesses are. */
 export type Access =
   | { readonly type: Verb; readonly range: KeyRange }
+  /** `read` on some part of the range. The answer must leave the other parts out. */
+  | { readonly type: "browse"; readonly range: KeyRange }
   /** A lease, without a look at its keys. Every user may. */
   | { readonly type: "lease" }
   /** The keys that are attached to a lease, or to any lease. */

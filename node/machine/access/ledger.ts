@@ -24,11 +24,19 @@ export const plus = (a: Usage, b: Usage): Usage => ({ keys: a.keys + b.keys, byt
 export const minus = (a: Usage, b: Usage): Usage => ({ keys: a.keys - b.keys, bytes: a.bytes - b.bytes });
 
 /** @param version - 0 for none */
-export function usageOfVersion({ keys, versions }: Rows, version: number): Usage {
-  if (version === 0 || versions.isTombstone(version)) return NO_USAGE;
-  const content = versions.plainLength(version) + versions.typeLength(version);
-  return { keys: 1, bytes: keys.length(versions.key(version)) + content };
+export function usageOfVersion(rows: Rows, version: number): Usage {
+  if (version === 0 || rows.versions.isTombstone(version)) return NO_USAGE;
+  return { keys: 1, bytes: bytesOfVersion(rows, version) };
 }
+
+/** The `bytes` of `usageOfVersion`. */
+export function bytesOfVersion({ keys, versions }: Rows, version: number): number {
+  if (version === 0 || versions.isTombstone(version)) return 0;
+  return keys.length(versions.key(version)) + versions.plainLength(version) + versions.typeLength(version);
+}
+
+/** Those of its newest version, which may be the writer's. */
+export const bytesOfKey = (rows: Rows, slot: number): number => bytesOfVersion(rows, rows.keys.head(slot));
 
 /** What each tenant uses. It follows from the rows, so no page has it: a store that is loaded counts again. */
 export class Ledger {

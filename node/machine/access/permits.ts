@@ -20,6 +20,8 @@ export function permits(store: Store, rights: Rights, access: Access): boolean {
     case "write":
     case "delete":
       return rights.covers(access.type, access.range);
+    case "browse":
+      return rights.within("read", access.range).length > 0;
     case "leaseKeys": {
       if (rights.covers(access.verb, ALL_KEYS)) return true;
       const ids = access.id === "all" ? store.leases.withKeys() : [access.id];

@@ -89,6 +89,18 @@ export class Rights {
     return undefined;
   }
 
+  /** The parts of the range in which the verb is allowed, in order. */
+  within(verb: Verb, range: KeyRange): KeyRange[] {
+    if (this.#searched.length > 1) this.#searched = [unionOf(this.roles)];
+    const wanted = withEnd(range);
+    return (this.#searched[0]?.[verb] ?? [])
+      .filter((allowed) => beginsBeforeEnd(allowed, wanted) && beginsBeforeEnd(wanted, allowed))
+      .map((allowed) => ({
+        key: compareBytes(allowed.key, wanted.key) < 0 ? wanted.key : allowed.key,
+        rangeEnd: endsBefore(allowed, wanted) ? allowed.rangeEnd : wanted.rangeEnd,
+      }));
+  }
+
   /** Whether the role would add nothing to these rights. */
   includes(role: RoleRights): boolean {
     if (this.isRoot) return true;
@@ -142,6 +154,10 @@ function withEnd({ key, rangeEnd }: KeyRange): KeyRange {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return { key, rangeEnd: next };
+}
+
+function beginsBeforeEnd({ key }: KeyRange, { rangeEnd }: KeyRange): boolean {
+  return isOpenEnd(rangeEnd) || compareBytes(key, rangeEnd) < 0;
 }
 
 function endsBefore({ rangeEnd: a }: KeyRange, { rangeEnd: b }: KeyRange): boolean {

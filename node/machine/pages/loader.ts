@@ -1,4 +1,5 @@
 import { finishAccess, isAccessPage, loadAccessPage } from "./access-pages.ts";
+import { bytesOfKey } from "../access/ledger.ts";
 import { countTenants } from "../access/tenant-limits.ts";
 import { atOnce, Budget } from "../budget.ts";
 import type { Bytes } from "../commands.ts";
@@ -109,6 +110,7 @@ export class StoreLoader {
     const { keys, versions } = this.#store;
     const kept: number[] = [];
     let live = 0;
+    let bytes = 0;
     let weight = 0;
     for (const slot of slots) {
       const head = keys.head(slot);
@@ -131,11 +133,13 @@ export class StoreLoader {
       weight += keys.weight(slot);
       if (!this.#store.isLive(slot)) continue;
       live += 1;
+      bytes += bytesOfKey(this.#store, slot);
       this.#liveBytes += this.#store.liveBytesOf(slot);
       this.#hang(slot, number);
     }
     const leaf = new Leaf(1, number, KeyList.of(keys, kept.length === slots.length ? slots : kept));
     leaf.live = live;
+    leaf.bytes = bytes;
     leaf.weight = weight;
     return leaf;
   }

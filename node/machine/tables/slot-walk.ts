@@ -69,7 +69,7 @@ function* slotsBefore(node: Node, keys: KeyTable, end: Bytes | undefined): Gener
   }
 }
 
-function successor(key: Bytes): Bytes {
+export function successor(key: Bytes): Bytes {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return next;

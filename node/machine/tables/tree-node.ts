@@ -1,11 +1,12 @@
 import type { Bytes } from "../commands.ts";
+import { ByteSum } from "./byte-sum.ts";
 import { KeyList } from "./key-list.ts";
 import type { KeyTable } from "./keys.ts";
 
 export type Node = Leaf | Branch;
 
 /** Keys in order, as slots; and the page that holds them in the checkpoint. */
-export class Leaf {
+export class Leaf extends ByteSum {
   readonly epoch: number;
   readonly page: number;
   readonly keys: KeyList;
@@ -17,6 +18,7 @@ export class Leaf {
   stamp = 0;
 
   constructor(epoch: number, page: number, keys: KeyList) {
+    super();
     this.epoch = epoch;
     this.page = page;
     this.keys = keys;
@@ -29,13 +31,14 @@ export class Leaf {
   copy(epoch: number): Leaf {
     const copy = new Leaf(epoch, this.page, this.keys.copy());
     copy.live = this.live;
+    copy.bytes = this.bytes;
     copy.weight = this.weight;
     copy.stamp = this.stamp;
     return copy;
   }
 }
 
-export class Branch {
+export class Branch extends ByteSum {
   readonly epoch: number;
   readonly children: Node[];
   /** Smallest key of each child. */
@@ -44,6 +47,7 @@ export class Branch {
   live = 0;
 
   constructor(epoch: number, children: Node[], firsts: KeyList) {
+    super();
     this.epoch = epoch;
     this.children = children;
     this.firsts = firsts;
@@ -52,7 +56,10 @@ export class Branch {
   static of(epoch: number, keys: KeyTable, children: readonly Node[]): Branch {
     const firsts = children.map((child) => child.first);
     const branch = new Branch(epoch, children.slice(), KeyList.of(keys, firsts));
-    for (const child of children) branch.live += child.live;
+    for (const child of children) {
+      branch.live += child.live;
+      branch.bytes += child.bytes;
+    }
     return branch;
   }
 
@@ -63,6 +70,7 @@ export class Branch {
   copy(epoch: number): Branch {
     const copy = new Branch(epoch, this.children.slice(), this.firsts.copy());
     copy.live = this.live;
+    copy.bytes = this.bytes;
     return copy;
   }
 }

@@ -25,6 +25,7 @@ import {
 export class Tree {
   readonly #keys: KeyTable;
   readonly #isLive: (slot: number) => boolean;
+  readonly #bytesOf: (slot: number) => number;
   #root: Node;
   #epoch = 1;
   #nextPage: number;
@@ -36,10 +37,16 @@ export class Tree {
   #leaf: Leaf;
   #position = 0;
 
-  /** `isLive`: whether the newest version of a key is no tombstone; the store knows versions, the tree does not. */
-  constructor(keys: KeyTable, isLive: (slot: number) => boolean) {
+  /**
+   * The store knows versions, the tree does not.
+   *
+   * @param isLive - whether the newest version of a key is no tombstone
+   * @param bytesOf - what that version counts for in the sums of `addBytes`
+   */
+  constructor(keys: KeyTable, isLive: (slot: number) => boolean, bytesOf: (slot: number) => number = () => 0) {
     this.#keys = keys;
     this.#isLive = isLive;
+    this.#bytesOf = bytesOf;
     this.#leaf = new Leaf(1, 1, KeyList.of(keys, []));
     this.#leaf.stamp = 1;
     this.#root = this.#leaf;
@@ -110,6 +117,13 @@ export class Tree {
     this.#leaf = node;
     this.#position = node.keys.countBefore(this.#keys, key);
     return node.keys.slotIfAt(this.#keys, key, this.#position);
+  }
+
+  /** The row at the sought place grows or shrinks in `revision`. Comes before `insert` or `touch`, which may split its leaf. */
+  addBytes(bytes: number, revision: number): void {
+    if (bytes === 0) return;
+    for (const branch of this.#branches) branch.addBytes(bytes, revision);
+    this.#leaf.addBytes(bytes, revision);
   }
 
   /** Puts a live key at the sought place. */
@@ -204,6 +218,7 @@ export class Tree {
       part.stamp = this.#epoch;
       part.weight = keys.reduce((sum, slot) => sum + this.#keys.weight(slot), 0);
       part.live = keys.reduce((sum, slot) => sum + Number(this.#isLive(slot)), 0);
+      part.bytes = keys.reduce((sum, slot) => sum + this.#bytesOf(slot), 0);
       return part;
     });
     this.#replaceByParts(this.#branches.length, parts);
@@ -302,6 +317,7 @@ export class Tree {
       const keys = KeyList.of(this.#keys, [...left.keys.slots, ...right.keys.slots]);
       const joined = new Leaf(this.#epoch, left.page, keys);
       joined.live = left.live + right.live;
+      joined.bytes = left.bytes + right.bytes;
       joined.weight = left.weight + right.weight;
       joined.stamp = this.#epoch;
       this.#removePage(right.page);

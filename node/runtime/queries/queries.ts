@@ -1,11 +1,19 @@
 import { ConcordError } from "../../contract/errors.ts";
-import type { DiffReply, DiffRequest, IndexStatus, QueryReply } from "../../contract/wire/query-types.ts";
+import type {
+  DiffReply,
+  DiffRequest,
+  FolderReply,
+  FolderRequest,
+  IndexStatus,
+  QueryReply,
+} from "../../contract/wire/query-types.ts";
 import type { Sliced } from "../../machine/budget.ts";
 import { ByteArena } from "../../machine/tables/byte-arena.ts";
 import type { Environment } from "../environment.ts";
-import type { QueryOptions } from "../node-api.ts";
+import type { FolderOptions, QueryOptions } from "../node-api.ts";
 import { FIRST_UNITS } from "../read-turns.ts";
 import { diff } from "./diff.ts";
+import { folderPage } from "./folder.ts";
 import { Indexes, type IndexHost } from "./indexes.ts";
 import { Reading } from "./reading.ts";
 import type { Parsed, Query } from "./requests.ts";
@@ -79,6 +87,11 @@ export class Queries {
     return this.#run((reading) => diff(reading, parsed), parsed.isPaged, options);
   }
 
+  folder(request: FolderRequest, options: FolderOptions): Queried<FolderReply> {
+    const revision = this.#revisionFor(options);
+    return { revision, reply: folderPage(this.#host.machine.rows, request, options.readable()) };
+  }
+
   indexes(): Promise<IndexStatus[]> {
     return this.#indexes.statuses();
   }
@@ -105,16 +118,20 @@ export class Queries {
     this.#indexes.close();
   }
 
+  #revisionFor({ minRevision = 0 }: QueryOptions): number {
+    const { revision, compactRevision } = this.#host.machine;
+    if (minRevision <= revision) return revision;
+    throw new ConcordError("CONCORD_FUTURE_REVISION", undefined, { details: { revision, compactRevision } });
+  }
+
   /** A page ends after half of its time, so that its answer arrives while the client still waits. */
   async #run<R>(begin: (reading: Reading) => Sliced<R>, isPaged: boolean, options: RunOptions): Promise<Queried<R>> {
     const { machine, turns } = this.#host;
-    const { revision, compactRevision } = machine;
-    const { minRevision = 0, timeoutMs, signal } = options;
-    if (minRevision > revision)
-      throw new ConcordError("CONCORD_FUTURE_REVISION", undefined, { details: { revision, compactRevision } });
+    const revision = this.#revisionFor(options);
+    const { timeoutMs, signal } = options;
     let lookedAt = this.#now();
     let leftMs = isPaged ? timeoutMs / 2 : timeoutMs;
-    const reading = new Reading(machine, this.#arena);
+    const reading = new Reading(machine, this.#arena, options.valueBytesMax);
     const work = begin(reading);
     const advance = (units: number): R | undefined => {
       if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");

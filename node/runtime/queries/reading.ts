@@ -1,6 +1,7 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { Budget, type Sliced } from "../../machine/budget.ts";
 import type { Bytes, KeyValue } from "../../machine/commands.ts";
+import { plainLength } from "../../machine/compressed-value.ts";
 import { EMPTY } from "../../machine/key-range.ts";
 import type { Machine } from "../../machine/machine.ts";
 import type { Rows } from "../../machine/scan.ts";
@@ -34,6 +35,7 @@ export class Reading {
   readonly machine: Machine;
   readonly rows: Rows;
   readonly budget = new Budget();
+  readonly valueBytesMax: number;
   looked = 0;
   unread = 0;
   /** Time is short: a page ends at the next key. */
@@ -42,7 +44,8 @@ export class Reading {
   readonly #arena: ByteArena;
 
   /** @param arena - for the rows of answers */
-  constructor(machine: Machine, arena: ByteArena) {
+  constructor(machine: Machine, arena: ByteArena, valueBytesMax = Infinity) {
+    this.valueBytesMax = valueBytesMax;
     this.#arena = arena;
     this.machine = machine;
     this.rows = machine.rows;
@@ -98,9 +101,11 @@ export class Reading {
 
   /** A copy for the answer. The other rows of a reading lie in the memory of the store. */
   kept(row: KeyValue, keysOnly = false): KeyValue {
-    const kept = { ...row, key: this.#copy(row.key), value: keysOnly ? EMPTY : this.#copy(row.value) };
+    const valueBytes = row.compressed ? plainLength(row.value) : row.value.length;
+    const wanted = valueBytes > this.valueBytesMax ? row.value.subarray(0, this.valueBytesMax) : row.value;
+    const kept = { ...row, key: this.#copy(row.key), value: keysOnly ? EMPTY : this.#copy(wanted) };
     if (kept.compressed) delete kept.compressed;
-    return kept;
+    return kept.value.length < valueBytes ? { ...kept, valueBytes } : kept;
   }
 
   /** Covers at least one key, so that a client gets on however busy the member is. */

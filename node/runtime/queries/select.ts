@@ -32,12 +32,13 @@ export function* select(reading: Reading, query: Query, access: IndexAccess, now
   const explanation = explain
     ? { index: lookup?.index, entries: lookup?.entries, looked, matched: count, unread, micros }
     : undefined;
-  return { type: "query", rows, count, cursor, unread, readRevision: view.revision, explanation };
+  return { type: "query", rows, count, cursor, looked, unread, readRevision: view.revision, explanation };
 }
 
 function* paged(reading: Reading, { request, where, span }: Query, view: View, next: SlotWalk): Sliced<Selected> {
   const { rows } = reading;
-  const { limit, keysOnly } = request;
+  const { limit } = request;
+  const keysOnly = request.keysOnly || reading.valueBytesMax === 0;
   const { items, cursor } = yield* reading.page<KeyValue>({
     view,
     span,
@@ -64,7 +65,8 @@ function* counted(reading: Reading, { where }: Query, view: View, next: SlotWalk
 }
 
 function* sorted(reading: Reading, { request, where, sortBy }: Query, view: View, next: SlotWalk): Sliced<Selected> {
-  const { descending, limit, keysOnly } = request;
+  const { descending, limit } = request;
+  const keysOnly = request.keysOnly || reading.valueBytesMax === 0;
   const best = new BestRows(reading, sortBy, descending, limit === 0 ? SORTED_ROWS_MAX : limit);
   const needsValue = !keysOnly || sortBy === "value" || typeof sortBy !== "string";
   let count = 0;

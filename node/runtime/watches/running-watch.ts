@@ -44,7 +44,7 @@ export class RunningWatch implements Watch {
     const after = this.#cursor.deliveredRevision;
     const batch = this.#cursor.take();
     if (batch === undefined) return undefined;
-    const plain = this.#values.plainBatch(batch);
+    const plain = this.#values.plainBatch(batch, this.#cursor.group.request.valueBytesMax);
     if (!(plain instanceof Promise)) return plain;
     this.#hold(after, plain);
     return undefined;

@@ -42,9 +42,10 @@ export class WatchGroup {
     filterPut,
     filterDelete,
     where,
+    valueBytesMax,
   }: Omit<WatchRequest, "startRevision">): string {
     const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
-    return JSON.stringify([text(key), text(rangeEnd), previous, filterPut, filterDelete, where]);
+    return JSON.stringify([text(key), text(rangeEnd), valueBytesMax, previous, filterPut, filterDelete, where]);
   }
 }
 
@@ -60,7 +61,8 @@ export class SharedSlices {
     const known = group.slices.get(position);
     if (known !== undefined) return known;
     const filter = group.where && new ChangeFilter(group.where, rows);
-    const found = changes.read(group.request, position, { ...SLICE, previous: group.request.previous, filter });
+    const { previous, valueBytesMax } = group.request;
+    const found = changes.read(group.request, position, { ...SLICE, previous, valueBytesMax, filter });
     this.unread += filter?.unread ?? 0;
     const slice = { batch: batchOf(found, group, filter), next: found.next };
     // The next change will have this position, and must not be hidden by "there is nothing".

@@ -1,6 +1,7 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { type Access, accessesOf } from "../../machine/access/accesses.ts";
 import type { Actor, AuthMode, StoredOf } from "../../machine/access/objects.ts";
+import type { Rights } from "../../machine/access/rights.ts";
 import { AccessTable, type AccessView } from "../../machine/access/table.ts";
 import { tenantOfUser } from "../../machine/access/tenants.ts";
 import type { Command, KeyRange, Outcome } from "../../machine/commands.ts";
@@ -25,6 +26,8 @@ interface Verdict extends Identity {
   readonly refusal: ConcordError | undefined;
   /** The first access that was refused. */
   readonly missing?: Access | undefined;
+  /** Those by which it was decided, if it was by a user's. */
+  readonly rights?: Rights;
 }
 
 const NO_USERS: AccessView = new AccessTable();
@@ -105,6 +108,12 @@ export class Authority {
     return this.#judge(principal, accesses).refusal === undefined;
   }
 
+  /** For a request that was admitted to `browse`: the parts of the range that it may read, in order. */
+  readable(principal: Principal, range: KeyRange): readonly KeyRange[] {
+    if (this.mayRead(principal, range)) return [range];
+    return this.#judge(principal, []).rights?.within("read", range) ?? [];
+  }
+
   /** A read may bring this member up to date, so its result is handed out by the rights that hold afterwards. */
   async reading<T>(principal: Principal, accesses: readonly Access[], read: () => Promise<T>): Promise<T> {
     const admitted = this.authorize(principal, accesses);
@@ -176,7 +185,7 @@ export class Authority {
     const user = access.userOf(actor, nowMs);
     const missing = accesses.find((each) => !state.permits(rights, each));
     const refusal = refuses && missing !== undefined ? lacking(user?.name ?? "", missing) : undefined;
-    return { actor, user, refusal, missing };
+    return { actor, user, refusal, missing, rights };
   }
 
   #require(principal: Principal, verdict: Verdict): Identity {

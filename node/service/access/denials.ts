@@ -20,8 +20,10 @@ export function lacking(user: string, access: Access): ConcordError {
   switch (access.type) {
     case "read":
     case "write":
-    case "delete": {
+    case "delete":
+    case "browse": {
       const key = JSON.stringify(Buffer.from(access.range.key.subarray(0, KEY_BYTES_SHOWN)).toString());
+      if (access.type === "browse") return denied(user, `may not read any of the range from ${key}`);
       return denied(user, `may not ${access.type} ${isSingleKey(access.range) ? key : `all of the range from ${key}`}`);
     }
     case "leaseKeys":

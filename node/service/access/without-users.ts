@@ -15,6 +15,7 @@ function allows(principal: Principal, { type }: Access): boolean {
   const role = limitedRoleOf(principal);
   switch (type) {
     case "read":
+    case "browse":
     case "write":
     case "delete":
     case "lease":

@@ -17,7 +17,8 @@ export function keysOf(
 ): Pick<AuditEvent, "keys" | "keysRead" | "keysOmitted"> {
   const changed = new Set<KeyRange>();
   const read = new Set<KeyRange>();
-  for (const access of accesses) if ("range" in access) (access.type === "read" ? read : changed).add(access.range);
+  for (const access of accesses)
+    if ("range" in access) (access.type === "read" || access.type === "browse" ? read : changed).add(access.range);
   const shown = (ranges: Set<KeyRange>): ShownRange[] | undefined =>
     ranges.size === 0 ? undefined : [...ranges].slice(0, KEYS_MAX).map((range) => shownRange(range, form));
   const omitted = Math.max(0, changed.size - KEYS_MAX) + Math.max(0, read.size - KEYS_MAX);

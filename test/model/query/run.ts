@@ -260,7 +260,9 @@ function keysOf(request: PagedRequest, keys: readonly string[], descending: bool
 }
 
 function plainRow({ key, value, contentType, createRevision, modRevision, version, ...rest }: KeyValue): PlainRow {
-  assert.deepEqual(rest, { lease: 0n });
+  const { valueBytes, ...others } = rest;
+  assert.deepEqual(others, { lease: 0n });
+  assert.ok(valueBytes === undefined || valueBytes > value.length);
   return { key: text(key), value: text(value), contentType, createRevision, modRevision, version };
 }
 

@@ -2,7 +2,13 @@ import { ANSWER_BYTES_MAX } from "../../../node/api/calls.ts";
 import { HEADER_BYTES_MAX, HEADERS_MAX, URL_BYTES_MAX } from "../../../node/api/http/exchange.ts";
 import { STALLED_ANSWER_MS } from "../../../node/api/http/stalled-answers.ts";
 import type { SettingName } from "../../../node/config/schema.ts";
-import { BULK_ITEMS_MAX, KEY_BYTES_MAX } from "../../../node/contract/rest-limits.ts";
+import {
+  BULK_ITEMS_MAX,
+  FOLDER_RANGES_MAX,
+  KEY_BYTES_MAX,
+  LIST_LIMIT_MAX,
+  SEPARATOR_BYTES_MAX,
+} from "../../../node/contract/rest-limits.ts";
 import { ACCESS_LIMITS } from "../../../node/machine/access/shape.ts";
 import { LIMIT_CEILINGS } from "../../../node/machine/limits.ts";
 import { LEASES_MAX } from "../../../node/machine/tables/leases.ts";
@@ -196,6 +202,18 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         what: "Rows of a query that is not in the order of keys",
         bound: String(SORTED_ROWS_MAX),
         beyond: "A higher `limit` is refused with `CONCORD_INVALID_ARGUMENT`.",
+        metrics: [REQUESTS],
+      },
+      {
+        what: "A page of a folder",
+        bound: `${LIST_LIMIT_MAX} entries, and a separator of ${SEPARATOR_BYTES_MAX} bytes`,
+        beyond: "Refused with `CONCORD_INVALID_ARGUMENT`.",
+        metrics: [REQUESTS],
+      },
+      {
+        what: "Separate ranges that a user may read within one folder",
+        bound: String(FOLDER_RANGES_MAX),
+        beyond: "Refused with `CONCORD_REQUEST_TOO_LARGE`. Folders further down still open.",
         metrics: [REQUESTS],
       },
       {

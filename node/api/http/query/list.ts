@@ -2,19 +2,20 @@ import { Type } from "typebox";
 import { ConcordError } from "../../../contract/errors.ts";
 import type { RowPage } from "../../../contract/rest.ts";
 import { decodeCursor, encodeCursor } from "../../../contract/rest-cursor.ts";
-import { LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from "../../../contract/rest-limits.ts";
-import { QueryPage } from "../../../contract/rest-query.ts";
+import { FOLDER_LIMIT_DEFAULT, LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from "../../../contract/rest-limits.ts";
+import { FolderPage, QueryPage } from "../../../contract/rest-query.ts";
 import type { Explanation, QueryRequest } from "../../../contract/wire/query-types.ts";
 import type { KeyRange, KeyValue } from "../../../machine/commands.ts";
 import { rangeOf } from "../../../machine/operations.ts";
 import { whileConnected } from "../contest.ts";
 import { endpoint, json, PROBLEMS_OF_READS, type QueryParameter, type QueryValues, READ_HEADERS } from "../endpoint.ts";
 import { badRequest, type Exchange, printable } from "../exchange.ts";
-import { choice, flag, READ_QUERY, readMode, REVISION_QUERY, wholeNumber } from "../parameters.ts";
+import { choice, CUT_QUERY, flag, READ_QUERY, readMode, REVISION_QUERY, wholeNumber } from "../parameters.ts";
 import { queriedRange, RANGE_QUERY } from "../range-query.ts";
 import { NO_BYTES } from "../row.ts";
 import { rowsJson, sendRows } from "../row-answer.ts";
 import { SORT_TARGETS } from "../txn.ts";
+import { FOLDER_QUERY, folderPage } from "./folder.ts";
 import { pageJson, PAGES_QUERY, positionOf } from "./pages.ts";
 import { utf8Of, whereParameter } from "./where.ts";
 
@@ -51,11 +52,13 @@ const LIST_QUERY = {
   prefix: RANGE_QUERY.prefix,
   limit: wholeNumber(
     `Maximum number of rows per page; default: ${LIST_LIMIT_DEFAULT}. Plain list: 1 to ${LIST_LIMIT_MAX}. ` +
-      "Query: 0 means as many as a page holds",
+      `Query: 0 means as many as a page holds. Folder: at most ${LIST_LIMIT_MAX} entries; default: ${FOLDER_LIMIT_DEFAULT}`,
   ),
   revision: REVISION_QUERY,
   keysOnly: flag("Returns rows without their values"),
+  ...CUT_QUERY,
   ...QUERY_OPTIONS,
+  ...FOLDER_QUERY,
   ...PAGES_QUERY,
   ...READ_QUERY,
 };
@@ -69,11 +72,17 @@ export const list = endpoint({
   description:
     "Without `prefix` and `key`, it covers every key. All pages are read at the revision of the first page. With any " +
     `of ${Object.keys(QUERY_OPTIONS).join(", ")} the list is a query, whose pages may be empty: continue as long as ` +
-    "there is a `cursor`. A plain list takes no `revision` with a cursor.",
+    "there is a `cursor`. A plain list takes no `revision` with a cursor. With `separator` the answer is a " +
+    "FolderPage: the keys and sub-folders directly below the prefix, as far as the caller may read them. Each of its " +
+    "pages shows the newest revision.",
   query: LIST_QUERY,
-  answers: [json("A page", QueryPage, READ_HEADERS)],
+  answers: [json("A page", Type.Union([QueryPage, FolderPage]), READ_HEADERS)],
   problems: PROBLEMS_OF_READS,
   async handle(exchange, { query }) {
+    if (Object.keys(FOLDER_QUERY).some((name) => name in query)) {
+      await sendRows(exchange, await folderPage(exchange, query));
+      return;
+    }
     const range = queriedRange((query.key ?? query.rangeEnd) === undefined ? { prefix: Buffer.of(), ...query } : query);
     const isQuery = Object.keys(QUERY_OPTIONS).some((name) => name in query);
     await sendRows(exchange, await (isQuery ? queryPage(exchange, range, query) : plainPage(exchange, range, query)));
@@ -144,6 +153,7 @@ async function queryPage(exchange: Exchange, range: KeyRange, query: ListQuery):
   return {
     items: rowsJson(reply.rows, request.keysOnly),
     count: reply.count,
+    looked: reply.looked,
     revision: reply.readRevision,
     ...pageJson(request, reply, reply.readRevision),
     ...(reply.explanation === undefined ? {} : { explanation: explanationJson(reply.explanation) }),

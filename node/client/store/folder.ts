@@ -1,0 +1,72 @@
+import { folderCursorBytes, folderCursorText } from "../../contract/folder-cursor.ts";
+import type { FolderEntry as WireEntry, FolderSize } from "../../contract/wire/query-types.ts";
+import { ask, type StoreBackend } from "./backend.ts";
+import { type Bytes, bytesOf, type Names, optionsOf, textOf } from "./checks.ts";
+import { freshnessOf, type Page } from "./reads.ts";
+import { keyText, Row } from "./row.ts";
+import { READ_MODE, type ReadMode, readOptions } from "./settings.ts";
+
+export interface FolderOptions extends ReadMode {
+  /** What ends the name of a sub-folder: 1 to 16 bytes. @default "/" */
+  readonly separator?: Bytes | undefined;
+  /** Skips the entries whose name, which is what follows the prefix, comes before this. */
+  readonly startAt?: Bytes | undefined;
+  /** Continues after the page that had this cursor, whatever `startAt` says. */
+  readonly cursor?: string | undefined;
+  /** Maximum number of entries, at most 1000. @default 200 */
+  readonly limit?: number | undefined;
+}
+
+export interface SubFolder extends FolderSize {
+  readonly type: "folder";
+  /** The whole prefix, which ends with the separator. If it is not UTF-8, use `prefixBytes`. */
+  readonly prefix: string;
+  readonly prefixBytes: Uint8Array;
+}
+
+/** The row of a key has an empty `value`; `valueBytes` tells its length. */
+export type FolderEntry = SubFolder | { readonly type: "key"; readonly row: Row };
+
+/** A page of a folder. `keys` and `bytes` are those of the whole folder. */
+export interface Folder extends FolderSize, Pick<Page, "revision" | "consistency" | "term" | "stalenessMs"> {
+  /** In byte order of their keys and prefixes. */
+  readonly entries: readonly FolderEntry[];
+  /** Present if more entries follow. */
+  readonly cursor?: string;
+}
+
+const FOLDER_OPTIONS: Names<FolderOptions> = {
+  separator: true,
+  startAt: true,
+  cursor: true,
+  limit: true,
+  ...READ_MODE,
+};
+
+export async function folder(backend: StoreBackend, prefix: Bytes, options: FolderOptions): Promise<Folder> {
+  const given = optionsOf("folder", options, FOLDER_OPTIONS);
+  const after = given.cursor ?? undefined;
+  const request = {
+    type: "folder",
+    prefix: bytesOf(prefix, "prefix"),
+    separator: bytesOf(given.separator ?? "/", "separator"),
+    startAt: bytesOf(given.startAt ?? "", "startAt"),
+    cursor: folderCursorBytes(after === undefined ? undefined : textOf("cursor", after)),
+    limit: given.limit ?? 0,
+  } as const;
+  const answer = await ask(backend, "folder", request, readOptions(given));
+  const { entries, keys, bytes, cursor } = answer.reply;
+  return {
+    entries: entries.map(entryOf),
+    keys,
+    bytes,
+    revision: answer.revision,
+    ...freshnessOf(answer, given),
+    ...(cursor && { cursor: folderCursorText(cursor) }),
+  };
+}
+
+function entryOf(entry: WireEntry): FolderEntry {
+  if (entry.type === "key") return { type: "key", row: new Row(entry.row) };
+  return { ...entry, prefix: keyText(entry.prefix), prefixBytes: new Uint8Array(entry.prefix) };
+}

@@ -1,0 +1,45 @@
+import { ConcordError } from "../../contract/errors.ts";
+import {
+  FOLDER_LIMIT_DEFAULT,
+  FOLDER_RANGES_MAX,
+  LIST_LIMIT_MAX,
+  SEPARATOR_BYTES_MAX,
+} from "../../contract/rest-limits.ts";
+import type { FolderReply, FolderRequest } from "../../contract/wire/query-types.ts";
+import type { KeyRange } from "../../machine/commands.ts";
+import { compareBytes } from "../../machine/key-range.ts";
+import type { Rows } from "../../machine/scan.ts";
+import { successor } from "../../machine/tables/slot-walk.ts";
+
+/**
+ * A page of a folder. It is read in one go, so everything that its cost depends on has a limit.
+ *
+ * @param ranges - the keys of the folder that the user may read
+ * @throws ConcordError `CONCORD_INVALID_ARGUMENT`, `CONCORD_REQUEST_TOO_LARGE`
+ */
+export function folderPage(rows: Rows, request: FolderRequest, ranges: readonly KeyRange[]): FolderReply {
+  check(request);
+  if (ranges.length > FOLDER_RANGES_MAX) {
+    const message = `Your permissions cut this folder into more than ${FOLDER_RANGES_MAX} ranges; open a longer prefix`;
+    throw new ConcordError("CONCORD_REQUEST_TOO_LARGE", message);
+  }
+  const { prefix, separator, startAt, cursor } = request;
+  const from = cursor.length > 0 ? successor(cursor) : Buffer.concat([prefix, startAt]);
+  const limit = request.limit === 0 ? FOLDER_LIMIT_DEFAULT : request.limit;
+  const { more, ...page } = rows.folder({ prefix, separator, from, limit, ranges });
+  const last = more ? page.entries.at(-1) : undefined;
+  return { type: "folder", ...page, cursor: last?.type === "key" ? last.row.key : last?.prefix };
+}
+
+function check({ prefix, separator, cursor, limit }: FolderRequest): void {
+  if (separator.length === 0 || separator.length > SEPARATOR_BYTES_MAX)
+    throw invalid(`separator has ${separator.length} bytes, expected 1 to ${SEPARATOR_BYTES_MAX}`);
+  if (limit > LIST_LIMIT_MAX)
+    throw invalid(`limit is ${limit}, but a page of a folder has at most ${LIST_LIMIT_MAX} entries`);
+  if (cursor.length > 0 && compareBytes(cursor.subarray(0, prefix.length), prefix) !== 0)
+    throw invalid("The cursor belongs to another prefix");
+}
+
+function invalid(message: string): ConcordError {
+  return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
+}
