@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { type ConcordError, ERROR_TABLE } from "../contract/errors.ts";
-import { REFUSED_CONNECTION } from "../client/http-connection.ts";
+import { REFUSED_CONNECTION } from "../client/refusals.ts";
 import { PatientTimeout } from "../client/patient-timeout.ts";
 import type { Logger } from "../observability/log.ts";
 import { statusHeaders } from "./grpc/headers.ts";

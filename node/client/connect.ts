@@ -1,35 +1,18 @@
-import { baseUrl } from "./endpoint.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { type ClientTls, hasTls } from "./client-tls.ts";
-import { type Credentials, isRefusal, tokenSourceOf } from "./credentials.ts";
+import { Client } from "./client.ts";
+import { type Credentials, tokenSourceOf } from "./credentials.ts";
+import { baseUrl } from "./endpoint.ts";
 import { HttpConnection, REQUEST_TIMEOUT_MS } from "./http-connection.ts";
-import { isSessionRefused, SessionConnection } from "./session/connection.ts";
+import { isRefusal } from "./refusals.ts";
+import type { ConnectionSettings } from "./session/connection-settings.ts";
 import { SessionLink } from "./session/link.ts";
-import type { ConnectionSettings, MemberConnection, Transport } from "./session/member-connection.ts";
-import { RemoteWatch } from "./session/remote-watch.ts";
+import type { MemberConnection, Transport } from "./session/member-connection.ts";
+import { isSessionRefused, openSession } from "./session/node-socket.ts";
 import { RestConnection } from "./session/rest-connection.ts";
-import {
-  type BackendAnswer,
-  type BackendOptions,
-  type BackendWatch,
-  REQUEST_OPTIONS,
-  type RequestOptions,
-  type StoreBackend,
-} from "./store/backend.ts";
-import {
-  type Bytes,
-  checkedOptions,
-  checkedRequest,
-  checkedWatch,
-  knownOf,
-  type Names,
-  oneOf,
-  optionsOf,
-  unexpected,
-} from "./store/checks.ts";
-import type { Row } from "./store/row.ts";
-import { KeyValueStore } from "./store/store.ts";
-import type { SessionRequest, SessionStatus, WatchRequest } from "../contract/wire/types.ts";
+import { knownOf, type Names, oneOf, unexpected } from "./store/checks.ts";
+
+export { Client };
 
 export interface ConnectOptions {
   /** `https://host:2379`, `host:2379` or `unix:///path` of members, in any order; one is enough, more are better. */
@@ -64,41 +47,6 @@ const CONNECT_TIMEOUT_MS = 3_000;
 /** Two of a member's ping intervals, plus a margin. */
 const SILENCE_MS = 40_000;
 const BACKOFF_MAX_MS = 2_000;
-
-/** A client of a cluster, connected to one member at a time. See `connect`. */
-export class Client extends KeyValueStore {
-  readonly #backend: RemoteBackend;
-
-  /** @internal */
-  constructor(backend: RemoteBackend) {
-    super(backend);
-    this.#backend = backend;
-  }
-
-  /** The transport in use; undefined while disconnected. */
-  get transport(): Transport | undefined {
-    return this.#backend.transport;
-  }
-
-  /**
-   * Reads one key from the connected member's memory. Reads are monotonic: the result is never older than a revision
-   * this client has already seen.
-   */
-  async get(key: Bytes, options: RequestOptions & { readonly revision?: number } = {}): Promise<Row | undefined> {
-    const given = optionsOf("get", options, { revision: true, ...REQUEST_OPTIONS });
-    return (await this.list({ key }, { ...given, consistency: "eventual" }))[0];
-  }
-
-  /** Returns the status of the connected member. */
-  async status(options: RequestOptions = {}): Promise<SessionStatus & { readonly revision: number }> {
-    const { revision, reply } = await this.#backend.carryOut(
-      { type: "status" },
-      optionsOf("status", options, REQUEST_OPTIONS),
-    );
-    if (reply.type === "status") return { ...reply.status, revision };
-    throw new ConcordError("CONCORD_INTERNAL", `The answer to a status is a ${reply.type}`);
-  }
-}
 
 /**
  * Connects to a cluster and resolves when a member has completed the handshake. If the connection is lost, the client
@@ -138,7 +86,7 @@ export async function connect(options: ConnectOptions): Promise<Client> {
     link.close();
     throw error;
   }
-  return new Client(new RemoteBackend(link));
+  return new Client(link);
 }
 
 /** JavaScript callers can pass values of any type. */
@@ -163,7 +111,7 @@ async function openMember(
 ): Promise<MemberConnection> {
   if (transport === "rest") return RestConnection.open(url, settings);
   try {
-    return await openSession(url, settings);
+    return await openSessionAsUser(url, settings);
   } catch (error) {
     if (transport === "session" || !isSessionRefused(error)) throw error;
     return RestConnection.open(url, settings).catch((second: unknown) => {
@@ -173,44 +121,14 @@ async function openMember(
   }
 }
 
-async function openSession(url: string, settings: ConnectionSettings): Promise<SessionConnection> {
+async function openSessionAsUser(url: string, settings: ConnectionSettings): Promise<MemberConnection> {
   const { tls, tokens, connectTimeoutMs } = settings;
-  if (tokens === undefined) return SessionConnection.open(url, settings);
+  if (tokens === undefined) return openSession(url, settings);
   const http = new HttpConnection(url, { tls, timeoutMs: connectTimeoutMs }, tokens);
   try {
-    return await http.withToken((token) => SessionConnection.open(url, settings, token));
+    return await http.withToken((token) => openSession(url, settings, token));
   } finally {
     await http.close();
   }
 }
 
-class RemoteBackend implements StoreBackend {
-  readonly #link: SessionLink;
-  /** Newest revision that an answer had. */
-  #seen = 0;
-
-  constructor(link: SessionLink) {
-    this.#link = link;
-  }
-
-  get transport(): Transport | undefined {
-    return this.#link.current?.transport;
-  }
-
-  async carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendAnswer> {
-    const settings = checkedOptions(options);
-    const minRevision = settings.level === "eventual" ? Math.max(this.#seen, settings.minRevision ?? 0) : undefined;
-    const answer = await this.#link.request(checkedRequest(request), { ...settings, minRevision });
-    this.#seen = Math.max(this.#seen, answer.revision);
-    return answer;
-  }
-
-  watch(request: Omit<WatchRequest, "fragment">): BackendWatch {
-    return new RemoteWatch(this.#link, checkedWatch(request));
-  }
-
-  close(): Promise<void> {
-    this.#link.close();
-    return Promise.resolve();
-  }
-}

@@ -43,16 +43,6 @@ export function tokenSourceOf(credentials: Credentials | undefined): TokenSource
   throw new ConcordError("CONCORD_INVALID_ARGUMENT", `credentials must be one of ${expected}`);
 }
 
-/** Whether a request was refused for who sent it. */
-export function isRefusal(code: ErrorCode): boolean {
-  return code === "CONCORD_PERMISSION_DENIED" || provesNobody(code);
-}
-
-/** Whether the credentials are missing or wrong. Every member would say the same. */
-export function provesNobody(code: ErrorCode): boolean {
-  return code === "CONCORD_CREDENTIALS_MISSING" || code === "CONCORD_TOKEN_INVALID" || code === "CONCORD_LOGIN_FAILED";
-}
-
 export function bearerHeader(token: string | undefined): Readonly<Record<string, string>> {
   return token === undefined ? {} : { authorization: `Bearer ${token}` };
 }

@@ -5,14 +5,14 @@ import { type ClientTls, clientMaterial, connectionFailure, hasTls } from "./cli
 import {
   bearerHeader,
   type Credentials,
-  isRefusal,
   type LogIn,
   type TokenSource,
   tokenSourceOf,
 } from "./credentials.ts";
 import { baseUrl, socketPathOf } from "./endpoint.ts";
-import { ConcordError, isErrorCode, type ErrorCode } from "../contract/errors.ts";
+import { ConcordError, type ErrorCode } from "../contract/errors.ts";
 import { PatientTimeout } from "./patient-timeout.ts";
+import { isRefusal, problemError } from "./refusals.ts";
 import { restCall } from "./rest-call.ts";
 import { Deadline } from "./session/deadline.ts";
 
@@ -308,36 +308,6 @@ export async function collect(body: Readable, bytesMax = ANSWER_BYTES_MAX): Prom
   return Buffer.concat(chunks, length);
 }
 
-interface ProblemFields {
-  readonly type?: unknown;
-  readonly code?: unknown;
-  readonly title?: unknown;
-  readonly detail?: unknown;
-  readonly compactRevision?: unknown;
-}
-
-/**
- * The error in a problem+json body; undefined for a body that is something else, and not of a Concord door.
- *
- * @param url - of the server, which does not know itself by which name it was called
- */
-export function problemError(status: number, body: string, url: string): ConcordError | undefined {
-  let problem: ProblemFields;
-  try {
-    problem = (JSON.parse(body) ?? {}) as ProblemFields;
-  } catch {
-    return undefined;
-  }
-  const { type, title, detail, compactRevision } = problem;
-  // The type ends with the exact code: see `generalCode`.
-  const code = [typeof type === "string" ? type.split(":").at(-1) : undefined, problem.code].find(isErrorCode);
-  if (code === undefined) return undefined;
-  const details = { status, ...(compactRevision === undefined ? {} : { compactRevision }) };
-  const sentence = typeof detail === "string" ? detail : undefined;
-  const message = title === REFUSED_CONNECTION ? `${url} refused the connection: ${sentence ?? code}` : sentence;
-  return new ConcordError(code, message, { details });
-}
-
 /** Whatever answered with a status that is no success. */
 function errorOf(status: number, body: Buffer, call: Call, url: string): ConcordError {
   const known = problemError(status, body.toString("utf8"), url);
@@ -347,9 +317,6 @@ function errorOf(status: number, body: Buffer, call: Call, url: string): Concord
   const code = status >= 500 ? lost : "CONCORD_INVALID_ARGUMENT";
   return new ConcordError(code, `HTTP status ${status} from something that is not Concord`, { details: { status } });
 }
-
-/** Title of the problem with which a member refuses a connection, whatever was asked. */
-export const REFUSED_CONNECTION = "connection refused";
 
 const CONNECT_ERRORS =
   /^(ECONNREFUSED|ENOTFOUND|EAI_|EHOSTUNREACH|ENETUNREACH|ERR_TLS_|ERR_SSL_|CERT_|UNABLE_TO_|DEPTH_ZERO_|SELF_SIGNED_|HOSTNAME_MISMATCH)/;

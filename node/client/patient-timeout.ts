@@ -6,7 +6,7 @@ const STOOD_STILL_MS = 1_000;
  * another machine. The answer may have arrived, or be on its way, so the timer starts once more.
  */
 export class PatientTimeout {
-  #timer: NodeJS.Timeout;
+  #timer: ReturnType<typeof setTimeout>;
   #dueAt: number;
 
   constructor(onOver: () => void, ms: number) {

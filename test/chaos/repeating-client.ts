@@ -1,5 +1,6 @@
 import { ConcordError } from "../../node/contract/errors.ts";
-import { SessionConnection } from "../../node/client/session/connection.ts";
+import type { SessionConnection } from "../../node/client/session/connection.ts";
+import { openSession } from "../../node/client/session/node-socket.ts";
 import { errorOf } from "../../node/client/session/member-connection.ts";
 import { WriteSession } from "../../node/client/session/write-session.ts";
 import { EtcdClient } from "./etcd-client.ts";
@@ -44,7 +45,7 @@ export class NumberedClient implements RepeatingClient {
   #connection: SessionConnection | undefined;
 
   async attempt(endpoint: string, key: string, value: string): Promise<string> {
-    this.#connection ??= await SessionConnection.open(endpoint, CONNECTION);
+    this.#connection ??= await openSession(endpoint, CONNECTION);
     const content = { key: Buffer.from(key), value: Buffer.from(value) };
     const flags = { lease: 0n, previous: false, ignoreValue: false, ignoreLease: false };
     const sessionWrite = this.#session.attempt(this.#sequence);

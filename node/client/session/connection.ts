@@ -1,14 +1,10 @@
-import type * as ws from "ws";
-import { clientMaterial } from "../client-tls.ts";
 import { ConcordError } from "../../contract/errors.ts";
-import { bearerHeader } from "../credentials.ts";
-import { socketPathOf } from "../endpoint.ts";
-import { problemError } from "../http-connection.ts";
 import { PatientTimeout } from "../patient-timeout.ts";
+import { inBackground } from "../store/timers.ts";
 import { requestTooLarge } from "../../contract/rest-limits.ts";
 import { decodeServerMessages } from "../../contract/wire/answers.ts";
 import { WireWriter } from "../../contract/wire/fields.ts";
-import { PROTOCOL_VERSION, SESSION_PATH, SUBPROTOCOL, writeClientMessage } from "../../contract/wire/requests.ts";
+import { PROTOCOL_VERSION, writeClientMessage } from "../../contract/wire/requests.ts";
 import type {
   ClientMessage,
   RequestSettings,
@@ -17,13 +13,14 @@ import type {
   WatchRequest,
 } from "../../contract/wire/types.ts";
 import {
-  type ConnectionSettings,
   errorOf,
   type MemberConnection,
+  type Patience,
   type RequestOutcome,
   unreachable,
   type WatchListener,
 } from "./member-connection.ts";
+import type { Dial, Socket } from "./socket.ts";
 
 type Welcome = Extract<ServerMessage, { readonly type: "welcome" }>;
 
@@ -34,65 +31,92 @@ interface HeldRequest {
   readonly resolve: (outcome: RequestOutcome) => void;
 }
 
-/** Largest frame of a server: rows of 64 MiB, and what is around them. */
-const FRAME_BYTES_MAX = 256 * 1024 * 1024;
 /** Requests of one turn go into one frame up to about this size. */
 const BATCH_BYTES = 128 * 1024;
-const REFUSAL_BYTES_MAX = 16 * 1024;
 
 /** One session at one member, over a WebSocket. */
 export class SessionConnection implements MemberConnection {
   readonly url: string;
   readonly transport = "session";
   readonly #welcome: Welcome;
-  readonly #socket: ws.WebSocket;
+  readonly #socket: Socket;
   readonly #requests = new Map<number, (outcome: RequestOutcome) => void>();
   /** Beyond what the member takes at a time. */
   readonly #held: HeldRequest[] = [];
   readonly #watches = new Map<number, WatchListener>();
-  readonly #silence: NodeJS.Timeout;
+  readonly #silence: ReturnType<typeof setInterval>;
   #outbox: ClientMessage[] = [];
   #heard = true;
   #nextId = 1;
   #leaving = false;
   #reason: ConcordError | undefined;
 
-  private constructor(url: string, socket: ws.WebSocket, welcome: Welcome, silenceMs: number) {
+  private constructor(url: string, socket: Socket, welcome: Welcome, silenceMs: number) {
     this.url = url;
     this.#welcome = welcome;
     this.#socket = socket;
-    socket.on("message", (data) => this.#receive(data as Buffer));
-    socket.on("ping", () => (this.#heard = true));
-    socket.on("error", (error) => this.#end(unreachable(url, error)));
-    socket.on("close", (code, reason) => this.#end(unreachable(url, new Error(closeText(code, reason.toString())))));
     this.#silence = setInterval(() => {
       if (!this.#heard) this.#end(unreachable(url, new Error("it has been silent for too long")));
       this.#heard = false;
-    }, silenceMs).unref();
+    }, silenceMs);
+    inBackground(this.#silence);
   }
 
   /**
+   * Says hello on a new socket, and waits for the welcome.
+   *
    * @param url - `http(s)://host:port` of a member's client address.
+   * @param token - for sockets whose handshake cannot carry it
    * @throws ConcordError `CONCORD_UNREACHABLE`, or what the member refuses the session with.
    */
-  static async open(url: string, settings: ConnectionSettings, token?: string): Promise<SessionConnection> {
-    // Loaded when it is first needed: a member that serves never is a client.
-    const { WebSocket } = await import("ws");
-    const tls = url.startsWith("https:") ? clientMaterial(settings.tls) : {};
-    const socketPath = socketPathOf(url);
-    const address = socketPath === undefined ? url.replace(/^http/, "ws") : "ws://localhost";
-    const socket = new WebSocket(`${address}${SESSION_PATH}`, SUBPROTOCOL, {
-      // A WebSocket's own way to name such a socket ends at the first colon of its path.
-      ...(socketPath === undefined
-        ? {}
-        : { createConnection: () => process.getBuiltinModule("node:net").connect(socketPath) }),
-      headers: bearerHeader(token),
-      perMessageDeflate: false,
-      maxPayload: FRAME_BYTES_MAX,
-      ...tls,
+  static open(url: string, dial: Dial, patience: Patience, token?: string): Promise<SessionConnection> {
+    return new Promise((resolve, reject) => {
+      let connection: SessionConnection | undefined;
+      const end = (reason: ConcordError): void => {
+        timeout.clear();
+        if (connection === undefined) socket.close();
+        else connection.#end(reason);
+        reject(reason);
+      };
+      const ungreeted = (): void => end(unreachable(url, new Error("it does not greet")));
+      const take = (message: ServerMessage): void => {
+        if (connection !== undefined) connection.#dispatch(message);
+        else if (message.type === "error") end(errorOf(message));
+        else if (message.type !== "welcome") ungreeted();
+        else {
+          timeout.clear();
+          resolve((connection = new SessionConnection(url, socket, message, patience.silenceMs)));
+        }
+      };
+      const heard = (): void => {
+        if (connection !== undefined) connection.#heard = true;
+      };
+      const socket = dial({
+        opened() {
+          const writer = new WireWriter();
+          const credential = token === undefined ? {} : { token };
+          writeClientMessage(writer, { type: "hello", id: 0, version: PROTOCOL_VERSION, ...credential });
+          socket.send(writer.finish());
+        },
+        received(frame) {
+          heard();
+          let messages: readonly ServerMessage[];
+          try {
+            messages = decodeServerMessages(frame);
+          } catch (error) {
+            end(unreachable(url, error));
+            return;
+          }
+          for (const message of messages) {
+            take(message);
+            if (connection === undefined) return;
+          }
+        },
+        pinged: heard,
+        ended: end,
+      });
+      const timeout = new PatientTimeout(ungreeted, patience.connectTimeoutMs);
     });
-    const welcome = await greeted(url, socket, settings.connectTimeoutMs, tls.cert);
-    return new SessionConnection(url, socket, welcome, settings.silenceMs);
   }
 
   get open(): boolean {
@@ -199,18 +223,6 @@ export class SessionConnection implements MemberConnection {
     this.#dispatch({ type: "error", id, code, message, revision: 0, compactRevision: 0 });
   }
 
-  #receive(frame: Buffer): void {
-    this.#heard = true;
-    let messages: readonly ServerMessage[];
-    try {
-      messages = decodeServerMessages(new Uint8Array(frame.buffer, frame.byteOffset, frame.byteLength));
-    } catch (error) {
-      this.#end(unreachable(this.url, error));
-      return;
-    }
-    for (const message of messages) this.#dispatch(message);
-  }
-
   #dispatch(message: ServerMessage): void {
     if (message.id === 0) {
       if (message.type === "error") this.#end(errorOf(message));
@@ -246,7 +258,7 @@ export class SessionConnection implements MemberConnection {
     this.#reason = reason;
     clearInterval(this.#silence);
     this.#outbox = [];
-    this.#socket.terminate();
+    this.#socket.close();
     for (const resolve of this.#requests.values()) resolve(undefined);
     this.#requests.clear();
     this.#sendHeld();
@@ -255,87 +267,3 @@ export class SessionConnection implements MemberConnection {
   }
 }
 
-function greeted(
-  url: string,
-  socket: ws.WebSocket,
-  timeoutMs: number,
-  certificate: string | undefined,
-): Promise<Welcome> {
-  return new Promise((resolve, reject) => {
-    const fail = (error: ConcordError): void => {
-      stop();
-      socket.on("error", () => undefined);
-      socket.terminate();
-      reject(error);
-    };
-    const timeout = new PatientTimeout(() => fail(unreachable(url, new Error("it does not greet"))), timeoutMs);
-    const onOpen = (): void => {
-      const writer = new WireWriter();
-      writeClientMessage(writer, { type: "hello", id: 0, version: PROTOCOL_VERSION });
-      socket.send(writer.finish());
-    };
-    const onMessage = (data: unknown): void => {
-      let message: ServerMessage | undefined;
-      try {
-        message = decodeServerMessages(new Uint8Array(data as Buffer))[0];
-      } catch (error) {
-        fail(unreachable(url, error));
-        return;
-      }
-      if (message?.type === "error") fail(errorOf(message));
-      else if (message?.type !== "welcome") fail(unreachable(url, new Error("it does not greet")));
-      else {
-        stop();
-        resolve(message);
-      }
-    };
-    const onError = (error: Error): void => fail(unreachable(url, error, certificate));
-    const onClose = (code: number, reason: Buffer): void =>
-      fail(unreachable(url, new Error(closeText(code, reason.toString()))));
-    const onResponse = (_request: unknown, response: NodeJS.ReadableStream & { statusCode?: number }): void => {
-      void refusalOf(url, response).then(fail);
-    };
-    const stop = (): void => {
-      timeout.clear();
-      socket.off("open", onOpen).off("message", onMessage).off("error", onError).off("close", onClose);
-      socket.off("unexpected-response", onResponse);
-    };
-    socket.on("open", onOpen).on("message", onMessage).on("error", onError).on("close", onClose);
-    socket.on("unexpected-response", onResponse);
-  });
-}
-
-/** What a member says in HTTP instead of opening the session. */
-async function refusalOf(
-  url: string,
-  response: NodeJS.ReadableStream & { readonly statusCode?: number },
-): Promise<ConcordError> {
-  let body = "";
-  try {
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      body += chunk.toString("utf8");
-      if (body.length > REFUSAL_BYTES_MAX) break;
-    }
-  } catch {
-    // What came of it may be enough.
-  }
-  const { statusCode: status = 0 } = response;
-  // Without a problem it is no Concord door: a proxy between, or another program on this port.
-  return problemError(status, body, url) ?? new NoSession(url, status);
-}
-
-/** Something answered that knows no WebSockets; REST may reach the member behind it. */
-class NoSession extends ConcordError {
-  constructor(url: string, status: number) {
-    super("CONCORD_UNREACHABLE", `${url} does not answer: HTTP status ${status} instead of a session`);
-  }
-}
-
-/** Whether a session was refused for being one, and not for who asks or how the member is. */
-export function isSessionRefused(error: unknown): boolean {
-  return error instanceof NoSession || (ConcordError.is(error) && error.code === "CONCORD_UPGRADE_REQUIRED");
-}
-
-function closeText(code: number, reason: string): string {
-  return reason === "" ? `the connection ended (${code})` : `${reason} (${code})`;
-}

@@ -54,7 +54,7 @@ export class Deadline implements Disposable {
 
   /** @throws as `race`. */
   async pause(ms: number): Promise<void> {
-    let timer: NodeJS.Timeout | undefined;
+    let timer: ReturnType<typeof setTimeout> | undefined;
     try {
       await this.race(new Promise<void>((resolve) => (timer = setTimeout(resolve, ms))));
     } finally {

@@ -1,5 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
-import { isRefusal, provesNobody } from "../credentials.ts";
+import { isRefusal, provesNobody } from "../refusals.ts";
 import type { BackendOptions } from "../store/backend.ts";
 import type { AnswerMessage, SessionRequest } from "../../contract/wire/types.ts";
 import { AGAIN, Attempts, ELSEWHERE } from "./attempts.ts";

@@ -1,6 +1,4 @@
-import { type ClientTls, connectionFailure } from "../client-tls.ts";
 import { ConcordError } from "../../contract/errors.ts";
-import type { TokenSource } from "../credentials.ts";
 import type {
   AnswerMessage,
   ErrorMessage,
@@ -13,9 +11,7 @@ import type {
 /** How a client reaches the members: over a WebSocket each, or with requests of HTTP/1.1. */
 export type Transport = "session" | "rest";
 
-export interface ConnectionSettings {
-  readonly tls: ClientTls | undefined;
-  readonly tokens?: TokenSource | undefined;
+export interface Patience {
   /** For the member to answer at all. */
   readonly connectTimeoutMs: number;
   /** A connection on which nothing comes for as long is given up; members say something every 15 s. */
@@ -59,9 +55,8 @@ export function errorOf({ code, message, revision, compactRevision }: ErrorMessa
   return new ConcordError(code, text, { details: { revision, compactRevision } });
 }
 
-/** @param shown - the client certificate, PEM */
-export function unreachable(url: string, cause: unknown, shown?: string): ConcordError {
-  return new ConcordError("CONCORD_UNREACHABLE", `${url} does not answer: ${connectionFailure(cause, shown)}`, {
-    cause,
-  });
+/** @param reason - in place of the message of the cause */
+export function unreachable(url: string, cause: unknown, reason?: string): ConcordError {
+  const text = reason ?? (cause instanceof Error ? cause.message : String(cause));
+  return new ConcordError("CONCORD_UNREACHABLE", `${url} does not answer: ${text}`, { cause });
 }

@@ -1,5 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
-import { isRefusal } from "../credentials.ts";
+import { isRefusal } from "../refusals.ts";
 import type { BackendWatch } from "../store/backend.ts";
 import type { Change, WatchRequest } from "../../contract/wire/types.ts";
 import { Deadline } from "./deadline.ts";

@@ -1,13 +1,14 @@
 import { ConcordError } from "../../contract/errors.ts";
-import { isRefusal } from "../credentials.ts";
-import { type Call, collect, HttpConnection, neverSent, problemError } from "../http-connection.ts";
+import { connectionFailure } from "../client-tls.ts";
+import { isRefusal, problemError } from "../refusals.ts";
+import type { ConnectionSettings } from "./connection-settings.ts";
+import { type Call, collect, HttpConnection, neverSent } from "../http-connection.ts";
 import { PatientTimeout } from "../patient-timeout.ts";
 import type { StoreStatus } from "../../contract/rest.ts";
 import { jsonBytesMax, requestTooLarge } from "../../contract/rest-limits.ts";
 import type { ErrorMessage, RequestSettings, SessionRequest, WatchRequest } from "../../contract/wire/types.ts";
 import { eventMessages } from "./event-messages.ts";
 import {
-  type ConnectionSettings,
   type MemberConnection,
   type RequestOutcome,
   unreachable,
@@ -71,7 +72,7 @@ export class RestConnection implements MemberConnection {
       return new RestConnection(url, JSON.parse(body) as StoreStatus, http, settings);
     } catch (error) {
       await http.close();
-      throw ConcordError.is(error) ? error : unreachable(url, error);
+      throw ConcordError.is(error) ? error : unreachable(url, error, connectionFailure(error));
     } finally {
       timeout.clear();
     }

@@ -10,8 +10,7 @@ export class WriteSession {
   #next = 1;
   #acknowledgedBelow = 1;
 
-  // Not imported: who only reads starts sooner without the module.
-  constructor(id: Uint8Array = process.getBuiltinModule("node:crypto").randomBytes(ID_BYTES)) {
+  constructor(id: Uint8Array = crypto.getRandomValues(new Uint8Array(ID_BYTES))) {
     this.#id = id;
   }
 

@@ -8,6 +8,7 @@ import { keyRange, type Selection } from "./operations.ts";
 import { type Change, changeOf } from "./row.ts";
 import { lockLost, SavedPosition } from "./saved-position.ts";
 import { type WhereOption, whereText } from "./where.ts";
+import { toBase64Url } from "./base64.ts";
 
 export interface ConsumeOptions extends WhereOption {
   /** Includes the previous row in each change. @default false */
@@ -156,8 +157,8 @@ function settlesWithin(work: Promise<unknown>, ms: number): Promise<boolean> {
 
 /** With other keys or another `where`, the old position would hide the rows that fit only now. */
 async function digestOf({ key, rangeEnd, where }: Watched): Promise<string> {
-  const digest = await crypto.subtle.digest("SHA-256", Buffer.from(JSON.stringify([[...key], [...rangeEnd], where])));
-  return Buffer.from(digest).toString("base64url", 0, 12);
+  const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(JSON.stringify([[...key], [...rangeEnd], where])));
+  return toBase64Url(new Uint8Array(digest, 0, 12));
 }
 
 function is(error: unknown, code: ErrorCode): boolean {

@@ -1,4 +1,3 @@
-import { setTimeout as pause } from "node:timers/promises";
 import { ConcordError } from "../../contract/errors.ts";
 import type { KeyRange } from "../../contract/wire/types.ts";
 import { ask, changesOf, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
@@ -7,6 +6,7 @@ import { grantLease, type Lease } from "./lease.ts";
 import { type Bytes, bytesOf, leaseIdOf, type Names, objectOf, optionsOf, textOf, unexpected } from "./checks.ts";
 import type { Places } from "./places.ts";
 import { Row } from "./row.ts";
+import { pause } from "./timers.ts";
 
 /** Chooses the lease on which a lock or leadership is held. */
 export interface ContestOptions {
@@ -206,7 +206,7 @@ export async function contend(
       } catch (error) {
         if (!keepPlace || !passes(error)) throw error;
         keptPlace = true;
-        if (!isHeld(error)) await pause(RETRY_MS, undefined, { signal }).catch(() => undefined);
+        if (!isHeld(error)) await pause(RETRY_MS, signal);
       }
     }
   } catch (error) {

@@ -1,7 +1,7 @@
-import { setTimeout as pause } from "node:timers/promises";
 import { ConcordError } from "../../contract/errors.ts";
 import { ask, type BackendOptions, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
 import { optionsOf, signalOf, unexpected } from "./checks.ts";
+import { pause } from "./timers.ts";
 
 /** Renewals per TTL. */
 const RENEWALS_PER_TTL = 3;
@@ -62,11 +62,7 @@ export class Lease implements AsyncDisposable {
     let renewedAt = performance.now();
     let waitMs = periodMs;
     for (;;) {
-      try {
-        await pause(waitMs, undefined, { signal: stop, ref: false });
-      } catch {
-        return;
-      }
+      if (!(await pause(waitMs, stop, { background: true }))) return;
       const begunAt = performance.now();
       try {
         await this.renew({ signal: stop, timeoutMs: Math.max(1000, Math.ceil(periodMs)) });

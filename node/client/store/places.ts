@@ -1,5 +1,5 @@
-import { setTimeout as pause } from "node:timers/promises";
 import { ConcordError } from "../../contract/errors.ts";
+import { pause } from "./timers.ts";
 
 /** Longest that closing a store waits for them. Without an answer by then, their leases end by themselves. */
 const GIVE_UP_MS = 2_000;
@@ -35,7 +35,7 @@ export class Places {
     const leaving = [...this.#waits, ...[...this.#held].map((giveUp) => giveUp())];
     if (leaving.length === 0) return;
     const over = new AbortController();
-    const timeout = pause(GIVE_UP_MS, undefined, { signal: over.signal }).catch(() => undefined);
+    const timeout = pause(GIVE_UP_MS, over.signal);
     await Promise.race([Promise.allSettled(leaving), timeout]);
     over.abort();
   }

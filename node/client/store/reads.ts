@@ -8,6 +8,7 @@ import { FIRST_PAGE } from "./pages.ts";
 import { Row } from "./row.ts";
 import { type CutOption, READ_MODE, type ReadMode, readOptions } from "./settings.ts";
 import { type Path, type WhereOption, whereText } from "./where.ts";
+import { fromBase64, toBase64Url } from "./base64.ts";
 
 export interface ListOptions extends ReadMode, RangeOptions, CutOption {}
 
@@ -164,7 +165,7 @@ export function freshnessOf(
 
 /** It holds the revision too, so that all pages show the same one without the caller's help. */
 function cursorText(revision: number, key: Uint8Array): string {
-  return `${revision}.${Buffer.from(key).toString("base64url")}`;
+  return `${revision}.${toBase64Url(key)}`;
 }
 
 function startOf(options: QueryOptions): Pick<QueryRequest, "revision" | "cursor"> {
@@ -172,7 +173,7 @@ function startOf(options: QueryOptions): Pick<QueryRequest, "revision" | "cursor
   const text = options.cursor ?? undefined;
   if (text === undefined) return { revision: wanted, cursor: FIRST_PAGE };
   const [, digits = "", key = ""] = /^([1-9]\d*)\.([\w-]+)$/.exec(textOf("cursor", text)) ?? [];
-  const [revision, cursor] = [Number(digits), Buffer.from(key, "base64url")];
+  const [revision, cursor] = [Number(digits), fromBase64(key) ?? FIRST_PAGE];
   if (cursor.length === 0 || cursorText(revision, cursor) !== text)
     throw unexpected("cursor", text, "the cursor of a page");
   if (wanted !== 0 && wanted !== revision)

@@ -1,4 +1,3 @@
-import { setTimeout as pause } from "node:timers/promises";
 import { ConcordError } from "../../contract/errors.ts";
 import type { PutOperation } from "../../contract/wire/types.ts";
 import { ask, REQUEST_OPTIONS, type StoreBackend } from "./backend.ts";
@@ -7,6 +6,7 @@ import { PUT_OPTIONS, putOf, type PutOptions, when } from "./operations.ts";
 import { readPage } from "./reads.ts";
 import type { Row } from "./row.ts";
 import { type WriteOptions, writeOptions } from "./settings.ts";
+import { pause } from "./timers.ts";
 
 /** Computes the new value from the row, which is undefined for a missing key. Return undefined to write nothing. */
 export type Updater = (row: Row | undefined) => Bytes | undefined | Promise<Bytes | undefined>;
@@ -81,9 +81,6 @@ async function replace(
 
 /** Random, so that writers who collided do not collide again. */
 async function backOff(attempt: number, signal: AbortSignal | undefined): Promise<void> {
-  try {
-    await pause(Math.random() * Math.min(BACKOFF_MAX_MS, 2 ** attempt), undefined, { signal });
-  } catch (cause) {
-    throw new ConcordError("CONCORD_CANCELLED", undefined, { cause });
-  }
+  if (!(await pause(Math.random() * Math.min(BACKOFF_MAX_MS, 2 ** attempt), signal)))
+    throw new ConcordError("CONCORD_CANCELLED", undefined, { cause: signal?.reason });
 }

@@ -1,0 +1,78 @@
+import { ConcordError } from "../contract/errors.ts";
+import type { SessionRequest, SessionStatus, WatchRequest } from "../contract/wire/types.ts";
+import type { SessionLink } from "./session/link.ts";
+import type { Transport } from "./session/member-connection.ts";
+import { RemoteWatch } from "./session/remote-watch.ts";
+import { type BackendAnswer, type BackendOptions, type BackendWatch, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./store/backend.ts";
+import { type Bytes, checkedOptions, checkedRequest, checkedWatch, optionsOf } from "./store/checks.ts";
+import type { Row } from "./store/row.ts";
+import { KeyValueStore } from "./store/store.ts";
+
+// The console runs this file and all that it imports in browsers, so nothing of Node.js may be among that.
+
+/** A client of a cluster, connected to one member at a time. See `connect`. */
+export class Client extends KeyValueStore {
+  readonly #backend: RemoteBackend;
+
+  /** @internal */
+  constructor(link: SessionLink) {
+    const backend = new RemoteBackend(link);
+    super(backend);
+    this.#backend = backend;
+  }
+
+  /** The transport in use; undefined while disconnected. */
+  get transport(): Transport | undefined {
+    return this.#backend.transport;
+  }
+
+  /**
+   * Reads one key from the connected member's memory. Reads are monotonic: the result is never older than a revision
+   * this client has already seen.
+   */
+  async get(key: Bytes, options: RequestOptions & { readonly revision?: number } = {}): Promise<Row | undefined> {
+    const given = optionsOf("get", options, { revision: true, ...REQUEST_OPTIONS });
+    return (await this.list({ key }, { ...given, consistency: "eventual" }))[0];
+  }
+
+  /** Returns the status of the connected member. */
+  async status(options: RequestOptions = {}): Promise<SessionStatus & { readonly revision: number }> {
+    const { revision, reply } = await this.#backend.carryOut(
+      { type: "status" },
+      optionsOf("status", options, REQUEST_OPTIONS),
+    );
+    if (reply.type === "status") return { ...reply.status, revision };
+    throw new ConcordError("CONCORD_INTERNAL", `The answer to a status is a ${reply.type}`);
+  }
+}
+
+class RemoteBackend implements StoreBackend {
+  readonly #link: SessionLink;
+  /** Newest revision that an answer had. */
+  #seen = 0;
+
+  constructor(link: SessionLink) {
+    this.#link = link;
+  }
+
+  get transport(): Transport | undefined {
+    return this.#link.current?.transport;
+  }
+
+  async carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendAnswer> {
+    const settings = checkedOptions(options);
+    const minRevision = settings.level === "eventual" ? Math.max(this.#seen, settings.minRevision ?? 0) : undefined;
+    const answer = await this.#link.request(checkedRequest(request), { ...settings, minRevision });
+    this.#seen = Math.max(this.#seen, answer.revision);
+    return answer;
+  }
+
+  watch(request: Omit<WatchRequest, "fragment">): BackendWatch {
+    return new RemoteWatch(this.#link, checkedWatch(request));
+  }
+
+  close(): Promise<void> {
+    this.#link.close();
+    return Promise.resolve();
+  }
+}
