@@ -5,10 +5,11 @@ WORKDIR /concord
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json ./
-COPY test/tools/program.ts ./test/tools/
+COPY test/tools/program.ts test/tools/console-build.ts ./test/tools/
 COPY node ./node
 COPY operator ./operator
-RUN npm run build:program && npm run build:docs && npm prune --omit=dev --ignore-scripts --no-audit --no-fund
+RUN npm run build:program && npm run build:console && npm run build:docs && \
+    npm prune --omit=dev --ignore-scripts --no-audit --no-fund
 
 FROM node:24-bookworm-slim
 ENV NODE_ENV=production \
@@ -20,6 +21,7 @@ WORKDIR /concord
 COPY package.json LICENSE ./
 COPY --from=build /concord/node_modules ./node_modules
 COPY --from=build /concord/dist/program ./dist/program
+COPY --from=build /concord/dist/console ./dist/console
 COPY --from=build /concord/dist/swagger-ui ./dist/swagger-ui
 COPY node/cli/concord.js ./node/cli/concord.js
 COPY node/api/etcd/*.proto ./node/api/etcd/

@@ -3,7 +3,14 @@ import type { SessionRequest, SessionStatus, WatchRequest } from "../contract/wi
 import type { SessionLink } from "./session/link.ts";
 import type { Transport } from "./session/member-connection.ts";
 import { RemoteWatch } from "./session/remote-watch.ts";
-import { type BackendAnswer, type BackendOptions, type BackendWatch, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./store/backend.ts";
+import {
+  type BackendAnswer,
+  type BackendOptions,
+  type BackendWatch,
+  REQUEST_OPTIONS,
+  type RequestOptions,
+  type StoreBackend,
+} from "./store/backend.ts";
 import { type Bytes, checkedOptions, checkedRequest, checkedWatch, optionsOf } from "./store/checks.ts";
 import type { Row } from "./store/row.ts";
 import { KeyValueStore } from "./store/store.ts";

@@ -131,4 +131,3 @@ async function openSessionAsUser(url: string, settings: ConnectionSettings): Pro
     await http.close();
   }
 }
-

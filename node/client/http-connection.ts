@@ -2,13 +2,7 @@ import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage } from 
 import type { Socket } from "node:net";
 import { pipeline, type Readable } from "node:stream";
 import { type ClientTls, clientMaterial, connectionFailure, hasTls } from "./client-tls.ts";
-import {
-  bearerHeader,
-  type Credentials,
-  type LogIn,
-  type TokenSource,
-  tokenSourceOf,
-} from "./credentials.ts";
+import { bearerHeader, type Credentials, type LogIn, type TokenSource, tokenSourceOf } from "./credentials.ts";
 import { baseUrl, socketPathOf } from "./endpoint.ts";
 import { ConcordError, type ErrorCode } from "../contract/errors.ts";
 import { PatientTimeout } from "./patient-timeout.ts";

@@ -47,6 +47,12 @@ export const Caller = Type.Object({
   roles: Names,
   permissions: Type.Array(Permission),
   capabilities: Type.Array(Capability),
+  withoutAuth: Type.Optional(
+    Type.Object(
+      { keys: Type.Boolean({ description: "Whether it may use all keys" }), capabilities: Type.Array(Capability) },
+      { description: "While auth is not on: what the caller may do instead" },
+    ),
+  ),
 });
 export type Caller = Static<typeof Caller>;
 

@@ -73,7 +73,13 @@ const logIn = async (name: string, password: string): Promise<string> =>
 
 describe("turning auth on", () => {
   test("is refused while it would lock root out", async () => {
-    expect((await rest("GET /api/v1/me")).json).toEqual({ auth: "off", roles: [], permissions: [], capabilities: [] });
+    expect((await rest("GET /api/v1/me")).json).toEqual({
+      auth: "off",
+      withoutAuth: { keys: true, capabilities: ["monitor", "compact", "backup", "operate", "access", "audit"] },
+      roles: [],
+      permissions: [],
+      capabilities: [],
+    });
     expect(await ok("raise-version")).toBe("OK, the machine version is 2\n");
     expect(await failure("auth enable")).toContain("concord user add root");
     await ok("user add root --no-password");

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, vi } from "vitest";
+import { setTimeout as delay } from "node:timers/promises";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { loadConfiguration } from "../../node/config/load.ts";
 import { ConfigurationSource } from "../../node/config/source.ts";
@@ -61,9 +61,10 @@ export class ServerCluster {
   async #published(): Promise<void> {
     for (const url of this.urls) {
       const admin = new AdminClient(url);
-      const told = async (): Promise<unknown> =>
-        (await admin.storeStatus()).health?.members.flatMap((each) => each.clientUrls);
-      await vi.waitFor(async () => expect(await told()).toHaveLength(this.urls.length), 60_000);
+      const told = async (): Promise<number | undefined> =>
+        (await admin.storeStatus().catch(() => undefined))?.health?.members.flatMap((each) => each.clientUrls).length;
+      for (const deadline = performance.now() + 60_000; (await told()) !== this.urls.length; await delay(20))
+        if (performance.now() > deadline) throw new Error(`${url} does not know the client URLs of all members`);
       await admin.close();
     }
   }

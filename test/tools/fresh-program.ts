@@ -1,21 +1,25 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { buildConsole } from "./console-build.ts";
 import { buildProgram } from "./program.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const SOURCES = ["node", "operator", "package-lock.json", "test/tools/program.ts"];
+const SOURCES = ["node", "operator", "package-lock.json", "test/tools/program.ts", "test/tools/console-build.ts"];
 
-/** Before the tests: the executable that they start is that of the sources. */
+/** Before the tests: the executable that they start, and the console that it serves, are those of the sources. */
 export async function setup(): Promise<void> {
-  const built = modifiedAt("dist/program/node.js");
-  if (SOURCES.some((path) => newest(path) > built)) await buildProgram();
+  const changed = Math.max(...SOURCES.map(newest));
+  if (changed > modifiedAt("dist/program/node.js")) await buildProgram();
+  if (changed > modifiedAt("dist/console/index.html")) await buildConsole();
 }
 
 function newest(path: string): number {
   if (!statSync(join(ROOT, path)).isDirectory()) return modifiedAt(path);
   const names = readdirSync(join(ROOT, path), { recursive: true, encoding: "utf8" });
-  return Math.max(...names.filter((name) => /\.(ts|json)$/.test(name)).map((name) => modifiedAt(join(path, name))));
+  return Math.max(
+    ...names.filter((name) => /\.(tsx?|json|css|html|svg)$/.test(name)).map((name) => modifiedAt(join(path, name))),
+  );
 }
 
 function modifiedAt(path: string): number {

@@ -195,6 +195,32 @@ export const ROOMS: readonly Room[] = [
     imports: ["node/"],
     packages: [ANY],
   },
+  {
+    folder: "node/console/text/",
+    what: "Bytes, numbers, times, addresses and failures as the console shows them.",
+    imports: ["node/client/", "node/contract/"],
+    packages: [],
+  },
+  {
+    folder: "node/console/parts/",
+    what: "Tables, dialogs, fields and the like. They know nothing about clusters.",
+    imports: ["node/console/text/"],
+    packages: ["preact", "@preact/signals"],
+  },
+  {
+    folder: "node/console/cluster/",
+    what: "The session of a tab, loading, watching, saving and `may`. It draws nothing.",
+    imports: ["node/client/", "node/contract/", "node/console/text/", "node/console/*"],
+    packages: ["preact/hooks", "@preact/signals"],
+  },
+  {
+    folder: "node/console/",
+    what:
+      "The web console, which runs in browsers: `frame/` is around every page, `pages/` has a folder for each, and " +
+      "`shared/` the parts that know the cluster.",
+    imports: ["node/client/", "node/contract/", "node/text/json-text.ts"],
+    packages: ["preact", "@preact/signals"],
+  },
   { folder: "node/cli/", what: "The executable `concord` and its commands.", imports: ["node/"], packages: [ANY] },
   {
     folder: "node/",

@@ -74,17 +74,22 @@ const whole: Plugin = {
   },
 };
 
-/** What the licences of the packages in a file ask for: their texts. */
-function licencesIn({ moduleIds }: RenderedChunk): string {
+/** What the licences of the packages of these modules ask for: their texts. */
+export function licenceTexts(moduleIds: readonly string[]): string[] {
   const folders = moduleIds.map((id) => /^.*\/node_modules\/(@[^/]+\/)?[^/]+\//.exec(id)?.[0]);
-  const texts = [...new Set(folders)].sort().flatMap((folder) => {
+  return [...new Set(folders)].sort().flatMap((folder) => {
     if (folder === undefined) return [];
     const file = readdirSync(folder).find((name) => /^licen[cs]e/i.test(name));
     const about = JSON.parse(readFileSync(`${folder}package.json`, "utf8")) as { name: string; license?: string };
     const text = file === undefined ? `Licence: ${about.license}` : readFileSync(`${folder}${file}`, "utf8").trim();
-    return `/*!\nIn parts ${about.name}\n${text.replaceAll("*/", "* /")}\n*/\n`;
+    return `In parts ${about.name}\n${text}`;
   });
-  return texts.join("");
+}
+
+function licencesIn({ moduleIds }: RenderedChunk): string {
+  return licenceTexts(moduleIds)
+    .map((text) => `/*!\n${text.replaceAll("*/", "* /")}\n*/\n`)
+    .join("");
 }
 
 /** The library is loaded by programs that may run on an older Node.js: it says so before anything else fails. */

@@ -21,7 +21,7 @@ function text(path: string): string {
 }
 
 const isTest = (path: string): boolean => path.endsWith(".test.ts") || path.startsWith("test/");
-const CODE = FILES.filter((path) => /\.(ts|js)$/.test(path));
+const CODE = FILES.filter((path) => /\.(tsx?|js)$/.test(path));
 const SOURCES = CODE.filter((path) => !isTest(path));
 
 /** What a file imports, at once or when it is needed: repository paths as they are, packages by name. */
@@ -56,7 +56,7 @@ test("the top level is the architecture, and nothing else", () => {
 });
 
 test("imports go where the import table lets them", () => {
-  const wrong = SOURCES.filter((path) => path.endsWith(".ts")).flatMap((path) =>
+  const wrong = SOURCES.filter((path) => !path.endsWith(".js")).flatMap((path) =>
     imports(path)
       .filter(({ to }) => !mayImport(path, to))
       .map(({ to }) => `${path} imports ${to}`),
@@ -115,7 +115,14 @@ test("express is loaded by what serves web pages or metrics, once it does", () =
 });
 
 test("every source file is used", () => {
-  const roots = ["node/index.ts", "node/main.ts", "node/client/index.ts", "node/cli/concord.js", "operator/main.ts"];
+  const roots = [
+    "node/index.ts",
+    "node/main.ts",
+    "node/client/index.ts",
+    "node/cli/concord.js",
+    "node/console/main.tsx",
+    "operator/main.ts",
+  ];
   const used = new Set(CODE.flatMap((path) => imports(path).map(({ to }) => to)));
   expect(SOURCES.filter((path) => !used.has(path) && !roots.includes(path))).toEqual([]);
 });

@@ -4,7 +4,7 @@ import { defineConfig, type ViteUserConfig } from "vitest/config";
 
 /** Judges what the other tests did, and so runs after them. */
 const LAST = "test/integration/operator-rights.test.ts";
-const ELSEWHERE = ["**/node_modules/**", "dist/**", "test/e2e/**", "test/compat/**"];
+const ELSEWHERE = ["**/node_modules/**", "dist/**", "test/e2e/**", "test/compat/**", "test/console/journeys/**"];
 const rights = join(tmpdir(), `concord-rights-${process.pid}`);
 process.env["CONCORD_TEST_RIGHTS"] = rights;
 const tool = (name: string): string => new URL(name, import.meta.url).pathname;

@@ -266,4 +266,3 @@ export class SessionConnection implements MemberConnection {
     this.#watches.clear();
   }
 }
-

@@ -19,7 +19,11 @@ const REFUSAL_BYTES_MAX = 16 * 1024;
  * @param url - `http(s)://host:port` of a member's client address.
  * @throws ConcordError `CONCORD_UNREACHABLE`, or what the member refuses the session with.
  */
-export async function openSession(url: string, settings: ConnectionSettings, token?: string): Promise<SessionConnection> {
+export async function openSession(
+  url: string,
+  settings: ConnectionSettings,
+  token?: string,
+): Promise<SessionConnection> {
   // Loaded when it is first needed: a member that serves never is a client.
   const { WebSocket } = await import("ws");
   const tls = url.startsWith("https:") ? clientMaterial(settings.tls) : {};
@@ -37,7 +41,9 @@ export async function openSession(url: string, settings: ConnectionSettings, tok
       ...tls,
     });
     socket.on("open", () => listener.opened());
-    socket.on("message", (data: Buffer) => listener.received(new Uint8Array(data.buffer, data.byteOffset, data.length)));
+    socket.on("message", (data: Buffer) =>
+      listener.received(new Uint8Array(data.buffer, data.byteOffset, data.length)),
+    );
     socket.on("ping", () => listener.pinged());
     socket.on("error", (error) => listener.ended(unreachable(url, error, connectionFailure(error, tls.cert))));
     socket.on("close", (code, reason) => listener.ended(unreachable(url, closedError(code, reason.toString()))));

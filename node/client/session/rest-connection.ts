@@ -8,12 +8,7 @@ import type { StoreStatus } from "../../contract/rest.ts";
 import { jsonBytesMax, requestTooLarge } from "../../contract/rest-limits.ts";
 import type { ErrorMessage, RequestSettings, SessionRequest, WatchRequest } from "../../contract/wire/types.ts";
 import { eventMessages } from "./event-messages.ts";
-import {
-  type MemberConnection,
-  type RequestOutcome,
-  unreachable,
-  type WatchListener,
-} from "./member-connection.ts";
+import { type MemberConnection, type RequestOutcome, unreachable, type WatchListener } from "./member-connection.ts";
 import { freshnessOf, replyOf, replyOfNothing } from "./rest-answer.ts";
 import { blameOlderMember } from "./rest-older-member.ts";
 import { callOf, watchCallOf } from "./rest-request.ts";

@@ -157,7 +157,10 @@ function settlesWithin(work: Promise<unknown>, ms: number): Promise<boolean> {
 
 /** With other keys or another `where`, the old position would hide the rows that fit only now. */
 async function digestOf({ key, rangeEnd, where }: Watched): Promise<string> {
-  const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(JSON.stringify([[...key], [...rangeEnd], where])));
+  const digest = await crypto.subtle.digest(
+    "SHA-256",
+    new TextEncoder().encode(JSON.stringify([[...key], [...rangeEnd], where])),
+  );
   return toBase64Url(new Uint8Array(digest, 0, 12));
 }
 

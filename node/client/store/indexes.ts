@@ -21,8 +21,7 @@ export function putIndexOf(name: string, definition: IndexDefinition): PutOperat
     throw unexpected("name", name, `printable text of 1 to ${NAME_BYTES_MAX} bytes`);
   const { prefix, path } = knownOf("The index", objectOf("The index", definition, "{ prefix, path }"), DEFINITION);
   for (const [field, text] of Object.entries({ prefix, path }))
-    if (bytesOf(unicodeOf(field, text)).length > BYTES_MAX)
-      throw unexpected(field, text, `at most ${BYTES_MAX} bytes`);
+    if (bytesOf(unicodeOf(field, text)).length > BYTES_MAX) throw unexpected(field, text, `at most ${BYTES_MAX} bytes`);
   if (/^[^/]|~(?![01])/.test(path)) throw unexpected("path", path, 'a JSON Pointer such as "/spec/image"');
   return op.put(INDEX_PREFIX + name, JSON.stringify({ prefix, path }), { contentType: "application/json" });
 }

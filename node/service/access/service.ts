@@ -58,6 +58,9 @@ export class AccessService {
 
   /** Whom the principal proves, and the rights that this gives while auth is on. */
   async self(principal: Principal): Promise<Identity & { readonly rights: Rights | undefined }> {
+    // The console asks this first. Without a leader its sign-in must not wait for a quorum round that cannot succeed.
+    const isStranger = principal.token === undefined && this.#node.header().leaderId === "";
+    if (isStranger) this.#authority.recheck(principal, ANY_USER);
     const { actor, user } = await this.#authority.authorize(principal, ANY_USER);
     return { actor, user, rights: actor && this.#authority.access.rightsOf(actor, Date.now()) };
   }

@@ -37,15 +37,19 @@ const me = endpoint({
     const { actor, user, rights } = await exchange.services.access.self(principal);
     const { access } = exchange.services.authority;
     const roles = rights?.roles.map(({ name }) => name) ?? [];
-    const isByCertificate = (type: Capability): boolean =>
-      limitedRoleOf(principal) !== undefined && refusalWithoutUsers(principal, [{ type }]) === undefined;
+    const needsNoUser = (type: Capability): boolean => refusalWithoutUsers(principal, [{ type }]) === undefined;
+    const isLimited = limitedRoleOf(principal) !== undefined;
+    const withoutAuth = { keys: !isLimited, capabilities: CAPABILITIES.filter(needsNoUser) };
     exchange.send({
       auth: access.mode,
       ...(user === undefined ? {} : { user: user.name }),
       ...(actor?.kind === "token" ? { tokenId: actor.id } : {}),
       roles,
       permissions: roles.flatMap((name) => permissionsJson(name, access.get("role", name)?.permissions)),
-      capabilities: CAPABILITIES.filter((capability) => rights?.has(capability) ?? isByCertificate(capability)),
+      capabilities: CAPABILITIES.filter(
+        (capability) => rights?.has(capability) ?? (isLimited && needsNoUser(capability)),
+      ),
+      ...(access.mode === "on" ? {} : { withoutAuth }),
     } satisfies Caller);
   },
 });

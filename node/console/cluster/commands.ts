@@ -1,0 +1,33 @@
+/** Commands that work against this very cluster when they are pasted. */
+import { effect, signal } from "@preact/signals";
+import type { StoreStatus } from "../../contract/rest.ts";
+import { shellWord } from "../text/shell.ts";
+import { about, me } from "./account.ts";
+import { call } from "./api.ts";
+
+const DEFAULT_ENDPOINTS = ["http://127.0.0.1:2379", "http://localhost:2379"];
+
+/** Where clients reach the cluster: the address of this page, unless a path prefix shows that a proxy stands between. */
+export const endpoint = signal(location.origin);
+
+effect(() => {
+  if (me.value === undefined || location.pathname === "/console/") return;
+  const take = ({ health, memberId }: StoreStatus): void => {
+    endpoint.value = health?.members.find(({ id }) => id === memberId)?.clientUrls[0] ?? location.origin;
+  };
+  call<StoreStatus>("GET", "api/v1/status").then(take, () => undefined);
+});
+
+/** For `concord` and `etcdctl`. Empty where they find the member by themselves; else with a space in front. */
+export function endpointFlag(): string {
+  return DEFAULT_ENDPOINTS.includes(endpoint.value) ? "" : ` --endpoints=${shellWord(endpoint.value)}`;
+}
+
+/** @param words - behind `concord`; text of others in them has gone through `shellWord`. */
+export const concord = (words: string): string => `concord${endpointFlag()} ${words}`;
+
+/** Undefined outside Kubernetes. @param words - made from the name of the ConcordCluster, which is quoted already. */
+export function kubectl(words: (name: string) => string): string | undefined {
+  const place = about.value?.kubernetes;
+  return place && `kubectl -n ${shellWord(place.namespace)} ${words(shellWord(place.name))}`;
+}

@@ -1,0 +1,130 @@
+/** All watches of this tab. Components that follow the same thing share one, which ends with the last of them. */
+import { effect, signal } from "@preact/signals";
+import { useEffect, useRef } from "preact/hooks";
+import { keyRange, type Selection } from "../../client/store/operations.ts";
+import type { WatchedChange } from "../../client/store/row.ts";
+import type { WatchOptions } from "../../client/store/watching.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import { percentEncoded } from "../text/bytes.ts";
+import { me } from "./account.ts";
+import { failureOf } from "./api.ts";
+import { generation, store } from "./session.ts";
+import { attention } from "./visibility.ts";
+
+const WATCHES_MAX = 8;
+
+export type Followed = Omit<WatchOptions, "signal" | "fromRevision">;
+
+export interface Follower {
+  change(change: WatchedChange): void;
+  /**
+   * From this revision on no change is missed, so this is the moment to load what the changes apply to. It is told again after
+   * changes were left out: when the tab was hidden for a while, or the history was compacted during a lost connection.
+   */
+  started?(revision: number): void;
+  /** No changes come until `started` is told again. */
+  failed?(error: ConcordError): void;
+}
+
+class SharedWatch {
+  readonly followers = new Set<Follower>();
+  readonly #selection: Selection;
+  readonly #options: Followed;
+  #stop: AbortController | undefined;
+  /** Where it resumes; undefined until it has started. */
+  #next: number | undefined;
+
+  constructor(selection: Selection, options: Followed) {
+    this.#selection = selection;
+    this.#options = options;
+  }
+
+  add(follower: Follower): void {
+    this.followers.add(follower);
+    if (this.#next !== undefined) follower.started?.(this.#next);
+  }
+
+  /** Does nothing while it runs. */
+  start(): void {
+    if (this.#stop !== undefined) return;
+    const stop = (this.#stop = new AbortController());
+    void this.#run(stop.signal)
+      .catch((thrown: unknown) => {
+        if (stop.signal.aborted) return;
+        const error = failureOf(thrown);
+        this.stop();
+        if (error.code === "CONCORD_COMPACTED") this.start();
+        else for (const follower of this.followers) follower.failed?.(error);
+      })
+      .finally(() => {
+        if (this.#stop === stop) this.stop();
+      });
+  }
+
+  stop(): void {
+    this.#stop?.abort();
+    this.#stop = this.#next = undefined;
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    const changes = store().watch(this.#selection, { ...this.#options, signal });
+    // The signal ends a watch only once somebody iterates over it.
+    const first = changes.next();
+    first.catch(() => undefined);
+    const revision = await changes.started;
+    if (signal.aborted) return;
+    this.#next = revision;
+    for (const follower of this.followers) follower.started?.(revision);
+    for (let next = await first; next.done !== true && this.#stop?.signal === signal; next = await changes.next()) {
+      this.#next = next.value.resumeFrom;
+      for (const follower of this.followers) follower.change(next.value);
+    }
+  }
+}
+
+const watches = new Map<string, SharedWatch>();
+/** Counts up when `watches` changes. */
+const wishes = signal(0);
+
+effect(() => {
+  // A watch that has ended gets another try with a new session, and with new permissions.
+  const [isAwake] = [["visible", "hidden"].includes(attention.value), wishes.value, generation.value, me.value];
+  // A closed session ends its watches a moment later.
+  const timer = setTimeout(() => {
+    for (const [place, watch] of [...watches.values()].entries())
+      if (isAwake && place < WATCHES_MAX) watch.start();
+      else watch.stop();
+  });
+  return () => clearTimeout(timer);
+});
+
+/** Tells the follower of the changes to a selection for as long as the component is there. Undefined follows nothing. */
+export function useChanges(selection: Selection | undefined, options: Followed, follower: Follower): void {
+  const latest = useRef(follower);
+  latest.current = follower;
+  const range = selection && keyRange(selection);
+  const id = range && JSON.stringify([percentEncoded(range.key), percentEncoded(range.rangeEnd), options]);
+  useEffect(() => {
+    if (selection === undefined || id === undefined) return undefined;
+    const own: Required<Follower> = {
+      change: (change) => latest.current.change(change),
+      started: (revision) => latest.current.started?.(revision),
+      failed: (error) => latest.current.failed?.(error),
+    };
+    const watch = watches.get(id) ?? new SharedWatch(selection, options);
+    watches.set(id, watch);
+    watch.add(own);
+    if ([...watches.keys()].indexOf(id) >= WATCHES_MAX)
+      own.failed(
+        new ConcordError("CONCORD_TOO_MANY_REQUESTS", `A tab follows at most ${WATCHES_MAX} things at a time`),
+      );
+    wishes.value += 1;
+    return () => {
+      watch.followers.delete(own);
+      if (watch.followers.size > 0) return;
+      watch.stop();
+      watches.delete(id);
+      wishes.value += 1;
+    };
+  }, [id]);
+}

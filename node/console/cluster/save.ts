@@ -1,0 +1,53 @@
+import { useState } from "preact/hooks";
+import { isRefusal } from "../../client/refusals.ts";
+import { toBase64Url } from "../../client/store/base64.ts";
+import { pause } from "../../client/store/timers.ts";
+import type { ConcordError } from "../../contract/errors.ts";
+import { askWhoIAm } from "./account.ts";
+import { failureOf } from "./api.ts";
+import { type Outcome, outcomeAfter } from "./outcome.ts";
+
+const RETRY_MS = 1000;
+/** Members remember an idempotency key for 24 hours by default. Nobody watches a form for longer than this. */
+const ASK_FOR_MS = 10 * 60_000;
+
+export interface Saving {
+  /** `settling`: the answer was lost, and the page is finding out. `unknown`: it cannot. */
+  readonly state: "idle" | "saving" | "settling" | Outcome<unknown>["state"];
+  readonly error: ConcordError | undefined;
+  readonly isBusy: boolean;
+  /**
+   * Makes a change, and resolves when it is settled. `change` runs again after a lost answer, and must send the same request
+   * with the key that it is given.
+   *
+   * @param options.once - for requests that take no idempotency key, and would do harm twice
+   */
+  readonly run: <T>(change: (idempotencyKey: string) => Promise<T>, options?: { once: boolean }) => Promise<Outcome<T>>;
+  readonly reset: () => void;
+}
+
+/** Every change goes through here, and ends as saved, not saved or unknown. `SaveNote` shows which. */
+export function useSave(): Saving {
+  const [{ state, error }, show] = useState<{ state: Saving["state"]; error?: ConcordError }>({ state: "idle" });
+  return {
+    state,
+    error,
+    isBusy: state === "saving" || state === "settling",
+    reset: () => show({ state: "idle" }),
+    async run<T>(change: (idempotencyKey: string) => Promise<T>, { once } = { once: false }) {
+      const key = toBase64Url(crypto.getRandomValues(new Uint8Array(16)));
+      const until = performance.now() + ASK_FOR_MS;
+      const attempt = async (): Promise<{ result: T }> => ({ result: await change(key) });
+      show({ state: "saving" });
+      for (let outcome: Outcome<T> | undefined; ; await pause(RETRY_MS)) {
+        outcome = outcomeAfter(outcome, await attempt().catch(failureOf));
+        if (outcome.state !== "saved" && isRefusal(outcome.error.code)) askWhoIAm().catch(() => undefined);
+        if (outcome.state !== "unknown" || once || performance.now() > until) {
+          show(outcome);
+          return outcome;
+        }
+        show({ state: "settling", error: outcome.error });
+      }
+    },
+  };
+}

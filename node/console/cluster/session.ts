@@ -1,0 +1,121 @@
+/** The one session of this tab, and whether it works. */
+import { batch, computed, effect, signal } from "@preact/signals";
+import { Client } from "../../client/client.ts";
+import { isRefusal } from "../../client/refusals.ts";
+import { SessionConnection } from "../../client/session/connection.ts";
+import { SessionLink } from "../../client/session/link.ts";
+import type { Dial } from "../../client/session/socket.ts";
+import { pause } from "../../client/store/timers.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import { askWhoIAm, me, mustSignIn } from "./account.ts";
+import { failureOf } from "./api.ts";
+import { dialMember } from "./browser-socket.ts";
+import { clusterTime } from "./clock.ts";
+import { token } from "./token.ts";
+import { attention } from "./visibility.ts";
+
+const STATUS_MS = 3000;
+const HIDDEN_STATUS_MS = 30_000;
+/** A member that restarts, or hands over to another, is not worth a warning. */
+const LOST_AFTER_MS = 2000;
+const RETRY_MS = 250;
+const PERMISSIONS_MS = 10_000;
+/** Browsers run the timers of a hidden tab once a minute, so the answers to its requests come no more often. */
+const PATIENCE = { connectTimeoutMs: 3000, silenceMs: 150_000 };
+
+export type Status = Awaited<ReturnType<Client["status"]>>;
+
+/** Of the member at the other end, as it last answered. */
+export const status = signal<Status | undefined>(undefined);
+/** While the connection is lost: when the member last answered. */
+export const lostAt = signal<number | undefined>(undefined);
+/** Changes when what was loaded may no longer hold: after a sign-in, a lost connection, or a long time hidden. */
+export const generation = signal(0);
+
+/** Why nothing can be saved now, as a sentence. */
+export const whyNotSave = computed(() => {
+  if (lostAt.value !== undefined) return "Saving is off until the connection is back.";
+  if (status.value?.leaderId === "") return "Saving is off while the cluster has no leader.";
+  return undefined;
+});
+
+let client: Client | undefined;
+let wake = new AbortController();
+
+/** The client library, over the session of this tab. Ask for it anew each time: a sign-in replaces it. */
+export function store(): Client {
+  if (client === undefined) throw new ConcordError("CONCORD_STOPPED", "Nobody is signed in");
+  return client;
+}
+
+/** For a page that knows something has changed, before the next regular look. */
+export function refreshStatus(): void {
+  wake.abort();
+}
+
+const isWanted = computed(() => me.value !== undefined && !mustSignIn.value && attention.value !== "asleep");
+/** How often another cluster has answered at this address, as after `concord dev` was started with empty data. */
+const replacements = signal(0);
+
+effect(() => {
+  const [secret] = [token.value, replacements.value];
+  if (!isWanted.value) return undefined;
+  const dial: Dial = (listener) =>
+    dialMember({
+      ...listener,
+      ended(reason) {
+        listener.ended(reason);
+        refreshStatus();
+      },
+    });
+  const link = new SessionLink({
+    endpoints: [location.host],
+    open: (url) => SessionConnection.open(url, dial, PATIENCE, secret),
+    timeoutMs: 5000,
+    patienceMs: 5000,
+    backoffMaxMs: 2000,
+    random: Math.random,
+  });
+  const stop = new AbortController();
+  client = new Client(link);
+  generation.value = generation.peek() + 1;
+  void keepInTouch(client, stop.signal);
+  return () => {
+    stop.abort();
+    link.close();
+  };
+});
+
+effect(() => {
+  if (attention.value === "visible") refreshStatus();
+});
+
+/** Browsers hide pings, so these requests are also what proves that the member is alive. */
+async function keepInTouch(own: Client, stop: AbortSignal): Promise<void> {
+  let answeredAt = clusterTime();
+  let askedAt = performance.now();
+  for (;;) {
+    wake = new AbortController();
+    const answer = await own.status({ timeoutMs: LOST_AFTER_MS }).catch(failureOf);
+    if (stop.aborted) return;
+    const hasFailed = ConcordError.is(answer);
+    if (!hasFailed) {
+      answeredAt = clusterTime();
+      batch(() => {
+        status.value = answer;
+        if (lostAt.value !== undefined) generation.value += 1;
+        lostAt.value = undefined;
+      });
+    } else if (answer.code === "CONCORD_CLUSTER_MISMATCH") {
+      replacements.value += 1;
+      return;
+    } else if (!isRefusal(answer.code)) lostAt.value ??= answeredAt;
+    // Browsers also hide why a handshake was refused. REST tells whether it is the token.
+    if ((hasFailed && isRefusal(answer.code)) || performance.now() - askedAt > PERMISSIONS_MS) {
+      askedAt = performance.now();
+      askWhoIAm().catch(() => undefined);
+    }
+    if (hasFailed) await pause(isRefusal(answer.code) ? LOST_AFTER_MS : RETRY_MS, stop);
+    else await pause(attention.peek() === "visible" ? STATUS_MS : HIDDEN_STATUS_MS, wake.signal);
+  }
+}

@@ -1,0 +1,27 @@
+/** The token of this tab. It is never a cookie: other sites could use one, and two clusters on localhost would share it. */
+import { signal } from "@preact/signals";
+import { ownName, store, stored } from "../storage.ts";
+
+type Message = { readonly type: "ask" | "signedOut" } | { readonly type: "token"; readonly token: string };
+
+export const token = signal(stored("sessionStorage", "token"));
+
+const tabs = new BroadcastChannel(ownName("token"));
+const tell = (message: Message): void => tabs.postMessage(message);
+
+export function setToken(value: string | undefined): void {
+  store("sessionStorage", "token", value);
+  token.value = value;
+}
+
+export const offerToken = (value: string): void => tell({ type: "token", token: value });
+export const askOtherTabs = (): void => tell({ type: "ask" });
+export const signOutOtherTabs = (): void => tell({ type: "signedOut" });
+
+export function listenToOtherTabs(listener: { offered(token: string): void; signedOut(): void }): void {
+  tabs.addEventListener("message", ({ data }: MessageEvent<Message>) => {
+    if (data.type === "token") listener.offered(data.token);
+    else if (data.type === "signedOut") listener.signedOut();
+    else if (token.value !== undefined) offerToken(token.value);
+  });
+}

@@ -1,0 +1,74 @@
+import type { VNode } from "preact";
+import { about, me, mustSignIn, startFailure } from "../cluster/account.ts";
+import { lostAt } from "../cluster/session.ts";
+import { Dialog } from "../parts/dialog.tsx";
+import { Notices } from "../parts/notices.tsx";
+import { Note } from "../parts/state.tsx";
+import { AsOf } from "../shared/loading.tsx";
+import { explained } from "../text/failures.ts";
+import { CurrentPage } from "./current-page.tsx";
+import { BottomBar, SideBar } from "./navigation.tsx";
+import { SignInForms, SignInPage } from "./sign-in.tsx";
+import { TopBar } from "./top-bar.tsx";
+
+export function App(): VNode {
+  if (about.value !== undefined && me.value !== undefined) return <Frame />;
+  if (about.value !== undefined && mustSignIn.value) return <SignInPage about={about.value} />;
+  const failure = startFailure.value;
+  return (
+    <main class="alone">
+      {failure === undefined ? (
+        <p class="loading">Connecting …</p>
+      ) : (
+        <div class="panel stack">
+          <h1>The console cannot start</h1>
+          <Note tone="bad">{explained(failure)}</Note>
+          <p class="quiet">This page keeps trying.</p>
+        </div>
+      )}
+    </main>
+  );
+}
+
+function Frame(): VNode {
+  // As a plain link it would replace the address, which names the view.
+  const skip = (event: Event): void => {
+    event.preventDefault();
+    document.getElementById("main")?.focus();
+  };
+  return (
+    <div class="frame">
+      <a class="skip" href="#main" onClick={skip}>
+        Skip to content
+      </a>
+      <TopBar />
+      <SideBar />
+      <main id="main" tabIndex={-1}>
+        <LostConnection />
+        <CurrentPage />
+        <Notices />
+      </main>
+      <BottomBar />
+      {mustSignIn.value && (
+        <Dialog title="Sign in again">
+          <p>Your sign-in has ended. What you have typed is still here.</p>
+          <SignInForms user={me.value?.user} />
+        </Dialog>
+      )}
+    </div>
+  );
+}
+
+function LostConnection(): VNode | null {
+  if (lostAt.value === undefined) return null;
+  return (
+    <Note tone="warn">
+      <span>
+        <b>
+          <AsOf ms={lostAt.value} />
+        </b>{" "}
+        The connection to {location.host} is lost, so this page may be out of date. It reconnects by itself.
+      </span>
+    </Note>
+  );
+}

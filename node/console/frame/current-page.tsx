@@ -1,0 +1,75 @@
+import { signal } from "@preact/signals";
+import type { FunctionComponent, VNode } from "preact";
+import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
+import { about, offers } from "../cluster/account.ts";
+import { Empty, Page } from "../parts/layout.tsx";
+import { route } from "../route.ts";
+import { MorePage } from "./navigation.tsx";
+import { type PageEntry, PAGES } from "./pages.ts";
+
+/** The first view has the network to itself for so long. */
+const PRELOAD_AFTER_MS = 2000;
+
+const loaded = signal<Readonly<Record<string, FunctionComponent | "failed">>>({});
+
+async function load(page: PageEntry): Promise<void> {
+  const module = await page.load().catch(() => undefined);
+  loaded.value = { ...loaded.peek(), [page.id]: module?.default ?? "failed" };
+}
+
+// The code of the first page travels while the member is asked who we are. The rest follows before it is needed: by then the
+// member may be down, or run a version whose files have other names.
+for (const page of PAGES)
+  if (page.id === route.peek().page) void load(page);
+  else setTimeout(() => void load(page), PRELOAD_AFTER_MS);
+
+export function CurrentPage(): VNode {
+  const id = route.value.page;
+  const page = PAGES.find((each) => each.id === id);
+  const name = page?.name ?? (id === "more" ? "More" : "No such page");
+  const isFirst = useRef(true);
+  useEffect(() => {
+    document.title = `${name} · ${about.value?.name ?? ""} · Concord`;
+    if (page !== undefined) void load(page);
+    if (!isFirst.current) {
+      // Tells screen readers and keyboards that another page has come.
+      document.getElementById("main")?.focus({ preventScroll: true });
+      scrollTo(0, 0);
+    }
+    isFirst.current = false;
+  }, [id]);
+  if (id === "more") return <MorePage />;
+  if (page === undefined)
+    return (
+      <Page title={name}>
+        <p>
+          This address names no page of the console. <a href="#/overview">Go to the overview</a>
+        </p>
+      </Page>
+    );
+  return <Guarded key={id} page={page} />;
+}
+
+/** A page that fails leaves the others usable. */
+function Guarded({ page }: { page: PageEntry }): VNode {
+  const [error] = useErrorBoundary(reportError) as [unknown, unknown];
+  const Content = loaded.value[page.id];
+  const instead = (title: string, text: string): VNode => (
+    <Page title={page.name}>
+      <Empty title={title}>
+        <p>{text}</p>
+        <button onClick={() => location.reload()}>Reload</button>
+      </Empty>
+    </Page>
+  );
+  if (page.needs !== undefined && !offers(page.needs))
+    return instead("This member is too old for this page", "Upgrade the cluster, then reload.");
+  if (Content === "failed")
+    return instead(
+      "This page did not load",
+      "The member was away, or runs a new version. A reload keeps what you have typed.",
+    );
+  if (error !== undefined)
+    return instead("This page has a bug", "The browser's log names it. A reload keeps what you have typed.");
+  return Content === undefined ? <p class="loading">Loading …</p> : <Content />;
+}

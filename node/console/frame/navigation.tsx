@@ -1,0 +1,89 @@
+import type { VNode } from "preact";
+import { about, offers } from "../cluster/account.ts";
+import { Icon, type IconName } from "../parts/icon.tsx";
+import { Page } from "../parts/layout.tsx";
+import { route } from "../route.ts";
+import { link } from "../text/address.ts";
+import { type PageEntry, PAGES } from "./pages.ts";
+
+const offered = (): readonly PageEntry[] => PAGES.filter(({ needs }) => needs === undefined || offers(needs));
+
+function PageLink({
+  id,
+  name,
+  icon,
+  isCurrent,
+}: {
+  id: string;
+  name: string;
+  icon: IconName;
+  isCurrent?: boolean;
+}): VNode {
+  return (
+    <a href={link(id)} aria-current={(isCurrent ?? route.value.page === id) ? "page" : undefined}>
+      <Icon name={icon} />
+      {name}
+    </a>
+  );
+}
+
+function Groups({ pages }: { pages: readonly PageEntry[] }): VNode {
+  const tools = about.value?.links ?? [];
+  return (
+    <>
+      {[...Map.groupBy(pages, ({ group }) => group)].map(([group, entries]) => (
+        <div key={group}>
+          {group !== "" && <p>{group}</p>}
+          {entries.map(({ id, name, icon }) => (
+            <PageLink key={id} id={id} name={name} icon={icon} />
+          ))}
+        </div>
+      ))}
+      {tools.length > 0 && (
+        <div>
+          <p>Other tools</p>
+          {tools.map(({ name, url }) => (
+            <a key={url} href={url} target="_blank" rel="noreferrer">
+              <Icon name="outside" />
+              {name}
+            </a>
+          ))}
+        </div>
+      )}
+      <footer>
+        Concord {about.value?.version} · <a href="licences.txt">Licences</a>
+      </footer>
+    </>
+  );
+}
+
+export function SideBar(): VNode {
+  return (
+    <nav class="menu side-bar" aria-label="Pages">
+      <Groups pages={offered()} />
+    </nav>
+  );
+}
+
+/** In place of the side bar on a small screen. */
+export function BottomBar(): VNode {
+  const main = offered().filter(({ short }) => short !== undefined);
+  return (
+    <nav class="bottom-bar" aria-label="Main pages">
+      {main.map(({ id, short = "", icon }) => (
+        <PageLink key={id} id={id} name={short} icon={icon} />
+      ))}
+      <PageLink id="more" name="More" icon="more" isCurrent={!main.some(({ id }) => id === route.value.page)} />
+    </nav>
+  );
+}
+
+export function MorePage(): VNode {
+  return (
+    <Page title="More">
+      <nav class="menu panel pad" aria-label="More pages">
+        <Groups pages={offered().filter(({ short }) => short === undefined)} />
+      </nav>
+    </Page>
+  );
+}

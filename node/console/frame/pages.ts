@@ -1,0 +1,40 @@
+import type { FunctionComponent } from "preact";
+import type { ConsoleFeature } from "../../contract/console.ts";
+import type { IconName } from "../parts/icon.tsx";
+
+export interface PageEntry {
+  /** The first part of its address. */
+  readonly id: string;
+  readonly name: string;
+  readonly icon: IconName;
+  readonly group: "" | "Data" | "Cluster";
+  /** Its name in the bar at the bottom of a small screen. The others are under "More". */
+  readonly short?: string;
+  /** The navigation leaves the page out if the member does not offer this. */
+  readonly needs?: ConsoleFeature;
+  readonly load: () => Promise<{ readonly default: FunctionComponent }>;
+}
+
+// prettier-ignore
+export const PAGES: readonly PageEntry[] = [
+  { id: "overview", name: "Overview", icon: "overview", group: "", short: "Overview",
+    load: () => import("../pages/overview/page.tsx") },
+  { id: "keys", name: "Keys", icon: "keys", group: "Data", short: "Keys", needs: "folders",
+    load: () => import("../pages/keys/page.tsx") },
+  { id: "changes", name: "Live changes", icon: "changes", group: "Data", short: "Changes", needs: "folders",
+    load: () => import("../pages/changes/page.tsx") },
+  { id: "locks", name: "Locks and leases", icon: "lock", group: "Data", short: "Locks", needs: "queues",
+    load: () => import("../pages/locks/page.tsx") },
+  { id: "queries", name: "Queries", icon: "filter", group: "Data", needs: "queries",
+    load: () => import("../pages/queries/page.tsx") },
+  { id: "indexes", name: "Indexes", icon: "index", group: "Data", needs: "queries",
+    load: () => import("../pages/indexes/page.tsx") },
+  { id: "watches", name: "Durable watches", icon: "watch", group: "Data", needs: "queries",
+    load: () => import("../pages/watches/page.tsx") },
+  { id: "access", name: "Access", icon: "user", group: "Cluster", needs: "access",
+    load: () => import("../pages/access/page.tsx") },
+  { id: "safety", name: "Backups and TLS", icon: "shield", group: "Cluster", needs: "cluster",
+    load: () => import("../pages/safety/page.tsx") },
+  { id: "settings", name: "Settings", icon: "settings", group: "Cluster", needs: "cluster",
+    load: () => import("../pages/settings/page.tsx") },
+];

@@ -1,0 +1,91 @@
+import type { VNode } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { about, me, offers } from "../cluster/account.ts";
+import { lostAt, status } from "../cluster/session.ts";
+import { Icon } from "../parts/icon.tsx";
+import { State, type Tone } from "../parts/state.tsx";
+import { zone } from "../preferences.ts";
+import { go } from "../route.ts";
+import { link } from "../text/address.ts";
+import { typedKey, visible } from "../text/bytes.ts";
+import { whole } from "../text/numbers.ts";
+import { AccountDialog } from "./account-dialog.tsx";
+import { ClusterName, Logo } from "./brand.tsx";
+
+export function TopBar(): VNode {
+  const [isOpen, setOpen] = useState(false);
+  const user = me.value?.user;
+  return (
+    <header class="top-bar">
+      <a class="brand" href="#/overview" aria-label="Concord, overview">
+        <Logo />
+        <span>Concord</span>
+      </a>
+      <ClusterName about={about.value} />
+      {offers("folders") && <GoToKey />}
+      <Connection />
+      <button class="plain account" aria-haspopup="dialog" onClick={() => setOpen(true)}>
+        <span class="quiet small">{zone.value}</span>
+        <Icon name="user" />
+        <span class="user">{user !== undefined && visible(user)}</span>
+        <span class="unseen">Account and preferences</span>
+      </button>
+      {isOpen && <AccountDialog onClose={() => setOpen(false)} />}
+    </header>
+  );
+}
+
+function GoToKey(): VNode {
+  const input = useRef<HTMLInputElement>(null);
+  useEffect(() => {
+    const onKey = (event: KeyboardEvent): void => {
+      if (event.key !== "/" || (event.target as Element).closest("input, textarea, select, dialog") !== null) return;
+      event.preventDefault();
+      input.current?.select();
+    };
+    addEventListener("keydown", onKey);
+    return () => removeEventListener("keydown", onKey);
+  }, []);
+  const onSubmit = (event: Event): void => {
+    event.preventDefault();
+    const text = input.current?.value ?? "";
+    go(/^\*.+\*$/.test(text) ? link("keys", "", { find: text }) : link("keys", typedKey(text)));
+  };
+  return (
+    <form class="go-to-key" role="search" onSubmit={onSubmit}>
+      <Icon name="search" />
+      <input
+        ref={input}
+        aria-label="Go to a key"
+        placeholder="Go to a key, or find *text*"
+        autocapitalize="off"
+        spellcheck={false}
+      />
+      <kbd aria-hidden="true">/</kbd>
+    </form>
+  );
+}
+
+function stateNow(): readonly [Tone, string] {
+  if (lostAt.value !== undefined) return ["warn", "Reconnecting"];
+  if (status.value === undefined) return ["idle", "Connecting"];
+  return status.value.leaderId === "" ? ["bad", "No leader"] : ["good", "Live"];
+}
+
+/** Only the state is announced: the revision changes all the time. */
+function Connection(): VNode {
+  const [tone, word] = stateNow();
+  const member = lostAt.value === undefined ? status.value : undefined;
+  return (
+    <div class="connection">
+      <span role="status" aria-label="Connection">
+        <State tone={tone}>{word}</State>
+      </span>
+      {member !== undefined && (
+        <span class="connection-detail">
+          {visible(member.memberName)} · revision {whole(member.revision)}
+        </span>
+      )}
+    </div>
+  );
+}

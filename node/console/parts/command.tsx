@@ -1,0 +1,51 @@
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { Icon } from "./icon.tsx";
+
+const SHOWN_MS = 1500;
+
+/** Pages that come over plain HTTP from another machine have no `navigator.clipboard`. */
+async function copy(text: string): Promise<void> {
+  if (isSecureContext) return navigator.clipboard.writeText(text);
+  const fill = (event: ClipboardEvent): void => {
+    event.clipboardData?.setData("text/plain", text);
+    event.preventDefault();
+  };
+  document.addEventListener("copy", fill);
+  // eslint-disable-next-line @typescript-eslint/no-deprecated -- the only way to copy on such pages
+  const isDone = document.execCommand("copy");
+  document.removeEventListener("copy", fill);
+  if (!isDone) throw new Error("The browser refuses to copy");
+}
+
+/** @param what - for the label: `the key` */
+export function CopyButton({ text, what }: { text: string; what: string }): VNode {
+  const [result, setResult] = useState<"Copied" | "Not copied" | "">("");
+  const show = (each: typeof result): void => {
+    setResult(each);
+    setTimeout(() => setResult(""), SHOWN_MS);
+  };
+  const onClick = (): void =>
+    void copy(text).then(
+      () => show("Copied"),
+      () => show("Not copied"),
+    );
+  return (
+    <button type="button" class="square" aria-label={`Copy ${what}`} title={`Copy ${what}`} onClick={onClick}>
+      <Icon name={result === "" ? "copy" : result === "Copied" ? "check" : "close"} />
+      <span class="unseen" aria-live="polite">
+        {result}
+      </span>
+    </button>
+  );
+}
+
+/** A line for a terminal. It wraps, so that nobody runs a command whose end was out of sight. */
+export function Command({ text }: { text: string }): VNode {
+  return (
+    <div class="command">
+      <code>{text}</code>
+      <CopyButton text={text} what="the command" />
+    </div>
+  );
+}

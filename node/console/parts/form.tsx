@@ -1,0 +1,117 @@
+import type { ComponentChildren, VNode } from "preact";
+import { useId } from "preact/hooks";
+
+/** The page may send no form anywhere, so this is the only kind. */
+export function Form(props: { onSubmit: () => unknown; class?: string; children: ComponentChildren }): VNode {
+  const onSubmit = (event: Event): void => {
+    event.preventDefault();
+    props.onSubmit();
+  };
+  return (
+    <form class={props.class ?? "stack"} onSubmit={onSubmit}>
+      {props.children}
+    </form>
+  );
+}
+
+export interface FieldProps {
+  label: ComponentChildren;
+  value: string;
+  onInput: (value: string) => void;
+  hint?: ComponentChildren;
+  /** What is wrong with the value; shown in place of the hint. */
+  error?: string | undefined;
+  placeholder?: string;
+  /** For keys, names and JSON. */
+  mono?: boolean;
+  required?: boolean;
+  autofocus?: boolean;
+  /** The label is for screen readers alone, as in the filter of a list. */
+  bare?: boolean;
+  type?: "text" | "password";
+  inputMode?: "numeric";
+  autocomplete?: string;
+}
+
+/** One line of input. Phones must not correct it: `Config/` is another key than `config/`. */
+export function Field({ label, onInput, hint, error, mono, bare, type, ...input }: FieldProps): VNode {
+  const id = useId();
+  const below = error ?? hint;
+  return (
+    <div class="field">
+      <label for={id} class={bare === true ? "unseen" : undefined}>
+        {label}
+      </label>
+      <input
+        id={id}
+        type={(type ?? "text") as "text"}
+        class={mono === true ? "mono" : undefined}
+        autocomplete="off"
+        autocapitalize="off"
+        spellcheck={false}
+        aria-invalid={error !== undefined}
+        aria-describedby={below === undefined ? undefined : `${id}-below`}
+        onInput={(event) => onInput(event.currentTarget.value)}
+        {...input}
+      />
+      {below !== undefined && (
+        <small id={`${id}-below`} class={error === undefined ? "quiet" : "wrong"}>
+          {below}
+        </small>
+      )}
+    </div>
+  );
+}
+
+interface Choice<T extends string> {
+  label: string;
+  value: T;
+  choices: readonly (readonly [value: T, name: string])[];
+  onChange: (value: T) => void;
+}
+
+export function Select<T extends string>({ label, value, choices, onChange }: Choice<T>): VNode {
+  const id = useId();
+  return (
+    <div class="field">
+      <label for={id}>{label}</label>
+      <select id={id} value={value} onChange={(event) => onChange(event.currentTarget.value as T)}>
+        {choices.map(([each, name]) => (
+          <option key={each} value={each}>
+            {name}
+          </option>
+        ))}
+      </select>
+    </div>
+  );
+}
+
+/** A few choices, all in sight. */
+export function Segments<T extends string>({ label, value, choices, onChange }: Choice<T>): VNode {
+  return (
+    <div class="segments" role="group" aria-label={label}>
+      {choices.map(([each, name]) => (
+        <button key={each} type="button" aria-pressed={each === value} onClick={() => onChange(each)}>
+          {name}
+        </button>
+      ))}
+    </div>
+  );
+}
+
+export function Checkbox(props: {
+  label: ComponentChildren;
+  checked: boolean;
+  onChange: (checked: boolean) => void;
+}): VNode {
+  return (
+    <label class="row checkbox">
+      <input
+        type="checkbox"
+        checked={props.checked}
+        onChange={(event) => props.onChange(event.currentTarget.checked)}
+      />
+      {props.label}
+    </label>
+  );
+}

@@ -1,0 +1,58 @@
+import { type ComponentChildren, Fragment, type VNode } from "preact";
+
+export interface Column<T> {
+  readonly name: string;
+  readonly cell: (row: T) => ComponentChildren;
+  /** `number`: aligned right. `actions`: buttons, whose heading is for screen readers alone. */
+  readonly kind?: "number" | "actions";
+}
+
+export interface TableProps<T> {
+  label: string;
+  /** The first one names the row. */
+  columns: readonly Column<T>[];
+  rows: readonly T[];
+  idOf: (row: T) => string | number;
+  /** Shown below a row, across all columns. */
+  details?: (row: T) => ComponentChildren;
+}
+
+/** On a small screen each row becomes a card with named facts. */
+export function Table<T>({ label, columns, rows, idOf, details }: TableProps<T>): VNode {
+  return (
+    <div class="table" tabIndex={0} role="group" aria-label={label}>
+      <table aria-label={label}>
+        <thead>
+          <tr>
+            {columns.map(({ name, kind }) => (
+              <th key={name} scope="col" class={kind}>
+                {kind === "actions" ? <span class="unseen">{name}</span> : name}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map((row) => {
+            const more = details?.(row) ?? false;
+            return (
+              <Fragment key={idOf(row)}>
+                <tr class={more === false ? undefined : "open"}>
+                  {columns.map(({ name, kind, cell }, at) => (
+                    <td key={name} class={kind} data-name={at === 0 || kind === "actions" ? undefined : name}>
+                      {cell(row)}
+                    </td>
+                  ))}
+                </tr>
+                {more !== false && (
+                  <tr class="details">
+                    <td colSpan={columns.length}>{more}</td>
+                  </tr>
+                )}
+              </Fragment>
+            );
+          })}
+        </tbody>
+      </table>
+    </div>
+  );
+}

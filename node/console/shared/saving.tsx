@@ -1,0 +1,110 @@
+import type { ComponentChildren, VNode } from "preact";
+import { useState } from "preact/hooks";
+import type { Saving } from "../cluster/save.ts";
+import { whyNotSave } from "../cluster/session.ts";
+import { Dialog } from "../parts/dialog.tsx";
+import { Field, Form } from "../parts/form.tsx";
+import { Note } from "../parts/state.tsx";
+import { explained } from "../text/failures.ts";
+
+/** What happened to a change, or why none can be made now. @param done - `saved`, `deleted` */
+export function SaveNote({ saving, done = "saved" }: { saving: Saving; done?: string | undefined }): VNode | null {
+  const { state, error } = saving;
+  const say = (tone: "warn" | "bad", title: string, text: string): VNode => (
+    <Note tone={tone}>
+      <span>
+        <b>{title}</b> {text}
+      </span>
+    </Note>
+  );
+  if (state === "settling")
+    return say(
+      "warn",
+      `Unknown whether it was ${done}.`,
+      "The answer was lost. This page keeps asking, and nothing is done twice.",
+    );
+  if (state === "unknown")
+    return say(
+      "warn",
+      `Unknown whether it was ${done}.`,
+      "The answer was lost. Check the result before you try again.",
+    );
+  if (state === "failed" && error !== undefined) return say("bad", `Not ${done}.`, explained(error));
+  return whyNotSave.value === undefined ? null : <Note tone="warn">{whyNotSave.value} What you have typed stays.</Note>;
+}
+
+export interface SubmitProps {
+  saving: Saving;
+  /** The form is not complete. */
+  disabled?: boolean | undefined;
+  danger?: boolean | undefined;
+  children: ComponentChildren;
+}
+
+/** The button of a `Form` that changes something. It is `aria-disabled` while it works, because `disabled` would drop the focus. */
+export function Submit({ saving, disabled, danger, children }: SubmitProps): VNode {
+  return (
+    <button
+      class={danger === true ? "danger" : "primary"}
+      disabled={!saving.isBusy && (disabled === true || whyNotSave.value !== undefined)}
+      aria-disabled={saving.isBusy}
+      onClick={(event) => {
+        if (saving.isBusy) event.preventDefault();
+      }}
+    >
+      {children}
+    </button>
+  );
+}
+
+export interface ChangeDialogProps extends Pick<SubmitProps, "saving" | "disabled" | "danger" | "children"> {
+  title: string;
+  /** On the button: `Create user` */
+  action: string;
+  /** For `SaveNote`. */
+  done?: string;
+  wide?: boolean;
+  onSubmit: () => unknown;
+  onClose: () => void;
+}
+
+/** A form in a dialog, with the outcome of its change. */
+export function ChangeDialog(props: ChangeDialogProps): VNode {
+  const { title, action, done, saving, onClose } = props;
+  return (
+    <Dialog title={title} wide={props.wide === true} onClose={onClose}>
+      <Form onSubmit={props.onSubmit}>
+        {props.children}
+        <SaveNote saving={saving} done={done} />
+        <div class="row wrap end">
+          <button type="button" onClick={onClose}>
+            {saving.isBusy ? "Close" : "Cancel"}
+          </button>
+          <Submit saving={saving} disabled={props.disabled} danger={props.danger}>
+            {action}
+          </Submit>
+        </div>
+      </Form>
+    </Dialog>
+  );
+}
+
+/** For what destroys something: its button works only after the name is typed. */
+export function ConfirmDialog({
+  name,
+  children,
+  ...rest
+}: Omit<ChangeDialogProps, "danger"> & { name: string }): VNode {
+  const [typed, setTyped] = useState("");
+  const label = (
+    <>
+      Type <code>{name}</code> to confirm
+    </>
+  );
+  return (
+    <ChangeDialog done="deleted" {...rest} danger disabled={rest.disabled === true || typed.trim() !== name.trim()}>
+      {children}
+      <Field label={label} value={typed} onInput={setTyped} mono autofocus />
+    </ChangeDialog>
+  );
+}

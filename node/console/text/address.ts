@@ -1,0 +1,42 @@
+/** Everything that makes a view stands behind the `#`: a link shows a colleague the same, and no key reaches a log. */
+import { NO_BYTES, percentDecoded, percentEncoded, utf8 } from "./bytes.ts";
+
+/** `#/keys/config/limits.json?tab=history` */
+export interface Address {
+  /** `keys` */
+  readonly page: string;
+  /** `config/limits.json` */
+  readonly rest: Uint8Array;
+  readonly parameters: ReadonlyMap<string, Uint8Array>;
+}
+
+/** Empty and undefined ones are left out. */
+export type Parameters = Readonly<Record<string, string | Uint8Array | undefined>>;
+
+const bytesOf = (value: string | Uint8Array): Uint8Array => (typeof value === "string" ? utf8(value) : value);
+
+export function parseAddress(hash: string): Address {
+  const [, page = "", rest = "", query = ""] = /^#?\/?([^/?]*)\/?([^?]*)\??(.*)$/s.exec(hash) ?? [];
+  const pairs = query.split("&").flatMap((pair) => {
+    const [name = "", ...value] = pair.split("=");
+    return name === "" ? [] : [[name, percentDecoded(value.join("="))] as const];
+  });
+  return { page: page === "" ? "overview" : page, rest: percentDecoded(rest), parameters: new Map(pairs) };
+}
+
+export function queryText(parameters: Parameters): string {
+  const pairs = Object.entries(parameters).flatMap(([name, value = ""]) =>
+    value.length === 0 ? [] : `${name}=${percentEncoded(bytesOf(value))}`,
+  );
+  return pairs.length === 0 ? "" : `?${pairs.join("&")}`;
+}
+
+/** The `href` of a view. */
+export function link(page: string, rest: string | Uint8Array = NO_BYTES, parameters: Parameters = {}): string {
+  return `#/${page}${rest.length === 0 ? "" : "/"}${percentEncoded(bytesOf(rest))}${queryText(parameters)}`;
+}
+
+/** An address that ends in a slash means a folder, so the rare key that does needs a mark. */
+export function keyLink(key: Uint8Array, parameters: Parameters = {}): string {
+  return link("keys", key, { as: key.at(-1) === 0x2f ? "key" : undefined, ...parameters });
+}

@@ -1,0 +1,29 @@
+const WHOLE = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
+const THREE_DIGITS = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
+const UNITS = ["KiB", "MiB", "GiB", "TiB"];
+
+/** `1,024,318` */
+export const whole = (value: number): string => WHOLE.format(value);
+
+/** `0.42`, `4.1`, `1,642`: for rates and milliseconds. */
+export const measured = (value: number): string =>
+  value >= 100 ? whole(value) : THREE_DIGITS.format(Number(value.toFixed(value < 1 ? 2 : 1)));
+
+/** `1 key`, `38 keys` */
+export const counted = (count: number, one: string, many = `${one}s`): string =>
+  `${whole(count)} ${count === 1 ? one : many}`;
+
+/** `181 bytes`, `1.21 GiB` */
+export function size(bytes: number): string {
+  const power = Math.min(UNITS.length, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  if (power === 0) return counted(bytes, "byte");
+  return `${THREE_DIGITS.format(bytes / 1024 ** power)} ${UNITS[power - 1] ?? ""}`;
+}
+
+/** `a, b and c` */
+export function listed(names: readonly string[]): string {
+  return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1) ?? ""}`;
+}
+
+/** As `concord lease list` prints it. */
+export const leaseText = (id: bigint): string => BigInt.asUintN(64, id).toString(16).padStart(16, "0");

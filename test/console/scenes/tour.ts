@@ -1,0 +1,60 @@
+import { readdirSync } from "node:fs";
+import type { Page } from "playwright-core";
+import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
+import { goTo, type Profile, signIn } from "../support/tabs.ts";
+import type { Scene } from "./scene.ts";
+
+export interface Look {
+  readonly theme: "light" | "dark";
+  readonly width: number;
+}
+
+const WIDE = { width: 1440, height: 900 };
+const NARROW = { width: 390, height: 844 };
+const FLAGS = ["--console-label=production", "--console-links=Grafana=https://grafana.example.org"];
+
+/** Every file of this folder that exports one. */
+export async function allScenes(): Promise<Scene[]> {
+  const files = readdirSync(import.meta.dirname).filter((name) => name !== "tour.ts");
+  const modules = await Promise.all(files.map(async (name) => (await import(`./${name}`)) as { scene?: Scene }));
+  return modules.flatMap(({ scene }) => scene ?? []);
+}
+
+/** Shows every view of the scenes to `look`, in both themes and at both widths. */
+export async function tour(
+  profile: Profile,
+  scenes: readonly Scene[],
+  look: (page: Page, name: string, look: Look) => Promise<void>,
+): Promise<void> {
+  const lookAt = async (page: Page, name: string): Promise<void> => {
+    for (const size of [NARROW, WIDE]) {
+      await page.setViewportSize(size);
+      for (const theme of ["dark", "light"] as const) {
+        await page.emulateMedia({ colorScheme: theme });
+        await look(page, name, { theme, width: size.width });
+      }
+    }
+  };
+  const together = scenes.filter(({ alone }) => alone !== true);
+  for (const group of [together, ...scenes.filter(({ alone }) => alone).map((scene) => [scene])]) {
+    if (group.length === 0) continue;
+    await using cluster = await ConsoleCluster.start({ auth: true, elections: group !== together, flags: FLAGS });
+    const over = new AbortController();
+    try {
+      for (const scene of group) await scene.fill?.(cluster, over.signal);
+      const page = await profile.tab(cluster.url);
+      await page.getByRole("heading", { name: "Sign in" }).waitFor();
+      if (group.some(({ name }) => name === "frame")) await lookAt(page, "sign-in");
+      await signIn(page, "root", PASSWORD);
+      for (const { name, address, reach } of group.flatMap(({ views }) => views)) {
+        await goTo(page, address);
+        await reach(page, cluster);
+        await lookAt(page, name);
+        if ((await page.getByRole("dialog").count()) > 0) await page.keyboard.press("Escape");
+      }
+      await page.close();
+    } finally {
+      over.abort();
+    }
+  }
+}

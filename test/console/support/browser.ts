@@ -1,0 +1,16 @@
+import { existsSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { type Browser, chromium } from "playwright-core";
+
+const NAMES = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
+const ON_MACOS = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome";
+
+/** The browser that is installed: `CONCORD_BROWSER`, or Chromium or Chrome from the PATH. None is downloaded. */
+export async function launchBrowser(): Promise<Browser> {
+  const folders = (process.env["PATH"] ?? "").split(delimiter);
+  const places = [...NAMES.flatMap((name) => folders.map((folder) => join(folder, name))), ON_MACOS];
+  const executablePath = process.env["CONCORD_BROWSER"] ?? places.find((path) => existsSync(path));
+  if (executablePath === undefined)
+    throw new Error("This needs Chromium or Chrome. Install one (apt-get install chromium), or set CONCORD_BROWSER");
+  return chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic"] });
+}

@@ -1,0 +1,66 @@
+import { AdminClient } from "../../../node/client/admin-client.ts";
+import { type Client, connect } from "../../../node/client/connect.ts";
+import type { RoleRequest } from "../../../node/contract/access.ts";
+import { SILENT_LOGGER } from "../../../node/observability/log.ts";
+import { ServerCluster, STEADY_LEADER } from "../../support/server-cluster.ts";
+import { WAIT_MS } from "./tabs.ts";
+
+/** Of root, and of every user that `addUser` makes. */
+export const PASSWORD = "a password for tests";
+
+export interface ClusterOptions {
+  /** Turns auth on. `client` and `admin` are root's. */
+  readonly auth?: boolean;
+  /** For journeys that stop members. Else a leader stays in office however busy the machine is. */
+  readonly elections?: boolean;
+  readonly flags?: readonly string[];
+}
+
+/** Three real members, a, b and c, with clients that set the scene. */
+export class ConsoleCluster implements AsyncDisposable {
+  readonly members: ServerCluster;
+  /** Of member a. */
+  readonly url: string;
+  readonly client: Client;
+  readonly admin: AdminClient;
+  readonly #clients: Client[] = [];
+
+  private constructor(members: ServerCluster, client: Client, admin: AdminClient) {
+    this.members = members;
+    this.url = admin.url;
+    this.client = client;
+    this.admin = admin;
+  }
+
+  static async start({ auth = false, elections = false, flags = [] }: ClusterOptions = {}): Promise<ConsoleCluster> {
+    const members = await ServerCluster.start(SILENT_LOGGER, [...(elections ? [] : [STEADY_LEADER]), ...flags]);
+    const url = members.urls[0]!;
+    const options = { timeoutMs: WAIT_MS, ...(auth ? { credentials: { user: "root", password: PASSWORD } } : {}) };
+    if (auth) {
+      await using local = new AdminClient(url, { timeoutMs: WAIT_MS });
+      await local.access.putUser("root", { roles: ["root"], password: PASSWORD });
+      await local.access.setAuth({ mode: "on" });
+    }
+    const client = await connect({ endpoints: [url], connectTimeoutMs: WAIT_MS, ...options });
+    return new ConsoleCluster(members, client, new AdminClient(url, options));
+  }
+
+  /** With a role of the same name. */
+  async addUser(name: string, role: RoleRequest): Promise<void> {
+    await this.admin.access.putRole(name, role);
+    await this.admin.access.putUser(name, { roles: [name], password: PASSWORD });
+  }
+
+  /** It is closed with the cluster. */
+  async clientOf(user: string): Promise<Client> {
+    const credentials = { user, password: PASSWORD };
+    const client = await connect({ endpoints: [this.url], credentials, timeoutMs: WAIT_MS, connectTimeoutMs: WAIT_MS });
+    this.#clients.push(client);
+    return client;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#clients, this.client, this.admin].map(async (each) => each.close()));
+    await this.members.stop();
+  }
+}
