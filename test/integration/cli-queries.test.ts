@@ -225,3 +225,14 @@ test("the examples in the help are command lines that a member understands", asy
     for (const line of lines) expect([0, 1, 65], line).toContain((await run(line)).status);
   }
 });
+
+test("list shows one level of a folder", async () => {
+  await putAll({ "tree/a": 10, "tree/b/1": 1, "tree/b/2": 2 });
+  const lines = (await out("list tree/ --separator /")).trim().split("\n");
+  expect(lines.map((line) => line.trim().split(/ +/).join(" "))).toEqual([
+    "KEYS BYTES NAME",
+    "- 2 tree/a",
+    "2 18 tree/b/",
+  ]);
+  expect(await json("list tree/ --separator / --limit 1")).toMatchObject({ entries: [{ valueBytes: 2 }], keys: 3 });
+});
