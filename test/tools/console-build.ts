@@ -40,8 +40,14 @@ export async function buildConsole(): Promise<void> {
       target: BROWSERS,
       modulePreload: { polyfill: false },
       reportCompressedSize: false,
-      // What the frame needs is one file, however many pages use it too.
-      rolldownOptions: { output: { codeSplitting: { groups: [{ name: "frame", tags: ["$initial"] }] } } },
+      rolldownOptions: {
+        output: {
+          // What the frame needs is one file, however many pages use it too.
+          codeSplitting: { groups: [{ name: "frame", tags: ["$initial"] }] },
+          chunkFileNames: ({ facadeModuleId }) =>
+            `${/pages\/(\w+)\/page/.exec(facadeModuleId ?? "")?.[1] ?? "[name]"}-[hash].js`,
+        },
+      },
     },
   });
   for (const name of readdirSync(CONSOLE_FILES)) {

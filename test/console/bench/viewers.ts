@@ -1,0 +1,60 @@
+import { setTimeout as delay } from "node:timers/promises";
+import type { Browser } from "playwright-core";
+import { op } from "../../../node/client/store/operations.ts";
+import { cpuSecondsOf, residentBytesOf } from "../../bench/system.ts";
+import { Profile } from "../support/tabs.ts";
+import { type Members, paced, startMembers } from "./members.ts";
+import { quantile, report } from "./report.ts";
+
+const SECONDS = 20;
+const PUTS_A_SECOND = 20;
+const BATCH = 500;
+const VALUE = "x".repeat(100);
+const keyOf = (n: number): string => `registry/pods/pod-${String(n).padStart(7, "0")}`;
+
+/** Each with a text that shows it is complete. The tabs take them in turns. */
+const VIEWS = [
+  ["#/overview", "Members"],
+  ["#/keys/registry/pods/", "pod-0000000"],
+  ["#/overview", "Members"],
+  ["#/changes", "Live changes"],
+  ["#/locks", "nightly-report"],
+] as const;
+
+/** Real tabs, all visible and all at the leader, while a client writes into the folder that some of them show. */
+export async function measureViewers(browser: Browser, keys: number, tabs: number): Promise<void> {
+  // So many tabs starve the members of this machine at times, and an election is not what is measured.
+  await using members = await startMembers(3, { CONCORD_ELECTION_TIMEOUT: "10000" });
+  for (let at = 0; at < keys; at += BATCH)
+    await members.client.txn({ then: Array.from({ length: BATCH }, (_, n) => op.put(keyOf(at + n), VALUE)) });
+  await members.client.lock("jobs/nightly-report");
+  // Checkpoints and the collector finish what the filling has left them.
+  await delay(SECONDS * 1000);
+  const title = `${keys.toLocaleString("en")} keys, ${PUTS_A_SECOND} puts a second`;
+  await observe(members, `${title}, no tab`);
+  await using profile = await Profile.open(browser);
+  const before = cpuSecondsOf(members.pids[0]!);
+  for (let tab = 0; tab < tabs; tab += 1) {
+    const [view, text] = VIEWS[tab % VIEWS.length]!;
+    await (await profile.tab(members.url, view)).getByRole("main").getByText(text).first().waitFor();
+  }
+  const openingMs = ((cpuSecondsOf(members.pids[0]!) - before) * 1000) / tabs;
+  await observe(members, `${title}, ${tabs} tabs`);
+  report("processor time of the leader while a tab opens, at most", `${openingMs.toFixed(0)} ms`);
+}
+
+async function observe({ pids, client }: Members, title: string): Promise<void> {
+  const before = pids.map(cpuSecondsOf);
+  const began = performance.now();
+  const times: number[] = [];
+  await paced(PUTS_A_SECOND * SECONDS, SECONDS, async (n) => {
+    const sent = performance.now();
+    await client.put(keyOf(n), VALUE);
+    times.push(performance.now() - sent);
+  });
+  const seconds = (performance.now() - began) / 1000;
+  const [leader, follower] = pids.map((pid, at) => (((cpuSecondsOf(pid) - before[at]!) / seconds) * 100).toFixed(1));
+  const memory = (residentBytesOf(pids[0]!) / 2 ** 20).toFixed(0);
+  const put = quantile(times, 0.5).toFixed(1);
+  report(title, `leader ${leader!} % of a processor and ${memory} MiB, a follower ${follower!} %, put p50 ${put} ms`);
+}

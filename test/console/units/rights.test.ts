@@ -1,0 +1,46 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { permittedKeys } from "../../../node/client/permitted-keys.ts";
+import { allows } from "../../../node/console/cluster/rights.ts";
+import type { Caller } from "../../../node/contract/access.ts";
+
+const NOBODY: Caller = { auth: "on", roles: [], permissions: [], capabilities: [] };
+
+test("a verb is allowed on a range exactly if each key of it is in some permission for that verb", () => {
+  const point = fc.integer({ min: 250, max: 255 });
+  const span = fc.uniqueArray(point, { minLength: 2, maxLength: 2 }).map((ends) => ends.toSorted() as [number, number]);
+  const granted = fc.array(fc.tuple(span, fc.constantFrom("read", "write")), { maxLength: 6 });
+  const answers = new Set<boolean>();
+  fc.assert(
+    fc.property(granted, span, (spans, [from, to]) => {
+      const permissions = spans.map(([[start, end], verb]) => ({
+        verbs: [verb],
+        ...permittedKeys({ key: Uint8Array.of(start), rangeEnd: Uint8Array.of(end) }),
+      }));
+      const isIn = (key: number) => spans.some(([[start, end], verb]) => verb === "read" && start <= key && key < end);
+      const answer = allows({ ...NOBODY, permissions }, "read", { from: Uint8Array.of(from), to: Uint8Array.of(to) });
+      answers.add(answer);
+      return answer === Array.from({ length: to - from }, (_, at) => from + at).every(isIn);
+    }),
+    { seed: 25, numRuns: 500 },
+  );
+  expect(answers.size).toBe(2);
+});
+
+test("a key is not the prefix of its name, and only an empty prefix is every key", () => {
+  const one: Caller = { ...NOBODY, permissions: [{ verbs: ["write"], keyText: "a" }] };
+  expect([allows(one, "write", { key: "a" }), allows(one, "write", { prefix: "a" })]).toEqual([true, false]);
+  expect([allows(one, "write"), allows(one, "delete")]).toEqual([true, false]);
+  const under = (keyText: string): Caller => ({ ...NOBODY, permissions: [{ verbs: ["read"], keyText, prefix: true }] });
+  expect(["", "a"].map((prefix) => allows(under(prefix), "read", { prefix: "" }))).toEqual([true, false]);
+});
+
+test("while auth is not on, the rights of a user do not count", () => {
+  const caller: Caller = {
+    ...NOBODY,
+    auth: "off",
+    capabilities: ["operate"],
+    withoutAuth: { keys: true, capabilities: [] },
+  };
+  expect([allows(caller, "operate"), allows(caller, "delete", { prefix: "" })]).toEqual([false, true]);
+});
