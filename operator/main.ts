@@ -20,9 +20,11 @@ const EXIT_CONFIGURATION = 78;
 const EXIT_FAILED = 1;
 const NAMESPACE_FILE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace";
 
-/** Entry of the launcher. @param argv arguments, `operator` or `report` first */
+/** Entry of the launcher. @param argv arguments, `operator`, `report` or `console` first */
 export async function main(argv: readonly string[], env: NodeJS.ProcessEnv): Promise<number> {
   if (argv[0] === "report") return (await import("./report/main.ts")).runReport(argv.slice(1));
+  if (argv[0] === "console")
+    return (await import("./console/main.ts")).runConsole(argv.slice(1), cleanEnvironment(env));
   return runOperator(argv[0] === "operator" ? argv.slice(1) : argv, cleanEnvironment(env));
 }
 

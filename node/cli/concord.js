@@ -16,7 +16,7 @@ async function run() {
   if (process.channel) endWithLauncher();
   builtin("node:module").enableCompileCache();
   const { existsSync } = builtin("node:fs");
-  const program = OF_OPERATOR.includes(process.argv[2]) ? "operator" : "node";
+  const program = isAboutKubernetes(process.argv.slice(2)) ? "operator" : "node";
   // A checkout that was installed without running scripts has no build.
   const entry = [`../../dist/program/${program}.js`, `../../${program}/main.ts`]
     .map((path) => new URL(path, import.meta.url))
@@ -28,6 +28,13 @@ async function run() {
   }
   const { main } = await import(entry.href);
   process.exitCode = await main(process.argv.slice(2), process.env);
+}
+
+/** `console` is when it names a cluster: a word that is neither a flag nor the value of one. */
+function isAboutKubernetes([command, ...words]) {
+  const takesValue = (word = "") => /^(-[a-z]|--(?!no-)[a-z-]+)$/.test(word);
+  if (command === "console") return words.some((word, at) => !word.startsWith("-") && !takesValue(words[at - 1]));
+  return OF_OPERATOR.includes(command);
 }
 
 /** Who kills the process that they see means this one, too: the member would keep its ports and its data directory. */

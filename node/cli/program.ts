@@ -37,6 +37,7 @@ const CLIENT_GROUPS: readonly CommandGroup[] = [
   { names: ["elect"], load: async () => (await import("./commands/elect.ts")).registerElect },
   { names: ["login", "logout"], load: async () => (await import("./commands/login.ts")).registerLogin },
   { names: ["status"], load: async () => (await import("./commands/status.ts")).registerStatus },
+  { names: ["console"], load: async () => (await import("./commands/console.ts")).registerConsole },
   { names: ["members"], load: async () => (await import("./commands/cluster.ts")).registerCluster },
   {
     names: ["compact", "hash", "alarm", "raise-version"],

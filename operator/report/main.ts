@@ -1,9 +1,10 @@
 import { writeFile } from "node:fs/promises";
-import { Command, CommanderError, InvalidArgumentError } from "commander";
+import { Command, InvalidArgumentError } from "commander";
 import { strToU8, zipSync } from "fflate";
-import { ConcordError, exitStatus } from "../../node/contract/errors.ts";
-import { Connection, type KubeconfigChoice } from "../runtime/connection.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
+import type { KubeconfigChoice } from "../runtime/connection.ts";
 import { RestClient } from "../runtime/rest-client.ts";
+import { connectAsUser, messageOf, runUserCommand } from "../user-command.ts";
 import { collectReport, type Report, type ReportFile } from "./collect.ts";
 
 interface ReportFlags extends KubeconfigChoice {
@@ -44,21 +45,18 @@ export function reportCommand(): Command {
  */
 export async function runReport(argv: readonly string[]): Promise<number> {
   const command = reportCommand();
-  try {
-    command.parse(argv, { from: "user" });
-    const path = await writeReport(command.args[0] ?? "", command.opts<ReportFlags>());
-    process.stdout.write(`${path}\n`);
-    return 0;
-  } catch (error) {
-    if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : exitStatus("CONCORD_USAGE");
-    if (!ConcordError.is(error)) throw error;
-    process.stderr.write(`Failed: ${error.message} (${error.code})\n`);
-    return exitStatus(error.code);
-  }
+  return runUserCommand(
+    (text) => process.stderr.write(text),
+    async () => {
+      command.parse(argv, { from: "user" });
+      const path = await writeReport(command.args[0] ?? "", command.opts<ReportFlags>());
+      process.stdout.write(`${path}\n`);
+    },
+  );
 }
 
 async function writeReport(cluster: string, flags: ReportFlags): Promise<string> {
-  const connection = connect(flags);
+  const connection = connectAsUser(flags);
   try {
     const namespace = flags.namespace ?? connection.namespace ?? "default";
     const { operatorNamespace, logLines } = flags;
@@ -76,16 +74,6 @@ async function writeReport(cluster: string, flags: ReportFlags): Promise<string>
     return path;
   } finally {
     connection.close();
-  }
-}
-
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
-
-function connect(choice: KubeconfigChoice): Connection {
-  try {
-    return Connection.fromDefault(choice);
-  } catch (cause) {
-    throw new ConcordError("CONCORD_USAGE", `Cannot use the kubeconfig: ${messageOf(cause)}`, { cause });
   }
 }
 

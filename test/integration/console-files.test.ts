@@ -82,10 +82,11 @@ test("a missing build is named, and found once it is there", async () => {
   expect((await fetch(`${url}/console/`)).status).toBe(200);
 });
 
-test("--enable-console=false leaves nothing of it", async () => {
+test("--enable-console=false leaves only about.json, for concord console", async () => {
   const url = await another({ enableConsole: false });
-  for (const path of ["/", "/console", "/console/", "/console/about.json", "/console/licences.txt"])
+  for (const path of ["/", "/console", "/console/", "/console/licences.txt"])
     expect((await fetch(url + path, { redirect: "manual" })).status, path).toBe(404);
+  expect((await fetch(`${url}/console/about.json`)).status).toBe(200);
 });
 
 test("about.json has the label and the links, no token, and no audit without a log", async () => {

@@ -257,6 +257,7 @@ export const ROOMS: readonly Room[] = [
     ["tls", "Makes keys and certificates."],
     ["runtime", "REST client, reflector, caches, work queue, leader election, expectations, Events, traces."],
     ["report", "`concord report`: what a person may read of a cluster, without credentials, in one archive."],
+    ["console", "`concord console <cluster>`: the ways to the members through port-forwards, and their certificate."],
     ["", "`operator.ts` puts it together; the reconcilers run one pass for one object."],
   ].map(([name = "", what = ""]) => ({
     folder: name === "" ? "operator/" : `operator/${name}/`,
@@ -271,6 +272,7 @@ export const ROOMS: readonly Room[] = [
       "node/security/jwt-keys.ts",
       "node/observability/otlp-endpoint.ts",
       "node/observability/span-sender.ts",
+      ...(name === "console" ? ["node/cli/"] : []),
     ],
     packages: [ANY],
   })),

@@ -108,7 +108,8 @@ test("the libraries of tracing are loaded by nobody who did not switch it on", (
 test("express is loaded by what serves web pages or metrics, once it does", () => {
   const wrong = SOURCES.filter((path) =>
     imports(path).some(
-      ({ to, typeOnly, later }) => to === "express" && !typeOnly && (!later || !path.startsWith("operator/")),
+      ({ to, typeOnly, later }) =>
+        to === "express" && !typeOnly && (!later || !/^(operator|node\/cli\/console)\//.test(path)),
     ),
   );
   expect(wrong).toEqual([]);

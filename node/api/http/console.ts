@@ -51,9 +51,9 @@ const about = endpoint({
   path: "/console/about.json",
   summary: "What the web console shows before anybody has signed in",
   answers: [json("The name of the cluster, and what this member offers", About)],
-  problems: ["CONCORD_NOT_FOUND"],
   handle(exchange, _input, context) {
-    const { configuration } = enabled(context);
+    // Also without the pages: `concord console` brings its own.
+    const { configuration } = context.console;
     const body: About = {
       ...clusterName(configuration),
       label: configuration.consoleLabel,

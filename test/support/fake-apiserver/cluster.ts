@@ -45,6 +45,7 @@ export class FakeCluster {
   private constructor(server: FakeApiServer, port: number, options: FakeClusterOptions) {
     this.server = server;
     this.#port = port;
+    server.podPort = port;
     this.#log = options.log ?? silentLogger;
     this.members = new (options.members ?? FakeMembers)(port);
     server.roles.set(OPERATOR_TOKEN, this.#role);

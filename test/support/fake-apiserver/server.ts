@@ -1,6 +1,8 @@
 import http from "node:http";
 import type { AddressInfo } from "node:net";
+import type { Duplex } from "node:stream";
 import { isObject, omit, type JsonObject, type StoredObject } from "./json.ts";
+import { forwardPort } from "./port-forward.ts";
 import type { Role } from "./role.ts";
 import { type Address, Refusal, Storage, type StorageEvent } from "./storage.ts";
 
@@ -59,10 +61,14 @@ export class FakeApiServer {
   readonly groups: string[] = ["apps"];
   /** Objects per page at most, whatever the client asks for. */
   pageSizeMax = 500;
+  /** Where port-forwards arrive in a pod, whatever port they ask for. */
+  podPort = 0;
+  readonly #forwards = new Set<Duplex>();
   #connections = 0;
 
   constructor() {
     this.#server = http.createServer((request, response) => void this.#handle(request, response));
+    this.#server.on("upgrade", (request, socket) => this.#forward(request, socket));
     this.#server.on("connection", () => {
       this.#connections += 1;
     });
@@ -117,7 +123,25 @@ export class FakeApiServer {
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#server.close(resolve));
     this.#server.closeAllConnections();
+    for (const socket of this.#forwards) socket.destroy();
     await closed;
+  }
+
+  #forward(request: http.IncomingMessage, socket: Duplex): void {
+    this.#forwards.add(socket.on("error", () => undefined));
+    const url = new URL(request.url ?? "", "http://fake");
+    try {
+      this.#authorize(request, url, false);
+      const { address, subresource } = parsePath(url.pathname);
+      const status = this.storage.get(address)?.["status"];
+      const host = isObject(status) ? status["podIP"] : undefined;
+      if (subresource !== "portforward" || typeof host !== "string") throw new Refusal(404, "NotFound", "no such pod");
+      forwardPort(request, socket, { host, port: this.podPort });
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+      const body = JSON.stringify({ kind: "Status", reason: error.reason, message: error.message });
+      socket.end(`HTTP/1.1 ${error.status} Refused\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+    }
   }
 
   async #handle(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {

@@ -105,7 +105,7 @@ const COMMAND_GROUPS: readonly (readonly [title: string, words: readonly string[
   ["Keys", ["get", "list", "put", "merge", "add", "touch", "del", "txn", "watch", "history", "diff", "revert"]],
   ["Indexes", ["index"]],
   ["Leases, locks and elections", ["lease", "lock", "elect"]],
-  ["The cluster", ["status", "members", "alarm", "compact", "hash", "raise-version"]],
+  ["The cluster", ["status", "console", "members", "alarm", "compact", "hash", "raise-version"]],
   ["Users and their rights", ["login", "logout", "user", "role", "token", "tenant", "issuer", "auth", "audit"]],
   ["Backups and moving from etcd", ["snapshot", "migrate"]],
   ["Running members", ["dev", "config", "cert"]],

@@ -1,0 +1,134 @@
+import { Agent, type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders, request } from "node:http";
+import type { Socket } from "node:net";
+import type { Readable } from "node:stream";
+import { connectionFailure } from "../../client/client-tls.ts";
+import { collect } from "../../client/http-connection.ts";
+import { PatientTimeout } from "../../client/patient-timeout.ts";
+import { problemError } from "../../client/refusals.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import type { Route } from "./route.ts";
+
+export interface Head {
+  readonly method: string;
+  /** With the query, as the browser sent it: dot segments are parts of keys. */
+  readonly path: string;
+  readonly headers: OutgoingHttpHeaders;
+  readonly signal: AbortSignal;
+  /** It is from somebody else than the user of this machine. */
+  readonly isForwarded?: boolean;
+}
+
+/** Members of release 0.1.0 ignore `Forwarded`, and keep the rights of their machine for requests to these names. */
+const THIS_MACHINE = /^(localhost|127\.0\.0\.1|\[::1\])(:\d+)?$/;
+
+/** Requests to one member. `CONCORD_UNREACHABLE` means that another member may be asked. */
+export class Member {
+  readonly name: string;
+  readonly #route: Route;
+  readonly #timeoutMs: number;
+  readonly #closed: AbortSignal;
+  readonly #reads = new Agent({ keepAlive: true, maxFreeSockets: 4 });
+
+  /**
+   * @param timeoutMs - for a connection, and for what the console asks by itself. The browser decides how long it waits.
+   * @param closed - ends both at once
+   */
+  constructor(route: Route, timeoutMs: number, closed: AbortSignal) {
+    this.#closed = closed;
+    this.name = route.name;
+    this.#route = route;
+    this.#timeoutMs = timeoutMs;
+    this.#reads.createConnection = (_options, done) => {
+      const fail = done as (error: unknown) => void;
+      this.#connect().then((socket) => done?.(null, socket), fail);
+      return undefined;
+    };
+  }
+
+  /** For a request without a body that changes nothing. With status 101, the socket of the answer is the caller's. */
+  async read(head: Head): Promise<IncomingMessage> {
+    try {
+      return await answerTo(request({ ...this.#optionsOf(head), agent: this.#reads }).end());
+    } catch (error) {
+      throw this.#unreachable(error);
+    }
+  }
+
+  /**
+   * A write gets a connection of its own. One from a pool may have been closed just now, and then nobody would know whether
+   * the write has arrived.
+   *
+   * @throws ConcordError `CONCORD_UNREACHABLE` while the body is untouched, `CONCORD_OUTCOME_UNKNOWN` after that
+   */
+  async write(head: Head, body: Readable): Promise<IncomingMessage> {
+    const socket = await this.#connect();
+    try {
+      return await answerTo(body.pipe(request({ ...this.#optionsOf(head), createConnection: () => socket })));
+    } catch (cause) {
+      socket.destroy();
+      const message = `No answer from ${this.name}; the request may have been carried out`;
+      throw new ConcordError("CONCORD_OUTCOME_UNKNOWN", message, { cause });
+    }
+  }
+
+  /**
+   * A small request of the console itself, which is safe to repeat: a GET, or a POST of `json`.
+   *
+   * @throws ConcordError of the member, or `CONCORD_UNREACHABLE`
+   */
+  async ask(path: string, json?: object): Promise<{ readonly status: number; readonly text: string }> {
+    const { status, text } = await this.#inTime(async (signal) => {
+      const [method, headers] = json === undefined ? ["GET", {}] : ["POST", { "content-type": "application/json" }];
+      const asking = request({ ...this.#optionsOf({ method, path, headers, signal }), agent: this.#reads });
+      const answer = await answerTo(asking.end(JSON.stringify(json)));
+      return { status: answer.statusCode ?? 0, text: (await collect(answer)).toString() };
+    });
+    const problem = status >= 400 ? problemError(status, text, this.name) : undefined;
+    if (problem !== undefined) throw problem;
+    return { status, text };
+  }
+
+  /** Ends the reads under way and the idle connections. Later requests make new ones. */
+  disconnect(): void {
+    this.#reads.destroy();
+  }
+
+  #optionsOf({ isForwarded = false, headers, ...head }: Head): Head {
+    const { host } = this.#route;
+    if (!isForwarded) return { ...head, headers: { ...headers, host } };
+    const stranger = { forwarded: "for=unknown", host: THIS_MACHINE.test(host) ? "concord-console" : host };
+    return { ...head, headers: { ...headers, ...stranger } };
+  }
+
+  #connect(): Promise<Socket> {
+    return this.#inTime((signal) => this.#route.connect(signal));
+  }
+
+  async #inTime<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const late = new AbortController();
+    const timeout = new PatientTimeout(() => late.abort(), this.#timeoutMs);
+    try {
+      return await work(AbortSignal.any([late.signal, this.#closed]));
+    } catch (error) {
+      throw this.#unreachable(late.signal.aborted ? `nothing came within ${this.#timeoutMs} ms` : error);
+    } finally {
+      timeout.clear();
+    }
+  }
+
+  #unreachable(cause: unknown): ConcordError {
+    if (ConcordError.is(cause)) return cause;
+    const message = `${this.name} does not answer: ${connectionFailure(cause)}`;
+    return new ConcordError("CONCORD_UNREACHABLE", message, { cause });
+  }
+}
+
+function answerTo(sent: ClientRequest): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    sent.on("error", reject).once("response", resolve);
+    sent.once("upgrade", (answer, socket, early) => {
+      socket.unshift(early);
+      resolve(answer);
+    });
+  });
+}

@@ -1,0 +1,124 @@
+import { ConcordError } from "../../contract/errors.ts";
+import { Member } from "./member.ts";
+import type { Route } from "./route.ts";
+
+/** While requests come, the member in use is asked this often whether it is still ready. */
+const LOOK_PERIOD_MS = 2000;
+const ATTEMPTS_MAX = 3;
+
+type State = "ready" | "answers" | ConcordError;
+
+/**
+ * Chooses the member that requests go to: one that is ready, else any that answers, so that the console also works without a
+ * majority. It stays with its choice while no other is better, because a login without a majority holds at one member only.
+ */
+export class Members {
+  readonly #routes: () => Promise<readonly Route[]>;
+  readonly #timeoutMs: number;
+  readonly #closed = new AbortController();
+  #known: readonly Member[] = [];
+  #chosen: Member | undefined;
+  #hasFailed = false;
+  #lookedAt = -Infinity;
+  #looking: Promise<Member> | undefined;
+
+  /** @param routes - asked again whenever the member in use is not ready: pods come and go */
+  constructor(routes: () => Promise<readonly Route[]>, timeoutMs: number) {
+    this.#routes = routes;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /**
+   * Runs `use`, and again after a new choice if it fails with `CONCORD_UNREACHABLE`.
+   *
+   * @param signal - aborted when nobody waits for the result any more
+   */
+  async use<T>(use: (member: Member) => Promise<T>, signal?: AbortSignal): Promise<T> {
+    for (let attempt = 1; ; attempt += 1) {
+      const member = await this.#choose();
+      try {
+        return await use(member);
+      } catch (error) {
+        if (!ConcordError.is(error) || error.code !== "CONCORD_UNREACHABLE" || signal?.aborted === true) throw error;
+        if (member === this.#chosen) this.#hasFailed = true;
+        if (attempt === ATTEMPTS_MAX) throw error;
+      }
+    }
+  }
+
+  close(): void {
+    this.#closed.abort();
+    for (const member of this.#known) member.disconnect();
+  }
+
+  async #choose(): Promise<Member> {
+    if (this.#chosen === undefined || this.#hasFailed) return this.#look();
+    // No request waits for this: without a majority every look takes a second.
+    if (performance.now() - this.#lookedAt > LOOK_PERIOD_MS) void Promise.allSettled([this.#look()]);
+    return this.#chosen;
+  }
+
+  #look(): Promise<Member> {
+    this.#looking ??= this.#best()
+      .then((member) => {
+        this.#hasFailed = false;
+        return (this.#chosen = member);
+      })
+      .finally(() => {
+        this.#lookedAt = performance.now();
+        this.#looking = undefined;
+      });
+    return this.#looking;
+  }
+
+  async #best(): Promise<Member> {
+    const states = new Map<Member, State>();
+    const ifReady = async (member: Member): Promise<Member> => {
+      const state = await stateOf(member);
+      states.set(member, state);
+      if (state === "ready") return member;
+      if (state !== "answers") this.#giveUp(member);
+      throw new Error(`${member.name} is not ready`);
+    };
+    const firstReady = (some: readonly Member[]): Promise<Member | undefined> =>
+      Promise.any(some.map(ifReady)).catch(() => undefined);
+    const ready =
+      (await firstReady(this.#known.filter((member) => member === this.#chosen))) ??
+      (await firstReady((await this.#list()).filter((member) => !states.has(member))));
+    const best = ready ?? [...states.keys()].find((member) => states.get(member) === "answers");
+    if (best !== undefined) return best;
+    const failures = [...states.values()].filter((state) => typeof state !== "string");
+    // A refusal says more than the silence of the others.
+    const refusal = failures.find(({ code }) => code !== "CONCORD_UNREACHABLE");
+    throw refusal ?? new ConcordError("CONCORD_UNREACHABLE", failures.map(({ message }) => message).join("; "));
+  }
+
+  /** Reads that wait for a member that hangs fail now, and go to another one. */
+  #giveUp(member: Member): void {
+    if (member === this.#chosen) this.#hasFailed = true;
+    member.disconnect();
+  }
+
+  async #list(): Promise<readonly Member[]> {
+    const routes = await this.#routes();
+    const before = this.#known;
+    this.#known = routes.map(
+      (route) =>
+        before.find(({ name }) => name === route.name) ?? new Member(route, this.#timeoutMs, this.#closed.signal),
+    );
+    for (const member of before) if (!this.#known.includes(member)) member.disconnect();
+    return this.#known;
+  }
+}
+
+async function stateOf(member: Member): Promise<State> {
+  try {
+    const { status } = await member.ask("/readyz");
+    if (status === 200) return "ready";
+    if (status === 503) return "answers";
+    return new ConcordError("CONCORD_UNREACHABLE", `${member.name} answers with status ${status}, and is no member`);
+  } catch (error) {
+    if (!ConcordError.is(error)) throw error;
+    return error;
+  }
+}

@@ -1,0 +1,128 @@
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
+import { type Duplex, pipeline } from "node:stream";
+import { requestFacts } from "../../api/http/own-page.ts";
+import { presentedToken } from "../../api/presented-token.ts";
+import { bearerHeader, type TokenSource } from "../../client/credentials.ts";
+import type { AuthStatus, LoginAnswer } from "../../contract/access.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import type { Head, Member } from "./member.ts";
+import type { Members } from "./members.ts";
+
+export interface ProxyOptions {
+  /** Of the user who started the console. A token that the page sends takes precedence. */
+  readonly tokens: TokenSource | undefined;
+  /** Only that user can send requests, and from this machine: a member here may take them for its administrator. */
+  readonly isPrivate: boolean;
+  /** Anybody can send requests, so they go only to a member that asks for credentials. */
+  readonly needsAuth: boolean;
+}
+
+/** These describe one connection, and end with it (RFC 9110, section 7.6.1). */
+const OF_CONNECTION = ["connection", "keep-alive", "proxy-connection", "te", "trailer", "upgrade", "expect"];
+/** The member would refuse this origin. The referrer holds the secret, and cookies belong to other servers on this host. */
+const OF_BROWSER = ["origin", "referer", "cookie"];
+
+/** Passes requests and sessions on to a member. Bodies are streamed both ways, and no write is sent twice. */
+export class Proxy {
+  readonly #members: Members;
+  readonly #options: ProxyOptions;
+
+  constructor(members: Members, options: ProxyOptions) {
+    this.#members = members;
+    this.#options = options;
+  }
+
+  /** @throws ConcordError when requests could not be passed on now: better said in the terminal than in the browser. */
+  async check(): Promise<void> {
+    await this.#members.use(async (member) => {
+      await this.#admit(member);
+      await this.#token(member);
+    });
+  }
+
+  /** @throws ConcordError before anything was written to `response` */
+  async request(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const answer = await this.#send(request, {}, abortedWith(response));
+    response.writeHead(answer.statusCode ?? 0, without(answer.headers, [...OF_CONNECTION, "transfer-encoding"]));
+    // A watch may have nothing to say for a long time.
+    response.flushHeaders();
+    pipeline(answer, response, () => undefined);
+  }
+
+  /** @throws ConcordError before anything was written to `socket` */
+  async session(request: IncomingMessage, socket: Duplex): Promise<void> {
+    const answer = await this.#send(request, { connection: "upgrade", upgrade: "websocket" }, abortedWith(socket));
+    const isOpen = answer.statusCode === 101;
+    const headers = isOpen
+      ? answer.headers
+      : { ...without(answer.headers, ["transfer-encoding"]), connection: "close" };
+    const lines = Object.entries(headers).map(([name, value]) => `${name}: ${String(value)}\r\n`);
+    socket.write(`HTTP/1.1 ${answer.statusCode} ${answer.statusMessage}\r\n${lines.join("")}\r\n`, "latin1");
+    if (isOpen) pipeline(socket, answer.socket, socket, () => answer.socket.destroy());
+    else pipeline(answer, socket, () => socket.destroy());
+  }
+
+  #send(request: IncomingMessage, more: IncomingHttpHeaders, signal: AbortSignal): Promise<IncomingMessage> {
+    const { method = "", url: path = "" } = request;
+    const isForwarded = !this.#options.isPrivate || !requestFacts(request).local;
+    const headers = { ...without(request.headers, [...OF_CONNECTION, ...OF_BROWSER]), ...more };
+    const hasBody = (headers["content-length"] ?? headers["transfer-encoding"]) !== undefined;
+    const isRead = (method === "GET" || method === "HEAD") && !hasBody;
+    const tokens = presentedToken(request.headers) === undefined ? this.#options.tokens : undefined;
+    const headWith = (token?: string): Head => ({
+      method,
+      path,
+      signal,
+      isForwarded,
+      headers: { ...headers, ...bearerHeader(token) },
+    });
+    return this.#members.use(async (member) => {
+      await this.#admit(member);
+      const token = tokens === undefined ? undefined : await this.#token(member);
+      const answer = await (isRead ? member.read(headWith(token)) : member.write(headWith(token), request));
+      if (tokens === undefined || answer.statusCode !== 401) return answer;
+      // A login has expired, or a token file has been replaced.
+      tokens.refused(token);
+      if (!isRead) return answer;
+      answer.resume();
+      return member.read(headWith(await this.#token(member)));
+    }, signal);
+  }
+
+  /** Asked for every request, because auth can be switched off at any time. */
+  async #admit(member: Member): Promise<void> {
+    if (!this.#options.needsAuth) return;
+    const status = await member.ask("/admin/v1/auth").catch(unless("CONCORD_NOT_FOUND"));
+    if (status !== undefined && (JSON.parse(status.text) as AuthStatus).mode === "on") return;
+    const message = `Auth is not on at ${member.name}: with --no-path-secret the cluster would be open to everybody`;
+    throw new ConcordError("CONCORD_PERMISSION_DENIED", message);
+  }
+
+  async #token(member: Member): Promise<string | undefined> {
+    return this.#options.tokens?.token(async (name, password) => {
+      const noUsers = unless("CONCORD_AUTH_NOT_ENABLED", "CONCORD_NOT_FOUND");
+      const login = await member.ask("/api/v1/login", { name, password }).catch(noUsers);
+      return login === undefined ? undefined : (JSON.parse(login.text) as LoginAnswer).token;
+    });
+  }
+}
+
+/** For `catch`: undefined for these codes, and any other error is thrown again. */
+export function unless(...codes: readonly ConcordError["code"][]): (error: unknown) => undefined {
+  return (error) => {
+    if (!ConcordError.is(error) || !codes.includes(error.code)) throw error;
+  };
+}
+
+function without(headers: IncomingHttpHeaders, names: readonly string[]): IncomingHttpHeaders {
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !names.includes(name)));
+}
+
+/** A browser that has gone must not keep waiting for a lock. */
+function abortedWith(browser: ServerResponse | Duplex): AbortSignal {
+  const gone = new AbortController();
+  browser.once("close", () => {
+    if (!browser.writableFinished) gone.abort();
+  });
+  return gone.signal;
+}

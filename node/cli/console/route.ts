@@ -1,0 +1,39 @@
+import { once } from "node:events";
+import { connect, isIP, type Socket } from "node:net";
+import { connect as connectTls, TLSSocket } from "node:tls";
+import { clientMaterial, type ClientTls } from "../../client/client-tls.ts";
+import { socketPathOf } from "../../client/endpoint.ts";
+
+/** The way to one member: an address, or a port-forward to its pod. */
+export interface Route {
+  /** Unique in the cluster, and shown in messages. */
+  readonly name: string;
+  /** For the header `Host`. */
+  readonly host: string;
+  /** Resolves when the member has accepted the connection. Nothing has been sent on it then. */
+  connect(signal: AbortSignal): Promise<Socket>;
+}
+
+/** @param url - as `baseUrl` gives it */
+export function routeTo(url: string, tls: ClientTls): Route {
+  const path = socketPathOf(url);
+  if (path !== undefined) return { name: url, host: "localhost", connect: (signal) => opened(connect(path), signal) };
+  const { protocol, host, hostname, port } = new URL(url);
+  const isSecure = protocol === "https:";
+  const place = { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || (isSecure ? 443 : 80)) };
+  const secure = { ...place, ...(isIP(place.host) === 0 && { servername: place.host }), ...clientMaterial(tls) };
+  return { name: url, host, connect: (signal) => opened(isSecure ? connectTls(secure) : connect(place), signal) };
+}
+
+/** Waits for a new socket to connect and, with TLS, to verify the member. */
+export async function opened(socket: Socket, signal: AbortSignal): Promise<Socket> {
+  // An error may come before a request has taken the socket. That request then finds it closed.
+  socket.on("error", () => undefined);
+  try {
+    await once(socket, socket instanceof TLSSocket ? "secureConnect" : "connect", { signal });
+    return socket.setNoDelay();
+  } catch (error) {
+    socket.destroy();
+    throw error;
+  }
+}

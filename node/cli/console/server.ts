@@ -1,0 +1,176 @@
+import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
+import type { AddressInfo, Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import type { NextFunction, Request, Response } from "express";
+import { CONSOLE_HEADERS, ConsoleFiles, PAGE } from "../../api/http/console-files.ts";
+import { HEADER_BYTES_MAX, URL_BYTES_MAX } from "../../api/http/exchange.ts";
+import { OwnPages } from "../../api/http/own-page.ts";
+import { refusalText, sendProblem } from "../../api/http/problem.ts";
+import type { TokenSource } from "../../client/credentials.ts";
+import { isOfThisMachine, type ListenAddress } from "../../config/values.ts";
+import type { About } from "../../contract/console.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import { SESSION_PATH } from "../../contract/wire/requests.ts";
+import { Members } from "./members.ts";
+import { Proxy, unless } from "./proxy.ts";
+import type { Route } from "./route.ts";
+
+export interface ConsoleServerOptions {
+  /** At least one. */
+  readonly routes: () => Promise<readonly Route[]>;
+  readonly timeoutMs: number;
+  /** For members that are too old to say it. */
+  readonly cluster: Pick<About, "name" | "kubernetes">;
+  readonly tokens?: TokenSource | undefined;
+  /** @default a free port of 127.0.0.1 */
+  readonly listen?: ListenAddress | undefined;
+  readonly consoleOrigins?: readonly string[] | undefined;
+  /** Off only where neither the routes nor `tokens` prove a user. @default true */
+  readonly pathSecret?: boolean;
+  /** Of the built console. @default in the package */
+  readonly folder?: string;
+}
+
+const LOOPBACK: ListenAddress = { secure: false, host: "127.0.0.1", port: 0 };
+const SECRET_BYTES = 24;
+
+/** The server of `concord console`: the pages from this machine, and everything that they ask for from a member. */
+export class ConsoleServer {
+  readonly #options: ConsoleServerOptions;
+  readonly #address: ListenAddress;
+  /** The first segment of every path. Other users of this machine and other pages can reach the port too. */
+  readonly #secret: string | undefined;
+  readonly #pages: OwnPages;
+  readonly #members: Members;
+  readonly #proxy: Proxy;
+  readonly #server: Server;
+  /** With those of sessions, which the HTTP server forgets. */
+  readonly #sockets = new Set<Socket>();
+  #onVisit: () => void = () => undefined;
+  /** Resolves with the first request that knows the address. */
+  readonly visited = new Promise<void>((resolve) => (this.#onVisit = resolve));
+
+  constructor(options: ConsoleServerOptions) {
+    const { listen = LOOPBACK, consoleOrigins = [], pathSecret = true, tokens } = options;
+    this.#options = options;
+    this.#address = listen;
+    this.#secret = pathSecret ? randomBytes(SECRET_BYTES).toString("base64url") : undefined;
+    this.#pages = new OwnPages({ advertiseClientUrls: [], consoleOrigins: [...consoleOrigins] });
+    this.#members = new Members(options.routes, options.timeoutMs);
+    const isPrivate = pathSecret && isOfThisMachine(listen) && consoleOrigins.length === 0;
+    this.#proxy = new Proxy(this.#members, { tokens, isPrivate, needsAuth: !pathSecret });
+    this.#server = createServer({
+      maxHeaderSize: URL_BYTES_MAX + HEADER_BYTES_MAX,
+      shouldUpgradeCallback: ({ headers }) => headers.upgrade?.toLowerCase() === "websocket",
+    });
+    this.#server.on("upgrade", (request, socket, early) => void this.#upgrade(request, socket, early));
+    this.#server.on("connection", (socket) => {
+      this.#sockets.add(socket);
+      socket.once("close", () => this.#sockets.delete(socket));
+    });
+  }
+
+  /**
+   * @returns the address of the page
+   * @throws ConcordError when no member answers, the login fails, or the port cannot be used
+   */
+  async open(): Promise<string> {
+    await this.#proxy.check();
+    this.#server.on("request", await this.#application());
+    const { host, port } = this.#address;
+    await once(this.#server.listen(port, host), "listening").catch((cause: unknown) => {
+      const reason = (cause as NodeJS.ErrnoException).code;
+      throw new ConcordError("CONCORD_USAGE", `Cannot listen on ${host}:${port} (${reason}); change --listen`, {
+        cause,
+      });
+    });
+    const name = ["0.0.0.0", "::"].includes(host) ? LOOPBACK.host : host.includes(":") ? `[${host}]` : host;
+    const prefix = this.#secret === undefined ? "" : `/${this.#secret}`;
+    return `http://${name}:${(this.#server.address() as AddressInfo).port}${prefix}/console/`;
+  }
+
+  close(): void {
+    this.#server.close();
+    for (const socket of this.#sockets) socket.destroy();
+    this.#members.close();
+  }
+
+  async #application(): Promise<RequestListener> {
+    // Here and not above: loading it takes longer than the election timeout of a member.
+    const { default: express } = await import("express");
+    const files = new ConsoleFiles(this.#options.folder);
+    const app = express().disable("x-powered-by").disable("etag").enable("strict routing");
+    app.use((request, _response, next) => {
+      this.#enter(request);
+      next();
+    });
+    app.get(["/", "/console"], (_request, response) => response.set(CONSOLE_HEADERS).redirect("console/"));
+    app.get("/console/about.json", async (_request, response) => {
+      response.set({ ...CONSOLE_HEADERS, "cache-control": "no-store" }).json(await this.#about());
+    });
+    app.get(/^\/console\//, async (request, response) => {
+      const { status, headers, body } = await files.answer(
+        request.path.slice("/console/".length) || PAGE,
+        request.headers,
+      );
+      response.writeHead(status, { ...headers, "content-length": body.length }).end(body);
+    });
+    app.all(/^\/(api|admin)\//, async (request, response) => {
+      this.#pages.check(request);
+      await this.#proxy.request(request, response);
+    });
+    app.use(() => {
+      throw notFound();
+    });
+    app.use((error: unknown, _request: Request, response: Response, next: NextFunction) =>
+      response.headersSent ? next(error) : sendProblem(response, error),
+    );
+    return app;
+  }
+
+  async #upgrade(request: IncomingMessage, socket: Duplex, early: Buffer): Promise<void> {
+    socket.on("error", () => socket.destroy()).unshift(early);
+    try {
+      this.#enter(request);
+      if (request.url !== SESSION_PATH || request.method !== "GET") throw notFound();
+      this.#pages.check(request);
+      await this.#proxy.session(request, socket);
+    } catch (error) {
+      socket.end(refusalText(ConcordError.is(error) ? error : new ConcordError("CONCORD_INTERNAL")), () =>
+        socket.destroy(),
+      );
+    }
+  }
+
+  /** Takes the secret off the path. @throws ConcordError when it is not there */
+  #enter(request: IncomingMessage): void {
+    if (this.#secret !== undefined) {
+      const [, given = "", rest] = /^\/([^/]*)(\/.*)$/s.exec(request.url ?? "") ?? [];
+      if (!timingSafeEqual(digest(given), digest(this.#secret))) throw notFound();
+      request.url = rest;
+    }
+    this.#onVisit();
+  }
+
+  async #about(): Promise<About> {
+    const answer = await this.#members
+      .use((member) => member.ask("/console/about.json"))
+      .catch(unless("CONCORD_NOT_FOUND"));
+    if (answer !== undefined) return JSON.parse(answer.text) as About;
+    return { ...this.#options.cluster, label: "", version: "", features: [], links: [] };
+  }
+}
+
+/** Equal in length whatever the text, as `timingSafeEqual` needs it. */
+function digest(text: string): Buffer {
+  return createHash("sha256").update(text).digest();
+}
+
+function notFound(): ConcordError {
+  return new ConcordError(
+    "CONCORD_NOT_FOUND",
+    "There is nothing here. Use the address that concord console has printed",
+  );
+}

@@ -1,0 +1,78 @@
+import { once } from "node:events";
+import { Duplex } from "node:stream";
+import { WebSocket } from "ws";
+import { apiErrorFrom } from "../runtime/api-error.ts";
+import type { Connection } from "../runtime/connection.ts";
+import { readAnswer } from "../runtime/http-exchange.ts";
+
+/** Every message begins with the number of its channel. A port has two, and each begins with the number of the port. */
+const PROTOCOL = "v4.channel.k8s.io";
+const DATA = 0;
+const ERRORS = 1;
+const PORT_BYTES = 2;
+
+export interface PodPort {
+  readonly namespace: string;
+  readonly pod: string;
+  readonly port: number;
+}
+
+/**
+ * One connection to a port of a pod, ready or not, through the API server. The PortForward of @kubernetes/client-node speaks
+ * the same protocol, but it has no backpressure, does not pass on the end of the connection, and hides why it was refused.
+ *
+ * @throws ApiError when the API server refuses. If nothing listens in the pod, the stream fails later.
+ */
+export async function portForward(connection: Connection, target: PodPort, signal: AbortSignal): Promise<Duplex> {
+  const { server, headers, agent } = await connection.credentials();
+  const path = `/api/v1/namespaces/${target.namespace}/pods/${target.pod}/portforward?ports=${target.port}`;
+  const socket = new WebSocket(server.href.replace(/\/$/, "") + path, PROTOCOL, {
+    agent,
+    headers,
+    perMessageDeflate: false,
+  });
+  const refused = new Promise<never>((_, reject) => {
+    socket.once("unexpected-response", (_request, response) => {
+      readAnswer(response).then(({ status, body }) => reject(apiErrorFrom(status, body)), reject);
+    });
+  });
+  // Before the socket opens: the first messages may arrive together with the handshake.
+  const stream = streamOf(socket);
+  try {
+    await Promise.race([once(socket, "open", { signal }), refused]);
+    return stream;
+  } catch (error) {
+    stream.destroy();
+    throw error;
+  }
+}
+
+function streamOf(socket: WebSocket): Duplex {
+  const stream = new Duplex({
+    read: () => socket.resume(),
+    write: (chunk: Buffer, _encoding, done) => socket.send(Buffer.concat([Buffer.of(DATA), chunk]), done),
+    // The protocol cannot close one direction alone.
+    final(done) {
+      socket.close();
+      done();
+    },
+    destroy(error, done) {
+      socket.terminate();
+      done(error);
+    },
+  });
+  // Until somebody has the stream, `portForward` reports what goes wrong.
+  stream.on("error", () => undefined);
+  const begun = new Set<number | undefined>();
+  socket.on("message", (message: Buffer) => {
+    const [channel] = message;
+    const bytes = message.subarray(begun.has(channel) ? 1 : 1 + PORT_BYTES);
+    begun.add(channel);
+    if (bytes.length === 0) return;
+    if (channel === ERRORS) stream.destroy(new Error(bytes.toString()));
+    else if (channel === DATA && !stream.push(bytes)) socket.pause();
+  });
+  socket.on("error", (error) => stream.destroy(error));
+  socket.once("close", () => stream.push(null));
+  return stream;
+}

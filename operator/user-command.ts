@@ -1,0 +1,28 @@
+/** What the commands share that a person runs with their own kubeconfig: `concord report` and `concord console`. */
+import { CommanderError } from "commander";
+import { ConcordError, exitStatus } from "../node/contract/errors.ts";
+import { Connection, type KubeconfigChoice } from "./runtime/connection.ts";
+
+/** @returns the exit status; a failure is one line for `stderr` */
+export async function runUserCommand(stderr: (text: string) => unknown, run: () => Promise<void>): Promise<number> {
+  try {
+    await run();
+    return 0;
+  } catch (error) {
+    if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : exitStatus("CONCORD_USAGE");
+    if (!ConcordError.is(error)) throw error;
+    stderr(`Failed: ${error.message} (${error.code})\n`);
+    return exitStatus(error.code);
+  }
+}
+
+/** @throws ConcordError `CONCORD_USAGE` */
+export function connectAsUser(choice: KubeconfigChoice): Connection {
+  try {
+    return Connection.fromDefault(choice);
+  } catch (cause) {
+    throw new ConcordError("CONCORD_USAGE", `Cannot use the kubeconfig: ${messageOf(cause)}`, { cause });
+  }
+}
+
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -1,0 +1,58 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, onTestFinished } from "vitest";
+import { SessionTester } from "../support/session-tester.ts";
+import { kubectl, until } from "./support/kubectl.ts";
+import { scenario, Stage } from "./support/scenario.ts";
+
+const CONCORD = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.url));
+const stage = new Stage("concord-e2e-console");
+
+/** Runs the plugin of this checkout, which has to be built, until the scenario ends. @returns the address of the page */
+async function startConsole(cluster: string): Promise<string> {
+  const plugins = mkdtempSync(join(tmpdir(), "concord-plugin-"));
+  symlinkSync(CONCORD, join(plugins, "kubectl-concord"));
+  const child = spawn("kubectl", ["concord", "console", cluster, "-n", stage.namespace, "--no-open"], {
+    env: { ...process.env, PATH: `${plugins}${delimiter}${process.env["PATH"] ?? ""}` },
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  const ended = once(child, "exit");
+  onTestFinished(async () => {
+    child.kill();
+    await ended;
+    rmSync(plugins, { recursive: true });
+  });
+  const [printed] = (await Promise.race([once(child.stdout, "data"), ended])) as unknown[];
+  const [url] = /http:\S+/.exec(String(printed)) ?? [];
+  if (url === undefined) throw new Error(`kubectl concord console has printed no address: ${String(printed)}`);
+  return url;
+}
+
+scenario("console: over port-forwards, also when the pods are replaced", {}, async () => {
+  const cluster = stage.cluster();
+  await cluster.create({ replicas: 3, config: { extra: [{ name: "console-label", value: "production" }] } });
+  await cluster.waitReady();
+  const url = await startConsole(cluster.name);
+  const base = url.replace(/\/console\/$/, "");
+  expect(await (await fetch(url)).text()).toContain("<script");
+  expect(await (await fetch(`${url}about.json`)).json()).toMatchObject({
+    label: "production",
+    kubernetes: { name: cluster.name, namespace: stage.namespace },
+  });
+  for (const path of ["/api/v1/status", "/admin/v1/status"]) expect((await fetch(base + path)).status, path).toBe(200);
+  const session = await SessionTester.connect(base);
+  expect(await session.request({ type: "status" })).toMatchObject({ type: "answer" });
+
+  await kubectl("-n", stage.namespace, "delete", "pod", "-l", `concord.io/cluster=${cluster.name}`);
+  await session.closed;
+  await until(
+    "a write through new pods",
+    180_000,
+    async () => (await fetch(`${base}/api/v1/kv/a`, { method: "PUT", body: "1" })).ok,
+  );
+  return undefined;
+});
