@@ -16,7 +16,13 @@ export function Dialog({ title, onClose, wide, children }: DialogProps): VNode {
   useLayoutEffect(() => {
     const dialog = element.current;
     dialog?.showModal();
-    return () => dialog?.close();
+    return () => {
+      dialog?.close();
+      // Chromium gives a field its focus back but not its caret, and what is typed then goes nowhere.
+      const field = document.querySelector<HTMLElement>("input:focus, textarea:focus");
+      field?.blur();
+      field?.focus();
+    };
   }, []);
   const onCancel = (event: Event): void => {
     event.preventDefault();
