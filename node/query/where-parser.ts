@@ -24,6 +24,7 @@ export const LEVELS_MAX = 8;
 export const IN_VALUES_MAX = 100;
 const SHOWN_MAX = 40;
 const FIELDS = [...TEXT_FIELDS, ...NUMBER_FIELDS];
+const BOUNDS = ["gt", "gte", "lt", "lte"];
 const OPERATORS = "eq, in, gt, gte, lt, lte, startsWith, contains, exists or matches";
 
 /** A value in the `where`, and how a message names it: `where.or[1]["/port"].gt`. */
@@ -90,14 +91,24 @@ class Parser {
       else if (operator === "matches") pattern = this.#pattern(this.#text(place, part), part);
       else interval = intersection(interval, this.#interval(place, operator, part));
     }
+    this.#requireOneType(operators);
     return { type: "comparison", place, interval, among, contains, pattern };
+  }
+
+  /** Nothing lies between a number and a string, so under `not` such a slip would select every row. */
+  #requireOneType(operators: ReadonlyMap<string, Part>): void {
+    const [first, ...others] = [...operators].filter(([operator]) => BOUNDS.includes(operator));
+    if (first === undefined) return;
+    const type = typeof this.#json.scalar(first[1].token);
+    for (const [, part] of others)
+      if (typeof this.#json.scalar(part.token) !== type)
+        throw this.#unexpected(part, `a ${type} like ${first[0]}: no value is both a number and a string`);
   }
 
   #interval(place: Place, operator: string, part: Part): Interval {
     if (operator === "eq") return only(encodeScalar(this.#scalar(place, part)));
     if (operator === "startsWith") return beginningWith(encodeScalar(this.#text(place, part)));
-    if (!["gt", "gte", "lt", "lte"].includes(operator))
-      throw invalid(part, `is no operator, expected ${OPERATORS}${hintFor(operator)}`);
+    if (!BOUNDS.includes(operator)) throw invalid(part, `is no operator, expected ${OPERATORS}${hintFor(operator)}`);
     const bound = this.#scalar(place, part);
     if (typeof bound !== "number" && typeof bound !== "string") throw this.#unexpected(part, "a number or a string");
     const itself = only(encodeScalar(bound));

@@ -99,6 +99,8 @@ test.each([
   ['where["/a"] has no operator', '{"/a": {}}'],
   ['where["/a"] occurs twice', '{"/a": {"gt": 1}, "/a": {"lt": 5}}'],
   ['where["/a"] is 9007199254740993, expected a number within', '{"/a": 9007199254740993}'],
+  ['where["/a"].lt is "z", expected a number like gt', '{"/a": {"gt": 1, "lt": "z"}}'],
+  ['where.not["/a"].gte is 1, expected a string like lte', '{"not": {"/a": {"lte": "9", "gte": 1}}}'],
   ['where.version is "1", expected a number', '{"version": "1"}'],
   ['where["/a"].in has 101 values', JSON.stringify({ "/a": { in: Array<number>(101).fill(1) } })],
   ['where.or[64][""] is one test too many', JSON.stringify({ or: Array<object>(65).fill({ "": 1 }) })],
