@@ -6,11 +6,11 @@ export interface WatchPosition {
   readonly of: string;
 }
 
-const BYTES_MAX = 256;
+export const POSITION_BYTES_MAX = 256;
 
 /** Undefined for any other value: everybody who may write the row can put anything there. */
 export function readWatchPosition(value: Uint8Array): WatchPosition | undefined {
-  if (value.length > BYTES_MAX) return undefined;
+  if (value.length > POSITION_BYTES_MAX) return undefined;
   try {
     const { revision, of } = JSON.parse(new TextDecoder().decode(value)) as Record<string, unknown>;
     const isRevision = typeof revision === "number" && Number.isSafeInteger(revision) && revision > 0;

@@ -2,13 +2,13 @@ import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
 import { RESERVED_PREFIX, WATCH_LOCK_PREFIX } from "../../contract/reserved-keys.ts";
 import type { Change as WireChange, WatchRequest } from "../../contract/wire/types.ts";
 import type { BackendWatch, StoreBackend } from "./backend.ts";
-import { type Names, optionsOf, signalOf, textOf, unexpected, wholeNumber } from "./checks.ts";
+import { type Names, optionsOf, signalOf, wholeNumber } from "./checks.ts";
 import { type Lock, type LockOptions, TTL_SECONDS } from "./contest.ts";
 import { keyRange, type Selection } from "./operations.ts";
+import { checkWatchName, digestOf, KEEP_SECONDS } from "./position-row.ts";
 import { type Change, changeOf } from "./row.ts";
 import { lockLost, SavedPosition } from "./saved-position.ts";
 import { type WhereOption, whereText } from "./where.ts";
-import { toBase64Url } from "./base64.ts";
 
 export interface ConsumeOptions extends WhereOption {
   /** Includes the previous row in each change. @default false */
@@ -46,7 +46,6 @@ const CONSUME_OPTIONS: Names<ConsumeOptions> = {
   timeoutMs: true,
   signal: true,
 };
-const KEEP_SECONDS = 86_400;
 
 type Watched = Omit<WatchRequest, "fragment" | "startRevision">;
 type Batches = AsyncGenerator<ConsumedBatch, void>;
@@ -60,8 +59,7 @@ export async function* consume(
   options: ConsumeOptions,
 ): Batches {
   const given = optionsOf("consume", options, CONSUME_OPTIONS);
-  // The queue of the lock "a" would contain that of "a/b".
-  if (!/^[^/]+$/.test(textOf("name", name))) throw unexpected("name", name, "a name without a slash");
+  checkWatchName(name);
   const keepMs = 1000 * wholeNumber("keepSeconds", given.keepSeconds ?? KEEP_SECONDS, 1);
   const watched: Watched = {
     ...keyRange(selection),
@@ -153,15 +151,6 @@ function settlesWithin(work: Promise<unknown>, ms: number): Promise<boolean> {
     };
     work.then(settled, settled);
   });
-}
-
-/** With other keys or another `where`, the old position would hide the rows that fit only now. */
-async function digestOf({ key, rangeEnd, where }: Watched): Promise<string> {
-  const digest = await crypto.subtle.digest(
-    "SHA-256",
-    new TextEncoder().encode(JSON.stringify([[...key], [...rangeEnd], where])),
-  );
-  return toBase64Url(new Uint8Array(digest, 0, 12));
 }
 
 function is(error: unknown, code: ErrorCode): boolean {

@@ -4,6 +4,7 @@ import { readWatchPosition, type WatchPosition } from "../../contract/watch-posi
 import { ask, type StoreBackend } from "./backend.ts";
 import type { Lock } from "./contest.ts";
 import { op } from "./operations.ts";
+import { putPositionOf, stillHolds } from "./position-row.ts";
 
 /** How often the position of a watch advances while no change concerns it. */
 const IDLE_MS = 60_000;
@@ -68,17 +69,8 @@ export class SavedPosition {
     const { name, of, keepMs, timeoutMs } = this.#settings;
     this.#done = Math.max(this.#done, revision);
     this.#savedAt = performance.now();
-    const position: WatchPosition = { revision: this.#done, of };
-    const { key, fencingToken } = this.#lock;
-    const isHeld = {
-      key,
-      rangeEnd: new Uint8Array(0),
-      target: "create",
-      result: "equal",
-      operand: fencingToken,
-    } as const;
-    const put = op.put(this.#key, JSON.stringify(position), { ttlMs: keepMs, contentType: "application/json" });
-    const txn = { type: "txn", compares: [isHeld], success: [put], failure: [] } as const;
+    const put = putPositionOf(this.#key, { revision: this.#done, of }, keepMs);
+    const txn = { type: "txn", compares: [stillHolds(this.#lock)], success: [put], failure: [] } as const;
     if (!(await ask(this.#backend, "txn", txn, { timeoutMs, compress: false })).reply.succeeded) throw lockLost(name);
   }
 }
