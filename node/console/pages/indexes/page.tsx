@@ -1,6 +1,153 @@
 import type { VNode } from "preact";
-import { Page } from "../../parts/layout.tsx";
+import { useState } from "preact/hooks";
+import { INDEX_PREFIX } from "../../../contract/reserved-keys.ts";
+import type { IndexState } from "../../../contract/wire/query-types.ts";
+import { concord } from "../../cluster/commands.ts";
+import { LOCAL, useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { status, store } from "../../cluster/session.ts";
+import { Command } from "../../parts/command.tsx";
+import { Empty, Page, Panel } from "../../parts/layout.tsx";
+import { State, type Tone } from "../../parts/state.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { Loading, NotAllowed } from "../../shared/loading.tsx";
+import { keyLink, link } from "../../text/address.ts";
+import { percentEncoded, visible } from "../../text/bytes.ts";
+import { size, whole } from "../../text/numbers.ts";
+import { shownPath } from "../queries/plan.ts";
+import { CreateDialog, DeleteDialog, type Index, RebuildDialog } from "./dialogs.tsx";
+import { newIndex } from "./new-index.ts";
+
+const EVERY_MS = 2000;
+const DEFINITIONS = { prefix: INDEX_PREFIX };
+/** Members look at no more definitions than this, and at no more of a name. */
+const ROWS_MAX = 1000;
+const NAME_BYTES_MAX = 128;
+
+const STATES: Readonly<Record<IndexState, readonly [Tone, string]>> = {
+  ready: ["good", "Ready"],
+  building: ["idle", "Building"],
+  invalid: ["bad", "Invalid"],
+  noSpace: ["warn", "Out of memory"],
+};
+
+/** The rows come first, so a definition that changes in between makes a delete fail rather than hit the new one. */
+async function loadIndexes(signal: AbortSignal): Promise<Index[]> {
+  const { rows } = await store().page(DEFINITIONS, { ...LOCAL, keysOnly: true, limit: ROWS_MAX, signal });
+  const byName = new Map((await store().indexes({ signal })).map((index) => [index.name, index]));
+  return rows.flatMap((row) => {
+    const name = row.keyBytes.subarray(INDEX_PREFIX.length, INDEX_PREFIX.length + NAME_BYTES_MAX);
+    const index = byName.get(new TextDecoder("utf-8", { ignoreBOM: true }).decode(name));
+    return index === undefined ? [] : [{ ...index, row }];
+  });
+}
+
+const isUnreadable = ({ state, prefix, path }: Index): boolean => state === "invalid" && prefix + path === "";
+
+const COLUMNS: readonly Column<Index>[] = [
+  {
+    name: "Name",
+    cell: ({ name, row }) => (
+      <a class="mono" href={keyLink(row.keyBytes)}>
+        {visible(name) || "(no name)"}
+      </a>
+    ),
+  },
+  {
+    name: "Prefix",
+    cell: (index) =>
+      isUnreadable(index) ? (
+        "–"
+      ) : index.prefix === "" ? (
+        "all keys"
+      ) : (
+        <a class="mono" href={link("queries", "", { prefix: index.prefix })}>
+          {visible(index.prefix)}
+        </a>
+      ),
+  },
+  { name: "Path", cell: (index) => (isUnreadable(index) ? "–" : <code>{shownPath(index.path)}</code>) },
+  { name: "State", cell: ({ state }) => <State tone={STATES[state][0]}>{STATES[state][1]}</State> },
+  {
+    name: "Entries",
+    kind: "number",
+    cell: ({ entries, reason }) => (entries === undefined || reason !== "" ? "–" : whole(entries)),
+  },
+  {
+    name: "Memory",
+    kind: "number",
+    cell: ({ bytes, reason }) => (bytes === undefined || reason !== "" ? "–" : size(bytes)),
+  },
+];
 
 export default function IndexesPage(): VNode {
-  return <Page title="Indexes" />;
+  const mayRead = may("read", DEFINITIONS);
+  const create = (): void => newIndex.set({ name: "", prefix: "", path: "" });
+  return (
+    <Page
+      title="Indexes"
+      detail="They make queries faster, and never change what they find"
+      actions={
+        mayRead &&
+        may("write", DEFINITIONS) && (
+          <button class="primary" onClick={create}>
+            New index
+          </button>
+        )
+      }
+    >
+      {mayRead ? <Indexes /> : <NotAllowed missing={`read on ${INDEX_PREFIX}`} />}
+    </Page>
+  );
+}
+
+function Indexes(): VNode {
+  const loaded = useLoad(loadIndexes, [], EVERY_MS);
+  const [open, setOpen] = useState<{ Dialog: typeof DeleteDialog; index: Index }>();
+  const actions = (index: Index): VNode => {
+    const definition = { key: index.row.keyBytes };
+    return (
+      <>
+        {index.state === "noSpace" && may("write", definition) && (
+          <button onClick={() => setOpen({ Dialog: RebuildDialog, index })}>Build again</button>
+        )}
+        {may("delete", definition) && (
+          <button aria-label={`Delete ${visible(index.name)}`} onClick={() => setOpen({ Dialog: DeleteDialog, index })}>
+            Delete
+          </button>
+        )}
+      </>
+    );
+  };
+  return (
+    <>
+      <Loading loaded={loaded} what="the indexes">
+        {(indexes) =>
+          indexes.length === 0 ? (
+            <Empty title="No indexes">
+              <p>Every query works without one. Create one when you often look for a few rows among many thousands.</p>
+              <Command text={concord("index create by-email users/ /email")} />
+            </Empty>
+          ) : (
+            <Panel
+              title={`At member ${visible(status.value?.memberName ?? "")}`}
+              detail="Each member builds its own. Together they may take a tenth of the quota."
+            >
+              <Table
+                label="Indexes"
+                columns={[...COLUMNS, { name: "Actions", kind: "actions", cell: actions }]}
+                rows={indexes}
+                idOf={({ row }) => percentEncoded(row.keyBytes)}
+                details={({ reason }) => reason !== "" && <span class="quiet">{visible(reason)}.</span>}
+              />
+            </Panel>
+          )
+        }
+      </Loading>
+      {newIndex.value !== undefined && <CreateDialog form={newIndex.value} reload={loaded.reload} />}
+      {open !== undefined && (
+        <open.Dialog index={open.index} reload={loaded.reload} onClose={() => setOpen(undefined)} />
+      )}
+    </>
+  );
 }

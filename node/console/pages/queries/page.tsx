@@ -1,6 +1,133 @@
 import type { VNode } from "preact";
-import { Page } from "../../parts/layout.tsx";
+import { useLayoutEffect, useState } from "preact/hooks";
+import { concord } from "../../cluster/commands.ts";
+import { may } from "../../cluster/may.ts";
+import { draft } from "../../drafts.ts";
+import { Command } from "../../parts/command.tsx";
+import { Checkbox, Field, Form } from "../../parts/form.tsx";
+import { Empty, Page } from "../../parts/layout.tsx";
+import { Note } from "../../parts/state.tsx";
+import { go, parameter, parameterBytes, setParameters } from "../../route.ts";
+import { Loading, NotAllowed } from "../../shared/loading.tsx";
+import { editableKey, shownKey, visible } from "../../text/bytes.ts";
+import { Examples, Help } from "./help.tsx";
+import { type Query, queryLink } from "./query.ts";
+import { Results } from "./results.tsx";
+import { useSearch } from "./search.ts";
+import { WhereField } from "./where-field.tsx";
 
 export default function QueriesPage(): VNode {
-  return <Page title="Queries" />;
+  const prefix = parameterBytes("prefix");
+  const query: Query = {
+    prefix: editableKey(prefix),
+    where: parameter("where"),
+    sort: parameter("sort"),
+    descending: parameter("order") === "descending",
+  };
+  const values = parameter("values") === "on";
+  const [run, setRun] = useState(0);
+  const [mistake, setMistake] = useState<string>();
+  // Each query has its own draft, so that a link shows what it names.
+  const typed = draft<Query>(queryLink(query));
+  const form = typed.value ?? query;
+  const change = (part: Partial<Query>): void => typed.set({ ...form, ...part });
+  const submit = (): void => {
+    // An address without a query runs nothing, so all rows of all keys are spelled `{}`.
+    const where = form.where.trim() !== "" ? form.where : form.prefix === "" ? "{}" : "";
+    typed.clear();
+    setRun(run + 1);
+    go(queryLink({ ...form, where, sort: form.sort.trim() }, values));
+  };
+  if (!may("read"))
+    return (
+      <Page title="Queries">
+        <NotAllowed missing="read on some keys" />
+      </Page>
+    );
+  return (
+    <Page title="Queries" detail="Find rows by what their JSON says">
+      <div class="queries-layout">
+        <div class="stack">
+          <Form class="panel pad stack" onSubmit={submit}>
+            <div class="queries-fields">
+              <Field
+                label="Prefix"
+                value={form.prefix}
+                onInput={(text) => change({ prefix: text })}
+                hint="Empty for all keys"
+                mono
+              />
+              <Field
+                label="Sort by"
+                value={form.sort}
+                onInput={(sort) => change({ sort })}
+                placeholder="key"
+                hint="A path such as /port, or value, version, create, mod"
+                mono
+              />
+            </div>
+            <WhereField
+              value={form.where}
+              onInput={(where) => change({ where })}
+              hint="JSON; empty for all rows. Ctrl+Enter runs it."
+              error={form.where === query.where ? mistake : undefined}
+            />
+            <Examples onChoose={(where) => change({ where })} />
+            <div class="row wrap queries-options">
+              <Checkbox
+                label="Greatest first"
+                checked={form.descending}
+                onChange={(descending) => change({ descending })}
+              />
+              <Checkbox
+                label="Show values"
+                checked={values}
+                onChange={(on) => setParameters({ values: on ? "on" : "" })}
+              />
+              <button class="primary end">Run</button>
+            </div>
+          </Form>
+          {query.prefix + query.where + query.sort === "" ? (
+            <Empty title="No query yet">
+              <p>Name a prefix, write a filter, and run it. It needs no schema and no index. In a terminal:</p>
+              <Command text={concord(`list services/ --where '{"/env": "prod"}'`)} />
+            </Empty>
+          ) : may("read", { prefix }) ? (
+            <Running key={run} query={query} values={values} onMistake={setMistake} />
+          ) : (
+            <NotAllowed
+              missing={`read on all keys${prefix.length === 0 ? "" : ` that begin with ${shownKey(prefix)}`}`}
+            />
+          )}
+        </div>
+        <Help />
+      </div>
+    </Page>
+  );
+}
+
+/** @param props.onMistake - is told what is wrong with the `where`, which belongs beside its field */
+function Running(props: {
+  query: Query;
+  values: boolean;
+  onMistake: (text: string | undefined) => void;
+}): VNode | null {
+  const { query, values, onMistake } = props;
+  const searching = useSearch(query, values);
+  const { error } = searching;
+  const invalid = error?.code === "CONCORD_INVALID_ARGUMENT" ? visible(error.message) : undefined;
+  const mistake = invalid?.startsWith("where") === true ? invalid : undefined;
+  useLayoutEffect(() => {
+    onMistake(mistake);
+    return () => onMistake(undefined);
+  }, [mistake]);
+  if (mistake !== undefined) return null;
+  if (invalid !== undefined) return <Note tone="bad">{invalid}</Note>;
+  if (error?.code === "CONCORD_COMPACTED")
+    return <Note tone="warn">The revision of this search has been compacted meanwhile. Run it again.</Note>;
+  return (
+    <Loading loaded={searching} what="the rows">
+      {(search) => <Results query={query} values={values} search={search} searching={searching} />}
+    </Loading>
+  );
 }

@@ -1,0 +1,14 @@
+import { ConcordError } from "../../contract/errors.ts";
+import type { Compare, Operation } from "../../contract/wire/types.ts";
+import { store } from "./session.ts";
+
+/** A compare-and-set for `useSave`. @param otherwise - what `SaveNote` says if a condition does not hold */
+export async function changeIf(
+  conditions: readonly Compare[],
+  then: readonly Operation[],
+  otherwise: string,
+  idempotencyKey: string,
+): Promise<void> {
+  const { succeeded } = await store().txn({ if: conditions, then }, { idempotencyKey });
+  if (!succeeded) throw new ConcordError("CONCORD_CONDITION_FAILED", otherwise);
+}

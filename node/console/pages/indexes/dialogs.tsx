@@ -1,0 +1,119 @@
+import type { VNode } from "preact";
+import { putIndexOf } from "../../../client/store/indexes.ts";
+import { op, when } from "../../../client/store/operations.ts";
+import type { Row } from "../../../client/store/row.ts";
+import type { Path } from "../../../client/store/where.ts";
+import { INDEX_PREFIX } from "../../../contract/reserved-keys.ts";
+import type { IndexStatus } from "../../../contract/wire/query-types.ts";
+import { changeIf } from "../../cluster/change-if.ts";
+import { useSave } from "../../cluster/save.ts";
+import { Field } from "../../parts/form.tsx";
+import { notify } from "../../parts/notices.tsx";
+import { ChangeDialog, ConfirmDialog } from "../../shared/saving.tsx";
+import { visible } from "../../text/bytes.ts";
+import { type NewIndex, newIndex } from "./new-index.ts";
+
+export interface Index extends IndexStatus {
+  /** Its definition, without the value. */
+  readonly row: Row;
+}
+
+const CHANGED = "Someone else has changed or deleted this index. Close this, and look at it again";
+
+const putOf = ({ name, prefix, path }: NewIndex): ReturnType<typeof putIndexOf> =>
+  putIndexOf(name, { prefix, path: path as Path });
+
+export function CreateDialog({ form, reload }: { form: NewIndex; reload: () => void }): VNode {
+  const saving = useSave();
+  const field = (name: keyof NewIndex): { value: string; onInput: (text: string) => void; mono: true } => ({
+    value: form[name],
+    onInput: (text) => newIndex.set({ ...form, [name]: text }),
+    mono: true,
+  });
+  const create = async (): Promise<void> => {
+    const taken = "An index of this name exists. Choose another name, or delete that one first";
+    const { state } = await saving.run((key) =>
+      changeIf([when.missing(INDEX_PREFIX + form.name)], [putOf(form)], taken, key),
+    );
+    reload();
+    if (state !== "saved") return;
+    newIndex.clear();
+    notify({ text: `Created the index ${visible(form.name)}.` });
+  };
+  return (
+    <ChangeDialog
+      title="New index"
+      action="Create index"
+      done="created"
+      saving={saving}
+      disabled={form.name === ""}
+      onSubmit={create}
+      onClose={newIndex.clear}
+    >
+      <Field label="Name" {...field("name")} autofocus />
+      <Field label="Prefix" {...field("prefix")} hint="It serves queries within this prefix. Empty for all keys." />
+      <Field
+        label="Path"
+        {...field("path")}
+        hint="The field that they test, such as /email. Empty for the whole value."
+      />
+      <p class="quiet">Each member builds it in its memory, in the background. Queries scan until then.</p>
+    </ChangeDialog>
+  );
+}
+
+interface Props {
+  index: Index;
+  reload: () => void;
+  onClose: () => void;
+}
+
+export function DeleteDialog({ index: { name, row }, reload, onClose }: Props): VNode {
+  const saving = useSave();
+  const remove = async (): Promise<void> => {
+    const unchanged = when.modRevision(row.keyBytes, row.modRevision);
+    const { state } = await saving.run((key) =>
+      changeIf([unchanged], [op.delete({ key: row.keyBytes })], CHANGED, key),
+    );
+    reload();
+    if (state !== "saved") return;
+    onClose();
+    notify({ text: `Deleted the index ${visible(name)}.` });
+  };
+  return (
+    <ConfirmDialog
+      title="Delete this index?"
+      action="Delete index"
+      name={visible(name)}
+      saving={saving}
+      onSubmit={remove}
+      onClose={onClose}
+    >
+      <p>No row is deleted. Queries that used it will scan: they find the same rows, more slowly.</p>
+    </ConfirmDialog>
+  );
+}
+
+/** Members try an index that had no space again when its definition is written again. */
+export function RebuildDialog({ index, reload, onClose }: Props): VNode {
+  const saving = useSave();
+  const rebuild = async (): Promise<void> => {
+    const unchanged = when.modRevision(index.row.keyBytes, index.row.modRevision);
+    const { state } = await saving.run((key) => changeIf([unchanged], [putOf(index)], CHANGED, key));
+    reload();
+    if (state === "saved") onClose();
+  };
+  return (
+    <ChangeDialog
+      title="Build this index again?"
+      action="Build again"
+      saving={saving}
+      onSubmit={rebuild}
+      onClose={onClose}
+    >
+      <p>
+        Make room for <code>{visible(index.name)}</code> first. Otherwise the largest index is dropped again.
+      </p>
+    </ChangeDialog>
+  );
+}

@@ -1,0 +1,67 @@
+/** Members tell which index they used. Why they used none is worked out here, by the rules of docs/indexes.md. */
+import type { IndexStatus } from "../../../contract/wire/query-types.ts";
+import { shownKey, startsWith, textOf, typedKey, utf8, visible } from "../../text/bytes.ts";
+import type { Query } from "./query.ts";
+
+const NARROWING = ["eq", "in", "gt", "gte", "lt", "lte", "startsWith"];
+/** Fewer keys are scanned in about a millisecond. */
+const FEW_KEYS = 1000;
+
+export interface Plan {
+  readonly text: string;
+  /** An index that would help. */
+  readonly wanted?: { readonly prefix: string; readonly path: string };
+}
+
+/** The paths that an index could serve, in a filter that a member has accepted. */
+function narrowingPaths(where: object): string[] {
+  return Object.entries(where).flatMap(([name, test]: [string, unknown]) => {
+    if (name === "and") return (test as object[]).flatMap(narrowingPaths);
+    const narrows = typeof test !== "object" || test === null || NARROWING.some((operator) => operator in test);
+    return narrows && (name === "" || name.startsWith("/")) ? [name] : [];
+  });
+}
+
+export const shownPath = (path: string): string => (path === "" ? "the whole value" : visible(path));
+
+/** @param indexes - undefined if they are not known */
+export function planOf(
+  query: Query,
+  found: {
+    readonly index?: string | undefined;
+    readonly keys: number;
+    readonly looked: number;
+    readonly matched: number;
+  },
+  indexes: readonly IndexStatus[] | undefined,
+): Plan {
+  if (found.index !== undefined)
+    return { text: `The index ${visible(found.index)} led the member straight to the keys that could fit.` };
+  const scan = (why: string): Plan => ({ text: `The member scanned: it examined one key after the other. ${why}` });
+  const paths = query.where === "" ? [] : narrowingPaths(JSON.parse(query.where) as object);
+  if (paths.length === 0)
+    return scan("An index needs a test of a path for a value, a list, bounds or a beginning, outside of or and not.");
+  if (indexes === undefined) return scan("It had no index that would have been quicker.");
+  const bytes = typedKey(query.prefix);
+  const fitting = indexes.filter(
+    (index) => index.state !== "invalid" && paths.includes(index.path) && startsWith(bytes, utf8(index.prefix)),
+  );
+  const unready = fitting.find(({ state }) => state !== "ready");
+  if (unready !== undefined)
+    return scan(
+      `The index ${visible(unready.name)} ${unready.state === "building" ? "is still being built" : "needs too much memory"}.`,
+    );
+  const path = paths.find((each) => !fitting.some((index) => index.path === each));
+  if (path === undefined)
+    return scan(
+      `It did not use the index ${visible(fitting[0]?.name ?? "")}. Most often the test leaves more than a quarter of the keys, and then a scan is quicker.`,
+    );
+  if (found.keys < FEW_KEYS) return scan("So few keys need no index.");
+  if (found.matched * 4 > found.looked)
+    return scan("More than a quarter of them fit, so an index would not be quicker.");
+  const prefix = textOf(bytes);
+  const plan = scan(
+    `No index covers ${shownPath(path)} ${prefix === "" ? "in all keys" : `below ${shownKey(bytes)}`}.`,
+  );
+  return prefix === undefined ? plan : { ...plan, wanted: { prefix, path } };
+}

@@ -1,0 +1,58 @@
+/** A query as the address, a command and a program spell it. */
+import { toBase64 } from "../../../client/store/base64.ts";
+import { link } from "../../text/address.ts";
+import { textOf, typedKey, visible } from "../../text/bytes.ts";
+import { shellWord } from "../../text/shell.ts";
+
+export interface Query {
+  /** As `editableKey` writes it. */
+  readonly prefix: string;
+  /** The text that was typed. Only members read it: a number that went through JavaScript might be another one. */
+  readonly where: string;
+  /** A path or a field; empty for the order of the keys. */
+  readonly sort: string;
+  readonly descending: boolean;
+}
+
+export const isSorted = ({ sort }: Query): boolean => sort !== "" && sort !== "key";
+
+export function queryLink({ prefix, where, sort, descending }: Query, values = false): string {
+  const order = descending ? "descending" : "";
+  return link("queries", "", { prefix: typedKey(prefix), where, sort, order, values: values ? "on" : "" });
+}
+
+/** JSON with the same meaning, on one line and with nothing invisible. */
+export function oneLine(json: string): string {
+  return visible(json.replace(/("(?:[^"\\]|\\.)*")|\s+/g, (_, text?: string) => text ?? " ").trim());
+}
+
+/** What follows `concord`. Undefined for a prefix that is not text, which no argument can hold. */
+export function commandOf(query: Query, values: boolean): string | undefined {
+  const prefix = textOf(typedKey(query.prefix));
+  if (prefix === undefined || prefix.includes("\0")) return undefined;
+  const flags = [
+    ...(values ? ["--prefix"] : []),
+    ...(query.where === "" ? [] : ["--where", shellWord(oneLine(query.where))]),
+    ...(isSorted(query) ? ["--sort", shellWord(query.sort)] : []),
+    ...(query.descending ? ["--descending"] : []),
+  ];
+  const words = prefix.startsWith("-") ? [...flags, "--", shellWord(prefix)] : [shellWord(prefix), ...flags];
+  return [values ? "get" : "list", ...words].join(" ");
+}
+
+export function selectionCode(prefix: Uint8Array): string {
+  const text = textOf(prefix);
+  return `{ prefix: ${text === undefined ? `Buffer.from("${toBase64(prefix)}", "base64")` : visible(JSON.stringify(text))} }`;
+}
+
+/** For a query that a member has accepted, whose `where` is therefore an object of JavaScript too. */
+export function codeOf(query: Query, values: boolean): string {
+  const options = [
+    ...(query.where === "" ? [] : [`where: ${oneLine(query.where)}`]),
+    ...(isSorted(query) ? [`sortBy: ${visible(JSON.stringify(query.sort))}`, "limit: 100"] : []),
+    ...(query.descending ? ['sortOrder: "descend"'] : []),
+    ...(values ? [] : ["keysOnly: true"]),
+  ];
+  const rest = options.length === 0 ? "" : `, {\n${options.map((each) => `  ${each},\n`).join("")}}`;
+  return `const rows = await store.list(${selectionCode(typedKey(query.prefix))}${rest});`;
+}

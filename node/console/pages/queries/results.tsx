@@ -1,0 +1,145 @@
+import type { VNode } from "preact";
+import type { Row } from "../../../client/store/row.ts";
+import { INDEX_PREFIX } from "../../../contract/reserved-keys.ts";
+import { concord } from "../../cluster/commands.ts";
+import { useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { store } from "../../cluster/session.ts";
+import { Command } from "../../parts/command.tsx";
+import { Empty, Facts, Panel } from "../../parts/layout.tsx";
+import { Note } from "../../parts/state.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { go } from "../../route.ts";
+import { keyLink, link } from "../../text/address.ts";
+import { percentEncoded, shownKey, textOf, visibleLines } from "../../text/bytes.ts";
+import { counted, measured, size, whole } from "../../text/numbers.ts";
+import { newIndex } from "../indexes/new-index.ts";
+import { planOf } from "./plan.ts";
+import { codeOf, commandOf, type Query } from "./query.ts";
+import { type Search, type Searching, SORTED_ROWS_MAX } from "./search.ts";
+
+const COLUMNS: readonly Column<Row>[] = [
+  {
+    name: "Key",
+    cell: ({ keyBytes }) => (
+      <a class="mono" href={keyLink(keyBytes)}>
+        {shownKey(keyBytes)}
+      </a>
+    ),
+  },
+  { name: "Revision", kind: "number", cell: (row) => row.modRevision },
+  { name: "Size", kind: "number", cell: (row) => size(row.valueBytes) },
+];
+
+function Value({ row: { value, valueBytes } }: { row: Row }): VNode {
+  const isCut = value.length < valueBytes;
+  // The cut may have gone through a character.
+  const texts = (isCut ? [0, 1, 2, 3] : [0]).map((less) => textOf(value.subarray(0, value.length - less)));
+  const text = texts.find((each) => each !== undefined);
+  if (text === undefined || text === "") return <span class="quiet">{text === "" ? "Empty" : "Binary"}</span>;
+  return (
+    <pre class="queries-value">
+      {visibleLines(text)}
+      {isCut && " …"}
+    </pre>
+  );
+}
+
+function progressOf({ next, keys, looked, matched, rows }: Search): string {
+  const fit = counted(matched, "row fits", "rows fit");
+  if (next === "start") return `This sort may examine all ${whole(keys)} keys in one request, so it waits for you.`;
+  if (next === "page") return `${fit} so far. Examined ${whole(looked)} of ${counted(keys, "key")}.`;
+  const shown = matched > rows.length ? ` The first ${whole(rows.length)} are shown.` : "";
+  return `${fit}. Searched all of ${counted(keys, "key")}.${shown}`;
+}
+
+export function Results(props: { query: Query; values: boolean; search: Search; searching: Searching }): VNode {
+  const { query, values, search, searching } = props;
+  const { rows, next, unread, keys } = search;
+  const command = commandOf(query, values);
+  return (
+    <>
+      <Panel title="Rows" detail={`at revision ${search.revision}`}>
+        <div class="row wrap queries-progress">
+          <span role="status">{progressOf(search)}</span>
+          {next !== undefined && (
+            <button class="end" aria-disabled={searching.isBusy} onClick={searching.proceed}>
+              {next === "sortMore" ? `Show up to ${whole(SORTED_ROWS_MAX)}` : "Continue"}
+            </button>
+          )}
+        </div>
+        {unread > 0 && (
+          <Note tone="warn">
+            <span>
+              <b>{counted(unread, "row is", "rows are")} unread, and may fit too.</b> A member does not judge very large
+              values, very long strings, or numbers beyond ±(2^53 − 1).
+            </span>
+          </Note>
+        )}
+        {rows.length > 0 && (
+          <div class="queries-rows">
+            <Table
+              label="Rows that fit"
+              columns={COLUMNS}
+              rows={rows}
+              idOf={(row) => percentEncoded(row.keyBytes)}
+              details={(row) => values && <Value row={row} />}
+            />
+          </div>
+        )}
+        {rows.length === 0 && next === undefined && unread === 0 && (
+          <Empty title={keys === 0 ? "No key has this prefix" : "No row fits"}>
+            {keys > 0 && <p>Nothing is converted: 8080 and "8080" differ. Values that are not JSON have no fields.</p>}
+          </Empty>
+        )}
+      </Panel>
+      {next !== "start" && (
+        <>
+          <PlanPanel query={query} search={search} />
+          <Panel title="As a command, and as code">
+            <div class="pad stack tight">
+              {command !== undefined && <Command text={concord(command)} />}
+              <Command text={codeOf(query, values)} />
+            </div>
+          </Panel>
+        </>
+      )}
+    </>
+  );
+}
+
+function PlanPanel({ query, search }: { query: Query; search: Search }): VNode {
+  const indexes = useLoad(
+    async (signal) => (may("read", { prefix: INDEX_PREFIX }) ? store().indexes({ signal }) : undefined),
+    [],
+  );
+  const { text, wanted } = planOf(query, search, indexes.data);
+  const create = (index: { prefix: string; path: string }): void => {
+    const name = `${index.prefix} by ${index.path}`.match(/[\p{L}\p{N}]+/gu)?.join("-") ?? "";
+    newIndex.set({ name, ...index });
+    go(link("indexes"));
+  };
+  return (
+    <Panel
+      title="Plan"
+      actions={
+        wanted !== undefined &&
+        may("write", { prefix: INDEX_PREFIX }) && (
+          <button onClick={() => create(wanted)}>Create an index for this</button>
+        )
+      }
+    >
+      <div class="pad stack">
+        <p>{text}</p>
+        <Facts
+          facts={[
+            ["Keys examined", whole(search.looked)],
+            ["Fit", whole(search.matched)],
+            ["Unread", whole(search.unread)],
+            ["Time at the member", `${measured(search.micros / 1000)} ms`],
+          ]}
+        />
+      </div>
+    </Panel>
+  );
+}

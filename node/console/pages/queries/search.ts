@@ -1,0 +1,115 @@
+/** Runs a query one bounded step at a time. */
+import { useMemo } from "preact/hooks";
+import type { Row } from "../../../client/store/row.ts";
+import type { Path } from "../../../client/store/where.ts";
+import { ConcordError } from "../../../contract/errors.ts";
+import { type Loaded, LOCAL, useLoad } from "../../cluster/load.ts";
+import { store } from "../../cluster/session.ts";
+import { typedKey } from "../../text/bytes.ts";
+import { isSorted, type Query, queryLink } from "./query.ts";
+
+const PAGE_ROWS = 100;
+const VALUE_BYTES = 256;
+export const SORTED_ROWS_MAX = 1000;
+/** A sort examines all its keys in one request. Beyond what a page may examine, opening a link is not enough to start it. */
+const UNASKED_KEYS_MAX = 100_000;
+
+/** What all steps so far have found. */
+export interface Search {
+  /** Below the prefix, whether they fit or not. */
+  readonly keys: number;
+  readonly revision: number;
+  readonly rows: readonly Row[];
+  /** More than `rows` only in a sort. */
+  readonly matched: number;
+  readonly looked: number;
+  readonly unread: number;
+  readonly micros: number;
+  /** That the last step used. */
+  readonly index?: string | undefined;
+  readonly cursor?: string | undefined;
+  /** What another step would do; undefined if there is none. */
+  readonly next: "start" | "page" | "sortMore" | undefined;
+}
+
+async function begin(query: Query, signal: AbortSignal): Promise<Search> {
+  const { count, revision } = await store().page(
+    { prefix: typedKey(query.prefix) },
+    { ...LOCAL, countOnly: true, signal },
+  );
+  return { keys: count, revision, rows: [], matched: 0, looked: 0, unread: 0, micros: 0, next: "start" };
+}
+
+async function step(query: Query, values: boolean, last: Search, signal: AbortSignal): Promise<Search> {
+  const {
+    rows,
+    count,
+    looked = 0,
+    unread,
+    cursor,
+    explanation,
+  } = await store().page(
+    { prefix: typedKey(query.prefix) },
+    {
+      ...LOCAL,
+      where: query.where === "" ? undefined : query.where,
+      // The library says what is wrong with any other text.
+      sortBy: isSorted(query) ? (query.sort as Path) : "key",
+      sortOrder: query.descending ? "descend" : "ascend",
+      limit: last.next === "sortMore" ? SORTED_ROWS_MAX : PAGE_ROWS,
+      valueBytesMax: values ? VALUE_BYTES : 0,
+      revision: last.revision,
+      cursor: last.cursor,
+      explain: true,
+      signal,
+    },
+  );
+  const before = last.next === "page" ? last : undefined;
+  const sortsMore = count > rows.length && last.next !== "sortMore";
+  return {
+    ...last,
+    rows: [...(before?.rows ?? []), ...rows],
+    matched: (before?.matched ?? 0) + count,
+    looked: (before?.looked ?? 0) + looked,
+    unread: (before?.unread ?? 0) + unread,
+    micros: (before?.micros ?? 0) + (explanation?.micros ?? 0),
+    index: explanation?.index,
+    cursor,
+    next: cursor !== undefined ? "page" : sortsMore ? "sortMore" : undefined,
+  };
+}
+
+/** Pages ask again by themselves after a timeout. A sort that is too long would then keep the member busy for good. */
+function withoutRetry(error: unknown): unknown {
+  if (!ConcordError.is(error) || error.code !== "CONCORD_TIMEOUT") return error;
+  const message = "The member did not finish the sort in time. Search fewer keys, or add an index";
+  return new ConcordError("CONCORD_REQUEST_TOO_LARGE", message, { cause: error });
+}
+
+export interface Searching extends Loaded<Search> {
+  readonly isBusy: boolean;
+  readonly proceed: () => void;
+}
+
+export function useSearch(query: Query, values: boolean): Searching {
+  const inputs = [queryLink(query, values)];
+  // A new connection loads again, and must neither lose the pages so far nor add one that nobody asked for.
+  const state = useMemo<{ search?: Search; isWanted: boolean }>(() => ({ isWanted: false }), inputs);
+  const loaded = useLoad(async (signal) => {
+    let search = state.search ?? (await begin(query, signal));
+    const isCheap = search.next === "start" && (!isSorted(query) || search.keys <= UNASKED_KEYS_MAX);
+    if (isCheap || state.isWanted)
+      search = await step(query, values, search, signal).catch((error: unknown) => {
+        throw isSorted(query) ? withoutRetry(error) : error;
+      });
+    if (!signal.aborted) Object.assign(state, { search, isWanted: false });
+    return search;
+  }, inputs);
+  const isBusy = state.isWanted && loaded.error === undefined;
+  const proceed = (): void => {
+    if (isBusy) return;
+    state.isWanted = true;
+    loaded.reload();
+  };
+  return { ...loaded, isBusy, proceed };
+}

@@ -1,0 +1,134 @@
+import type { VNode } from "preact";
+import { keyRange, when } from "../../../client/store/operations.ts";
+import { checkWatchName, digestOf, KEEP_SECONDS, putPositionOf } from "../../../client/store/position-row.ts";
+import { whereText } from "../../../client/store/where.ts";
+import { WATCH_POSITION_PREFIX } from "../../../contract/reserved-keys.ts";
+import { changeIf } from "../../cluster/change-if.ts";
+import { LOCAL } from "../../cluster/load.ts";
+import { useSave } from "../../cluster/save.ts";
+import { store } from "../../cluster/session.ts";
+import { draft } from "../../drafts.ts";
+import { Command } from "../../parts/command.tsx";
+import { Dialog } from "../../parts/dialog.tsx";
+import { Field } from "../../parts/form.tsx";
+import { notify } from "../../parts/notices.tsx";
+import { ChangeDialog } from "../../shared/saving.tsx";
+import { typedKey, utf8, visible } from "../../text/bytes.ts";
+import { oneLine, selectionCode } from "../queries/query.ts";
+import { WhereField } from "../queries/where-field.tsx";
+import { NOW, revisionOf, TargetField } from "./target.tsx";
+import { type History, queueOf } from "./watch.ts";
+
+interface NewWatch {
+  readonly name: string;
+  readonly prefix: string;
+  readonly where: string;
+  readonly target: string;
+}
+
+export const newWatch = draft<NewWatch>("new watch");
+export const BLANK: NewWatch = { name: "", prefix: "", where: "", target: NOW };
+export const EXAMPLE: NewWatch = { ...BLANK, name: "billing", prefix: "orders/" };
+
+export function consumerCode({ name, prefix, where }: NewWatch): string {
+  const options = where.trim() === "" ? "" : `, { where: ${oneLine(where)} }`;
+  return [
+    `for await (const batch of store.consume(${visible(JSON.stringify(name))}, ${selectionCode(typedKey(prefix))}${options})) {`,
+    "  console.log(batch.resync, batch.changes);",
+    "  await batch.done();",
+    "}",
+  ].join("\n");
+}
+
+async function create({ name, prefix, where }: NewWatch, revision: number, idempotencyKey: string): Promise<void> {
+  checkWatchName(name);
+  const key = WATCH_POSITION_PREFIX + name;
+  const hasFilter = where.trim() !== "";
+  // Only a member can judge a filter, and a query of one key is the cheapest way to ask.
+  if (hasFilter) await store().page({ key }, { ...LOCAL, where, keysOnly: true });
+  // Programs pass an object, so the digest is of the text that the library makes of it.
+  const filter = hasFilter ? { where: whereText(JSON.parse(where)) } : {};
+  const of = await digestOf({ ...keyRange({ prefix: typedKey(prefix) }), ...filter });
+  await changeIf(
+    [when.missing(key), when.count(queueOf(utf8(name)), "equal", 0)],
+    [putPositionOf(key, { revision, of }, KEEP_SECONDS * 1000)],
+    "A durable watch of this name exists. Choose another name, or reset that one",
+    idempotencyKey,
+  );
+}
+
+export function CreateDialog({
+  form,
+  history,
+  reload,
+}: {
+  form: NewWatch;
+  history: History;
+  reload: () => void;
+}): VNode {
+  const saving = useSave();
+  const change = (part: Partial<NewWatch>): void => newWatch.set({ ...form, ...part });
+  const revision = revisionOf(form.target, history);
+  const submit = async (): Promise<void> => {
+    if (revision === undefined) return;
+    const { state } = await saving.run((key) => create(form, revision, key));
+    reload();
+    if (state !== "saved") return;
+    newWatch.clear();
+    notify({ text: `Created the durable watch ${visible(form.name)}.` });
+  };
+  if (!isSecureContext)
+    return (
+      <Dialog title="New durable watch" onClose={newWatch.clear} wide>
+        <p>
+          A position holds a digest of its keys, and browsers compute digests only for pages that come over HTTPS or
+          from localhost. Open the console that way, or let the program create the watch when it first runs:
+        </p>
+        <Command text={consumerCode(EXAMPLE)} />
+        <button class="end" onClick={newWatch.clear}>
+          Close
+        </button>
+      </Dialog>
+    );
+  return (
+    <ChangeDialog
+      title="New durable watch"
+      action="Create watch"
+      done="created"
+      wide
+      saving={saving}
+      disabled={form.name === "" || revision === undefined}
+      onSubmit={submit}
+      onClose={newWatch.clear}
+    >
+      <div class="queries-fields">
+        <Field
+          label="Name"
+          value={form.name}
+          onInput={(name) => change({ name })}
+          hint="Without a slash"
+          mono
+          autofocus
+        />
+        <Field
+          label="Prefix"
+          value={form.prefix}
+          onInput={(prefix) => change({ prefix })}
+          hint="Empty for all keys"
+          mono
+        />
+      </div>
+      <WhereField
+        value={form.where}
+        onInput={(where) => change({ where })}
+        hint="JSON, as in a query; empty for all rows"
+      />
+      <TargetField target={form.target} history={history} onChange={(target) => change({ target })} />
+      <p>
+        Changes are kept for a day. A program that starts by then gets them all, and no resync for the rows before. It
+        must name exactly these keys and this filter, or it begins with a resync instead:
+      </p>
+      <Command text={consumerCode(form)} />
+    </ChangeDialog>
+  );
+}

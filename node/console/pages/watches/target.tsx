@@ -1,0 +1,40 @@
+import type { VNode } from "preact";
+import { Field, Segments } from "../../parts/form.tsx";
+import { type History, wrongTarget } from "./watch.ts";
+
+/** Where a position is to be put: `now`, or what was typed as a revision. */
+export const NOW = "now";
+
+/** Undefined while that is no revision of the history. */
+export function revisionOf(target: string, history: History): number | undefined {
+  if (target === NOW) return history.newest;
+  return wrongTarget(target, history) === undefined ? Number(target) : undefined;
+}
+
+export function TargetField(props: { target: string; history: History; onChange: (target: string) => void }): VNode {
+  const { target, history, onChange } = props;
+  return (
+    <>
+      <Segments
+        label="Position"
+        value={target === NOW ? NOW : ""}
+        choices={[
+          [NOW, "From now on"],
+          ["", "After a revision"],
+        ]}
+        onChange={onChange}
+      />
+      {target !== NOW && (
+        <Field
+          label="Revision"
+          value={target}
+          onInput={(text) => onChange(text.trim())}
+          inputMode="numeric"
+          hint="Everything up to this revision counts as done."
+          error={target === "" ? undefined : wrongTarget(target, history)}
+          mono
+        />
+      )}
+    </>
+  );
+}

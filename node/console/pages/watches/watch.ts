@@ -1,0 +1,74 @@
+/** A durable watch is a position and a lock. This is what may be said about one, and how it is changed safely. */
+import { fromBase64 } from "../../../client/store/base64.ts";
+import { op, when } from "../../../client/store/operations.ts";
+import { stillHolds } from "../../../client/store/position-row.ts";
+import type { Row } from "../../../client/store/row.ts";
+import { WATCH_LOCK_PREFIX } from "../../../contract/reserved-keys.ts";
+import type { Contender } from "../../../contract/rest-inspection.ts";
+import type { WatchPosition } from "../../../contract/watch-position.ts";
+import type { Compare, Operation } from "../../../contract/wire/types.ts";
+import { joinBytes, NO_BYTES, utf8 } from "../../text/bytes.ts";
+import { counted } from "../../text/numbers.ts";
+
+export interface Watch {
+  readonly name: Uint8Array;
+  /** Undefined until its first consumer has finished its resync. */
+  readonly row?: Row | undefined;
+  /** Undefined also if the row holds something else. */
+  readonly position?: WatchPosition | undefined;
+  readonly holder?: Contender | undefined;
+  readonly waiting: number;
+}
+
+/** The revisions that a member has. */
+export interface History {
+  readonly compacted: number;
+  readonly newest: number;
+}
+
+export const lockOf = (name: Uint8Array): Uint8Array => joinBytes(utf8(WATCH_LOCK_PREFIX), name);
+export const queueOf = (name: Uint8Array): { prefix: Uint8Array } => ({ prefix: joinBytes(lockOf(name), utf8("/")) });
+
+/** The position, if automatic compaction keeps the history after it. */
+export function keptFrom({ position }: Watch, { compacted, newest }: History): number | undefined {
+  return position !== undefined && position.revision >= compacted && position.revision <= newest
+    ? position.revision
+    : undefined;
+}
+
+/** Saving a position takes a revision itself, which nobody is behind by. */
+export function lagOf(position: number, row: Row, newest: number): number {
+  return Math.max(0, newest - position - (row.modRevision > position ? 1 : 0));
+}
+
+/** Why a position cannot be put there. */
+export function wrongTarget(text: string, { compacted, newest }: History): string | undefined {
+  const oldest = Math.max(1, compacted);
+  const isKept = /^\d+$/.test(text) && Number(text) >= oldest && Number(text) <= newest;
+  return isKept ? undefined : `The history has the revisions from ${oldest} to ${newest}.`;
+}
+
+export function effectOf(from: number, to: number): string {
+  if (from === to) return "The position stays where it is.";
+  const [first, last] = [Math.min(from, to) + 1, Math.max(from, to)];
+  const span =
+    first === last ? `revision ${first}` : `the ${counted(last - first + 1, "revision")} from ${first} to ${last}`;
+  return `Its changes in ${span} are ${to > from ? "skipped: they are never delivered" : "delivered again"}.`;
+}
+
+/**
+ * Makes a change to the position only if the watch is as it was shown.
+ *
+ * A holder reads the position once, and would write over the change with its next save. So it loses its lock in the same txn,
+ * which makes that save fail. It may have moved on since it was shown, or a busy watch could never be changed. Any other change
+ * from a console takes the same lock away, and so is noticed.
+ */
+export function guarded({ name, holder }: Watch, row: Row, change: Operation): [Compare[], Operation[]] {
+  if (holder === undefined)
+    return [[when.modRevision(row.keyBytes, row.modRevision), when.count(queueOf(name), "equal", 0)], [change]];
+  const key = fromBase64(holder.key) ?? NO_BYTES;
+  return [
+    [when.exists(row.keyBytes), stillHolds({ key, fencingToken: holder.fencingToken })],
+    [change, op.delete({ key })],
+  ];
+}

@@ -1,0 +1,172 @@
+import type { Page } from "playwright-core";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
+import { sees, useBrowser } from "../support/journey.ts";
+import { putOrders } from "../support/orders.ts";
+import { goTo, signIn, WAIT_MS } from "../support/tabs.ts";
+
+const openProfile = useBrowser();
+let cluster: ConsoleCluster;
+
+beforeAll(async () => {
+  cluster = await ConsoleCluster.start({ auth: true });
+  await putOrders(cluster.client, "orders/");
+});
+afterAll(() => cluster[Symbol.asyncDispose]());
+
+async function open(view: string, user = "root"): Promise<Page> {
+  const page = await (await openProfile()).tab(cluster.url, view);
+  await signIn(page, user, PASSWORD);
+  return page;
+}
+const press = (page: Page, name: string): Promise<void> => page.getByRole("button", { name, exact: true }).click();
+const fill = (page: Page, label: string, text: string): Promise<void> =>
+  page.getByLabel(label, { exact: true }).fill(text);
+const refunded = `#/queries?prefix=orders/&where=${encodeURIComponent('{"/status": "refunded"}')}`;
+
+test("a query runs from a link, goes on page by page, and says what it has searched", async () => {
+  await cluster.client.put("large/1", '{"id": 9007199254740993}');
+  await cluster.addUser("reader", {
+    permissions: [
+      { verbs: ["read"], keyText: "orders/", prefix: true },
+      { verbs: ["read"], keyText: "large/", prefix: true },
+    ],
+  });
+  const page = await open("#/queries?prefix=orders/", "reader");
+  const rows = page.getByRole("region", { name: "Rows" });
+  const run = async (where: string): Promise<void> => {
+    await fill(page, "Where", where);
+    await press(page, "Run");
+  };
+  await sees(rows, "100 rows fit so far. Examined 100 of 1,200 keys.");
+  await press(page, "Continue");
+  await sees(rows, /200 rows fit so far[^]*orders\/10000[^]*orders\/10199/);
+  expect(await rows.innerText()).not.toContain("paid");
+
+  await run('{"/total": 9007199254740993}');
+  await sees(page.getByRole("alert"), 'where["/total"] is 9007199254740993, expected a number within');
+  await run('{"/status": "lost"}');
+  await sees(rows, /Searched all of 1,200 keys[^]*No row fits/);
+
+  await fill(page, "Sort by", "/total");
+  await page.getByLabel("Greatest first").check();
+  await run('{"/status": "paid"}');
+  await sees(rows, /1,188 rows fit.*The first 100 are shown[^]*orders\/11199[^]*orders\/11198/);
+  await page.getByLabel("Show values").click();
+  await sees(rows, '"total":1219');
+  await sees(page.getByRole("main"), `get orders/ --prefix --where '{"/status": "paid"}' --sort /total --descending`);
+
+  await goTo(page, `#/queries?prefix=large/&where=${encodeURIComponent('{"/id": {"gt": 0}}')}`);
+  await sees(rows, "1 row is unread");
+  expect(await rows.innerText()).not.toContain("No row fits");
+  for (const view of ["#/queries?prefix=config/", "#/indexes", "#/watches"]) {
+    await goTo(page, view);
+    await sees(page.getByRole("main"), view.includes("?") ? "begin with config/" : `.concord/${view.slice(2, 7)}/`);
+  }
+});
+
+test("an index is created for a query and serves it, and is neither overwritten nor deleted unseen", async () => {
+  const { client } = cluster;
+  const name = "orders-by-status";
+  const page = await open(refunded);
+  const dialog = page.getByRole("dialog");
+  await sees(page.getByRole("region", { name: "Plan" }), "No index covers /status below orders/");
+  await press(page, "Create an index for this");
+  await client.put(`.concord/index/${name}`, "nonsense");
+  await press(page, "Create index");
+  await sees(dialog, "Not created. An index of this name exists");
+  await sees(page.getByRole("table", { includeHidden: true }), /Invalid[^]*The definition is not JSON/);
+  await client.deleteIndex(name);
+  await press(page, "Create index");
+  await expect
+    .poll(() => client.indexes(), { timeout: WAIT_MS })
+    .toMatchObject([{ name, prefix: "orders/", path: "/status", state: "ready" }]);
+  await goTo(page, refunded);
+  await sees(page.getByRole("region", { name: "Plan" }), /The index orders-by-status led[^]*Keys examined\s+12\s/);
+
+  await goTo(page, "#/indexes");
+  await sees(page.getByRole("table"), /orders\/\s+\/status\s+Ready\s+1,200/);
+  const remove = async (meanwhile?: () => Promise<unknown>): Promise<void> => {
+    await press(page, `Delete ${name}`);
+    await meanwhile?.();
+    await dialog.getByLabel("to confirm").fill(name);
+    await press(page, "Delete index");
+  };
+  await remove(() => client.createIndex(name, { prefix: "orders/", path: "/total" }));
+  await sees(dialog, "Not deleted. Someone else has changed");
+  await press(page, "Cancel");
+  await sees(page.getByRole("table"), "/total");
+  await remove();
+  await sees(page.getByRole("main"), "No indexes");
+  expect(await client.list({ prefix: ".concord/index/" })).toEqual([]);
+});
+
+test("a durable watch is created, reset under its running consumer, and deleted", async () => {
+  const { client } = cluster;
+  const consume = (): ReturnType<typeof client.consume> =>
+    client.consume("billing", { prefix: "bills/" }, { where: { "/due": true } });
+  const put = async (key: string): Promise<number> => (await client.put(key, '{"due": true}')).revision;
+  const page = await open("#/watches");
+  const dialog = page.getByRole("dialog");
+  const table = page.getByRole("table");
+  const confirm = async (action: string): Promise<void> => {
+    await dialog.getByLabel("to confirm").fill("billing");
+    await press(page, action);
+  };
+  /** Sooner than the page would look again by itself. */
+  const looksAgain = async (text: string | RegExp): Promise<void> => {
+    await goTo(page, "#/more");
+    await table.waitFor({ state: "detached" });
+    await goTo(page, "#/watches");
+    await sees(table, text);
+  };
+  await press(page, "New durable watch");
+  await fill(page, "Name", "billing");
+  await fill(page, "Prefix", "bills/");
+  await fill(page, "Where", '{ "/due" : true }');
+  await press(page, "Create watch");
+  await sees(table, /billing\s+Nobody/);
+
+  const revision = await put("bills/1");
+  const first = consume();
+  const batch = (await first.next()).value!;
+  expect(batch).toMatchObject({ resync: false, changes: [{ key: "bills/1" }] });
+  await batch.done();
+  const second = consume();
+  const takenOver = second.next();
+  await looksAgain(new RegExp(`root[^]*1 waiting\\s+${revision}\\s`));
+  await press(page, "Reset billing");
+  await press(page, "After a revision");
+  await fill(page, "Revision", "99999");
+  await sees(dialog, "The history has the revisions from 1 to");
+  await fill(page, "Revision", String(revision - 1));
+  await sees(dialog, new RegExp(`revision ${revision} are delivered again[^]*A program holds it`));
+  await confirm("Reset watch");
+  expect((await takenOver).value).toMatchObject({ resync: false, changes: [{ key: "bills/1" }] });
+  await expect(batch.done()).rejects.toMatchObject({ code: "CONCORD_CONDITION_FAILED" });
+  await Promise.all([first.return(), second.return()]);
+
+  await put("bills/2");
+  await looksAgain("Nobody");
+  await press(page, "Reset billing");
+  const key = ".concord/watch/billing";
+  const moved = await client.merge(key, { revision });
+  await confirm("Reset watch");
+  await sees(dialog, new RegExp(`from ${revision + 1} to ${moved.revision} are skipped[^]*Not reset`));
+  await press(page, "Reset watch");
+  await dialog.waitFor({ state: "detached" });
+  await put("bills/3");
+  const third = consume();
+  expect((await third.next()).value).toMatchObject({ resync: false, changes: [{ key: "bills/3" }] });
+
+  await looksAgain("root");
+  await press(page, "Delete billing");
+  await confirm("Delete watch");
+  await sees(page.getByRole("main"), "No durable watches");
+  expect(await client.list({ prefix: ".concord/watch" })).toEqual([]);
+  await third.return();
+
+  await page.evaluate(() => void Object.defineProperty(window, "isSecureContext", { value: false }));
+  await press(page, "New durable watch");
+  await sees(dialog, /only for pages that come over HTTPS[^]*store\.consume/);
+});
