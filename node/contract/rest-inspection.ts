@@ -52,7 +52,7 @@ export const LeaseState = Type.Object({
         member: Type.String({ description: "Name of the member that took the request" }),
         timeMs: Type.Integer({ description: "When it did so, unix ms" }),
       },
-      { description: "Who last had it granted or renewed, as far as that is known" },
+      { description: "Who last had it granted or renewed, as far as the members that answer know" },
     ),
   ),
 });
@@ -61,7 +61,7 @@ export type LeaseState = Static<typeof LeaseState>;
 export const Contender = Type.Object({
   ...KeyName.properties,
   fencingToken: Revision,
-  value: Type.String({ contentEncoding: "base64", description: "At most the first 256 bytes" }),
+  value: Type.String({ contentEncoding: "base64", description: "At most the first 256 bytes; empty with `keysOnly`" }),
   valueText: Row.properties.valueText,
   valueBytes: Type.Integer({ minimum: 0, description: "Length of the whole value" }),
   joined: Origin,
@@ -88,7 +88,7 @@ export const LeasePage = Type.Object({
     Type.Object({
       ...LeaseState.properties,
       keyCount: Count,
-      keys: Type.Array(KeyName, { description: "At most 5 of its keys" }),
+      keys: Type.Array(KeyName, { description: "At most 5 of its keys; 100 if it was asked for by `id`" }),
     }),
   ),
   count: Type.Integer({ minimum: 0, description: "Number of leases on all pages" }),

@@ -1,5 +1,6 @@
 import { prefixRange } from "../client/store/prefix-range.ts";
 import type { Access } from "../machine/access/accesses.ts";
+import { ALL_KEYS } from "../machine/access/rights.ts";
 import { EMPTY } from "../machine/key-range.ts";
 import {
   type Inspected,
@@ -7,6 +8,7 @@ import {
   type OriginsReport,
   type QueuesReport,
   reportLeases,
+  reportOneLease,
   reportOrigins,
   reportQueues,
 } from "../runtime/inspection/reports.ts";
@@ -47,14 +49,20 @@ export class InspectionService {
     return this.#report(principal, "listQueues", accesses, mode, (state) => reportQueues(state, page));
   }
 
+  /** Needs all keys: to check those of each lease, every page would have to walk all leases. */
   leases(
     principal: Principal,
     after: bigint | undefined,
     limit: number,
     mode: Mode,
   ): Promise<QueryAnswer<LeasesReport>> {
-    const accesses = [{ type: "leaseKeys", verb: "read", id: "all" }] as const;
+    const accesses = [{ type: "read", range: ALL_KEYS }] as const;
     return this.#report(principal, "listLeases", accesses, mode, (state) => reportLeases(state, after, limit));
+  }
+
+  lease(principal: Principal, id: bigint, mode: Mode): Promise<QueryAnswer<LeasesReport>> {
+    const accesses = [{ type: "leaseKeys", verb: "read", id }] as const;
+    return this.#report(principal, "listLeases", accesses, mode, (state) => reportOneLease(state, id));
   }
 
   /** Whether the addresses of renewers are for this caller. */

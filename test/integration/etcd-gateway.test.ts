@@ -507,7 +507,12 @@ test("a body has to arrive in time, unless it is a stream of requests [C71] [C88
     etcdVersion: "3.6.0",
     healthChecks: { passed: 0, failed: 0 },
     processStatus: () => ({ certificateNotAfter: "", configHash: "", tls: {} }),
-    monitor: { health: () => expect.unreachable(), status: () => expect.unreachable(), settings: expect.unreachable },
+    monitor: {
+      health: () => expect.unreachable(),
+      status: () => expect.unreachable(),
+      settings: expect.unreachable,
+      renewers: expect.unreachable,
+    },
     metrics: () => Promise.resolve({ text: "", contentType: "text/plain" }),
     configuration,
     healthOnly: false,

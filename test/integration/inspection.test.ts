@@ -103,8 +103,17 @@ test("queues and leases show holders and renewers by the caller's rights, also w
   await ask("bob", 0, "POST /api/v1/leases", { ttlSeconds: 300, id: "00000000000000b0" });
   await write("bob", "PUT /api/v1/kv/shop/job/b0?lease=00000000000000b0");
   await ask("bob", 0, `POST /api/v1/leases/${held.leaseId}/keepalive`);
-  expect(await ask("ann", 0, "GET /api/v1/lease-details")).toMatchObject({ count: 2 });
-  await lock("root", "other");
+  const other = await lock("root", "other");
+  const leaseAt = async (at: number, id: string): Promise<LeasePage["items"]> =>
+    (await ask<LeasePage>("ann", at, `GET /api/v1/lease-details?id=${id}`)).items;
+  await expect
+    .poll(() => leaseAt(1, held.leaseId), PATIENT)
+    .toMatchObject([{ keyCount: 1, renewer: { user: "bob", member: "a" } }]);
+  expect((await leaseAt(1, held.leaseId))[0]?.renewer?.address).toBeUndefined();
+  expect(await leaseAt(0, "00000000000000ff")).toEqual([]);
+  expect(await ask("ann", 0, "GET /api/v1/queues?prefix=shop/job/&keysOnly=true")).toMatchObject({
+    items: [{ nameText: "shop/job", contenders: [{ value: "", valueBytes: 3 }, {}] }],
+  });
 
   const { items } = await ask<QueuePage>("ann", 0, "GET /api/v1/queues?prefix=shop/");
   const holder = {
@@ -120,9 +129,9 @@ test("queues and leases show holders and renewers by the caller's rights, also w
   expect(renewer).toEqual({ user: "bob", member: "a", timeMs: expect.any(Number) as number });
   expect(Math.abs(renewedMs - renewer!.timeMs)).toBeLessThan(60_000);
   expect(ttlSeconds).toSatisfy((left: number) => left > 500 && left <= 600);
-  for (const path of ["queues", "queues?prefix=other", "lease-details"])
+  for (const path of ["queues", "queues?prefix=other", "lease-details", `lease-details?id=${other.leaseId}`])
     await expect(ask("ann", 0, `GET /api/v1/${path}`)).rejects.toMatchObject(DENIED);
-  for (const path of ["queues?cursor=*", "queues?limit=0", "lease-details?cursor=x"])
+  for (const path of ["queues?cursor=*", "queues?limit=0", "lease-details?cursor=x", "lease-details?id=x"])
     await expect(ask("root", 0, `GET /api/v1/${path}`)).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
 
   await Promise.all([cluster.servers[1]!.stop(), cluster.servers[2]!.stop()]);

@@ -11,6 +11,7 @@ import { roomAt } from "../../storage/volume.ts";
 import { healthOf, historyBytesOf } from "../health.ts";
 import { Gatherer } from "./gatherer.ts";
 import { Recorder } from "./recorder.ts";
+import { type KnownRenewer, Renewers } from "./renewers.ts";
 import { type Report, REPORT, SETTINGS } from "./report.ts";
 import { oncePerSecond, PATIENCE_MS } from "./rounds.ts";
 import { compareSettings, settingsHash, type ShownSettings, shownSettings, withoutSecrets } from "./settings.ts";
@@ -41,6 +42,7 @@ export class ClusterMonitor {
   readonly #delays: Delays;
   readonly #recorder: Recorder;
   readonly #gatherer: Gatherer;
+  readonly #renewers: Renewers;
   /** The settings of all members, as JSON. */
   readonly settings = oncePerSecond(async () => Buffer.from(JSON.stringify(await this.#gatherSettings())));
 
@@ -56,6 +58,11 @@ export class ClusterMonitor {
       report: (since) => this.#report(since),
       roundTripMs: (id) => this.#recorder.contacts.roundTripMs(id),
       absentFounders: () => process?.absentFounders() ?? [],
+    });
+    this.#renewers = new Renewers({
+      peers: process?.peers,
+      info: () => node.info(),
+      renewerOf: (id) => node.inspector.renewerOf(id),
     });
     if (process !== undefined) this.#attend(process);
   }
@@ -79,6 +86,11 @@ export class ClusterMonitor {
   /** The cluster as all members see it, as JSON. @param since - the cursor of an earlier answer */
   status(mayMonitor: boolean, since: string): Promise<Buffer> {
     return this.#gatherer.encoded(mayMonitor, since);
+  }
+
+  /** Who last had these leases granted or renewed, through any member. */
+  renewers(ids: readonly bigint[]): Promise<ReadonlyMap<bigint, KnownRenewer>> {
+    return this.#renewers.of(ids);
   }
 
   close(): void {

@@ -10,9 +10,17 @@ import { KEY_BYTES_MAX, LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from "../../contrac
 import { asText, keyJson, leaseText } from "../../contract/rest-row.ts";
 import type { Origin } from "../../runtime/inspection/origins.ts";
 import type { LeaseReport } from "../../runtime/inspection/reports.ts";
-import { endpoint, type EndpointGroup, json, jsonBody, PROBLEMS_OF_READS, READ_HEADERS } from "./endpoint.ts";
+import {
+  type DoorContext,
+  endpoint,
+  type EndpointGroup,
+  json,
+  jsonBody,
+  PROBLEMS_OF_READS,
+  READ_HEADERS,
+} from "./endpoint.ts";
 import { badRequest, type Exchange } from "./exchange.ts";
-import { bytes, leaseId, READ_QUERY, readMode, text, wholeNumber } from "./parameters.ts";
+import { bytes, flag, leaseId, READ_QUERY, readMode, text, wholeNumber } from "./parameters.ts";
 import { keyOf, NO_BYTES } from "./row.ts";
 
 const PAGE_QUERY = {
@@ -53,11 +61,15 @@ const queues = endpoint({
   path: "/api/v1/queues",
   summary: "Lists locks and elections by name, with their holders and those who wait",
   description: "Requires `read` on all keys with the prefix. A page may have fewer items than the limit.",
-  query: { prefix: bytes("Start of the names", 0, KEY_BYTES_MAX), ...PAGE_QUERY },
+  query: {
+    prefix: bytes("Start of `<name>/`", 0, KEY_BYTES_MAX),
+    keysOnly: flag("Leaves the values out"),
+    ...PAGE_QUERY,
+  },
   answers: [json("The queues", QueuePage, READ_HEADERS)],
   problems: PROBLEMS_OF_READS,
-  async handle(exchange, { query }) {
-    const { prefix = NO_BYTES, limit = LIST_LIMIT_DEFAULT, cursor = "" } = query;
+  async handle(exchange, { query }, context) {
+    const { prefix = NO_BYTES, keysOnly = false, limit = LIST_LIMIT_DEFAULT, cursor = "" } = query;
     const from = Buffer.from(cursor, "base64url");
     if (from.toString("base64url") !== cursor) throw badRequest("The cursor is not one of a page of queues");
     const { inspection } = exchange.services;
@@ -67,14 +79,15 @@ const queues = endpoint({
       readMode(query),
     );
     exchange.tellFreshness(freshness);
-    const leaseJson = leaseWriter(exchange);
+    const held = reply.queues.flatMap(({ contenders }) => contenders.map(({ lease }) => lease));
+    const leaseJson = await leaseWriter(exchange, context, held);
     const items = reply.queues.map(({ name, length, contenders }) => ({
       ...asText("name", name),
       waiting: length - 1,
       contenders: contenders.map(({ key, createRevision, valueStart, valueBytes, origin, lease }) => ({
         ...keyJson(key),
         fencingToken: createRevision,
-        ...asText("value", valueStart),
+        ...asText("value", keysOnly ? NO_BYTES : valueStart),
         valueBytes,
         joined: originJson(origin),
         lease: leaseJson(lease),
@@ -90,17 +103,21 @@ const leases = endpoint({
   method: "GET",
   path: "/api/v1/lease-details",
   summary: "Lists leases with their TTLs, renewals and keys",
-  description: "Requires `read` on the keys of all leases. The order has no meaning, and is the same at all members.",
-  query: PAGE_QUERY,
+  description:
+    "Requires `read` on all keys; with `id`, on the keys of that lease. " +
+    "The order has no meaning, and is the same at all members.",
+  query: { id: text("Only the lease with this id, if it exists"), ...PAGE_QUERY },
   answers: [json("The leases", LeasePage, READ_HEADERS)],
   problems: PROBLEMS_OF_READS,
-  async handle(exchange, { query }) {
-    const { limit = LIST_LIMIT_DEFAULT, cursor } = query;
+  async handle(exchange, { query }, context) {
+    const { id, limit = LIST_LIMIT_DEFAULT, cursor } = query;
     const after = cursor === undefined ? undefined : leaseId("cursor", cursor);
     const { inspection } = exchange.services;
-    const { revision, reply, freshness } = await inspection.leases(exchange.principal(), after, limit, readMode(query));
+    const { revision, reply, freshness } = await (id === undefined
+      ? inspection.leases(exchange.principal(), after, limit, readMode(query))
+      : inspection.lease(exchange.principal(), leaseId("id", id), readMode(query)));
     exchange.tellFreshness(freshness);
-    const leaseJson = leaseWriter(exchange);
+    const leaseJson = await leaseWriter(exchange, context, reply.leases);
     const items = reply.leases.map((each) => ({
       ...leaseJson(each),
       keyCount: each.keyCount,
@@ -126,14 +143,19 @@ function originJson(origin: Origin | undefined): OriginJson {
   };
 }
 
-/** Shows leases as this caller may see them. */
-function leaseWriter(exchange: Exchange): (lease: LeaseReport) => LeaseState {
+/** Shows these leases as this caller may see them. */
+async function leaseWriter(
+  exchange: Exchange,
+  { monitor }: DoorContext,
+  reports: readonly LeaseReport[],
+): Promise<(lease: LeaseReport) => LeaseState> {
+  const renewers = await monitor.renewers(reports.map(({ id }) => id));
   const showsAddresses = exchange.services.inspection.showsAddresses(exchange.principal());
-  const member = exchange.services.info().memberName;
-  return ({ id, grantedSeconds, leftMs, renewedMs, renewer }) => {
+  return ({ id, grantedSeconds, leftMs, renewedMs }) => {
     const state = { id: leaseText(id), grantedTtlSeconds: grantedSeconds, ttlSeconds: leftMs / 1000, renewedMs };
+    const renewer = renewers.get(id);
     if (renewer === undefined) return state;
-    const { user, address, timeMs } = renewer;
+    const { user, address, member, timeMs } = renewer;
     const where = address !== undefined && showsAddresses ? { address } : {};
     return { ...state, renewer: { ...(user === undefined ? {} : { user }), ...where, member, timeMs } };
   };

@@ -2,6 +2,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import type { Environment } from "../environment.ts";
 import type { QueryAnswer, ReadLevel, ReadOptions } from "../node-api.ts";
 import type { Queried } from "../queries/queries.ts";
+import type { Renewer } from "./provenance.ts";
 import type { Inspected } from "./reports.ts";
 
 interface Host extends Inspected {
@@ -39,5 +40,9 @@ export class Inspector {
   /** A grant or a renewal through this member has succeeded. It never throws, because that is still to be answered. */
   renewed(id: bigint, user: string | undefined, address: string | undefined): void {
     this.#host()?.provenance.renewed(id, user, address);
+  }
+
+  renewerOf(id: bigint): Renewer | undefined {
+    return this.#host()?.provenance.renewerOf(id);
   }
 }

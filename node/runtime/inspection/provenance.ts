@@ -5,8 +5,8 @@ import { type Origin, Origins } from "./origins.ts";
 
 /** Who last had a lease granted or renewed through this member. */
 export interface Renewer {
-  readonly user: string | undefined;
-  readonly address: string | undefined;
+  readonly user?: string;
+  readonly address?: string;
   /** By this member's clock, unix ms. */
   readonly timeMs: number;
 }
@@ -58,7 +58,11 @@ export class Provenance {
   renewed(id: bigint, user: string | undefined, address: string | undefined): void {
     // The next renewals bring back those that still matter.
     if (this.#renewers.size >= RENEWERS_MAX && !this.#renewers.has(id)) this.#renewers.clear();
-    this.#renewers.set(id, { user, address, timeMs: Math.floor(this.#wallTime()) });
+    this.#renewers.set(id, {
+      ...(user === undefined ? {} : { user }),
+      ...(address === undefined ? {} : { address }),
+      timeMs: Math.floor(this.#wallTime()),
+    });
   }
 
   renewerOf(id: bigint): Renewer | undefined {

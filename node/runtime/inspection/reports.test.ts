@@ -91,7 +91,7 @@ test("pages of queues and leases show what a scan of all rows finds, also after 
     expect(ids.sort((a, b) => Number(a - b))).toEqual(state.machine.leases.list().map(({ id }) => id));
   }
   const below = reportQueues(state, { prefix: Buffer.from("a/"), from: Buffer.from("a"), limit: 10 });
-  expect(below.queues.map(({ name }) => text(name))).toEqual(["a/b"]);
+  expect(below.queues.map(({ name }) => text(name))).toEqual(["a", "a/b"]);
 });
 
 test("a page of queues ends when its work is done, and cuts a value between characters", () => {

@@ -6,8 +6,9 @@ import type { Bytes } from "../../machine/commands.ts";
 import { compareBytes } from "../../machine/key-range.ts";
 import type { Lease, Machine } from "../../machine/machine.ts";
 import { STAMP_GRAIN_MS } from "../../machine/store.ts";
+import type { Queue } from "../../machine/tables/queues.ts";
 import type { Origin } from "./origins.ts";
-import type { Provenance, Renewer } from "./provenance.ts";
+import type { Provenance } from "./provenance.ts";
 
 /** A member's state between two entries. */
 export interface Inspected {
@@ -26,7 +27,6 @@ export interface LeaseReport {
   readonly leftMs: number;
   /** Unix ms. */
   readonly renewedMs: number;
-  readonly renewer: Renewer | undefined;
 }
 
 export interface ContenderReport {
@@ -61,7 +61,9 @@ const PAGE_UNITS = 5_000;
 const CONTENDER_UNITS = 9;
 const CONTENDERS_MAX = 20;
 const VALUE_START_BYTES = 256;
-const LEASE_KEYS_MAX = 5;
+const KEYS_IN_LIST_MAX = 5;
+const KEYS_OF_ONE_MAX = 100;
+const SLASH = 0x2f;
 
 /** Tells only of revisions that changed their key: reading one key is no right to know who wrote the others. */
 export function reportOrigins(
@@ -83,7 +85,7 @@ export function reportOrigins(
   };
 }
 
-/** The queues whose names have the prefix, from a name on. */
+/** The queues whose names have the prefix, from a name on. The keys of a queue begin with `<name>/`, so that finds it too. */
 export function reportQueues(
   inspected: Inspected,
   { prefix, from, limit }: { readonly prefix: Bytes; readonly from: Bytes; readonly limit: number },
@@ -91,27 +93,42 @@ export function reportQueues(
   const budget = new Budget();
   budget.fill(PAGE_UNITS);
   const queues: QueuesReport["queues"][number][] = [];
+  const next = (start: Bytes): Queue | undefined => inspected.machine.rows.queues.next(start, CONTENDERS_MAX);
+  const add = ({ name, length, first }: Queue): void => {
+    queues.push({ name, length, contenders: first.map((version) => reportContender(inspected, version, budget)) });
+  };
+  const stem = prefix.subarray(0, -1);
+  const own = prefix.at(-1) === SLASH && compareBytes(from, stem) <= 0 ? next(stem) : undefined;
+  if (own !== undefined && compareBytes(own.name, stem) === 0) add(own);
   for (let start = compareBytes(from, prefix) > 0 ? from : prefix; ;) {
-    const queue = inspected.machine.rows.queues.next(start, CONTENDERS_MAX);
+    const queue = next(start);
     if (queue === undefined || compareBytes(queue.name.subarray(0, prefix.length), prefix) !== 0)
       return { queues, next: undefined };
-    const { name, length, first } = queue;
-    if (queues.length === limit || budget.spend(0)) return { queues, next: name };
-    queues.push({ name, length, contenders: first.map((version) => reportContender(inspected, version, budget)) });
-    start = Buffer.concat([name, Uint8Array.of(0)]);
+    if (queues.length === limit || budget.spend(0)) return { queues, next: queue.name };
+    add(queue);
+    start = Buffer.concat([queue.name, Uint8Array.of(0)]);
   }
 }
 
 export function reportLeases(inspected: Inspected, after: bigint | undefined, limit: number): LeasesReport {
-  const { leases, rows } = inspected.machine;
+  const { leases } = inspected.machine;
   const found = leases.page(after, limit + 1);
-  const reports = found.slice(0, limit).map((lease) => {
-    const slots = leases.keysOf(lease.id);
-    const some = firstOf(slots, LEASE_KEYS_MAX).filter((slot) => rows.keyLength(slot) <= KEY_BYTES_MAX);
-    const keys = some.map((slot) => rows.key(slot)).sort(compareBytes);
-    return { ...reportLease(inspected, lease), keyCount: slots.size, keys };
-  });
+  const reports = found.slice(0, limit).map((lease) => reportWithKeys(inspected, lease, KEYS_IN_LIST_MAX));
   return { leases: reports, count: leases.count, more: found.length > limit };
+}
+
+export function reportOneLease(inspected: Inspected, id: bigint): LeasesReport {
+  const lease = inspected.machine.leases.get(id);
+  const leases = lease === undefined ? [] : [reportWithKeys(inspected, lease, KEYS_OF_ONE_MAX)];
+  return { leases, count: leases.length, more: false };
+}
+
+function reportWithKeys(inspected: Inspected, lease: Lease, keysMax: number): LeasesReport["leases"][number] {
+  const { leases, rows } = inspected.machine;
+  const slots = leases.keysOf(lease.id);
+  const some = firstOf(slots, keysMax).filter((slot) => rows.keyLength(slot) <= KEY_BYTES_MAX);
+  const keys = some.map((slot) => rows.key(slot)).sort(compareBytes);
+  return { ...reportLease(inspected, lease), keyCount: slots.size, keys };
 }
 
 function reportContender(inspected: Inspected, version: number, budget: Budget): ContenderReport {
@@ -130,14 +147,13 @@ function reportContender(inspected: Inspected, version: number, budget: Budget):
 }
 
 /** By the time of the newest entry, which is at most half a second old while there are leases and a leader. */
-function reportLease({ machine, provenance }: Inspected, { id, ttlSeconds, deadlineMs }: Lease): LeaseReport {
+function reportLease({ machine }: Inspected, { id, ttlSeconds, deadlineMs }: Lease): LeaseReport {
   const leftMs = deadlineMs - STAMP_GRAIN_MS - machine.clusterTimeMs;
   return {
     id,
     grantedSeconds: ttlSeconds,
     leftMs: Math.max(0, leftMs),
     renewedMs: machine.wallTimeMs - (1000 * ttlSeconds - leftMs),
-    renewer: provenance.renewerOf(id),
   };
 }
 
