@@ -12,6 +12,15 @@ import { generation, store } from "./session.ts";
 import { attention } from "./visibility.ts";
 
 const WATCHES_MAX = 8;
+/** One revision may bring any number of changes. After so many, the browser gets a turn to draw and to take input. */
+const CHANGES_PER_TASK = 1000;
+
+/** Not a timer: those of a hidden tab run once a second. */
+function nextTask(): Promise<unknown> {
+  const { port1, port2 } = new MessageChannel();
+  port2.postMessage(undefined);
+  return new Promise((resolve) => (port1.onmessage = resolve)).finally(() => port1.close());
+}
 
 export type Followed = Omit<WatchOptions, "signal" | "fromRevision">;
 
@@ -75,9 +84,12 @@ class SharedWatch {
     if (signal.aborted) return;
     this.#next = revision;
     for (const follower of this.followers) follower.started?.(revision);
+    let count = 0;
     for (let next = await first; next.done !== true && this.#stop?.signal === signal; next = await changes.next()) {
       this.#next = next.value.resumeFrom;
       for (const follower of this.followers) follower.change(next.value);
+      count += 1;
+      if (count % CHANGES_PER_TASK === 0) await nextTask();
     }
   }
 }
