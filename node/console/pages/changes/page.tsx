@@ -1,6 +1,57 @@
 import type { VNode } from "preact";
-import { Page } from "../../parts/layout.tsx";
+import { me } from "../../cluster/account.ts";
+import { may } from "../../cluster/may.ts";
+import { readablePrefixes } from "../../cluster/readable.ts";
+import { Checkbox, Segments } from "../../parts/form.tsx";
+import { Empty, Page } from "../../parts/layout.tsx";
+import { linkWith, parameter, parameterBytes, setParameters } from "../../route.ts";
+import { NotAllowed } from "../../shared/loading.tsx";
+import { PrefixField } from "../../shared/prefix-field.tsx";
+import { NO_BYTES, percentEncoded, shownKey } from "../../text/bytes.ts";
+import { Stream } from "./stream.tsx";
+
+const KINDS = [
+  ["", "All"],
+  ["put", "Puts"],
+  ["delete", "Deletes"],
+] as const;
 
 export default function ChangesPage(): VNode {
-  return <Page title="Changes" />;
+  const prefix = parameterBytes("prefix");
+  const only = (["put", "delete"] as const).find((kind) => kind === parameter("kind"));
+  const showsValues = parameter("values") === "on";
+  const filters = (
+    <>
+      <PrefixField label="Key begins with" />
+      <Segments label="Kind" value={only ?? ""} choices={KINDS} onChange={(kind) => setParameters({ kind })} />
+      <Checkbox label="Values" checked={showsValues} onChange={(isOn) => setParameters({ values: isOn ? "on" : "" })} />
+    </>
+  );
+  return (
+    <Page title="Live changes" actions={filters}>
+      {may("read", { prefix }) ? (
+        <Stream key={`${only ?? ""} ${percentEncoded(prefix)}`} prefix={prefix} only={only} showsValues={showsValues} />
+      ) : (
+        <Choices />
+      )}
+    </Page>
+  );
+}
+
+/** A watch needs permission for all keys that it covers. */
+function Choices(): VNode {
+  const prefixes = me.value === undefined ? [] : readablePrefixes(me.value, NO_BYTES);
+  if (prefixes.length === 0) return <NotAllowed missing="permission to read a prefix" />;
+  return (
+    <Empty title="Choose what to follow">
+      <p>You may read the keys that begin with one of these:</p>
+      <div class="row wrap">
+        {prefixes.map((prefix) => (
+          <a key={percentEncoded(prefix)} class="button mono" href={linkWith({ prefix })}>
+            {shownKey(prefix)}
+          </a>
+        ))}
+      </div>
+    </Empty>
+  );
 }

@@ -1,6 +1,41 @@
 import type { VNode } from "preact";
-import { Page } from "../../parts/layout.tsx";
+import { useState } from "preact/hooks";
+import { Field } from "../../parts/form.tsx";
+import { Page, Tabs } from "../../parts/layout.tsx";
+import { parameter, route, setParameters } from "../../route.ts";
+import { PrefixField } from "../../shared/prefix-field.tsx";
+import { link } from "../../text/address.ts";
+import { textOf } from "../../text/bytes.ts";
+import { LeasesTab } from "./leases-tab.tsx";
+import { LocksTab } from "./locks-tab.tsx";
+import { type Revocation, RevokeDialog } from "./revoke.tsx";
 
 export default function LocksPage(): VNode {
-  return <Page title="Locks" />;
+  const [revocation, setRevocation] = useState<Revocation | undefined>(undefined);
+  const isLeases = textOf(route.value.rest) === "leases";
+  const tabs = [
+    { name: "Locks and elections", href: link("locks"), isCurrent: !isLeases },
+    { name: "Leases", href: link("locks", "leases"), isCurrent: isLeases },
+  ];
+  const filter = isLeases ? (
+    <Field
+      label="Lease id"
+      placeholder="Find by id …"
+      value={parameter("id")}
+      onInput={(id) => setParameters({ id })}
+      bare
+      mono
+    />
+  ) : (
+    <PrefixField label="Name begins with" resets={["part", "cursor", "name", "values"]} />
+  );
+  return (
+    <Page title="Locks and leases" actions={<div class="locks-filter">{filter}</div>}>
+      <div class="panel">
+        <Tabs label="Kind" tabs={tabs} />
+        {isLeases ? <LeasesTab onRevoke={setRevocation} /> : <LocksTab onRevoke={setRevocation} />}
+      </div>
+      {revocation !== undefined && <RevokeDialog {...revocation} onClose={() => setRevocation(undefined)} />}
+    </Page>
+  );
 }

@@ -1,0 +1,103 @@
+import type { VNode } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { Tag } from "../../parts/state.tsx";
+import { timeText } from "../../shared/time.tsx";
+import { keyLink } from "../../text/address.ts";
+import { shownKey } from "../../text/bytes.ts";
+import { size, whole } from "../../text/numbers.ts";
+import { type ChangeEntry, type Entry, type Gap, valueText } from "./feed.ts";
+
+/** The tallest list shows 30 rows. The others let the keyboard reach the next link, which then scrolls. */
+const DRAWN_ROWS = 40;
+const ROWS_ABOVE = 5;
+
+export interface ListProps {
+  entries: readonly Entry[];
+  showsValues: boolean;
+  /** When this changes, the list returns to its top. */
+  view: string;
+  /** Somebody scrolls, or reaches for a link: rows must hold still. */
+  onTouch: () => void;
+}
+
+export const gapText = ({ from, to }: Gap): string =>
+  from === to
+    ? `Revision ${whole(from)} was not followed`
+    : `Revisions ${whole(from)} to ${whole(to)} were not followed`;
+
+/**
+ * Only the rows in sight are elements. Their key is their place, so a paint changes texts and makes no elements.
+ * It is no live region: a screen reader would never stop.
+ */
+export function ChangeList({ entries, showsValues, view, onTouch }: ListProps): VNode {
+  const element = useRef<HTMLUListElement>(null);
+  const [topRow, setTopRow] = useState(0);
+  useLayoutEffect(() => {
+    element.current?.scrollTo(0, 0);
+    setTopRow(0);
+  }, [view]);
+  const onScroll = ({ currentTarget: list }: { currentTarget: HTMLElement }): void => {
+    setTopRow(Math.floor(list.scrollTop / parseFloat(getComputedStyle(list).getPropertyValue("--row"))));
+    if (list.scrollTop > 0) onTouch();
+  };
+  // Formatting a time costs more than the rest of a row, and in a busy feed most rows share their second.
+  const times = new Map<number, string>();
+  const timeOf = ({ timeMs }: ChangeEntry): string => {
+    const second = Math.floor(timeMs / 1000);
+    const text = times.get(second) ?? timeText(timeMs);
+    times.set(second, text);
+    return text;
+  };
+  const first = Math.max(0, topRow - ROWS_ABOVE);
+  return (
+    <ul
+      ref={element}
+      class="changes-list"
+      aria-label="Changes"
+      tabIndex={0}
+      style={{ "--rows": entries.length }}
+      onScroll={onScroll}
+      onPointerDown={onTouch}
+      onFocusIn={({ target }) => target !== element.current && onTouch()}
+    >
+      {entries.slice(first, first + DRAWN_ROWS).map((entry, at) => (
+        <li
+          key={first + at}
+          class={entry.type === "gap" ? "changes-gap" : undefined}
+          style={{ "--at": first + at }}
+          aria-posinset={first + at + 1}
+          aria-setsize={entries.length}
+        >
+          {entry.type === "gap" ? (
+            gapText(entry)
+          ) : (
+            <Change entry={entry} time={timeOf(entry)} showsValue={showsValues} />
+          )}
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+function Change({ entry, time, showsValue }: { entry: ChangeEntry; time: string; showsValue: boolean }): VNode {
+  const { type, revision, key, valueStart, valueBytes } = entry;
+  const name = shownKey(key);
+  const cut = valueStart.length < valueBytes ? " …" : "";
+  return (
+    <>
+      <span class="quiet">{time}</span>
+      <span class="quiet">rev {revision}</span>
+      <Tag tone={type === "put" ? "good" : "bad"}>{type}</Tag>
+      {entry.isKeyCut ? (
+        <span>{name} …</span>
+      ) : (
+        <a href={keyLink(key, { tab: type === "delete" ? "history" : undefined })} title={name}>
+          {name}
+        </a>
+      )}
+      <span class="quiet">
+        {type === "put" && (showsValue && valueStart.length > 0 ? valueText(entry) + cut : size(valueBytes))}
+      </span>
+    </>
+  );
+}

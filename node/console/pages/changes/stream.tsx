@@ -1,0 +1,146 @@
+import type { VNode } from "preact";
+import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
+import type { ConcordError } from "../../../contract/errors.ts";
+import { clusterTime } from "../../cluster/clock.ts";
+import { concord } from "../../cluster/commands.ts";
+import { useChanges } from "../../cluster/live.ts";
+import { lostAt, status } from "../../cluster/session.ts";
+import { Command } from "../../parts/command.tsx";
+import { Field } from "../../parts/form.tsx";
+import { Empty } from "../../parts/layout.tsx";
+import { Note, State } from "../../parts/state.tsx";
+import { parameter, setParameters } from "../../route.ts";
+import { joinBytes, utf8 } from "../../text/bytes.ts";
+import { explained } from "../../text/failures.ts";
+import { counted, measured, whole } from "../../text/numbers.ts";
+import { shellWord } from "../../text/shell.ts";
+import { type Entry, Feed, type Gap, HELD_MAX, search } from "./feed.ts";
+import { ChangeList, gapText } from "./list.tsx";
+
+const PAINT_MS = 1000 / 6;
+const VALUE_BYTES = 256;
+
+export interface StreamProps {
+  prefix: Uint8Array;
+  only: "put" | "delete" | undefined;
+  showsValues: boolean;
+}
+
+/** One watch. Changes go into the feed as they come, and a timer draws what is there. */
+export function Stream({ prefix, only, showsValues }: StreamProps): VNode {
+  const [feed] = useState(() => new Feed());
+  const [watch, setWatch] = useState<"starting" | "running" | ConcordError>("starting");
+  const [paused, setPaused] = useState<{ entries: Entry[]; count: number } | undefined>(undefined);
+  const [resumes, setResumes] = useState(0);
+  const [dismissed, dismiss] = useState<Gap | undefined>(undefined);
+  useChanges(
+    { prefix },
+    { valueBytesMax: showsValues ? VALUE_BYTES : 0, ...(only && { only }) },
+    {
+      change: (change) => feed.add(change, clusterTime()),
+      started(revision) {
+        feed.started(revision);
+        setWatch("running");
+      },
+      failed: setWatch,
+    },
+  );
+  const painted = usePainted(feed);
+  const pause = (): void => setPaused((already) => already ?? painted);
+  const toggle = (): void => {
+    setPaused(paused === undefined ? painted : undefined);
+    if (paused !== undefined) setResumes(resumes + 1);
+  };
+  useSpaceKey(toggle);
+
+  const { entries } = paused ?? painted;
+  const find = parameter("find");
+  const found = useMemo(() => search(entries, find, showsValues), [entries, find, showsValues]);
+  const changesIn = (some: readonly Entry[]): number => some.filter(({ type }) => type !== "gap").length;
+  const { lastGap } = feed;
+  const example = shellWord(joinBytes(prefix, utf8("greeting")));
+  return (
+    <div class="panel">
+      <header>
+        {watch !== "running" || lostAt.value !== undefined ? (
+          <State tone="idle">{watch === "starting" ? "Starting" : "Not following"}</State>
+        ) : paused !== undefined ? (
+          <State tone="idle">Paused, {whole(painted.count - paused.count)} since</State>
+        ) : (
+          <State tone={feed.isBehind ? "warn" : "good"}>{feed.isBehind ? "Behind, catching up" : "Following"}</State>
+        )}
+        <b class="changes-number" role="group" aria-label="Changes seen">
+          {counted(painted.count, "change")}
+        </b>
+        <span class="quiet changes-number">{measured(feed.perSecond)} a second</span>
+        <div class="row end changes-tools">
+          <Field
+            label="Search these changes"
+            placeholder="Search …"
+            value={find}
+            onInput={(text) => setParameters({ find: text })}
+            bare
+            mono
+          />
+          <button class="changes-pause" aria-keyshortcuts="Space" onClick={toggle}>
+            {paused === undefined ? "Pause" : "Resume"} <kbd aria-hidden="true">space</kbd>
+          </button>
+        </div>
+      </header>
+      {typeof watch === "object" && <Note tone="warn">No changes come. {explained(watch)}</Note>}
+      {lastGap !== undefined && lastGap !== dismissed && (
+        <Note>
+          <span>
+            <b>Changes may be missing.</b> {gapText(lastGap)}. That happens when this tab is hidden for a minute, when
+            values are switched, or when history is compacted before it arrives.
+          </span>
+          <button onClick={() => dismiss(lastGap)}>Dismiss</button>
+        </Note>
+      )}
+      {entries.length === 0 ? (
+        <Empty title="No changes yet">
+          <p>They appear here as they happen. Try this:</p>
+          <Command text={concord(only === "delete" ? `del ${example}` : `put ${example} hello`)} />
+        </Empty>
+      ) : (
+        <ChangeList entries={found} showsValues={showsValues} view={`${resumes} ${find}`} onTouch={pause} />
+      )}
+      <footer class="quiet small">
+        {find === ""
+          ? `Newest first, with the time of arrival. Pause to scroll through the last ${whole(HELD_MAX)}.`
+          : `Found in ${whole(changesIn(found))} of the last ${counted(changesIn(entries), "change")}, by key${showsValues ? " and value" : ""}.`}
+        {showsValues && ` Values are cut after ${VALUE_BYTES} bytes.`}
+      </footer>
+    </div>
+  );
+}
+
+/** The feed as it was at the last paint. Nothing is drawn while nothing changes. */
+function usePainted(feed: Feed): { entries: Entry[]; count: number } {
+  const [painted, paint] = useState({ entries: feed.held(), count: 0 });
+  useEffect(() => {
+    let drawn = "";
+    const timer = setInterval(() => {
+      feed.measure(performance.now(), status.peek()?.revision ?? 0);
+      const state = [feed.count, feed.perSecond, feed.isBehind, feed.lastGap?.id].join();
+      if (state !== drawn) paint({ entries: feed.held(), count: feed.count });
+      drawn = state;
+    }, PAINT_MS);
+    return () => clearInterval(timer);
+  }, [feed]);
+  return painted;
+}
+
+/** Wherever the key has no meaning of its own. */
+function useSpaceKey(act: () => void): void {
+  useLayoutEffect(() => {
+    const onKey = (event: KeyboardEvent): void => {
+      const isTaken = event.target instanceof Element && event.target.closest("input, button, select, dialog") !== null;
+      if (event.key !== " " || isTaken || event.ctrlKey || event.altKey || event.metaKey) return;
+      event.preventDefault();
+      if (!event.repeat) act();
+    };
+    addEventListener("keydown", onKey);
+    return () => removeEventListener("keydown", onKey);
+  });
+}

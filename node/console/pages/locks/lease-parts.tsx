@@ -1,0 +1,91 @@
+/** What both tabs show of a lease. */
+import { computed } from "@preact/signals";
+import type { VNode } from "preact";
+import type { KeyName } from "../../../contract/rest.ts";
+import type { LeaseState } from "../../../contract/rest-inspection.ts";
+import { status } from "../../cluster/session.ts";
+import { State } from "../../parts/state.tsx";
+import { Ago } from "../../shared/time.tsx";
+import { keyLink, link } from "../../text/address.ts";
+import { shownKey } from "../../text/bytes.ts";
+import { whole } from "../../text/numbers.ts";
+import { bytesOf } from "./queues.ts";
+import { renewerText, standingOf, timeLeft } from "./reasons.ts";
+
+export const hasLeader = computed(() => status.value?.leaderId !== "");
+
+export function LeaseStanding({ lease, joinedMs }: { lease: LeaseState; joinedMs?: number | undefined }): VNode {
+  const left = timeLeft(lease);
+  switch (standingOf(lease, hasLeader.value, joinedMs)) {
+    case "frozen":
+      return <State tone="idle">{left} left, stands still</State>;
+    case "overdue":
+      return <State tone="warn">not renewed, ends in {left}</State>;
+    case "fresh":
+      return <State tone="good">{left} left</State>;
+    case "renewed":
+      return (
+        <State tone="good">
+          <span>
+            renewed <Ago ms={lease.renewedMs} />
+          </span>
+        </State>
+      );
+  }
+}
+
+/** Members cannot tell a grant from a renewal afterwards. */
+export function Renewal({ lease: { renewer, renewedMs } }: { lease: LeaseState }): VNode {
+  return (
+    <>
+      <Ago ms={renewer?.timeMs ?? renewedMs} />
+      {renewer === undefined ? "; no member that answers knows by whom" : ` ${renewerText(renewer)}`}
+    </>
+  );
+}
+
+export function LeaseLink({ id }: { id: string }): VNode {
+  return (
+    <a class="mono" href={link("locks", "leases", { id })}>
+      {id}
+    </a>
+  );
+}
+
+/** @param count - of all keys of the lease */
+export function LeaseKeys({ keys, count }: { keys: readonly KeyName[]; count: number }): VNode {
+  if (count === 0) return <span class="quiet">none</span>;
+  return (
+    <ul class="locks-keys" aria-label="Keys of the lease">
+      {keys.map(({ key }) => (
+        <li key={key}>
+          <a class="mono" href={keyLink(bytesOf(key))}>
+            {shownKey(bytesOf(key))}
+          </a>
+        </li>
+      ))}
+      {count > keys.length && <li class="quiet">and {whole(count - keys.length)} more</li>}
+    </ul>
+  );
+}
+
+/** Cursors lead forward only; the browser's back button leads back. */
+export function Pager(props: { first: string | undefined; next: string | undefined; children: string }): VNode {
+  return (
+    <footer class="row wrap">
+      <span class="quiet small">{props.children}</span>
+      <span class="row end">
+        {props.first !== undefined && (
+          <a class="button" href={props.first}>
+            First page
+          </a>
+        )}
+        {props.next !== undefined && (
+          <a class="button" href={props.next}>
+            Next page
+          </a>
+        )}
+      </span>
+    </footer>
+  );
+}

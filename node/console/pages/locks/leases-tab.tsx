@@ -1,0 +1,99 @@
+import type { VNode } from "preact";
+import { concord } from "../../cluster/commands.ts";
+import { useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { Command } from "../../parts/command.tsx";
+import { Empty } from "../../parts/layout.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { linkWith, parameter } from "../../route.ts";
+import { Loading } from "../../shared/loading.tsx";
+import { counted, whole } from "../../text/numbers.ts";
+import { duration } from "../../text/times.ts";
+import { LeaseKeys, LeaseLink, LeaseStanding, Pager, Renewal } from "./lease-parts.tsx";
+import { type LeaseDetails, loadLease, loadLeases, POLL_MS } from "./queues.ts";
+import { type OnRevoke, RevokeButton } from "./revoke.tsx";
+
+export function LeasesTab({ onRevoke }: { onRevoke: OnRevoke }): VNode {
+  const typed = parameter("id").trim().toLowerCase();
+  // The key of a lock has the id without its leading zeros.
+  if (/^(?!0+$)[\da-f]{1,16}$/.test(typed)) return <OneLease id={typed.padStart(16, "0")} onRevoke={onRevoke} />;
+  if (typed !== "")
+    return (
+      <Empty title="This is not the id of a lease">
+        <p>An id has up to 16 hex digits, such as 7e7f3a91c0d2b455.</p>
+      </Empty>
+    );
+  if (may("read", { prefix: "" })) return <AllLeases onRevoke={onRevoke} />;
+  return (
+    <Empty title="Find a lease by its id">
+      <p>
+        The list of all leases needs permission to read all keys. You can see each lease whose keys you may read: type
+        its id above, or follow its link from a lock.
+      </p>
+    </Empty>
+  );
+}
+
+function OneLease({ id, onRevoke }: { id: string; onRevoke: OnRevoke }): VNode {
+  const loaded = useLoad((signal) => loadLease(id, signal), [id], POLL_MS);
+  return (
+    <Loading loaded={loaded} what="the lease">
+      {(lease) =>
+        lease === null ? (
+          <Empty title={`There is no lease ${id}`}>
+            <p>If there was one, it has expired or was revoked, and its keys are gone.</p>
+          </Empty>
+        ) : (
+          <Leases leases={[lease]} onRevoke={onRevoke} />
+        )
+      }
+    </Loading>
+  );
+}
+
+function AllLeases({ onRevoke }: { onRevoke: OnRevoke }): VNode {
+  const cursor = parameter("cursor");
+  const loaded = useLoad((signal) => loadLeases(cursor, signal), [cursor], POLL_MS);
+  return (
+    <Loading loaded={loaded} what="the leases">
+      {({ items, count, cursor: next }) =>
+        count === 0 ? (
+          <Empty title="There are no leases">
+            <p>A lease ends unless it is renewed, and takes its keys with it.</p>
+            <Command text={concord("lease grant 60")} />
+          </Empty>
+        ) : (
+          <>
+            <Leases leases={items} onRevoke={onRevoke} />
+            <Pager
+              first={cursor === "" ? undefined : linkWith({ cursor: undefined })}
+              next={next && linkWith({ cursor: next })}
+            >
+              {`${items.length < count ? `${whole(items.length)} of ` : ""}${counted(count, "lease")}, in no particular order.`}
+            </Pager>
+          </>
+        )
+      }
+    </Loading>
+  );
+}
+
+function Leases({ leases, onRevoke }: { leases: readonly LeaseDetails[]; onRevoke: OnRevoke }): VNode {
+  const columns: Column<LeaseDetails>[] = [
+    { name: "Lease", cell: ({ id }) => <LeaseLink id={id} /> },
+    { name: "Time left", cell: (lease) => <LeaseStanding lease={lease} /> },
+    { name: "TTL", kind: "number", cell: (lease) => duration(1000 * lease.grantedTtlSeconds) },
+    { name: "Granted or renewed", cell: (lease) => <Renewal lease={lease} /> },
+    { name: "Keys", cell: ({ keys, keyCount }) => <LeaseKeys keys={keys} count={keyCount} /> },
+    {
+      name: "Actions",
+      kind: "actions",
+      cell: ({ id, keys }) => <RevokeButton keys={keys} onClick={() => onRevoke({ id })} />,
+    },
+  ];
+  return (
+    <div class="locks-leases">
+      <Table label="Leases" columns={columns} rows={leases} idOf={({ id }) => id} />
+    </div>
+  );
+}

@@ -1,0 +1,145 @@
+import type { ComponentChildren, VNode } from "preact";
+import type { Contender } from "../../../contract/rest-inspection.ts";
+import { me } from "../../cluster/account.ts";
+import { concord } from "../../cluster/commands.ts";
+import { useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { readablePrefixes } from "../../cluster/readable.ts";
+import { Command } from "../../parts/command.tsx";
+import { Icon } from "../../parts/icon.tsx";
+import { Empty } from "../../parts/layout.tsx";
+import { Note } from "../../parts/state.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { linkWith, parameter, parameterBytes } from "../../route.ts";
+import { Loading, NotAllowed } from "../../shared/loading.tsx";
+import { Ago } from "../../shared/time.tsx";
+import { compareBytes, joinBytes, NO_BYTES, percentEncoded, shownKey, utf8, visible } from "../../text/bytes.ts";
+import { counted, listed, whole } from "../../text/numbers.ts";
+import { shellWord } from "../../text/shell.ts";
+import { LeaseStanding, Pager } from "./lease-parts.tsx";
+import { OpenQueue, useQueue } from "./open-queue.tsx";
+import { bytesOf, keysOf, loadQueues, POLL_MS, type Position, type Queue } from "./queues.ts";
+import { whoIs } from "./reasons.ts";
+import type { OnRevoke } from "./revoke.tsx";
+
+const PREFIXES_NAMED = 5;
+
+const isOpen = (queue: Queue): boolean => compareBytes(bytesOf(queue.name), parameterBytes("name")) === 0;
+
+const ofHolder =
+  (cell: (holder: Contender) => ComponentChildren) =>
+  ({ contenders: [holder] }: Queue): ComponentChildren =>
+    holder && cell(holder);
+
+const COLUMNS: readonly Column<Queue>[] = [
+  { name: "Name", cell: (queue) => <Name queue={queue} /> },
+  { name: "Held by", cell: ofHolder((holder) => <Holder holder={holder} />) },
+  {
+    name: "Asked for it",
+    cell: ofHolder(({ joined }) => (joined.timeMs === undefined ? "not known" : <Ago ms={joined.timeMs} />)),
+  },
+  { name: "Lease", cell: ofHolder(({ lease, joined }) => <LeaseStanding lease={lease} joinedMs={joined.timeMs} />) },
+  { name: "Waiting", kind: "number", cell: ({ waiting }) => whole(waiting) },
+  { name: "Fencing token", kind: "number", cell: ofHolder(({ fencingToken }) => String(fencingToken)) },
+];
+
+export function LocksTab({ onRevoke }: { onRevoke: OnRevoke }): VNode {
+  const [prefix, name] = [parameterBytes("prefix"), parameterBytes("name")];
+  const prefixes = me.value === undefined ? [] : readablePrefixes(me.value, prefix);
+  const from = { part: Number(/^\d+$/.exec(parameter("part")) ?? 0), cursor: parameter("cursor") };
+  const inputs = [prefixes.map((each) => `/${percentEncoded(each)}`).join(" "), from.part, from.cursor];
+  const list = useLoad((signal) => loadQueues(prefixes, from, signal), inputs, POLL_MS);
+  const open = useQueue(name);
+  const isFirst = from.part === 0 && from.cursor === "";
+  if (prefixes.length === 0)
+    return <NotAllowed missing={`permission to read ${prefix.length === 0 ? "a prefix" : shownKey(prefix)}`} />;
+
+  const details = (queue: Queue): ComponentChildren =>
+    isOpen(queue) && <OpenQueue queue={queue} reload={open.reload} onRevoke={onRevoke} />;
+  const scope = may("read", { prefix }) ? "" : ` You may see those under ${named(prefixes)}.`;
+  return (
+    <Loading loaded={list} what="the locks">
+      {({ queues, next }) => {
+        // The open queue is newer than the list. One that a link names may be on another page, and then comes first.
+        const known =
+          open.data === undefined ? queues : queues.flatMap((each) => (isOpen(each) ? (open.data ?? []) : each));
+        const rows = open.data && !known.some(isOpen) ? [open.data, ...known] : known;
+        return (
+          <>
+            {name.length > 0 && (
+              <Loading loaded={open} what="the queue">
+                {(queue) => queue === null && <NotHeld name={name} />}
+              </Loading>
+            )}
+            {rows.length > 0 ? (
+              <Table
+                label="Locks and elections"
+                columns={COLUMNS}
+                rows={rows}
+                idOf={(row) => row.name}
+                details={details}
+              />
+            ) : (
+              <NoLocks isAll={isFirst && next === undefined} under={prefixes[0] ?? NO_BYTES} />
+            )}
+            <Pager first={isFirst ? undefined : pageLink(undefined)} next={next && pageLink(next)}>
+              {`${counted(rows.length, "lock or election", "locks and elections")}${isFirst && next === undefined ? "" : " on this page"}.${scope}`}
+            </Pager>
+          </>
+        );
+      }}
+    </Loading>
+  );
+}
+
+const pageLink = (at: Position | undefined): string =>
+  linkWith({ part: at?.part ? String(at.part) : undefined, cursor: at?.cursor, name: undefined, values: undefined });
+
+function named(prefixes: readonly Uint8Array[]): string {
+  const rest = prefixes.length - PREFIXES_NAMED;
+  return listed([...prefixes.slice(0, PREFIXES_NAMED).map(shownKey), ...(rest > 0 ? [`${whole(rest)} more`] : [])]);
+}
+
+function Name({ queue }: { queue: Queue }): VNode {
+  const name = bytesOf(queue.name);
+  const href = linkWith({ name: isOpen(queue) ? undefined : name, values: undefined });
+  return (
+    <a class="locks-name mono" href={href} aria-expanded={isOpen(queue)}>
+      <Icon name="right" />
+      {shownKey(name)}
+    </a>
+  );
+}
+
+function Holder({ holder }: { holder: Contender }): VNode {
+  const [who, address] = [whoIs(holder), holder.lease.renewer?.address];
+  return (
+    <span class="locks-who">
+      {who} {address !== undefined && address !== who && <span class="quiet">{visible(address)}</span>}
+    </span>
+  );
+}
+
+function NotHeld({ name }: { name: Uint8Array }): VNode {
+  return (
+    <Note>
+      <span>
+        {may("read", { prefix: keysOf(name) }) ? "Nobody holds" : "You may not see who holds"}{" "}
+        <code>{shownKey(name)}</code>.
+      </span>
+      <a href={linkWith({ name: undefined })}>Close</a>
+    </Note>
+  );
+}
+
+/** @param isAll - there are no other pages */
+function NoLocks({ isAll, under }: { isAll: boolean; under: Uint8Array }): VNode {
+  if (!isAll) return <Empty title="No lock on this page" />;
+  const prefix = parameterBytes("prefix");
+  return (
+    <Empty title={prefix.length === 0 ? "No lock is held" : `No lock that begins with ${shownKey(prefix)} is held`}>
+      <p>Run this in two terminals. The first gets the lock, and the second waits.</p>
+      <Command text={concord(`lock ${shellWord(joinBytes(under, utf8("report")))} -- sleep 60`)} />
+    </Empty>
+  );
+}

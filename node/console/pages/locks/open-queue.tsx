@@ -1,0 +1,125 @@
+import type { VNode } from "preact";
+import { useRef } from "preact/hooks";
+import type { Contender } from "../../../contract/rest-inspection.ts";
+import { useChanges } from "../../cluster/live.ts";
+import { type Loaded, useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { Checkbox } from "../../parts/form.tsx";
+import { parameter, setParameters } from "../../route.ts";
+import { Ago, Time } from "../../shared/time.tsx";
+import { percentEncoded, shownKey, visibleLines } from "../../text/bytes.ts";
+import { counted, size, whole } from "../../text/numbers.ts";
+import { hasLeader, LeaseLink, LeaseStanding, Renewal } from "./lease-parts.tsx";
+import { bytesOf, keysOf, loadHeldSince, loadQueue, POLL_MS, type Queue } from "./queues.ts";
+import { reasonOf, renewerText, standingOf, whoIs } from "./reasons.ts";
+import { type OnRevoke, RevokeButton } from "./revoke.tsx";
+
+/** A busy lock changes hands hundreds of times a second. */
+const SETTLE_MS = 300;
+
+const showsValues = (): boolean => parameter("values") === "on";
+
+/** A watch tells of holders at once. Renewals change no key, so it is polled as well. Null: nobody holds it. */
+export function useQueue(name: Uint8Array): Loaded<Queue | null> {
+  const isWanted = name.length > 0 && may("read", { prefix: keysOf(name) });
+  const pending = useRef({ isLoading: false, isDue: false }).current;
+  const withValues = useRef(false);
+  withValues.current = showsValues();
+  const load = async (signal: AbortSignal): Promise<Queue | null> => {
+    if (!isWanted) return null;
+    pending.isLoading = true;
+    return loadQueue(name, withValues.current, signal).finally(() => (pending.isLoading = false));
+  };
+  const loaded = useLoad(load, [percentEncoded(name), isWanted], isWanted ? POLL_MS : undefined);
+  const change = (): void => {
+    if (pending.isDue) return;
+    pending.isDue = true;
+    setTimeout(() => {
+      pending.isDue = false;
+      // Loading again would cancel the answer that is on its way, and on a slow line none would ever arrive.
+      if (!pending.isLoading) loaded.reload();
+    }, SETTLE_MS);
+  };
+  useChanges(isWanted ? { prefix: keysOf(name) } : undefined, { valueBytesMax: 0 }, { change });
+  return loaded;
+}
+
+export function OpenQueue(props: { queue: Queue; reload: () => void; onRevoke: OnRevoke }): VNode | null {
+  const { queue, onRevoke } = props;
+  const { contenders, waiting } = queue;
+  const [holder] = contenders;
+  if (holder === undefined) return null;
+  const name = bytesOf(queue.name);
+  const showValues = (isOn: boolean): void => {
+    setParameters({ values: isOn ? "on" : undefined });
+    props.reload();
+  };
+  return (
+    <div class="stack locks-open">
+      <div class="stack tight locks-reason">
+        <p>
+          <b>Why is it still held?</b>{" "}
+          {reasonOf(standingOf(holder.lease, hasLeader.value, holder.joined.timeMs), holder.lease, waiting)}
+        </p>
+        <p class="quiet">
+          The lease was last granted or renewed <Renewal lease={holder.lease} />. Revoking it releases the lock now,
+          even if the holder is still working.
+        </p>
+      </div>
+      <ol class="locks-queue" aria-label="Queue">
+        {contenders.map((each, at) => (
+          <li key={each.key}>
+            <span class="locks-place">{at + 1}</span>
+            <div>
+              <b>{whoIs(each)}</b> {at === 0 ? <HeldSince name={name} holder={each} /> : <Waits contender={each} />}
+              <div class="quiet small">
+                Lease <LeaseLink id={each.lease.id} />
+                {at > 0 && each.lease.renewer !== undefined && `, kept ${renewerText(each.lease.renewer)}`}
+              </div>
+              {showsValues() && each.value !== "" && <Value contender={each} />}
+            </div>
+            {at > 0 && <LeaseStanding lease={each.lease} joinedMs={each.joined.timeMs} />}
+            <RevokeButton
+              keys={[each]}
+              isMain={at === 0}
+              onClick={() => onRevoke({ id: each.lease.id, lock: shownKey(name) })}
+            />
+          </li>
+        ))}
+      </ol>
+      {waiting >= contenders.length && (
+        <p class="quiet">And {counted(waiting + 1 - contenders.length, "other")} behind them.</p>
+      )}
+      {contenders.some(({ valueBytes }) => valueBytes > 0) && (
+        <Checkbox label="Show the values of this election" checked={showsValues()} onChange={showValues} />
+      )}
+    </div>
+  );
+}
+
+function HeldSince({ name, holder }: { name: Uint8Array; holder: Contender }): VNode {
+  const { data } = useLoad((signal) => loadHeldSince(name, holder, signal), [holder.key, holder.fencingToken]);
+  if (data === undefined) return <>holds it</>;
+  return (
+    <>
+      has held it since <Time ms={data} /> (<Ago ms={data} />)
+    </>
+  );
+}
+
+function Waits({ contender: { joined, fencingToken } }: { contender: Contender }): VNode {
+  return (
+    <>
+      has waited since {joined.timeMs === undefined ? `revision ${whole(fencingToken)}` : <Time ms={joined.timeMs} />}
+    </>
+  );
+}
+
+function Value({ contender: { value, valueText, valueBytes } }: { contender: Contender }): VNode {
+  return (
+    <pre class="locks-value">
+      {valueText === undefined ? `base64:${value}` : visibleLines(valueText)}
+      {bytesOf(value).length < valueBytes && ` … (${size(valueBytes)})`}
+    </pre>
+  );
+}

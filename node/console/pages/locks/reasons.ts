@@ -1,0 +1,48 @@
+/** Why a lease still lives, in words. */
+import type { Contender, LeaseState } from "../../../contract/rest-inspection.ts";
+import { visible } from "../../text/bytes.ts";
+import { duration } from "../../text/times.ts";
+
+/** `frozen`: leases do not run out without a leader. `fresh`: its first renewal is not due yet. */
+export type Standing = "frozen" | "overdue" | "fresh" | "renewed";
+
+/** The time of joining is rounded down to a second, and the lease was granted a moment before it. */
+const JOINING_MS = 1500;
+
+/** Clients renew after a third of the TTL, so one that has let more than half of it pass has missed its turn. */
+export function standingOf(lease: LeaseState, hasLeader: boolean, joinedMs?: number): Standing {
+  if (!hasLeader) return "frozen";
+  if (lease.ttlSeconds < lease.grantedTtlSeconds / 2) return "overdue";
+  return joinedMs !== undefined && lease.renewedMs > joinedMs + JOINING_MS ? "renewed" : "fresh";
+}
+
+export const timeLeft = (lease: LeaseState): string => duration(1000 * lease.ttlSeconds);
+
+/** Without auth there are no users, and an address is all that tells two contenders apart. */
+export function whoIs({ joined, lease }: Contender): string {
+  if (joined.administrator === true) return "an administrator";
+  return visible(joined.user ?? lease.renewer?.user ?? lease.renewer?.address ?? `lease ${lease.id}`);
+}
+
+/** `by report from 10.2.14.8 through member b` */
+export function renewerText({ user, address, member }: NonNullable<LeaseState["renewer"]>): string {
+  const by = user === undefined ? "" : `by ${user} `;
+  return visible(`${by}${address === undefined ? "" : `from ${address} `}through member ${member}`);
+}
+
+/** @param waiting - how many stand behind the holder */
+export function reasonOf(standing: Standing, lease: LeaseState, waiting: number): string {
+  const [ttl, left] = [duration(1000 * lease.grantedTtlSeconds), timeLeft(lease)];
+  const then = waiting > 0 ? "the next in line gets the lock" : "the lock is free";
+  const age = duration(1000 * (lease.grantedTtlSeconds - lease.ttlSeconds));
+  switch (standing) {
+    case "frozen":
+      return `The cluster has no leader, so no lease is renewed and none ends. This one has ${left} left once there is a leader.`;
+    case "overdue":
+      return `The holder has not renewed its lease for ${age}, and may be gone. Unless it does, ${then} in ${left}.`;
+    case "fresh":
+      return `Its lease of ${ttl} has not run out. Unless the holder renews it, ${then} in ${left}.`;
+    case "renewed":
+      return `The holder keeps renewing its lease of ${ttl}. If it stops now, ${then} in ${left}.`;
+  }
+}

@@ -1,0 +1,81 @@
+import type { VNode } from "preact";
+import type { Deleted, KeyName } from "../../../contract/rest.ts";
+import { call } from "../../cluster/api.ts";
+import { useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { useSave } from "../../cluster/save.ts";
+import { notify } from "../../parts/notices.tsx";
+import { Note } from "../../parts/state.tsx";
+import { Loading } from "../../shared/loading.tsx";
+import { ConfirmDialog } from "../../shared/saving.tsx";
+import { counted } from "../../text/numbers.ts";
+import { LeaseKeys } from "./lease-parts.tsx";
+import { bytesOf, loadLease, POLL_MS } from "./queues.ts";
+
+/** The lease that a dialog is about. It stays the same when the lock changes hands meanwhile. */
+export interface Revocation {
+  readonly id: string;
+  /** The name of the lock that it was chosen by, as it is shown. */
+  readonly lock?: string;
+}
+
+export type OnRevoke = (revocation: Revocation) => void;
+
+/** Members demand `delete` on every key of the lease, and nothing else. */
+const mayRevoke = (keys: readonly KeyName[]): boolean => keys.every(({ key }) => may("delete", { key: bytesOf(key) }));
+
+/** @param keys - those of the lease that are known here. @param isMain - what people come for; a list of red buttons would shout */
+export function RevokeButton(props: { keys: readonly KeyName[]; isMain?: boolean; onClick: () => void }): VNode | null {
+  return mayRevoke(props.keys) ? (
+    <button class={props.isMain === true ? "danger" : undefined} onClick={props.onClick}>
+      Revoke lease …
+    </button>
+  ) : null;
+}
+
+export function RevokeDialog({ id, lock, onClose }: Revocation & { onClose: () => void }): VNode {
+  const saving = useSave();
+  const loaded = useLoad((signal) => loadLease(id, signal), [id], POLL_MS);
+  const revoke = async (): Promise<void> => {
+    const outcome = await saving.run((key) =>
+      call<Deleted>("DELETE", `api/v1/leases/${id}`, { headers: { "idempotency-key": key } }),
+    );
+    if (outcome.state !== "saved") return;
+    notify({ text: `Revoked lease ${id} and deleted ${counted(outcome.result.deleted, "key")}.` });
+    onClose();
+  };
+  return (
+    <ConfirmDialog
+      title={`Revoke lease ${id}`}
+      action="Revoke lease"
+      done="revoked"
+      name={lock ?? id}
+      saving={saving}
+      disabled={!loaded.data || !mayRevoke(loaded.data.keys)}
+      onSubmit={revoke}
+      onClose={onClose}
+    >
+      <Loading loaded={loaded} what="the keys of the lease">
+        {(lease) =>
+          lease === null ? (
+            <Note>This lease has ended, and its keys are gone.</Note>
+          ) : (
+            <>
+              <div class="stack tight">
+                <b>
+                  {lease.keyCount === 0 ? "It has no keys now." : `This deletes ${counted(lease.keyCount, "key")}:`}
+                </b>
+                {lease.keyCount > 0 && <LeaseKeys keys={lease.keys} count={lease.keyCount} />}
+              </div>
+              <p>
+                Its locks pass to the next in line at once. Its owner is not stopped, and may go on working until its
+                next renewal fails. A lease cannot be brought back.
+              </p>
+              {!mayRevoke(lease.keys) && <Note tone="warn">You may not delete all of these keys.</Note>}
+            </>
+          )
+        }
+      </Loading>
+    </ConfirmDialog>
+  );
+}

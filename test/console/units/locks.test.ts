@@ -1,0 +1,37 @@
+import { expect, test } from "vitest";
+import { readablePrefixes } from "../../../node/console/cluster/readable.ts";
+import { reasonOf, standingOf } from "../../../node/console/pages/locks/reasons.ts";
+import { shownKey, utf8 } from "../../../node/console/text/bytes.ts";
+import type { Caller, Permission } from "../../../node/contract/access.ts";
+
+test.each([
+  [
+    27,
+    60_000,
+    true,
+    "The holder keeps renewing its lease of 30 s. If it stops now, the next in line gets the lock in 27 s.",
+  ],
+  [
+    27,
+    900,
+    true,
+    "Its lease of 30 s has not run out. Unless the holder renews it, the next in line gets the lock in 27 s.",
+  ],
+  [4, 60_000, true, "The holder has not renewed its lease for 26 s, and may be gone."],
+  [4, 60_000, false, "The cluster has no leader, so no lease is renewed and none ends."],
+])("a lease with %i s left, renewed %i ms after joining, leader: %s", (ttlSeconds, renewedMs, hasLeader, reason) => {
+  const lease = { id: "00000000000000a7", grantedTtlSeconds: 30, ttlSeconds, renewedMs };
+  expect(reasonOf(standingOf(lease, hasLeader, 0), lease, 1)).toContain(reason);
+});
+
+test("a limited user gets the widest prefixes that are readable as a whole", () => {
+  const permissions: Permission[] = [
+    ...["shop/jobs/", "shop/", "jobs/a/"].map((keyText): Permission => ({ verbs: ["read"], keyText, prefix: true })),
+    { verbs: ["write"], keyText: "logs/", prefix: true },
+    { verbs: ["read"], keyText: "one" },
+    { verbs: ["read"], keyText: "x", rangeEndText: "z" },
+  ];
+  const caller = { permissions, capabilities: [] } as unknown as Caller;
+  const within = (prefix: string): string[] => readablePrefixes(caller, utf8(prefix)).map(shownKey);
+  expect(["", "j", "shop/j", "logs/"].map(within)).toEqual([["jobs/a/", "shop/", "x"], ["jobs/a/"], ["shop/j"], []]);
+});
