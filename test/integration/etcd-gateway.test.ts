@@ -511,7 +511,7 @@ test("a body has to arrive in time, unless it is a stream of requests [C71] [C88
       health: () => expect.unreachable(),
       status: () => expect.unreachable(),
       settings: expect.unreachable,
-      renewers: expect.unreachable,
+      renewers: () => expect.unreachable(),
     },
     metrics: () => Promise.resolve({ text: "", contentType: "text/plain" }),
     configuration,
