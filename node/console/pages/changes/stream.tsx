@@ -10,6 +10,7 @@ import { Field } from "../../parts/form.tsx";
 import { Empty } from "../../parts/layout.tsx";
 import { Note, State } from "../../parts/state.tsx";
 import { parameter, setParameters } from "../../route.ts";
+import { Time } from "../../shared/time.tsx";
 import { joinBytes, utf8 } from "../../text/bytes.ts";
 import { explained } from "../../text/failures.ts";
 import { counted, measured, whole } from "../../text/numbers.ts";
@@ -29,6 +30,7 @@ export interface StreamProps {
 /** One watch. Changes go into the feed as they come, and a timer draws what is there. */
 export function Stream({ prefix, only, showsValues }: StreamProps): VNode {
   const [feed] = useState(() => new Feed());
+  const [beganMs] = useState(clusterTime);
   const [watch, setWatch] = useState<"starting" | "running" | ConcordError>("starting");
   const [paused, setPaused] = useState<{ entries: Entry[]; count: number } | undefined>(undefined);
   const [resumes, setResumes] = useState(0);
@@ -72,7 +74,9 @@ export function Stream({ prefix, only, showsValues }: StreamProps): VNode {
         <b class="changes-number" role="group" aria-label="Changes seen">
           {counted(painted.count, "change")}
         </b>
-        <span class="quiet changes-number">{measured(feed.perSecond)} a second</span>
+        <span class="quiet changes-number">
+          since <Time ms={beganMs} />, now {measured(feed.perSecond)} a second
+        </span>
         <div class="row end changes-tools">
           <Field
             label="Search these changes"
