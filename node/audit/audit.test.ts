@@ -68,6 +68,21 @@ describe("the audit log in files", () => {
     await expect(log.read({ cursor: "../x" })).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
   });
 
+  it("is read backward: across files, over lines longer than a page, and without a torn end", async () => {
+    const sizes = { ...ROOMY, bytesMax: 16 << 20 };
+    await run([...times(150, { ...PUT, keys: ["k".repeat(10_000)] }), { ...PUT, keys: ["k".repeat(1 << 20)] }], sizes);
+    const log = await run([PUT], sizes);
+    const whole = await text();
+    appendFileSync((await paths()).at(-1)!, whole.slice(0, 90));
+    let page = await log.read({ backward: true });
+    const pages = [page.lines];
+    while (page.more) pages.unshift((page = await log.read({ backward: true, cursor: page.next })).lines);
+    expect(pages.length).toBeGreaterThan(4);
+    expect(`${pages.flat().join("\n")}\n` === whole).toBe(true);
+    expect((await log.read({ backward: true, untilMs: 1 })).next).toMatch(/^1-/);
+    expect(await log.read({ backward: true, sinceMs: Date.now() + 60_000 })).toMatchObject({ lines: [], more: false });
+  });
+
   it("[C97] leaves the last space to the store, and writes its lines when there is room again", async () => {
     const sizes = { ...ROOMY, reserveBytes: Infinity };
     const errors: string[] = [];

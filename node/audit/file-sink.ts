@@ -16,6 +16,7 @@ const PAGE_BYTES = MIB / 2;
 /** Some file systems round the times of files. */
 const FILE_TIME_SLACK_MS = 2_000;
 const LINE_FEED = 0x0a;
+const BEHIND_ALL = "9999999999-0";
 
 export interface FileSizes {
   /** Of all files together. */
@@ -81,26 +82,19 @@ export class FileSink implements Sink {
     this.#bytes += lines.length;
   }
 
-  async read({ cursor = "0-0", sinceMs = 0 }: AuditQuery): Promise<AuditPage> {
-    if (!/^\d{1,10}-\d{1,10}$/.test(cursor))
+  async read({ cursor, backward = false, sinceMs = 0, untilMs = Infinity }: AuditQuery): Promise<AuditPage> {
+    const from = cursor ?? (backward ? BEHIND_ALL : "0-0");
+    if (!/^\d{1,10}-\d{1,10}$/.test(from))
       throw new ConcordError("CONCORD_INVALID_ARGUMENT", 'The cursor must be the field "next" of a page');
-    const [first = 0, offset = 0] = cursor.split("-").map(Number);
+    const [number = 0, offset = 0] = from.split("-").map(Number);
     try {
-      const files = (await auditFiles(this.#directory)).filter(({ number }) => number >= first);
-      for (const { number, path } of files) {
-        const found = await stat(path).catch(unlessMissing);
-        if (found === undefined || found.mtimeMs + FILE_TIME_SLACK_MS < sinceMs) continue;
-        const start = number === first ? offset : 0;
-        const page = await wholeLines(path, start).catch(unlessMissing);
-        if (page === undefined || page.length === 0) continue;
-        const end = start + page.length;
-        const more = end < found.size || number !== files.at(-1)?.number;
-        return { lines: page.toString().split("\n").slice(0, -1), next: `${number}-${end}`, more };
-      }
+      const files = await filesBetween(this.#directory, sinceMs, untilMs);
+      return (
+        (await (backward ? pageBefore : pageBehind)(files, number, offset)) ?? { lines: [], next: from, more: false }
+      );
     } catch (cause) {
       throw new ConcordError("CONCORD_FILE_FAILED", `Cannot read the audit log in "${this.#directory}"`, { cause });
     }
-    return { lines: [], next: cursor, more: false };
   }
 
   get #path(): string {
@@ -127,6 +121,59 @@ export class FileSink implements Sink {
     const { bavail, bsize } = await statfs(this.#directory);
     if (bavail * bsize - wanted < this.#sizes.reserveBytes)
       throw new ConcordError("CONCORD_NO_SPACE", "The disk is nearly full, and the rest is left to the store");
+  }
+}
+
+interface SizedFile {
+  readonly number: number;
+  readonly path: string;
+  readonly size: number;
+}
+
+/** Those that may have lines of this time, oldest first. A file begins when the one before it ends. */
+async function filesBetween(directory: string, sinceMs: number, untilMs: number): Promise<SizedFile[]> {
+  const all = await auditFiles(directory);
+  const stats = await Promise.all(all.map(async ({ path }) => stat(path).catch(unlessMissing)));
+  return all.flatMap((file, at) => {
+    const [found, beganMs] = [stats[at], stats[at - 1]?.mtimeMs ?? 0];
+    if (found === undefined || found.mtimeMs + FILE_TIME_SLACK_MS < sinceMs) return [];
+    return beganMs - FILE_TIME_SLACK_MS > untilMs ? [] : { ...file, size: found.size };
+  });
+}
+
+async function pageBehind(files: readonly SizedFile[], first: number, offset: number): Promise<AuditPage | undefined> {
+  for (const { number, path, size } of files.filter((file) => file.number >= first)) {
+    const start = number === first ? offset : 0;
+    const page = await wholeLines(path, start).catch(unlessMissing);
+    if (page === undefined || page.length === 0) continue;
+    const end = start + page.length;
+    return { lines: linesOf(page), next: `${number}-${end}`, more: end < size || number !== files.at(-1)?.number };
+  }
+  return undefined;
+}
+
+async function pageBefore(files: readonly SizedFile[], last: number, offset: number): Promise<AuditPage | undefined> {
+  for (const { number, path, size } of files.filter((file) => file.number <= last).reverse()) {
+    const page = await wholeLinesBefore(path, number === last ? Math.min(offset, size) : size).catch(unlessMissing);
+    if (page === undefined || page.lines.length === 0) continue;
+    const { lines, start } = page;
+    return { lines, next: `${number}-${start}`, more: start > 0 || number !== files[0]?.number };
+  }
+  return undefined;
+}
+
+/** Without a last one that is torn. */
+const linesOf = (page: Buffer): string[] => page.toString().split("\n").slice(0, -1);
+
+/** As `wholeLines`, but up to a place. */
+async function wholeLinesBefore(path: string, end: number): Promise<{ lines: string[]; start: number }> {
+  await using file = await open(path);
+  for (let length = PAGE_BYTES; ; length *= 2) {
+    const from = Math.max(0, end - length);
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(end - from), 0, end - from, from);
+    const skipped = from === 0 ? 0 : buffer.indexOf(LINE_FEED) + 1;
+    const lines = linesOf(buffer.subarray(skipped, bytesRead));
+    if (lines.length > 0 || from === 0) return { lines, start: from + skipped };
   }
 }
 

@@ -153,9 +153,10 @@ export class AdminClient {
   }
 
   /** A page of this member's audit log. @throws ConcordError `CONCORD_NOT_FOUND` when that goes to standard output */
-  audit({ cursor, sinceMs = 0 }: AuditQuery = {}, options?: CallOptions): Promise<AuditPage> {
-    const behind = cursor === undefined ? "" : `&cursor=${encodeURIComponent(cursor)}`;
-    return this.#json(AuditPage, { method: "GET", path: `/admin/v1/audit?sinceMs=${sinceMs}${behind}` }, options);
+  audit(query: AuditQuery = {}, options?: CallOptions): Promise<AuditPage> {
+    const given = Object.entries(query).filter(([, value]) => value !== undefined);
+    const text = given.map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join("&");
+    return this.#json(AuditPage, { method: "GET", path: `/admin/v1/audit${text === "" ? "" : "?"}${text}` }, options);
   }
 
   /** The snapshot as it comes. Read it to the end or destroy it; the frames inside carry their own checksums. */

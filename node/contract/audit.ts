@@ -1,15 +1,22 @@
 import { type Static, Type } from "typebox";
 
 export interface AuditQuery {
-  /** `next` of the page before. @default from the oldest line */
+  /** `next` of the page before. @default from the oldest line; backward, from the newest */
   readonly cursor?: string | undefined;
+  /** Each page is older than the one before it. */
+  readonly backward?: boolean | undefined;
   /** Leaves out the files that ended before this time, unix ms. */
   readonly sinceMs?: number | undefined;
+  /** Leaves out the files that began after this time, unix ms. */
+  readonly untilMs?: number | undefined;
 }
 
 export const AuditPage = Type.Object({
   lines: Type.Array(Type.String(), { description: "Oldest first, exactly as written, so that they can be verified" }),
-  next: Type.String({ description: "The cursor for the lines behind these, also for those that are written later" }),
+  next: Type.String({
+    description:
+      "The cursor for the lines behind these, also for those that are written later; backward, for those before",
+  }),
   more: Type.Boolean({ description: "Whether another page is there already" }),
 });
 export type AuditPage = Static<typeof AuditPage>;
