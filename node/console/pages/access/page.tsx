@@ -1,6 +1,70 @@
 import type { VNode } from "preact";
-import { Page } from "../../parts/layout.tsx";
+import { me } from "../../cluster/account.ts";
+import { may } from "../../cluster/may.ts";
+import { status } from "../../cluster/session.ts";
+import { Empty, Page, Tabs } from "../../parts/layout.tsx";
+import { Note } from "../../parts/state.tsx";
+import { route } from "../../route.ts";
+import { NotAllowed } from "../../shared/loading.tsx";
+import { link } from "../../text/address.ts";
+import { textOf } from "../../text/bytes.ts";
+import { Audit } from "./audit.tsx";
+import { AuthMode } from "./auth-mode.tsx";
+import { Can } from "./can.tsx";
+import { Own } from "./own.tsx";
+import { Roles } from "./roles.tsx";
+import { Tenants } from "./tenants.tsx";
+import { SecretDialog } from "./token-dialogs.tsx";
+import { Tokens } from "./tokens.tsx";
+import { Users } from "./users.tsx";
+
+interface Tab {
+  readonly id: string;
+  readonly name: string;
+  readonly content: VNode;
+  /** The other tabs have something for every user. */
+  readonly needs?: "access" | "audit";
+}
 
 export default function AccessPage(): VNode {
-  return <Page title="Access" />;
+  const caller = me.value;
+  const tabs: Tab[] = [
+    { id: "users", name: "Users", content: <Users />, needs: "access" },
+    { id: "roles", name: "Roles", content: <Roles />, needs: "access" },
+    { id: "tokens", name: "Tokens", content: <Tokens /> },
+    { id: "tenants", name: "Tenants", content: <Tenants /> },
+    { id: "audit", name: "Audit", content: <Audit />, needs: "audit" },
+    { id: "can", name: "Can X write Y?", content: <Can /> },
+  ];
+  const user = caller?.user;
+  if (caller !== undefined && user !== undefined)
+    tabs.push({ id: "me", name: "Your access", content: <Own caller={caller} user={user} /> });
+  const id = textOf(route.value.rest) || (may("access") || user === undefined ? "users" : "me");
+  const tab = tabs.find((each) => each.id === id);
+  return (
+    <Page title="Access">
+      {caller !== undefined && caller.auth !== "on" && <AuthMode mode={caller.auth} />}
+      <div class="access stack">
+        <Tabs
+          label="Access"
+          tabs={tabs.map((each) => ({ name: each.name, href: link("access", each.id), isCurrent: each === tab }))}
+        />
+        {status.value?.leaderId === "" && id !== "me" && id !== "audit" && (
+          <Note tone="warn">
+            <span>
+              <b>This member has no majority.</b> Users, roles, tokens and tenants cannot be read or changed without
+              one. <a href={link("overview")}>See what to do</a>
+            </span>
+          </Note>
+        )}
+        {tab === undefined && <Empty title="There is no such tab" />}
+        {tab?.needs === undefined || may(tab.needs) ? (
+          tab?.content
+        ) : (
+          <NotAllowed missing={`the capability ${tab.needs}`} />
+        )}
+      </div>
+      <SecretDialog />
+    </Page>
+  );
 }

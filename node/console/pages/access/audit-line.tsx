@@ -1,0 +1,64 @@
+/** A line of the audit log in words. */
+import { Fragment, type VNode } from "preact";
+import { Tag } from "../../parts/state.tsx";
+import { visible } from "../../text/bytes.ts";
+import { whole } from "../../text/numbers.ts";
+import { isHash, type Line, type LoggedKeys } from "./audit-search.ts";
+
+const NAMED_MAX = 3;
+const HASH_DIGITS = 12;
+
+/** A key that somebody has typed, with its hash where the browser can compute that. */
+export interface KnownKey {
+  readonly text: string;
+  readonly hash: string | undefined;
+}
+
+function Key({ keys, known }: { keys: LoggedKeys; known: KnownKey | undefined }): VNode {
+  const start = typeof keys === "string" ? keys : keys[0];
+  const text = start === known?.hash ? known.text : start;
+  return (
+    <>
+      {typeof keys !== "string" && "keys from "}
+      {isHash(text) ? (
+        <span class="access-hash" title={`SHA-256 of the key: ${text}`}>
+          <Tag>hashed</Tag> <code>{text.slice(0, HASH_DIGITS)}…</code>
+        </span>
+      ) : (
+        <code>{visible(text)}</code>
+      )}
+    </>
+  );
+}
+
+export function Subjects({ line, known }: { line: Line; known?: KnownKey | undefined }): VNode {
+  const all = [
+    ...(line.keys ?? []).map((keys, at) => <Key key={at} keys={keys} known={known} />),
+    ...(line.target?.changes ?? []).map(({ action, kind, name }) => visible(`${action} ${kind} ${name}`)),
+  ];
+  return (
+    <>
+      {all.slice(0, NAMED_MAX).map((each, at) => (
+        <Fragment key={at}>
+          {at > 0 ? ", " : " "}
+          {each}
+        </Fragment>
+      ))}
+      {all.length > NAMED_MAX && ` and ${whole(all.length - NAMED_MAX)} more`}
+      {line.count !== undefined && line.count > 1 && ` (${whole(line.count)} times)`}
+    </>
+  );
+}
+
+export function Denial({ line }: { line: Line }): VNode {
+  const { event, operation, user, from, keys } = line;
+  const who = user === undefined ? undefined : <b>{visible(user)}</b>;
+  return (
+    <>
+      {event === "login" ? <>A sign-in {who && <>as {who} </>}failed</> : (who ?? "Somebody without valid credentials")}
+      {event !== "login" && (keys ? ` tried to ${operation}` : ` was refused: ${operation}`)}
+      <Subjects line={line} />
+      {from !== undefined && <span class="quiet"> from {visible(from)}</span>}
+    </>
+  );
+}

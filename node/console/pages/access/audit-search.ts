@@ -1,0 +1,119 @@
+/** Searches an audit log from its newest line backward, a bounded amount at a time. */
+import type { AuditPage } from "../../../contract/audit.ts";
+
+/** A key, or the start and the end of a range. Each is text or its SHA-256. */
+export type LoggedKeys = string | readonly [string, string];
+
+/** The fields that the page uses; docs/audit.md has all. */
+export interface Line {
+  readonly time: string;
+  readonly member: string;
+  readonly event: string;
+  readonly operation: string;
+  readonly hash: string;
+  readonly outcome?: string;
+  readonly code?: string;
+  readonly user?: string;
+  readonly certificate?: string;
+  readonly from?: string;
+  readonly keys?: readonly LoggedKeys[];
+  readonly keysRead?: readonly LoggedKeys[];
+  readonly target?: { readonly changes?: readonly Readonly<Record<"action" | "kind" | "name", string>>[] };
+  readonly revision?: number;
+  readonly count?: number;
+}
+
+/** What is empty or undefined lets every line through. */
+export interface Filter {
+  readonly user?: string;
+  readonly event?: string;
+  readonly outcome?: string;
+  readonly revision?: string;
+  /** The ways in which a line may name the key. */
+  readonly key?: readonly string[];
+  readonly except?: (line: Line) => boolean;
+  readonly sinceMs?: number | undefined;
+  readonly untilMs?: number | undefined;
+}
+
+export interface Search {
+  /** Newest first. */
+  readonly found: readonly Line[];
+  readonly searched: number;
+  /** The oldest line that was searched. */
+  readonly reached: Line | undefined;
+  /** Lines that are no JSON of ours. */
+  readonly damaged: number;
+  /** Read and not searched yet, oldest first. */
+  readonly waiting: readonly string[];
+  readonly cursor: string | undefined;
+  readonly hasOlderPages: boolean;
+}
+
+export const NEW_SEARCH: Search = {
+  found: [],
+  searched: 0,
+  reached: undefined,
+  damaged: 0,
+  waiting: [],
+  cursor: undefined,
+  hasOlderPages: true,
+};
+
+export const isComplete = ({ waiting, hasOlderPages }: Search): boolean => waiting.length === 0 && !hasOlderPages;
+
+export const isHash = (text: string): boolean => /^[\da-f]{64}$/.test(text);
+
+export function fits(line: Line, filter: Filter): boolean {
+  const { key = [], sinceMs = 0, untilMs = Infinity } = filter;
+  const ms = Date.parse(line.time);
+  const isEqual = (name: "user" | "event" | "outcome" | "revision"): boolean =>
+    (filter[name] ?? "") === "" || filter[name] === line[name]?.toString();
+  // A range counts by its start: of hashes, nobody can tell what lies between them.
+  const isKey = (keys: LoggedKeys): boolean => key.includes(typeof keys === "string" ? keys : keys[0]);
+  return (
+    (["user", "event", "outcome", "revision"] as const).every(isEqual) &&
+    filter.except?.(line) !== true &&
+    ms >= sinceMs &&
+    ms <= untilMs &&
+    (key.length === 0 || [...(line.keys ?? []), ...(line.keysRead ?? [])].some(isKey))
+  );
+}
+
+function parsed(text: string): Line | undefined {
+  try {
+    const line = JSON.parse(text) as Line;
+    return Number.isNaN(Date.parse(line.time)) ? undefined : line;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Goes on until it has found so many more lines, or read so many more pages. */
+export async function searchOn(
+  earlier: Search,
+  filter: Filter,
+  atMost: { readonly lines: number; readonly pages: number },
+  pageBefore: (cursor: string | undefined) => Promise<AuditPage>,
+): Promise<Search> {
+  const search = { ...earlier, found: [...earlier.found], waiting: [...earlier.waiting] };
+  for (let pages = 0; search.found.length < earlier.found.length + atMost.lines;) {
+    const text = search.waiting.pop();
+    if (text === undefined) {
+      if (!search.hasOlderPages || pages === atMost.pages) break;
+      const { lines, next, more } = await pageBefore(search.cursor);
+      Object.assign(search, { waiting: [...lines], cursor: next, hasOlderPages: more });
+      pages += 1;
+      continue;
+    }
+    const line = parsed(text);
+    if (line === undefined) search.damaged += 1;
+    else if (Date.parse(line.time) < (filter.sinceMs ?? 0)) return { ...search, waiting: [], hasOlderPages: false };
+    else {
+      search.searched += 1;
+      search.reached = line;
+      if (fits(line, filter)) search.found.push(line);
+    }
+  }
+  return search;
+}

@@ -1,0 +1,125 @@
+import type { VNode } from "preact";
+import { pause } from "../../../client/store/timers.ts";
+import type { CanAnswer } from "../../../contract/access.ts";
+import { me } from "../../cluster/account.ts";
+import { call } from "../../cluster/api.ts";
+import { useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { Field, Select } from "../../parts/form.tsx";
+import { Panel } from "../../parts/layout.tsx";
+import { Note } from "../../parts/state.tsx";
+import { parameter, setParameters } from "../../route.ts";
+import { Loading, NotAllowed } from "../../shared/loading.tsx";
+import { shownKey, typedKey, visible } from "../../text/bytes.ts";
+import { GrantsByRole, Name, RoleNames } from "./grants.tsx";
+import { TYPING_MS } from "./objects.ts";
+import { CAPABILITIES, VERBS } from "./permissions.ts";
+
+const ACTIONS = [
+  ...VERBS.map((verb) => [verb, verb] as const),
+  ...CAPABILITIES.map(([name]) => [name, `use the capability ${name}`] as const),
+];
+const SCOPES = [
+  ["key", "one key"],
+  ["prefix", "all keys with a prefix"],
+] as const;
+
+export function Can(): VNode {
+  const self = me.value?.user;
+  const user = may("access") ? parameter("user") : self;
+  if (user === undefined) return <NotAllowed missing="a user, or the capability access" />;
+  const [action, words] = ACTIONS.find(([name]) => name === parameter("action")) ?? ["write", "write"];
+  const scope = parameter("scope") === "prefix" ? "prefix" : "key";
+  const key = parameter("key");
+  const isVerb = VERBS.some((verb) => verb === action);
+  return (
+    <Panel title="Can X write Y?" detail="The member answers as it would decide with auth on">
+      <div class="stack pad">
+        <div class="access-fields">
+          {may("access") && (
+            <Field label="Can the user" value={user} onInput={(typed) => setParameters({ user: typed })} mono />
+          )}
+          <Select
+            label={may("access") ? "Do this" : "Can you"}
+            value={action}
+            choices={ACTIONS}
+            onChange={(chosen) => setParameters({ action: chosen })}
+          />
+          {isVerb && (
+            <Select
+              label="With"
+              value={scope}
+              choices={SCOPES}
+              onChange={(chosen) => setParameters({ scope: chosen })}
+            />
+          )}
+          {isVerb && (
+            <Field
+              label={scope === "key" ? "Key" : "Prefix"}
+              value={key}
+              onInput={(typed) => setParameters({ key: typed })}
+              mono
+            />
+          )}
+        </div>
+        <div class="stack" role="status" aria-label="Answer">
+          {user === "" || (isVerb && key === "") ? (
+            <p class="quiet">The answer appears as soon as the question is complete.</p>
+          ) : (
+            <Answer user={user} action={action} words={words} scope={scope} keyText={isVerb ? key : ""} />
+          )}
+        </div>
+      </div>
+    </Panel>
+  );
+}
+
+function Answer({
+  user,
+  action,
+  words,
+  scope,
+  keyText,
+}: Record<"user" | "action" | "words" | "scope" | "keyText", string>): VNode {
+  const key = typedKey(keyText);
+  const loaded = useLoad(
+    async (signal) => {
+      await pause(TYPING_MS, signal);
+      return call<CanAnswer>("GET", "admin/v1/can", { query: { user, action, [scope]: key }, signal });
+    },
+    [user, action, scope, keyText],
+  );
+  if (loaded.error?.code === "CONCORD_USER_NOT_FOUND") return <Note>There is no user {visible(user)}.</Note>;
+  return (
+    <Loading loaded={loaded} what="the answer">
+      {({ allowed, roles, disabled }) => (
+        <>
+          <p class={`access-difference ${allowed ? "good" : "bad"}`}>
+            <b>{allowed ? "Yes." : "No."}</b>
+            <span>
+              <Name kind="user" name={user} /> may {!allowed && "not "}
+              {words}
+              {keyText !== "" && (
+                <>
+                  {" "}
+                  {scope === "prefix" && "all keys that begin with "}
+                  <code>{shownKey(key)}</code>
+                </>
+              )}
+              {allowed ? (
+                <>
+                  , through <RoleNames names={roles} />.
+                </>
+              ) : disabled ? (
+                ": the user is disabled."
+              ) : (
+                ": no role of the user allows it."
+              )}
+            </span>
+          </p>
+          {allowed && <GrantsByRole names={roles} />}
+        </>
+      )}
+    </Loading>
+  );
+}

@@ -1,0 +1,172 @@
+/** The dialogs that all kinds of objects share. Each change is a compare-and-set against what was on the screen. */
+import { signal } from "@preact/signals";
+import type { ComponentChildren, VNode } from "preact";
+import { useState } from "preact/hooks";
+import { ConcordError } from "../../../contract/errors.ts";
+import { askWhoIAm } from "../../cluster/account.ts";
+import { call, failureOf } from "../../cluster/api.ts";
+import { type Saving, useSave } from "../../cluster/save.ts";
+import { draft } from "../../drafts.ts";
+import { Field } from "../../parts/form.tsx";
+import { notify } from "../../parts/notices.tsx";
+import { Note } from "../../parts/state.tsx";
+import { ChangeDialog, type ChangeDialogProps, ConfirmDialog } from "../../shared/saving.tsx";
+import { visible } from "../../text/bytes.ts";
+import { explained } from "../../text/failures.ts";
+import { type Kind, type Named, ONCE, pathOf, unchanged } from "./objects.ts";
+
+/** Counts this tab's attempts to change something. What shows objects loads them again after each. */
+export const attempts = signal(0);
+
+/** Undefined unless it was saved. @param clash - what to say if the condition fails */
+export async function change<T>(saving: Saving, request: () => Promise<T>, clash?: string): Promise<T | undefined> {
+  const explain = (error: unknown): never => {
+    if (!ConcordError.is(error) || error.code !== "CONCORD_CONDITION_FAILED" || clash === undefined) throw error;
+    throw new ConcordError(error.code, clash);
+  };
+  const outcome = await saving.run(() => request().catch(explain), ONCE);
+  attempts.value += 1;
+  // The change may concern the rights of whoever made it.
+  askWhoIAm().catch(() => undefined);
+  return outcome.state === "saved" ? outcome.result : undefined;
+}
+
+export interface Editing<T, Form> {
+  /** As it was when the dialog opened. Undefined for a new one. */
+  readonly base: T | undefined;
+  readonly name: string;
+  readonly form: Form;
+}
+
+export interface Editor<T, Form> {
+  readonly kind: Kind;
+  /** Undefined while its dialog is closed. */
+  readonly value: Editing<T, Form> | undefined;
+  readonly open: (base?: T) => void;
+  readonly update: (changed: Partial<Editing<T, Form>>) => void;
+  readonly edit: (changed: Partial<Form>) => void;
+  readonly close: () => void;
+}
+
+export function editor<T extends Named, Form>(kind: Kind, formOf: (base?: T) => Form): Editor<T, Form> {
+  const typed = draft<Editing<T, Form>>(`access/${kind}`);
+  const update = (changed: Partial<Editing<T, Form>>): void => typed.value && typed.set({ ...typed.value, ...changed });
+  return {
+    kind,
+    get value() {
+      return typed.value;
+    },
+    open: (base) => typed.set({ base, name: base?.name ?? "", form: formOf(base) }),
+    update,
+    edit: (changed) => typed.value && update({ form: { ...typed.value.form, ...changed } }),
+    close: typed.clear,
+  };
+}
+
+interface EditProps<T, Form> extends Pick<ChangeDialogProps, "disabled" | "wide" | "children"> {
+  editor: Editor<T, Form>;
+  body: () => unknown;
+  nameHint?: string;
+  /** After a clash, what was typed stays and is compared with the new version. Only for a form that shows the difference. */
+  keepsTyped?: boolean;
+}
+
+export function EditDialog<T extends Named, Form>(props: EditProps<T, Form>): VNode {
+  const { kind, value, open, update, close } = props.editor;
+  const { base, name = "" } = value ?? {};
+  const saving = useSave();
+  const [unread, setUnread] = useState("");
+  const path = pathOf(kind, base?.name ?? name.trim());
+  const save = async (): Promise<void> => {
+    const clash =
+      base === undefined
+        ? `A ${kind} with this name exists already`
+        : `Someone has changed or deleted this ${kind} since you opened it`;
+    const request = (): Promise<T> => call("PUT", path, { body: props.body(), headers: unchanged(base) });
+    const own = saving.state === "unknown" ? ". That may be your attempt whose answer was lost" : "";
+    const saved = await change(saving, request, clash + own);
+    if (saved === undefined) return;
+    close();
+    notify({ text: `${base === undefined ? "Created" : "Saved"} the ${kind} ${visible(saved.name)}.` });
+  };
+  // Not through `saving`: a read that fails says nothing about the change.
+  const catchUp = (current: T): void => {
+    saving.reset();
+    setUnread("");
+    if (props.keepsTyped === true) update({ base: current });
+    else open(current);
+  };
+  const readAgain = (): void =>
+    void call<T>("GET", path).then(catchUp, (error: unknown) => setUnread(explained(failureOf(error))));
+  const isBehind =
+    saving.state === "unknown" || (base !== undefined && saving.error?.code === "CONCORD_CONDITION_FAILED");
+  return (
+    <ChangeDialog
+      title={base === undefined ? `New ${kind}` : `Change the ${kind} ${visible(name)}`}
+      action={`${base === undefined ? "Create" : "Save"} ${kind}`}
+      saving={saving}
+      wide={props.wide === true}
+      disabled={props.disabled === true || name.trim() === ""}
+      onSubmit={save}
+      onClose={close}
+    >
+      {base === undefined && (
+        <Field
+          label="Name"
+          value={name}
+          onInput={(typed) => update({ name: typed })}
+          hint={props.nameHint}
+          mono
+          autofocus
+        />
+      )}
+      {props.children}
+      {isBehind && (
+        <button type="button" onClick={readAgain}>
+          {props.keepsTyped === true ? "Compare with the current version" : "Start again from the current version"}
+        </button>
+      )}
+      {isBehind && unread !== "" && <Note tone="warn">{unread}</Note>}
+    </ChangeDialog>
+  );
+}
+
+export interface Destruction {
+  /** `Delete user` */
+  readonly action: string;
+  readonly done?: string;
+  /** What has to be typed. */
+  readonly name: string;
+  readonly consequence: string;
+  /** For the notice: `Deleted the user ann.` */
+  readonly result: string;
+  readonly request: () => Promise<unknown>;
+}
+
+export function deletion(kind: Kind, object: Named, consequence: string): Destruction {
+  const name = visible(object.name);
+  const request = (): Promise<unknown> => call("DELETE", pathOf(kind, object.name), { headers: unchanged(object) });
+  return { action: `Delete ${kind}`, name, consequence, result: `Deleted the ${kind} ${name}.`, request };
+}
+
+/** The dialog belongs to the tab and not to a row, which may be gone before the outcome has been read. */
+export function useDestruction(): [ask: (what: Destruction) => void, dialog: ComponentChildren] {
+  const [what, ask] = useState<Destruction | undefined>(undefined);
+  return [ask, what && <DestroyDialog what={what} onClose={() => ask(undefined)} />];
+}
+
+function DestroyDialog({ what, onClose }: { what: Destruction; onClose: () => void }): VNode {
+  const { action, done = "deleted", name, consequence, request } = what;
+  const saving = useSave();
+  const destroy = async (): Promise<void> => {
+    const clash = "Someone has changed it since it was shown to you. Close this, and look at it again";
+    if ((await change(saving, request, clash)) === undefined) return;
+    onClose();
+    notify({ text: what.result });
+  };
+  return (
+    <ConfirmDialog title={`${action} ${name}?`} {...{ action, done, name, saving, onClose }} onSubmit={destroy}>
+      <p>{consequence}</p>
+    </ConfirmDialog>
+  );
+}

@@ -1,0 +1,83 @@
+/** Roles and what they allow, for reading. */
+import { Fragment, type VNode } from "preact";
+import { useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { Tag } from "../../parts/state.tsx";
+import { Loading } from "../../shared/loading.tsx";
+import { visible } from "../../text/bytes.ts";
+import { whole } from "../../text/numbers.ts";
+import { type Kind, linkTo, readRoles } from "./objects.ts";
+import { type Grants, grantsOf, isEmpty, keysInWords, VERBS } from "./permissions.ts";
+
+/** A link for those who may follow it. */
+export function Name({ kind, name }: { kind: Kind; name: string }): VNode {
+  return may("access") ? <a href={linkTo(kind, name)}>{visible(name)}</a> : <span>{visible(name)}</span>;
+}
+
+export function RoleNames({ names }: { names: readonly string[] }): VNode {
+  if (names.length === 0) return <span class="quiet">none</span>;
+  return (
+    <>
+      {names.map((name, at) => (
+        <Fragment key={name}>
+          {at > 0 && ", "}
+          <Name kind="role" name={name} />
+        </Fragment>
+      ))}
+    </>
+  );
+}
+
+export function GrantList({ grants, atMost = Infinity }: { grants: Grants; atMost?: number }): VNode {
+  const { permissions, capabilities } = grants;
+  if (isEmpty(grants)) return <span class="quiet">nothing</span>;
+  return (
+    <ul class="access-grants">
+      {permissions.slice(0, atMost).map((each, at) => (
+        <li key={at}>
+          {VERBS.filter((verb) => each.verbs.includes(verb)).join(", ")}{" "}
+          {keysInWords(each).map((part, place) =>
+            place % 2 === 1 ? (
+              <code key={place}>{part}</code>
+            ) : (
+              <span key={place} class="quiet">
+                {part}
+              </span>
+            ),
+          )}
+        </li>
+      ))}
+      {permissions.length > atMost && <li class="quiet">and {whole(permissions.length - atMost)} more</li>}
+      {capabilities.length > 0 && (
+        <li class="row wrap">
+          {capabilities.map((each) => (
+            <Tag key={each}>{each}</Tag>
+          ))}
+        </li>
+      )}
+    </ul>
+  );
+}
+
+export function GrantsByRole({ names }: { names: readonly string[] }): VNode {
+  const loaded = useLoad((signal) => readRoles(names, signal), [JSON.stringify(names)]);
+  if (names.length === 0) return <p class="quiet">Without a role, no key can be read or written.</p>;
+  return (
+    <Loading loaded={loaded} what="the permissions">
+      {(roles) => (
+        <dl class="access-by-role">
+          {roles.map((role) => (
+            <div key={role.name}>
+              <dt>
+                The role <Name kind="role" name={role.name} /> allows
+              </dt>
+              <dd>
+                <GrantList grants={grantsOf(role)} />
+              </dd>
+            </div>
+          ))}
+        </dl>
+      )}
+    </Loading>
+  );
+}

@@ -1,0 +1,17 @@
+import type { VNode } from "preact";
+import { Field } from "../../parts/form.tsx";
+
+/** Members take 0 for "no limit", and people an empty field. */
+export const limitText = (limit = 0): string => (limit === 0 ? "" : String(limit));
+
+export const isLimit = (text: string): boolean => /^\d{0,15}$/.test(text);
+
+export function LimitField(props: {
+  label: string;
+  hint?: string;
+  value: string;
+  onInput: (text: string) => void;
+}): VNode {
+  const error = isLimit(props.value) ? undefined : "Type a whole number, or nothing for no limit.";
+  return <Field {...props} placeholder="No limit" inputMode="numeric" error={error} />;
+}

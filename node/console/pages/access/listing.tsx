@@ -1,0 +1,142 @@
+import type { ComponentChildren, VNode } from "preact";
+import { useEffect, useRef } from "preact/hooks";
+import { useLoad } from "../../cluster/load.ts";
+import { Command } from "../../parts/command.tsx";
+import { Field } from "../../parts/form.tsx";
+import { Empty, Panel } from "../../parts/layout.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { linkWith, parameter, setParameters } from "../../route.ts";
+import { Loading } from "../../shared/loading.tsx";
+import { visible } from "../../text/bytes.ts";
+import { counted, whole } from "../../text/numbers.ts";
+import { attempts } from "./changing.tsx";
+import { type Kind, type Listed, readList, readOne } from "./objects.ts";
+
+const ROWS = 50;
+
+interface ListingProps<T> {
+  title: string;
+  kind: Kind | "token";
+  /** Of tokens: where they are, and whose. */
+  path?: string;
+  user?: string;
+  /** Shows just this one, with its details. @default the parameter `name` */
+  only?: string | undefined;
+  columns: readonly Column<T>[];
+  idOf: (row: T) => string;
+  /** What the filter searches. */
+  wordsOf: (row: T) => readonly string[];
+  details?: (row: T) => ComponentChildren;
+  action: ComponentChildren;
+  /** For an empty list: what such a thing is for, and the command that makes one. */
+  first: readonly [purpose: string, command: string];
+}
+
+/** A list that is read a thousand at a time, filtered here, and shown in pages. */
+export function Listing<T>(props: ListingProps<T>): VNode {
+  const { title, kind, path = `admin/v1/${kind}s`, user = "", only = parameter("name"), first } = props;
+  const isOne = only !== "" && kind !== "token";
+  const pagesToRead = useRef(1);
+  const loaded = useLoad<Listed<T>>(
+    async (signal) =>
+      isOne ? { items: [await readOne<T>(kind, only, signal)] } : readList(path, pagesToRead.current, signal, { user }),
+    [path, user, only],
+  );
+  // Not among the inputs, so that the rows stay, and with them the focus.
+  useEffect(() => attempts.subscribe(loaded.reload), []);
+  const readMore = (): void => {
+    pagesToRead.current += 1;
+    loaded.reload();
+  };
+  const find = isOne ? "" : parameter("find");
+  const narrowedTo = isOne ? only : user;
+  const draw = ({ items, cursor }: Listed<T>): VNode => {
+    if (items.length === 0)
+      return (
+        <Empty title={`No ${kind}s yet`}>
+          <p>{first[0]}</p>
+          <Command text={first[1]} />
+        </Empty>
+      );
+    const wanted = find.toLowerCase();
+    const rows = items.filter((row) => props.wordsOf(row).some((word) => word.toLowerCase().includes(wanted)));
+    const pages = Math.max(1, Math.ceil(rows.length / ROWS));
+    const page = Math.max(1, Math.min(pages, parseInt(parameter("page")) || 1));
+    const turn = (name: string, to: number): VNode => (
+      <button disabled={to < 1 || to > pages} onClick={() => setParameters({ page: String(to) })}>
+        {name}
+      </button>
+    );
+    const read = `${cursor === undefined ? "" : "the first "}${counted(items.length, kind)}`;
+    return (
+      <>
+        {rows.length > 0 && (
+          <Table
+            label={title}
+            columns={props.columns}
+            rows={rows.slice((page - 1) * ROWS, page * ROWS)}
+            idOf={props.idOf}
+            details={(row) => isOne && props.details?.(row)}
+          />
+        )}
+        {!isOne && (
+          <footer class="row wrap">
+            <span class="quiet small" role="status">
+              {find === "" ? `Listed ${read}.` : `Found ${whole(rows.length)} in ${read}.`}
+              {pages > 1 && ` Page ${page} of ${pages}.`}
+            </span>
+            <span class="row wrap end">
+              {cursor !== undefined && <button onClick={readMore}>Read more</button>}
+              {pages > 1 && [turn("Previous", page - 1), turn("Next", page + 1)]}
+            </span>
+          </footer>
+        )}
+      </>
+    );
+  };
+  return (
+    <Panel
+      title={title}
+      detail={
+        narrowedTo !== "" &&
+        props.only === undefined && (
+          <>
+            Only {kind === "token" && "of "}
+            {visible(narrowedTo)} · <a href={linkWith({ name: "", user: "" })}>Show all</a>
+          </>
+        )
+      }
+      actions={
+        <>
+          {!isOne && (
+            <Field
+              bare
+              label={`Filter the ${kind}s`}
+              placeholder="Filter"
+              value={find}
+              onInput={(typed) => setParameters({ find: typed, page: "" })}
+            />
+          )}
+          {props.action}
+        </>
+      }
+    >
+      {loaded.error?.code.endsWith("_NOT_FOUND") === true ? (
+        <Empty title={`There is no ${kind === "token" ? "user" : kind} ${visible(narrowedTo)}`} />
+      ) : (
+        <Loading loaded={loaded} what={`the ${kind}s`}>
+          {draw}
+        </Loading>
+      )}
+    </Panel>
+  );
+}
+
+/** A button of a row. Screen readers hear which row. */
+export function RowButton(props: { name: string; of: string; onClick: () => void }): VNode {
+  return (
+    <button aria-label={`${props.name} ${visible(props.of)}`} onClick={props.onClick}>
+      {props.name}
+    </button>
+  );
+}

@@ -1,0 +1,63 @@
+/** Users, roles and tenants over REST. */
+import type { RoleInfo } from "../../../contract/access.ts";
+import { LIST_LIMIT_MAX } from "../../../contract/rest-limits.ts";
+import { call } from "../../cluster/api.ts";
+import { link, type Parameters } from "../../text/address.ts";
+import { CAPABILITIES, VERBS } from "./permissions.ts";
+
+export type Kind = "user" | "role" | "tenant";
+
+export interface Named {
+  readonly name: string;
+  readonly epoch: number;
+}
+
+export const pathOf = (kind: Kind, name: string): string => `admin/v1/${kind}s/${encodeURIComponent(name)}`;
+
+export const linkTo = (kind: Kind, name: string): string => link("access", `${kind}s`, { name });
+
+/** Makes a change a compare-and-set. @param seen - undefined: it must not exist yet */
+export const unchanged = (seen: { readonly epoch: number } | undefined): Record<string, string> =>
+  seen === undefined ? { "if-none-match": "*" } : { "if-match": `"${seen.epoch}"` };
+
+/** These requests take no idempotency key, so they are never sent again. */
+export const ONCE = { once: true };
+
+export interface Listed<T> {
+  readonly items: readonly T[];
+  /** There are more. */
+  readonly cursor?: string | undefined;
+}
+
+export async function readList<T>(
+  path: string,
+  pages: number,
+  signal: AbortSignal,
+  query?: Parameters,
+): Promise<Listed<T>> {
+  let all: Listed<T> = { items: [] };
+  for (let read = 0; read < pages && (read === 0 || all.cursor !== undefined); read += 1) {
+    const page = { ...query, limit: String(LIST_LIMIT_MAX), cursor: all.cursor };
+    const { items, cursor } = await call<Listed<T>>("GET", path, { query: page, signal });
+    all = { items: [...all.items, ...items], cursor };
+  }
+  return all;
+}
+
+/** It has all rights, and counts also in a cluster that has never stored it. */
+const ROOT_ROLE: RoleInfo = {
+  name: "root",
+  permissions: [{ verbs: [...VERBS], keyText: "", prefix: true }],
+  capabilities: CAPABILITIES.map(([name]) => name),
+  epoch: 0,
+};
+
+export async function readOne<T>(kind: Kind, name: string, signal: AbortSignal): Promise<T> {
+  return kind === "role" && name === "root" ? (ROOT_ROLE as T) : call<T>("GET", pathOf(kind, name), { signal });
+}
+
+export const readRoles = (names: readonly string[], signal: AbortSignal): Promise<RoleInfo[]> =>
+  Promise.all(names.map((name) => readOne<RoleInfo>("role", name, signal)));
+
+/** A request that depends on a field waits so long for the next letter. */
+export const TYPING_MS = 300;

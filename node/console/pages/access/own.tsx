@@ -1,0 +1,101 @@
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import type { Caller } from "../../../contract/access.ts";
+import { signInWithPassword } from "../../cluster/account.ts";
+import { call } from "../../cluster/api.ts";
+import { useSave } from "../../cluster/save.ts";
+import { Field } from "../../parts/form.tsx";
+import { Facts, Panel } from "../../parts/layout.tsx";
+import { notify } from "../../parts/notices.tsx";
+import { ChangeDialog } from "../../shared/saving.tsx";
+import { visible } from "../../text/bytes.ts";
+import { useDestruction } from "./changing.tsx";
+import { GrantList, RoleNames } from "./grants.tsx";
+import { ONCE } from "./objects.ts";
+import { grantsOf } from "./permissions.ts";
+import { hasLogin } from "./tokens.tsx";
+import { logout } from "./users.tsx";
+
+/** Drawn from what the member said at the sign-in, so it needs no majority. */
+export function Own({ caller, user }: { caller: Caller; user: string }): VNode {
+  const [isChanging, setChanging] = useState(false);
+  const [ask, question] = useDestruction();
+  const actions = hasLogin() && (
+    <>
+      <button onClick={() => ask(logout(user))}>Sign out everywhere</button>
+      <button onClick={() => setChanging(true)}>Change password</button>
+    </>
+  );
+  return (
+    <Panel title="Your access" actions={actions}>
+      <div class="stack pad">
+        <Facts
+          facts={[
+            ["User", visible(user), caller.tokenId && `with the token ${caller.tokenId}`],
+            ["Roles", <RoleNames key="roles" names={caller.roles} />],
+          ]}
+        />
+        <Facts facts={[["They allow", <GrantList key="grants" grants={grantsOf(caller)} />]]} />
+        {!hasLogin() && <p class="quiet">To change your password, sign in with it.</p>}
+      </div>
+      {question}
+      {isChanging && <PasswordDialog user={user} onClose={() => setChanging(false)} />}
+    </Panel>
+  );
+}
+
+function PasswordDialog({ user, onClose }: { user: string; onClose: () => void }): VNode {
+  const saving = useSave();
+  const [currentPassword, setCurrent] = useState("");
+  const [password, setPassword] = useState("");
+  const [again, setAgain] = useState("");
+  const save = async (): Promise<void> => {
+    const { state } = await saving.run(
+      () => call("PUT", "api/v1/me/password", { body: { currentPassword, password } }),
+      ONCE,
+    );
+    if (state === "failed") return;
+    // The change has ended this login too. And if its answer was lost, a new password that works settles the outcome.
+    const works = await signInWithPassword(user, password).then(
+      () => true,
+      () => false,
+    );
+    if (state === "unknown" && !works) return;
+    onClose();
+    notify({ text: "Your password is changed, and your other logins have ended." });
+  };
+  const fresh = { type: "password", autocomplete: "new-password" } as const;
+  return (
+    <ChangeDialog
+      title="Change your password"
+      action="Change password"
+      done="changed"
+      saving={saving}
+      disabled={currentPassword === "" || password === "" || again !== password}
+      onSubmit={save}
+      onClose={onClose}
+    >
+      <Field
+        label="Current password"
+        type="password"
+        autocomplete="current-password"
+        value={currentPassword}
+        onInput={setCurrent}
+      />
+      <Field
+        label="New password"
+        {...fresh}
+        value={password}
+        onInput={setPassword}
+        hint="Your other logins end. Your tokens stay valid."
+      />
+      <Field
+        label="New password again"
+        {...fresh}
+        value={again}
+        onInput={setAgain}
+        error={password.startsWith(again) ? undefined : "The two differ."}
+      />
+    </ChangeDialog>
+  );
+}

@@ -1,0 +1,87 @@
+/** Permissions as people read and type them. */
+import { fromBase64, toBase64 } from "../../../client/store/base64.ts";
+import type { Capability, Permission, RoleRequest, Verb } from "../../../contract/access.ts";
+import { editableKey, NO_BYTES, shownKey, typedKey, utf8 } from "../../text/bytes.ts";
+
+export const VERBS: readonly Verb[] = ["read", "write", "delete"];
+
+export const CAPABILITIES: readonly (readonly [name: Capability, allows: string])[] = [
+  ["monitor", "see the detailed status of members"],
+  ["compact", "discard history, for all users"],
+  ["backup", "take backups, which have all keys and password hashes"],
+  ["operate", "change members, leader and alarms; a new member gets all data"],
+  ["access", "manage users, roles and tokens, within one's own rights"],
+  ["audit", "read the audit log"],
+];
+
+export interface TypedPermission {
+  readonly verbs: readonly Verb[];
+  readonly scope: "prefix" | "key" | "range" | "all";
+  readonly key: string;
+  /** Of a range. Empty: it has no end. */
+  readonly end: string;
+}
+
+const NO_END = Uint8Array.of(0);
+
+const bytesOf = (text: string | undefined, base64 = ""): Uint8Array =>
+  text === undefined ? (fromBase64(base64) ?? NO_BYTES) : utf8(text);
+
+export function typedPermission(permission: Permission): TypedPermission {
+  const key = editableKey(bytesOf(permission.keyText, permission.key));
+  const end = bytesOf(permission.rangeEndText, permission.rangeEnd);
+  const single = { verbs: permission.verbs, scope: "key", key, end: "" } as const;
+  if (permission.prefix === true) return { ...single, scope: key === "" ? "all" : "prefix" };
+  if (end.length === 0) return single;
+  return { ...single, scope: "range", end: end.length === 1 && end[0] === 0 ? "" : editableKey(end) };
+}
+
+export function permissionOf({ verbs, scope, key, end }: TypedPermission): Permission {
+  const start = { verbs: [...verbs], key: scope === "all" ? "" : toBase64(typedKey(key)) };
+  if (scope === "key") return start;
+  if (scope === "range") return { ...start, rangeEnd: toBase64(end === "" ? NO_END : typedKey(end)) };
+  return { ...start, prefix: true };
+}
+
+/** A prefix that was left empty must not turn into all keys. */
+export const isComplete = ({ verbs, scope, key }: TypedPermission): boolean =>
+  verbs.length > 0 && (scope === "all" || typedKey(key).length > 0);
+
+/** Words, and the keys between them: every second entry is a key. */
+export function keysInWords({ scope, key, end }: TypedPermission): string[] {
+  const [first, last] = [shownKey(typedKey(key)), shownKey(typedKey(end))];
+  if (scope === "all") return ["all keys"];
+  if (scope === "range")
+    return end === "" ? ["all keys from ", first] : ["keys from ", first, " to just before ", last];
+  return [scope === "key" ? "the key " : "keys that begin with ", first];
+}
+
+export interface Grants {
+  readonly permissions: readonly TypedPermission[];
+  readonly capabilities: readonly Capability[];
+}
+
+export const grantsOf = ({ permissions = [], capabilities = [] }: RoleRequest = {}): Grants => ({
+  permissions: permissions.map(typedPermission),
+  capabilities,
+});
+
+export const isEmpty = ({ permissions, capabilities }: Grants): boolean =>
+  permissions.length + capabilities.length === 0;
+
+/** What the first has and the second lacks, verb by verb. Keys count as the same only if they are named in the same way. */
+export function beyond(first: Grants, second: Grants): Grants {
+  const idOf = (each: TypedPermission): string => JSON.stringify(permissionOf({ ...each, verbs: [] }));
+  const others = Map.groupBy(second.permissions, idOf);
+  return {
+    permissions: first.permissions.flatMap((each) => {
+      const shared = others.get(idOf(each))?.flatMap(({ verbs }) => verbs) ?? [];
+      const verbs = each.verbs.filter((verb) => !shared.includes(verb));
+      return verbs.length === 0 ? [] : { ...each, verbs };
+    }),
+    capabilities: first.capabilities.filter((each) => !second.capabilities.includes(each)),
+  };
+}
+
+export const toggled = <T>(list: readonly T[], item: T, isIn: boolean): T[] =>
+  isIn ? [...list, item] : list.filter((each) => each !== item);

@@ -1,0 +1,41 @@
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { Checkbox, Field } from "../../parts/form.tsx";
+import { visible } from "../../text/bytes.ts";
+import { counted } from "../../text/numbers.ts";
+import { toggled } from "./permissions.ts";
+
+const SHOWN_MAX = 24;
+
+/** The chosen ones are always in sight, however many others there are. */
+export function RoleChoice(props: {
+  offered: readonly string[];
+  chosen: readonly string[];
+  onChange: (chosen: string[]) => void;
+}): VNode {
+  const { offered, chosen } = props;
+  const [find, setFind] = useState("");
+  const fitting = offered.filter((name) => name.includes(find));
+  const shown = [...new Set([...fitting.slice(0, SHOWN_MAX), ...chosen])].sort();
+  const hint =
+    fitting.length > SHOWN_MAX ? `${counted(fitting.length, "role")} fit. Type more of the name.` : undefined;
+  return (
+    <fieldset class="access-group">
+      <legend>Roles</legend>
+      {offered.length > SHOWN_MAX && (
+        <Field bare label="Find a role" placeholder="Find a role" value={find} onInput={setFind} hint={hint} />
+      )}
+      {offered.length === 0 && <p class="quiet">There are none to choose from.</p>}
+      <div class="access-choices">
+        {shown.map((name) => (
+          <Checkbox
+            key={name}
+            label={visible(name)}
+            checked={chosen.includes(name)}
+            onChange={(isIn) => props.onChange(toggled(chosen, name, isIn))}
+          />
+        ))}
+      </div>
+    </fieldset>
+  );
+}

@@ -1,0 +1,164 @@
+import type { VNode } from "preact";
+import type { TenantInfo, TenantRequest } from "../../../contract/access.ts";
+import { me } from "../../cluster/account.ts";
+import { concord } from "../../cluster/commands.ts";
+import { useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { Field } from "../../parts/form.tsx";
+import { Meter, Tag } from "../../parts/state.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { NotAllowed } from "../../shared/loading.tsx";
+import { link } from "../../text/address.ts";
+import { visible } from "../../text/bytes.ts";
+import { size, whole } from "../../text/numbers.ts";
+import { deletion, EditDialog, type Editing, editor, useDestruction } from "./changing.tsx";
+import { Name } from "./grants.tsx";
+import { isLimit, LimitField, limitText } from "./limit-field.tsx";
+import { Listing, RowButton } from "./listing.tsx";
+import { readRoles } from "./objects.ts";
+
+type TenantForm = Readonly<Record<"prefix" | "keys" | "bytes" | "rate", string>>;
+
+const edited = editor<TenantInfo, TenantForm>("tenant", (tenant) => ({
+  prefix: tenant?.prefix ?? "",
+  keys: limitText(tenant?.limits.keys),
+  bytes: limitText(tenant?.limits.bytes),
+  rate: limitText(tenant?.limits.requestsPerSecond),
+}));
+
+/** In a role with a slash in its name, the capability `access` reaches only the users and roles of a tenant. */
+function useManagesTenants(): boolean {
+  const { auth, user, roles = [] } = me.value ?? {};
+  const isPlain = auth !== "on" || user === undefined || !may("access");
+  const asked = isPlain ? [] : roles.filter((name) => !name.includes("/"));
+  const { data = [] } = useLoad((signal) => readRoles(asked, signal), [JSON.stringify(asked)]);
+  return isPlain ? may("access") : data.some(({ capabilities }) => capabilities.includes("access"));
+}
+
+function Usage({ used, limit, text }: { used: number; limit: number; text: (amount: number) => string }): VNode {
+  if (limit === 0)
+    return (
+      <>
+        {text(used)} <span class="quiet">(no limit)</span>
+      </>
+    );
+  return (
+    <span class="access-usage">
+      <Meter used={used} limit={limit} />
+      <span>
+        {text(used)} of {text(limit)} {used >= limit && <Tag tone="bad">full</Tag>}
+      </span>
+    </span>
+  );
+}
+
+export function Tenants(): VNode {
+  const [ask, question] = useDestruction();
+  const manages = useManagesTenants();
+  const own = /^([^/]+)\//.exec(me.value?.user ?? "")?.[1];
+  if (!may("access") && own === undefined) return <NotAllowed missing="the capability access" />;
+  const consequence = "Its users, roles and tokens are deleted too. Its keys stay. This cannot be undone.";
+  const columns: Column<TenantInfo>[] = [
+    {
+      name: "Tenant",
+      cell: ({ name }) => (
+        <b>
+          <Name kind="tenant" name={name} />
+        </b>
+      ),
+    },
+    {
+      name: "Prefix",
+      cell: ({ prefix }) => (
+        <code>{may("read", { prefix }) ? <a href={link("keys", prefix)}>{visible(prefix)}</a> : visible(prefix)}</code>
+      ),
+    },
+    { name: "Data", cell: ({ usage, limits }) => <Usage used={usage.bytes} limit={limits.bytes} text={size} /> },
+    { name: "Keys", cell: ({ usage, limits }) => <Usage used={usage.keys} limit={limits.keys} text={whole} /> },
+    {
+      name: "Requests a second",
+      kind: "number",
+      cell: ({ limits: { requestsPerSecond: rate } }) =>
+        rate === 0 ? <span class="quiet">no limit</span> : `up to ${whole(rate)}`,
+    },
+    {
+      name: "Actions",
+      kind: "actions",
+      cell: (tenant) =>
+        manages && (
+          <>
+            <RowButton name="Change" of={tenant.name} onClick={() => edited.open(tenant)} />
+            <RowButton name="Delete" of={tenant.name} onClick={() => ask(deletion("tenant", tenant, consequence))} />
+          </>
+        ),
+    },
+  ];
+  return (
+    <>
+      <Listing
+        title="Tenants"
+        kind="tenant"
+        only={may("access") ? undefined : own}
+        columns={columns}
+        idOf={({ name }) => name}
+        wordsOf={({ name, prefix }) => [name, prefix]}
+        details={({ name }) =>
+          may("access") && (
+            <a class="button" href={link("access", "users", { find: `${name}/` })}>
+              Find its users
+            </a>
+          )
+        }
+        action={
+          manages && (
+            <button class="primary" onClick={() => edited.open()}>
+              New tenant
+            </button>
+          )
+        }
+        first={[
+          "A tenant gives a team a prefix, limits, and users of its own.",
+          concord("tenant add shop shop/ --keys 100000"),
+        ]}
+      />
+      {question}
+      {manages && edited.value && <TenantDialog {...edited.value} />}
+    </>
+  );
+}
+
+function TenantDialog({ base, form }: Editing<TenantInfo, TenantForm>): VNode {
+  const { prefix, keys, bytes, rate } = form;
+  const body = (): TenantRequest => ({
+    prefix,
+    limits: { keys: Number(keys), bytes: Number(bytes), requestsPerSecond: Number(rate) },
+  });
+  const bind = (name: keyof TenantForm): { value: string; onInput: (text: string) => void } => ({
+    value: form[name],
+    onInput: (text) => edited.edit({ [name]: text }),
+  });
+  const used = base?.usage;
+  return (
+    <EditDialog editor={edited} body={body} disabled={prefix === "" || ![keys, bytes, rate].every(isLimit)}>
+      {base === undefined && (
+        <Field
+          label="Prefix"
+          {...bind("prefix")}
+          mono
+          hint="It cannot change. End it with a slash: shop would also take in shopping/."
+        />
+      )}
+      <LimitField
+        label="Keys"
+        {...bind("keys")}
+        hint={used ? `It has ${whole(used.keys)} now.` : "Keys that are there already count."}
+      />
+      <LimitField
+        label="Bytes"
+        {...bind("bytes")}
+        hint={`${Number(bytes) > 0 ? `That is ${size(Number(bytes))}.` : "Of keys and values."} ${used ? `It has ${size(used.bytes)} now.` : ""}`}
+      />
+      <LimitField label="Requests a second" {...bind("rate")} hint="Of all its users together, at each member." />
+    </EditDialog>
+  );
+}

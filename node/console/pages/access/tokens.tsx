@@ -1,0 +1,119 @@
+import type { VNode } from "preact";
+import type { TokenInfo } from "../../../contract/access.ts";
+import { me } from "../../cluster/account.ts";
+import { call } from "../../cluster/api.ts";
+import { clusterTime } from "../../cluster/clock.ts";
+import { concord } from "../../cluster/commands.ts";
+import { may } from "../../cluster/may.ts";
+import { token as ownSecret } from "../../cluster/token.ts";
+import { State, Tag } from "../../parts/state.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { parameter } from "../../route.ts";
+import { NotAllowed } from "../../shared/loading.tsx";
+import { Ago } from "../../shared/time.tsx";
+import { visible } from "../../text/bytes.ts";
+import { shellWord } from "../../text/shell.ts";
+import { type Destruction, useDestruction } from "./changing.tsx";
+import { Name, RoleNames } from "./grants.tsx";
+import { Listing, RowButton } from "./listing.tsx";
+import { unchanged } from "./objects.ts";
+import { beginRotation, beginToken, TokenDialogs, tokensPath } from "./token-dialogs.tsx";
+
+const SOON_MS = 14 * 86_400_000;
+
+/** People change their own password and tokens only with a login: a stolen token must not be able to make others. */
+export const hasLogin = (): boolean =>
+  me.value?.auth === "on" && me.value.tokenId === undefined && ownSecret.value !== undefined;
+
+function Expiry({ at }: { at: string | undefined }): VNode {
+  if (at === undefined) return <span class="quiet">never</span>;
+  const ms = Date.parse(at);
+  const left = ms - clusterTime();
+  if (left > SOON_MS) return <Ago ms={ms} />;
+  return (
+    <State tone={left > 0 ? "warn" : "bad"}>
+      <span>
+        {left <= 0 && "expired "}
+        <Ago ms={ms} />
+      </span>
+    </State>
+  );
+}
+
+const revocation = (token: TokenInfo): Destruction => ({
+  action: "Revoke token",
+  done: "revoked",
+  name: token.id,
+  consequence: `Whatever uses this token of ${visible(token.user)} is refused at once. This cannot be undone.`,
+  result: `Revoked the token ${token.id}.`,
+  request: () => call("DELETE", `${tokensPath()}/${token.id}`, { headers: unchanged(token) }),
+});
+
+export function Tokens(): VNode {
+  const [ask, question] = useDestruction();
+  const { user: self, tokenId } = me.value ?? {};
+  const isAdmin = may("access");
+  if (!isAdmin && self === undefined) return <NotAllowed missing="a user, or the capability access" />;
+  const mayChange = isAdmin || hasLogin();
+  const user = isAdmin ? parameter("user") : "";
+  const columns: Column<TokenInfo>[] = [
+    {
+      name: "Token",
+      cell: ({ id, description, initial }) => (
+        <>
+          <code>{id}</code> {id === tokenId && <Tag tone="accent">this sign-in</Tag>}{" "}
+          {initial && <Tag>first token</Tag>}
+          <div class="quiet small">{visible(description)}</div>
+        </>
+      ),
+    },
+    { name: "User", cell: (token) => <Name kind="user" name={token.user} /> },
+    {
+      name: "Roles",
+      cell: ({ roles }) => (roles ? <RoleNames names={roles} /> : <span class="quiet">all of its user</span>),
+    },
+    { name: "Created", cell: ({ createdAt }) => <Ago ms={Date.parse(createdAt)} /> },
+    { name: "Expires", cell: ({ expiresAt }) => <Expiry at={expiresAt} /> },
+    { name: "Last used (UTC)", cell: ({ lastUsedOn }) => lastUsedOn ?? <span class="quiet">never</span> },
+    {
+      name: "Actions",
+      kind: "actions",
+      cell: (token) => (
+        <>
+          {mayChange && <RowButton name="Rotate" of={token.id} onClick={() => beginRotation(token)} />}
+          {(mayChange || token.id === tokenId) && (
+            <RowButton name="Revoke" of={token.id} onClick={() => ask(revocation(token))} />
+          )}
+        </>
+      ),
+    },
+  ];
+  const owner = isAdmin ? user : (self ?? "");
+  return (
+    <>
+      <Listing
+        title={isAdmin ? "Tokens" : "Your tokens"}
+        kind="token"
+        path={tokensPath()}
+        user={user}
+        columns={columns}
+        idOf={({ id }) => id}
+        wordsOf={(token) => [token.id, token.user, token.description, ...(token.roles ?? [])]}
+        action={
+          mayChange && (
+            <button class="primary" onClick={() => beginToken(owner)}>
+              New token
+            </button>
+          )
+        }
+        first={[
+          "An application signs in with a token.",
+          concord(`token create ${shellWord(owner || "web")} --expires 90d`),
+        ]}
+      />
+      {!mayChange && <p class="quiet">To create or rotate tokens, sign in with your password.</p>}
+      {question}
+      {mayChange && <TokenDialogs />}
+    </>
+  );
+}

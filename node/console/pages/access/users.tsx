@@ -1,0 +1,198 @@
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import type { RoleInfo, UserInfo, UserRequest } from "../../../contract/access.ts";
+import { me } from "../../cluster/account.ts";
+import { call } from "../../cluster/api.ts";
+import { concord } from "../../cluster/commands.ts";
+import { useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { Checkbox, Field } from "../../parts/form.tsx";
+import { Note, State } from "../../parts/state.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { Loading } from "../../shared/loading.tsx";
+import { link } from "../../text/address.ts";
+import { visible } from "../../text/bytes.ts";
+import { whole } from "../../text/numbers.ts";
+import { deletion, type Destruction, EditDialog, type Editing, editor, useDestruction } from "./changing.tsx";
+import { GrantsByRole, Name, RoleNames } from "./grants.tsx";
+import { isLimit, LimitField, limitText } from "./limit-field.tsx";
+import { Listing, RowButton } from "./listing.tsx";
+import { pathOf, readList } from "./objects.ts";
+import { RoleChoice } from "./role-choice.tsx";
+
+interface UserForm {
+  readonly roles: string[];
+  readonly disabled: boolean;
+  readonly rate: string;
+  readonly dropsPassword: boolean;
+}
+
+const edited = editor<UserInfo, UserForm>("user", (user) => ({
+  roles: user?.roles ?? [],
+  disabled: user?.disabled ?? false,
+  rate: limitText(user?.requestsPerSecond),
+  dropsPassword: false,
+}));
+
+export const logout = (name: string): Destruction => ({
+  action: "Sign out",
+  done: "signed out",
+  name: visible(name),
+  consequence: "Wherever this user has signed in with the password, it has to sign in again. Its tokens stay valid.",
+  result: `Ended the logins of ${visible(name)}.`,
+  request: () => call("POST", `${pathOf("user", name)}/logout`),
+});
+
+export function Users(): VNode {
+  const [ask, question] = useDestruction();
+  const consequence = "Its tokens and logins end at once. Its keys stay. This cannot be undone.";
+  const columns: Column<UserInfo>[] = [
+    {
+      name: "User",
+      cell: ({ name }) => (
+        <b>
+          <Name kind="user" name={name} />
+        </b>
+      ),
+    },
+    { name: "Roles", cell: ({ roles }) => <RoleNames names={roles} /> },
+    {
+      name: "State",
+      cell: ({ disabled }) => <State tone={disabled ? "idle" : "good"}>{disabled ? "Disabled" : "Enabled"}</State>,
+    },
+    { name: "Password", cell: ({ hasPassword }) => (hasPassword ? "set" : <span class="quiet">none</span>) },
+    {
+      name: "Requests a second",
+      kind: "number",
+      cell: ({ requestsPerSecond: rate }) =>
+        rate === 0 ? <span class="quiet">no limit</span> : `up to ${whole(rate)}`,
+    },
+    {
+      name: "Actions",
+      kind: "actions",
+      cell: (user) => (
+        <>
+          <RowButton name="Change" of={user.name} onClick={() => edited.open(user)} />
+          {(user.name !== "root" || me.value?.auth !== "on") && (
+            <RowButton name="Delete" of={user.name} onClick={() => ask(deletion("user", user, consequence))} />
+          )}
+        </>
+      ),
+    },
+  ];
+  const details = ({ name, roles, subjects, hasPassword }: UserInfo): VNode => (
+    <div class="stack">
+      <GrantsByRole names={roles} />
+      {subjects.length > 0 && (
+        <p>
+          JWTs with these subjects prove this user: <code>{visible(subjects.join(", "))}</code>
+        </p>
+      )}
+      <div class="row wrap">
+        <a class="button" href={link("access", "tokens", { user: name })}>
+          Its tokens
+        </a>
+        <a class="button" href={link("access", "can", { user: name })}>
+          Check what it can do
+        </a>
+        {may("audit") && (
+          <a class="button" href={link("access", "audit", { user: name })}>
+            What it did
+          </a>
+        )}
+        {hasPassword && <button onClick={() => ask(logout(name))}>Sign out everywhere</button>}
+      </div>
+    </div>
+  );
+  return (
+    <>
+      <Listing
+        title="Users"
+        kind="user"
+        columns={columns}
+        idOf={({ name }) => name}
+        wordsOf={({ name, roles }) => [name, ...roles]}
+        details={details}
+        action={
+          <button class="primary" onClick={() => edited.open()}>
+            New user
+          </button>
+        }
+        first={["Give every application and person a user. Begin with root:", concord("user add root --roles root")]}
+      />
+      {question}
+      {edited.value && <UserDialog {...edited.value} />}
+    </>
+  );
+}
+
+function UserDialog({ base, form }: Editing<UserInfo, UserForm>): VNode {
+  const [password, setPassword] = useState("");
+  const roles = useLoad((signal) => readList<RoleInfo>("admin/v1/roles", Infinity, signal), []);
+  const { dropsPassword, disabled } = form;
+  const body = (): UserRequest => ({
+    roles: form.roles,
+    subjects: base?.subjects ?? [],
+    disabled,
+    requestsPerSecond: Number(form.rate),
+    ...(dropsPassword ? { password: null } : password === "" ? {} : { password }),
+  });
+  const isRoot = me.value?.auth !== "on" || me.value.roles.includes("root");
+  const hasPassword = base?.hasPassword === true;
+  return (
+    <EditDialog
+      editor={edited}
+      body={body}
+      disabled={!isLimit(form.rate)}
+      nameHint="shop/ann belongs to the tenant shop."
+    >
+      <Loading loaded={roles} what="the roles">
+        {({ items }) => (
+          <RoleChoice
+            // Root's role counts also where it is not stored yet.
+            offered={[...new Set([...(isRoot ? ["root"] : []), ...items.map(({ name }) => name)])]}
+            chosen={form.roles}
+            onChange={(chosen) => edited.edit({ roles: chosen })}
+          />
+        )}
+      </Loading>
+      {!dropsPassword && (
+        <Field
+          label="New password"
+          type="password"
+          autocomplete="new-password"
+          value={password}
+          onInput={setPassword}
+          hint={
+            hasPassword
+              ? "Empty keeps the password. A new one ends all logins."
+              : "Applications need none: give them a token."
+          }
+        />
+      )}
+      <LimitField
+        label="Requests a second"
+        hint="At each member."
+        value={form.rate}
+        onInput={(rate) => edited.edit({ rate })}
+      />
+      <div>
+        {hasPassword && (
+          <Checkbox
+            label="Remove the password"
+            checked={dropsPassword}
+            onChange={(is) => edited.edit({ dropsPassword: is })}
+          />
+        )}
+        <Checkbox
+          label="Disabled: its password, tokens and certificates do not work"
+          checked={disabled}
+          onChange={(is) => edited.edit({ disabled: is })}
+        />
+      </div>
+      {base !== undefined && base.name === me.value?.user && (
+        <Note>This is you. What you take away, you lose at once.</Note>
+      )}
+    </EditDialog>
+  );
+}

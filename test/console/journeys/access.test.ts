@@ -1,0 +1,243 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Locator, Page } from "playwright-core";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { AdminClient } from "../../../node/client/admin-client.ts";
+import { connect } from "../../../node/client/connect.ts";
+import { loadConfiguration } from "../../../node/config/load.ts";
+import { ConfigurationSource } from "../../../node/config/source.ts";
+import { SILENT_LOGGER } from "../../../node/observability/log.ts";
+import { NodeServer } from "../../../node/server.ts";
+import { freePort } from "../../support/free-port.ts";
+import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
+import { sees, useBrowser } from "../support/journey.ts";
+import { goTo, signIn, WAIT_MS } from "../support/tabs.ts";
+
+const openProfile = useBrowser();
+let cluster: ConsoleCluster;
+
+beforeAll(async () => {
+  cluster = await ConsoleCluster.start({ auth: true });
+});
+afterAll(async () => cluster[Symbol.asyncDispose]());
+
+const press = (within: Page | Locator, name: string): Promise<void> =>
+  within.getByRole("button", { name, exact: true }).click();
+const field = (within: Page | Locator, name: string): Locator => within.getByLabel(name, { exact: true });
+const account = (page: Page): Locator => page.getByRole("button", { name: "Account and preferences" });
+
+async function signInWithToken(page: Page, token: string): Promise<void> {
+  await field(page, "Token").fill(token);
+  await press(page, "Sign in with token");
+}
+
+async function singleMember(): Promise<{ url: string; admin: AdminClient } & AsyncDisposable> {
+  const data = mkdtempSync(join(tmpdir(), "concord-single-"));
+  const [url, peer] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const flags = [`--data-dir=${data}`, `--listen-client-urls=${url}`, `--listen-peer-urls=${peer}`];
+  const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(flags, {})), SILENT_LOGGER);
+  await server.start();
+  await server.ready();
+  const admin = new AdminClient(url, { timeoutMs: WAIT_MS });
+  return {
+    url,
+    admin,
+    async [Symbol.asyncDispose]() {
+      await admin.close();
+      await server.stop();
+      rmSync(data, { recursive: true, force: true });
+    },
+  };
+}
+
+test("a role, a user and a token are made, checked and revoked, and the audit log tells of it", async () => {
+  const { access } = cluster.admin;
+  const page = await (await openProfile()).tab(cluster.url, "#/access/roles");
+  const [dialog, main] = [page.getByRole("dialog"), page.getByRole("main")];
+  await signIn(page, "root", PASSWORD);
+
+  await press(page, "New role");
+  await field(dialog, "Name").fill("orders");
+  await field(dialog, "Prefix").fill("orders/");
+  await press(dialog, "Create role");
+  await press(page, "Change orders");
+  await field(dialog, "write").check();
+  const changes = dialog.getByRole("region", { name: "What changes" });
+  await sees(changes, /Added\s+write keys that begin with orders\/$/);
+  await access.putRole("orders", { permissions: (await access.role("orders")).permissions, capabilities: ["compact"] });
+  await press(dialog, "Save role");
+  await sees(dialog, "Not saved. Someone has changed or deleted this role");
+  await press(dialog, "Compare with the current version");
+  await sees(changes, /Removed\s+compact/);
+  await press(dialog, "Save role");
+  await dialog.waitFor({ state: "detached" });
+  const permissions = [{ verbs: ["read", "write"], keyText: "orders/", prefix: true }];
+  expect(await access.role("orders")).toMatchObject({ permissions, capabilities: [] });
+
+  await goTo(page, "#/access/users");
+  await press(page, "New user");
+  await field(dialog, "Name").fill("root");
+  await field(dialog, "orders").check();
+  await press(dialog, "Create user");
+  await sees(dialog, "A user with this name exists already");
+  await field(dialog, "Name").fill("web");
+  await press(dialog, "Create user");
+  await main.getByRole("link", { name: "web" }).click();
+  await main.getByRole("link", { name: "Its tokens" }).click();
+
+  // The member makes the first token, but its answer is lost.
+  const isCreation = (url: URL): boolean => url.pathname === "/admin/v1/tokens" && url.search === "";
+  await page.route(isCreation, (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  await press(page, "New token");
+  await press(dialog, "Create token");
+  await sees(dialog, /its secret was lost[^]*Unknown whether it was created/);
+  const lost = await access.tokens.list("web");
+  expect(lost).toHaveLength(1);
+  await press(dialog, "Cancel");
+  await press(page, `Rotate ${lost[0]!.id}`);
+  await dialog.getByLabel("The old token ends").selectOption("Now");
+  await press(dialog, "Rotate token");
+  const token = await dialog.getByText(/^cnc_/).innerText();
+  const id = token.split("_")[1]!;
+  expect(await page.evaluate(() => JSON.stringify([sessionStorage, localStorage]))).not.toContain(token);
+  await press(dialog, "I have copied it");
+  await using web = await connect({
+    endpoints: [cluster.url],
+    credentials: { token },
+    timeoutMs: WAIT_MS,
+    connectTimeoutMs: WAIT_MS,
+  });
+  await web.put("orders/17", "paid");
+  await expect(web.put("config/rates", "0")).rejects.toMatchObject({ code: "CONCORD_PERMISSION_DENIED" });
+
+  await press(page, `Revoke ${id}`);
+  await dialog.getByLabel("to confirm").fill(id);
+  await press(dialog, "Revoke token");
+  await sees(main, "No tokens yet");
+  expect(await access.tokens.list("web")).toEqual([]);
+
+  await goTo(page, "#/access/can?user=web&key=orders/17");
+  await sees(main, /Yes\.\s+web may write orders\/17, through orders/);
+  await field(main, "Key").fill("config/rates");
+  await sees(main, /No\.\s+web may not write config\/rates/);
+
+  await expect
+    .poll(async () => (await cluster.admin.audit()).lines.join(), { timeout: WAIT_MS })
+    .toContain(`"delete","kind":"token","name":"${id}"`);
+  await goTo(page, "#/access/audit?user=root");
+  const log = page.getByRole("table", { name: "Audit log" });
+  await sees(log, new RegExp(`delete token ${id}[^]*create user web[^]*create role orders`));
+  await field(main, "User").fill("");
+  await field(main, "Key").fill("config/rates");
+  await sees(main, /Found 1 line\. Searched \d+ lines, back to .*: all that this member has/);
+  await sees(log, /web\s+refusal\s+write config\/rates\s+denied/);
+  await sees(page.getByRole("region", { name: "Recently denied" }), "web tried to write hashed");
+  await main.getByRole("link", { name: "Show its permissions" }).first().click();
+  await sees(main, /The role orders allows\s+read, write keys that begin with orders\//);
+
+  await press(page, "Change web");
+  await field(dialog, "root").check();
+  await dialog.getByLabel("Disabled").check();
+  await press(dialog, "Save user");
+  await sees(main, /Disabled[^]*The role root allows\s+read, write, delete all keys/);
+  await press(page, "Delete web");
+  await dialog.getByLabel("to confirm").fill("web");
+  await press(dialog, "Delete user");
+  await sees(main, "There is no user web");
+
+  await goTo(page, "#/access/tenants");
+  await press(page, "New tenant");
+  for (const [name, text] of Object.entries({ Name: "team", Prefix: "team/", Keys: "5" }))
+    await field(dialog, name).fill(text);
+  await press(dialog, "Create tenant");
+  await sees(main, "0 of 5");
+  expect(await access.tenant("team")).toMatchObject({ prefix: "team/", limits: { keys: 5, bytes: 0 } });
+});
+
+test("the administrator of a tenant stays inside it, and a plain user changes its password", async () => {
+  const { access } = cluster.admin;
+  await access.putTenant("shop", { prefix: "shop/", limits: { keys: 1 } });
+  await cluster.client.put("shop/a", "1");
+  await cluster.addUser("shop/ann", { capabilities: ["access"] });
+  const page = await (await openProfile()).tab(cluster.url, "#/access/tenants");
+  const [dialog, main] = [page.getByRole("dialog"), page.getByRole("main")];
+  await signIn(page, "shop/ann", PASSWORD);
+  await sees(main, /1 of 1\s+full/);
+  expect(await main.getByRole("button").count()).toBe(0);
+  await goTo(page, "#/access/users");
+  await sees(main, /shop\/ann[^]*Listed 1 user\./);
+
+  await access.putUser("shop/ann", { roles: ["shop"] });
+  await goTo(page, "#/access/roles");
+  await sees(main, "It needs the capability access");
+  await goTo(page, "#/access");
+  await sees(main, "read, write, delete keys that begin with shop/");
+  await press(page, "Change password");
+  await field(dialog, "Current password").fill(PASSWORD);
+  for (const name of ["New password", "New password again"]) await field(dialog, name).fill("another password");
+  await press(dialog, "Change password");
+  await dialog.first().waitFor({ state: "detached" });
+  await goTo(page, "#/access/tokens");
+  await press(page, "New token");
+  await press(dialog, "Create token");
+  await sees(dialog, "The new token of shop/ann");
+  await using ann = new AdminClient(cluster.url, {
+    credentials: { user: "shop/ann", password: "another password" },
+    timeoutMs: WAIT_MS,
+  });
+  expect(await ann.access.ownTokens.list()).toHaveLength(1);
+});
+
+test("11. signing in with a password and with a token, in two tabs and two clusters, and losing a permission", async () => {
+  const { access } = cluster.admin;
+  await cluster.addUser("mara", { capabilities: ["access"] });
+  const { token, id } = await access.tokens.create({ user: "mara" });
+  const profile = await openProfile();
+  const page = await profile.tab(cluster.url, "#/access/roles");
+  await field(page, "User").fill("mara");
+  await field(page, "Password").fill("a typo");
+  await press(page, "Sign in");
+  await sees(page.getByRole("alert"), "The user or the password is wrong");
+  await signInWithToken(page, "cnc_wrong");
+  await sees(page.getByRole("alert"), "The token is wrong");
+  await signInWithToken(page, token);
+  await press(page, "New role");
+  await field(page, "Name").fill("half typed");
+  await page.reload();
+  expect(await field(page, "Name").inputValue()).toBe("half typed");
+
+  await access.tokens.revoke(id);
+  await page.getByRole("dialog", { name: "Sign in again" }).waitFor();
+  await signIn(page, "mara", PASSWORD);
+  await page.keyboard.press("End");
+  await page.keyboard.type(" on");
+  expect(await field(page, "Name").inputValue()).toBe("half typed on");
+  await press(page, "Cancel");
+
+  const second = await profile.tab(cluster.url, "#/access/me");
+  await sees(account(second), "mara");
+
+  // Another cluster on localhost, whose auth is first off, then observed, then on.
+  await using other = await singleMember();
+  const elsewhere = await profile.tab(other.url, "#/access/audit");
+  await sees(elsewhere.getByRole("main"), /Auth is off[^]*auth enable[^]*Member \S+ records nothing now/);
+  await other.admin.access.putUser("root", { roles: ["root"], password: PASSWORD });
+  await other.admin.access.setAuth({ mode: "observe" });
+  await elsewhere.reload();
+  await sees(elsewhere.getByRole("table", { name: "Observations" }), "without credentials");
+  await other.admin.access.setAuth({ mode: "on" });
+  await elsewhere.reload();
+  await signIn(elsewhere, "root", PASSWORD);
+
+  await page.bringToFront();
+  await access.putRole("mara", {});
+  await goTo(page, "#/access/users");
+  await sees(page.getByRole("main"), "It needs the capability access");
+
+  await account(page).click();
+  await press(page, "Sign out");
+  for (const tab of [page, second]) await tab.getByRole("heading", { name: "Sign in to" }).waitFor();
+  await elsewhere.reload();
+  await sees(account(elsewhere), "root");
+});

@@ -1,0 +1,76 @@
+import { describe, expect, it } from "vitest";
+import { permittedKeys } from "../../../node/client/permitted-keys.ts";
+import { rangeOf } from "../../../node/console/cluster/rights.ts";
+import { fits, isComplete, type Line, NEW_SEARCH, searchOn } from "../../../node/console/pages/access/audit-search.ts";
+import * as permissions from "../../../node/console/pages/access/permissions.ts";
+import type { Permission } from "../../../node/contract/access.ts";
+import type { AuditPage } from "../../../node/contract/audit.ts";
+
+describe("the permissions of a role in its form", () => {
+  it.each<Omit<Permission, "verbs">>([
+    { keyText: "a" },
+    { keyText: "base64:AA==" },
+    { keyText: "a\u202e/", prefix: true },
+    { keyText: "", prefix: true },
+    { key: "/w==", prefix: true },
+    { keyText: "a", rangeEndText: "c" },
+    { keyText: "a", rangeEndText: "\0" },
+    { keyText: "a", rangeEnd: "/v8=" },
+  ])("are saved as they were read: %j", (keys) => {
+    const typed = permissions.typedPermission({ verbs: ["read"], ...keys });
+    expect(permissions.isComplete(typed)).toBe(true);
+    expect(permittedKeys(rangeOf(permissions.permissionOf(typed)))).toEqual(keys);
+  });
+
+  it("never take an empty prefix for all keys", () => {
+    for (const key of ["", "base64:"])
+      expect(permissions.isComplete({ verbs: ["read"], scope: "prefix", key, end: "" })).toBe(false);
+  });
+
+  it("differ verb by verb", () => {
+    const keys = { keyText: "a/", prefix: true };
+    const before = permissions.grantsOf({
+      permissions: [{ verbs: ["read", "write"], ...keys }],
+      capabilities: ["audit"],
+    });
+    const after = permissions.grantsOf({ permissions: [{ verbs: ["delete", "read"], ...keys }] });
+    expect(permissions.beyond(after, before)).toMatchObject({ permissions: [{ verbs: ["delete"] }], capabilities: [] });
+    expect(permissions.beyond(before, after)).toMatchObject({
+      permissions: [{ verbs: ["write"] }],
+      capabilities: ["audit"],
+    });
+  });
+});
+
+describe("a search of the audit log", () => {
+  const line = (revision: number): Line => {
+    const time = new Date(1000 * revision).toISOString();
+    return { time, member: "a", event: "write", operation: "put", hash: String(revision), revision };
+  };
+  const texts = Array.from({ length: 30 }, (_, at) => (at === 15 ? "{torn" : JSON.stringify(line(at + 1))));
+  const pageBefore = (cursor = "30"): Promise<AuditPage> => {
+    const start = Number(cursor) - 10;
+    return Promise.resolve({ lines: texts.slice(start, start + 10), next: String(start), more: start > 0 });
+  };
+
+  it("finds every line once, newest first, in steps of any size", async () => {
+    let search = NEW_SEARCH;
+    while (!isComplete(search)) search = await searchOn(search, {}, { lines: 7, pages: 1 }, pageBefore);
+    const revisions = Array.from({ length: 30 }, (_, at) => 30 - at).filter((each) => each !== 16);
+    expect(search.found.map(({ revision }) => revision)).toEqual(revisions);
+    expect(search).toMatchObject({ searched: 29, damaged: 1 });
+  });
+
+  it("stops after its pages and says how far it came, or is complete at the start of the time range", async () => {
+    const step = { lines: 50, pages: 1 };
+    const paused = await searchOn(NEW_SEARCH, { revision: "3" }, step, pageBefore);
+    expect([paused.found, paused.reached?.revision, isComplete(paused)]).toEqual([[], 21, false]);
+    const ranged = await searchOn(NEW_SEARCH, { sinceMs: 25_000, untilMs: 26_000 }, step, pageBefore);
+    expect([ranged.found, isComplete(ranged)]).toEqual([[line(26), line(25)], true]);
+  });
+
+  it("knows a key also at the start of a range, and among those that were read", () => {
+    const both: Line = { ...line(1), keys: [["a", "b"]], keysRead: ["c"] };
+    expect(["a", "b", "c"].map((key) => fits(both, { key: [key] }))).toEqual([true, false, true]);
+  });
+});
