@@ -42,3 +42,9 @@ test("a character that cannot stand anywhere is found where it was put", () => {
     );
   }
 });
+
+test("every beginning of JSON is only too short", () => {
+  const text = String.raw`{"a\u00e4\n": [-0.5e+3, 10E2, true, false, null, {}, [[]]], "": "\\"}`;
+  for (let length = 1; length < text.length; length += 1)
+    expect(said(text.slice(0, length))).toContain(`column ${length + 1}: it ends there`);
+});

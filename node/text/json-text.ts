@@ -1,7 +1,7 @@
 import { ConcordError, type ErrorCode } from "../contract/errors.ts";
 
 const SHOWN_MAX = 30;
-/** A place is looked for by reading again and again: in a longer text that would take too long. */
+/** Looking for the place in a longer text would keep a member from its work. */
 const SEARCHED_LENGTH_MAX = 256 * 1024;
 
 /**
@@ -34,25 +34,42 @@ function whatIsWrong(text: string, at: number): string {
   return `${shown} was not expected`;
 }
 
-/** Length of the longest beginning that more text could complete. The parser names no place for every mistake. */
-function wrongAt(text: string): number {
-  let [good, wrong] = [0, text.length + 1];
-  while (wrong - good > 1) {
-    const middle = (good + wrong) >>> 1;
-    if (isBeginning(text.slice(0, middle))) good = middle;
-    else wrong = middle;
-  }
-  return good;
-}
+const SPACE = /[ \t\r\n]*/y;
+const PART_OF_STRING = /[ !#-[\]-\uffff]+|\\["\\/bfnrt]|\\u[\da-fA-F]{4}/y;
+const BEGUN_ESCAPE = /\\(?:u[\da-fA-F]*)?/y;
+const BEGUN_NUMBER = /-?(?:0|[1-9]\d*)(?:(?:\.\d+)?[eE][+-]?\d*|\.\d*)?|-/y;
+const BEGUN_WORD = /t(?:r(?:ue?)?)?|f(?:a(?:l(?:se?)?)?)?|n(?:u(?:ll?)?)?/y;
 
-function isBeginning(text: string): boolean {
-  try {
-    JSON.parse(text);
+/** Length of the longest beginning that more text could complete. Each engine words its errors differently, often without a place. */
+function wrongAt(text: string): number {
+  let at = 0;
+  const take = (pattern: RegExp): string => {
+    pattern.lastIndex = at;
+    const taken = pattern.exec(text)?.[0] ?? "";
+    at += taken.length;
+    return taken;
+  };
+  const sign = (wanted: string): boolean => {
+    take(SPACE);
+    if (text[at] !== wanted) return false;
+    at += 1;
     return true;
-  } catch (error) {
-    const { message } = error as Error;
-    return (
-      message === "Unexpected end of JSON input" || Number(/ at position (\d+)/.exec(message)?.[1]) === text.length
-    );
+  };
+  const restOfString = (): boolean => {
+    while (take(PART_OF_STRING) !== "");
+    return take(BEGUN_ESCAPE) === "" && text[at] === '"' && sign('"');
+  };
+  const scalar = (): boolean =>
+    sign('"') ? restOfString() : /(?:\d|true|false|null)$/.test(take(BEGUN_NUMBER) || take(BEGUN_WORD));
+  const closers: string[] = [];
+  for (;;) {
+    if (closers.at(-1) === "}" && !(sign('"') && restOfString() && sign(":"))) return at;
+    const closer = sign("{") ? "}" : sign("[") ? "]" : undefined;
+    if (closer === undefined && !scalar()) return at;
+    if (closer !== undefined && !sign(closer)) closers.push(closer);
+    else {
+      while (sign(closers.at(-1) ?? "")) closers.pop();
+      if (closers.length === 0 || !sign(",")) return at;
+    }
   }
 }
