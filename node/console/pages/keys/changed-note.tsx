@@ -1,0 +1,47 @@
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import type { Change } from "../../../client/store/row.ts";
+import { useChanges } from "../../cluster/live.ts";
+import { LOCAL } from "../../cluster/load.ts";
+import { store } from "../../cluster/session.ts";
+import { Note } from "../../parts/state.tsx";
+import { authorOf, useOrigins } from "./origins.tsx";
+
+/**
+ * Says that a key has changed after a revision, and replaces nothing. One change is enough to say so: the watch then ends.
+ *
+ * @param onShow - absent while the key is being edited
+ */
+export function ChangedNote(props: { path: Uint8Array; revision: number; onShow?: () => void }): VNode {
+  const { path, revision, onShow } = props;
+  const [heard, setHeard] = useState<Change>();
+  // A key that was deleted and is about to be restored has no revision, and its delete is no news.
+  const isNews = (each: Change): boolean => each.revision > revision && (revision > 0 || each.type === "put");
+  const change = heard !== undefined && isNews(heard) ? heard : undefined;
+  const lookBack = async (): Promise<void> => {
+    const [latest] = (await store().history(path, { ...LOCAL, limit: 1, valueBytesMax: 0 })).changes;
+    if (latest !== undefined && isNews(latest)) setHeard(latest);
+  };
+  useChanges(
+    change === undefined ? { key: path } : undefined,
+    { valueBytesMax: 0 },
+    { started: () => void lookBack().catch(() => undefined), change: setHeard },
+  );
+  const author = authorOf(useOrigins(change === undefined ? [] : [change])[0]);
+  const verb = change?.value === undefined ? "Deleted" : change.value.version === 1 ? "Created" : "Changed";
+  return (
+    <div class="keys-changed" role="status">
+      {change !== undefined && (
+        <Note>
+          <span>
+            <b>
+              {verb} {author === undefined ? "in the meantime" : `by ${author}`}.
+            </b>{" "}
+            {onShow === undefined && "Your text stays. When you save, you can apply it to theirs."}
+          </span>
+          {onShow !== undefined && <button onClick={onShow}>Show</button>}
+        </Note>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,87 @@
+/** A value as people read and type it, and the way back to exactly its bytes. */
+import { fromBase64, toBase64 } from "../../../client/store/base64.ts";
+import { applied, editsBetween } from "../../parts/line-diff.ts";
+import { NO_BYTES, textOf, utf8 } from "../../text/bytes.ts";
+import { jsonMistake } from "./json.ts";
+
+/** Longer values travel as files. */
+export const SHOWN_BYTES_MAX = 256 * 1024;
+export const HEX_BYTES_A_LINE = 16;
+const BOM = "\ufeff";
+const LINE_END = /\r\n|\r|\n/g;
+const CONTROL = /(?![\t\n\r])\p{Cc}/u;
+
+export type Format = "json" | "text" | "hex" | "file";
+
+export interface Content {
+  readonly format: Format;
+  /** As a `textarea` holds it: every line ends with LF. */
+  readonly text: string;
+  /** The bytes that the text was made from, in base64. They tell its line ends and its byte order mark. */
+  readonly source: string;
+}
+
+/** Undefined for bytes that are better shown in hex. */
+export function readableText(bytes: Uint8Array): string | undefined {
+  const text = textOf(bytes);
+  return text === undefined || CONTROL.test(text) ? undefined : text;
+}
+
+export const plainText = (text: string): string => text.replace(/^\ufeff/, "").replace(LINE_END, "\n");
+
+export function formatOf(bytes: Uint8Array): Format {
+  if (bytes.length > SHOWN_BYTES_MAX) return "file";
+  const text = readableText(bytes);
+  if (text === undefined) return "hex";
+  // A bare number or word is JSON only by chance, and may well become something else.
+  return /^\s*[{[]/.test(text) && jsonMistake(plainText(text)) === undefined ? "json" : "text";
+}
+
+export function hexLines(bytes: Uint8Array): string[] {
+  const pairs = Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0"));
+  return Array.from({ length: Math.ceil(pairs.length / HEX_BYTES_A_LINE) }, (_, line) =>
+    pairs.slice(line * HEX_BYTES_A_LINE, (line + 1) * HEX_BYTES_A_LINE).join(" "),
+  );
+}
+
+/** @param format - `json` and `text` only for bytes that have a `readableText` */
+export function contentOf(bytes: Uint8Array, format = formatOf(bytes)): Content {
+  const source = toBase64(bytes);
+  if (format === "file") return { format, source, text: "" };
+  return { format, source, text: format === "hex" ? hexLines(bytes).join("\n") : plainText(textOf(bytes) ?? "") };
+}
+
+/** Undefined for text that is not hex. */
+export function bytesOf({ format, text, source }: Content): Uint8Array | undefined {
+  if (format === "hex") {
+    const digits = text.replace(/\s/g, "");
+    if (digits.length % 2 === 1 || /[^\da-f]/i.test(digits)) return undefined;
+    return Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16));
+  }
+  const bytes = fromBase64(source) ?? NO_BYTES;
+  if (format === "file") return bytes;
+  const original = textOf(bytes) ?? "";
+  return utf8((original.startsWith(BOM) ? BOM : "") + withEndsOf(original, text));
+}
+
+/** A line that stays keeps its end, and a new one ends like the first. */
+function withEndsOf(original: string, edited: string): string {
+  if (!original.includes("\r")) return edited;
+  const ends: readonly string[] = original.match(LINE_END) ?? [];
+  const [usual = "\n"] = ends;
+  const lines = edited.split("\n");
+  const edits = editsBetween(plainText(original).split("\n"), lines).map((edit) => ({
+    ...edit,
+    lines: edit.lines.map((_, at) => (edit.from + at < edit.to ? ends[edit.from + at] : undefined) ?? usual),
+  }));
+  const kept = applied([...ends, usual], edits);
+  return lines.map((line, at) => (at === lines.length - 1 ? line : line + (kept[at] ?? usual))).join("");
+}
+
+/** What is wrong with the text, as a sentence. */
+export function mistakeIn(content: Content): string | undefined {
+  if (content.format === "json") return jsonMistake(content.text);
+  return content.format === "hex" && bytesOf(content) === undefined
+    ? "Each byte needs two digits from 0 to 9 and a to f."
+    : undefined;
+}

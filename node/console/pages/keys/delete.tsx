@@ -1,0 +1,143 @@
+/** Deleting takes exactly what was shown, or nothing. */
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import type { Folder } from "../../../client/store/folder.ts";
+import { keyRange, op, type Selection, when } from "../../../client/store/operations.ts";
+import type { Row } from "../../../client/store/row.ts";
+import type { Compare } from "../../../contract/wire/types.ts";
+import { may } from "../../cluster/may.ts";
+import { type Saving, useSave } from "../../cluster/save.ts";
+import { store } from "../../cluster/session.ts";
+import { notify } from "../../parts/notices.tsx";
+import { Note } from "../../parts/state.tsx";
+import { ConfirmDialog } from "../../shared/saving.tsx";
+import { shownKey } from "../../text/bytes.ts";
+import { explained } from "../../text/failures.ts";
+import { counted, size, whole } from "../../text/numbers.ts";
+import { announceChange } from "./own-changes.ts";
+import { lastName } from "./path.tsx";
+import { useTask } from "./task.tsx";
+
+const UNDO = "Undo works for as long as the history is kept, but not for keys with a lease.";
+
+export function DeleteFolder(props: { prefix: Uint8Array; shown: Folder; onClose: () => void }): VNode {
+  const { prefix, onClose } = props;
+  const [shown, setShown] = useState(props.shown);
+  const [saving, counting] = [useSave(), useTask()];
+  const onSubmit = async (): Promise<void> => {
+    const unchanged: Compare = { ...keyRange({ prefix }), target: "mod", result: "less", operand: shown.revision + 1 };
+    const result = await remove(
+      saving,
+      { prefix },
+      unchanged,
+      (keys) => `${counted(keys, "key")} of ${shownKey(prefix)}`,
+    );
+    if (result === "deleted") onClose();
+    if (result === "changed")
+      counting.run("Not deleted: the folder has changed.", async (signal) =>
+        setShown(await store().folder(prefix, { limit: 1, signal })),
+      );
+  };
+  const keys = counted(shown.keys, "key");
+  return (
+    <ConfirmDialog
+      title={`Delete ${keys}?`}
+      action={`Delete ${keys}`}
+      name={shownKey(prefix)}
+      saving={saving}
+      disabled={shown.keys === 0}
+      onSubmit={() => counting.isBusy || onSubmit()}
+      onClose={onClose}
+    >
+      <p>
+        This deletes every key that begins with <code>{shownKey(prefix)}</code>, {size(shown.bytes)} in all, for all
+        clients. If one of them has changed since revision {whole(shown.revision)}, or one is new, nothing is deleted.
+      </p>
+      {may("write", { prefix }) && <p class="quiet">{UNDO}</p>}
+      {counting.note}
+      {shown !== props.shown && (
+        <Note key={shown.revision} tone="warn">
+          <span>
+            <b>Not deleted.</b> The folder has changed in the meantime, and has {keys} now.
+          </span>
+        </Note>
+      )}
+    </ConfirmDialog>
+  );
+}
+
+export function DeleteKey({ row, onClose }: { row: Row; onClose: () => void }): VNode {
+  const key = row.keyBytes;
+  const saving = useSave();
+  const [hasChanged, setChanged] = useState(false);
+  const onSubmit = async (): Promise<void> => {
+    const result = await remove(saving, { key }, when.modRevision(key, row.modRevision), () => shownKey(key));
+    if (result === "deleted") onClose();
+    setChanged(result === "changed");
+  };
+  return (
+    <ConfirmDialog
+      title={`Delete ${lastName(key)}?`}
+      action="Delete key"
+      name={lastName(key)}
+      saving={saving}
+      disabled={hasChanged}
+      onSubmit={onSubmit}
+      onClose={onClose}
+    >
+      <p>
+        This deletes <code>{shownKey(key)}</code> for all clients.
+      </p>
+      {may("write", { key }) && row.lease === undefined && <p class="quiet">{UNDO}</p>}
+      {hasChanged && (
+        <Note tone="warn">
+          <span>
+            <b>Not deleted.</b> The key has changed since you opened it. Cancel, and look at it again.
+          </span>
+        </Note>
+      )}
+    </ConfirmDialog>
+  );
+}
+
+/** Undefined if it has failed, which `saving` tells. */
+async function remove(
+  saving: Saving,
+  selection: Selection,
+  unchanged: Compare,
+  named: (keys: number) => string,
+): Promise<"deleted" | "changed" | undefined> {
+  const outcome = await saving.run((idempotencyKey) =>
+    store().txn({ if: [unchanged], then: [op.delete(selection)] }, { idempotencyKey }),
+  );
+  if (outcome.state !== "saved") return undefined;
+  announceChange();
+  const { succeeded, revision, replies } = outcome.result;
+  if (!succeeded) return "changed";
+  const keys = replies[0]?.type === "delete" ? replies[0].deleted : 0;
+  // A txn that has deleted nothing answers with the revision of somebody else's write.
+  const canUndo = keys > 0 && may("write", selection);
+  const action = { name: "Undo", run: () => undo(saving, selection, revision) };
+  notify({ text: `Deleted ${named(keys)}.`, action: canUndo ? action : undefined });
+  return "deleted";
+}
+
+async function undo(saving: Saving, selection: Selection, revision: number): Promise<void> {
+  notify({ text: "Undoing …" });
+  // With the same `until`, a second attempt only finishes the first.
+  const outcome = await saving.run(() => store().revert(selection, revision - 1, { until: revision }));
+  announceChange();
+  if (outcome.state !== "saved") {
+    const title = outcome.state === "failed" ? "Not undone." : "Unknown whether it was undone.";
+    const action = { name: "Try again", run: () => undo(saving, selection, revision) };
+    notify({ text: `${title} ${explained(outcome.error)}`, action });
+    return;
+  }
+  const { reverted, skippedChanged, skippedAlive } = outcome.result;
+  const sentences = [
+    `Brought back ${counted(reverted, "key")}.`,
+    skippedChanged > 0 ? `Written again since, and left alone: ${whole(skippedChanged)}.` : "",
+    skippedAlive > 0 ? `Not brought back because of a lease or a TTL: ${whole(skippedAlive)}.` : "",
+  ];
+  notify({ text: sentences.join(" ").trim() });
+}

@@ -1,0 +1,214 @@
+import type { VNode } from "preact";
+import { useEffect, useId, useMemo, useRef } from "preact/hooks";
+import { ConcordError } from "../../../contract/errors.ts";
+import { may } from "../../cluster/may.ts";
+import { type Draft, draft } from "../../drafts.ts";
+import { Field, Form, Segments, Select } from "../../parts/form.tsx";
+import { State } from "../../parts/state.tsx";
+import { go } from "../../route.ts";
+import { NotAllowed } from "../../shared/loading.tsx";
+import { keyLink, link } from "../../text/address.ts";
+import { editableKey, NO_BYTES, percentEncoded, typedKey, visible } from "../../text/bytes.ts";
+import { size } from "../../text/numbers.ts";
+import { ChangedNote } from "./changed-note.tsx";
+import { bytesOf, type Content, contentOf, type Format, mistakeIn, readableText } from "./content.ts";
+import { editOf, isContentType, type KeyEdit, leaseOf, putOf, ttlMsOf } from "./edit.ts";
+import { formatted } from "./json.ts";
+import { Detail } from "./path.tsx";
+import { Review } from "./review.tsx";
+import { useTask } from "./task.tsx";
+
+/** Far more than members take unless they are told otherwise. It keeps a wrong file from stopping the page. */
+const FILE_BYTES_MAX = 16 * 1024 * 1024;
+
+export const editDraft = (key: Uint8Array): Draft<KeyEdit> => draft(`keys/edit/${percentEncoded(key)}`);
+
+export interface EditorProps {
+  path: Uint8Array;
+  edit: KeyEdit;
+  onChange: (edit: KeyEdit) => void;
+  onEnd: (isSaved: boolean) => void;
+}
+
+/** @param path - what the name begins with */
+export function CreateKey({ path }: { path: Uint8Array }): VNode {
+  const kept = draft<KeyEdit>(`keys/create/${percentEncoded(path)}`);
+  const edit = kept.value ?? { ...editOf(undefined), name: editableKey(path) };
+  const key = typedKey(edit.name ?? "");
+  const isShown = useRef(true);
+  useEffect(() => () => void (isShown.current = false), []);
+  const onEnd = (isSaved: boolean): void => {
+    kept.clear();
+    if (isShown.current) go(isSaved ? keyLink(key) : link("keys", path));
+  };
+  return (
+    <Detail label="New key" path={NO_BYTES}>
+      {may("write") ? (
+        <Editor path={key} edit={edit} onChange={kept.set} onEnd={onEnd} />
+      ) : (
+        <NotAllowed missing="the permission to write some keys" />
+      )}
+    </Detail>
+  );
+}
+
+export function Editor(props: EditorProps): VNode {
+  const { path, edit } = props;
+  const put = useMemo(() => putOf(path, edit), [edit]);
+  if (edit.step === "review" && put !== undefined) return <Review {...props} put={put} />;
+  return <EditForm {...props} isComplete={put !== undefined} />;
+}
+
+function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { isComplete: boolean }): VNode {
+  const { name, content, expiry, base } = edit;
+  const set = (changed: Partial<KeyEdit>): void => onChange({ ...edit, ...changed });
+  const mistake = useMemo(() => mistakeIn(content), [content]);
+  const form = useRef<HTMLDivElement>(null);
+  useEffect(() => form.current?.querySelector<HTMLElement>("input[type=text], textarea")?.focus(), []);
+  const isAllowed = path.length > 0 && may("write", { key: path }) && may("read", { key: path });
+  // What expires is deleted, so it takes that permission.
+  const expiries: [KeyEdit["expiry"], string][] = [["keep", base.expires ? "as it does now" : "never"]];
+  if (base.expires) expiries.push(["never", "never"]);
+  if (path.length === 0 || may("delete", { key: path })) expiries.push(["ttl", "after …"], ["lease", "with a lease …"]);
+  const wrong = (text: string, parsed: unknown, advice: string): string | undefined =>
+    text !== "" && parsed === undefined ? advice : undefined;
+  return (
+    <div ref={form} class="pad">
+      <Form onSubmit={() => set({ step: "review" })}>
+        {name === undefined ? (
+          <ChangedNote path={path} revision={base.revision} />
+        ) : (
+          <Field
+            mono
+            label="Key"
+            value={name}
+            hint="Slashes make folders. For bytes that are not text, write base64: and their base64."
+            error={isAllowed || path.length === 0 ? undefined : "You may not both read and write a key of this name."}
+            onInput={(text) => set({ name: text })}
+          />
+        )}
+        <ValueField content={content} mistake={mistake} onChange={(changed) => set({ content: changed })} />
+        <div class="keys-fields">
+          <Select label="Expires" value={expiry} choices={expiries} onChange={(each) => set({ expiry: each })} />
+          {expiry === "ttl" && (
+            <Field
+              label="Time to live"
+              placeholder="90 s, 15 min, 2 h or 7 d"
+              value={edit.ttl}
+              error={wrong(edit.ttl, ttlMsOf(edit.ttl), "Write a number and s, min, h or d.")}
+              onInput={(ttl) => set({ ttl })}
+            />
+          )}
+          {expiry === "lease" && (
+            <Field
+              mono
+              label="Id of the lease"
+              value={edit.lease}
+              error={wrong(edit.lease, leaseOf(edit.lease), "An id has up to 16 hex digits.")}
+              onInput={(lease) => set({ lease })}
+            />
+          )}
+          <Field
+            label="Content type"
+            placeholder="none"
+            value={edit.contentType}
+            error={isContentType(edit.contentType) ? undefined : "It has up to 255 ASCII characters."}
+            onInput={(contentType) => set({ contentType })}
+          />
+        </div>
+        <div class="row wrap end">
+          <button type="button" onClick={() => onEnd(false)}>
+            Cancel
+          </button>
+          <button class="primary" disabled={!isComplete || !isAllowed || mistake !== undefined}>
+            {name === undefined ? "Review change" : "Review"}
+          </button>
+        </div>
+      </Form>
+    </div>
+  );
+}
+
+interface ValueFieldProps {
+  content: Content;
+  mistake: string | undefined;
+  onChange: (content: Content) => void;
+}
+
+function ValueField({ content, mistake, onChange }: ValueFieldProps): VNode {
+  const { format, text } = content;
+  const id = useId();
+  const chooser = useRef<HTMLInputElement>(null);
+  const reading = useTask();
+  const bytes = useMemo(() => bytesOf(content), [content]);
+  const isText = format !== "hex" || (bytes !== undefined && readableText(bytes) !== undefined);
+  const formats: [Format, string][] = [
+    ["json", "JSON"],
+    ["text", "Text"],
+    ["hex", "Hex"],
+  ];
+  const upload = (input: HTMLInputElement): void => {
+    const [file] = input.files ?? [];
+    if (file === undefined) return;
+    reading.run("Not uploaded.", async () => {
+      if (file.size > FILE_BYTES_MAX)
+        throw new ConcordError("CONCORD_REQUEST_TOO_LARGE", `The file has more than ${size(FILE_BYTES_MAX)}`);
+      onChange(contentOf(new Uint8Array(await file.arrayBuffer())));
+    });
+    input.value = "";
+  };
+  const length = size(bytes?.length ?? 0);
+  return (
+    <div class="stack tight">
+      <div class="row wrap">
+        {format !== "file" && (
+          <Segments
+            label="Edit as"
+            value={format}
+            choices={isText ? formats : formats.slice(2)}
+            onChange={(each) => void (bytes && onChange(contentOf(bytes, each)))}
+          />
+        )}
+        {format === "json" && (
+          <button
+            type="button"
+            class="plain"
+            disabled={mistake !== undefined}
+            onClick={() => onChange({ ...content, text: formatted(text) })}
+          >
+            Format
+          </button>
+        )}
+        <button type="button" class={format === "file" ? undefined : "plain"} onClick={() => chooser.current?.click()}>
+          Upload a file …
+        </button>
+        <input ref={chooser} type="file" hidden onChange={(event) => upload(event.currentTarget)} />
+      </div>
+      {reading.note}
+      {format !== "file" && (
+        <textarea
+          class="keys-text"
+          aria-label="Value"
+          aria-invalid={mistake !== undefined}
+          aria-describedby={id}
+          autocapitalize="off"
+          autocorrect="off"
+          spellcheck={false}
+          value={text}
+          onInput={(event) => onChange({ ...content, text: event.currentTarget.value })}
+        />
+      )}
+      <small id={id}>
+        {mistake !== undefined ? (
+          <State tone="bad">
+            {visible(mistake)} {format === "json" && "To save it as it is, choose Text."}
+          </State>
+        ) : format === "json" ? (
+          <State tone="good">Valid JSON, {length}</State>
+        ) : (
+          <span class="quiet">{format === "file" ? `${length}: too long to edit here.` : length}</span>
+        )}
+      </small>
+    </div>
+  );
+}

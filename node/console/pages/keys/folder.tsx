@@ -1,0 +1,171 @@
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import type { Folder, FolderEntry } from "../../../client/store/folder.ts";
+import type { Row } from "../../../client/store/row.ts";
+import { concord } from "../../cluster/commands.ts";
+import { LOCAL, useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { store } from "../../cluster/session.ts";
+import { Command } from "../../parts/command.tsx";
+import { download } from "../../parts/download.ts";
+import { Checkbox } from "../../parts/form.tsx";
+import { Empty } from "../../parts/layout.tsx";
+import { notify } from "../../parts/notices.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { linkWith, parameter, parameterBytes, setParameters } from "../../route.ts";
+import { Loading } from "../../shared/loading.tsx";
+import { keyLink, link } from "../../text/address.ts";
+import { joinBytes, percentEncoded, utf8, visible } from "../../text/bytes.ts";
+import { counted, size, whole } from "../../text/numbers.ts";
+import { shellWord } from "../../text/shell.ts";
+import { hexLines, readableText } from "./content.ts";
+import { DeleteFolder } from "./delete.tsx";
+import { exportOf } from "./export.ts";
+import { authorOf, Expiry, useOrigins, When } from "./origins.tsx";
+import { useAnnouncedChange } from "./own-changes.ts";
+import { Detail, lastName, nameIn } from "./path.tsx";
+import { useTask } from "./task.tsx";
+import { behind } from "./tree-rows.ts";
+
+const ROWS_A_PAGE = 50;
+const PREVIEW_BYTES = 60;
+
+const pathOf = (entry: FolderEntry): Uint8Array => (entry.type === "key" ? entry.row.keyBytes : entry.prefixBytes);
+
+export function FolderView({ prefix }: { prefix: Uint8Array }): VNode {
+  const startAt = parameterBytes("from");
+  const loaded = useLoad(
+    (signal) => store().folder(prefix, { ...LOCAL, startAt, limit: ROWS_A_PAGE, signal }),
+    [percentEncoded(startAt)],
+  );
+  useAnnouncedChange(loaded.reload);
+  const [doomed, setDoomed] = useState<Folder>();
+  const [exported, setExported] = useState(0);
+  const task = useTask();
+  const save = (): void =>
+    task.run("Not exported.", async (signal) => {
+      setExported(0);
+      const { parts, keys, revision } = await exportOf(prefix, signal, setExported);
+      download(`${lastName(prefix).slice(0, -1) || "keys"}-${revision}.json`, parts);
+      notify({ text: `Exported ${counted(keys, "key")} as of revision ${whole(revision)}, without leases and TTLs.` });
+    });
+  const folder = loaded.data;
+  const actions = folder !== undefined && folder.keys > 0 && (
+    <>
+      <button aria-disabled={task.isBusy} onClick={save}>
+        {task.isBusy ? `Exporting: ${whole(exported)} …` : "Export"}
+      </button>
+      {prefix.length > 0 && may("read", { prefix }) && may("delete", { prefix }) && (
+        <button class="danger" onClick={() => setDoomed(folder)}>
+          Delete all …
+        </button>
+      )}
+    </>
+  );
+  return (
+    <Detail
+      label={prefix.length === 0 ? "Top level" : "The chosen folder"}
+      path={prefix}
+      detail={folder && `${counted(folder.keys, "key")}, ${size(folder.bytes)}`}
+      actions={actions}
+      mode={String(folder?.keys === 0)}
+    >
+      {task.note}
+      <Loading loaded={loaded} what="the folder">
+        {(data) =>
+          data.keys > 0 ? (
+            <Entries prefix={prefix} folder={data} readAt={loaded.at} />
+          ) : (
+            <Empty title={prefix.length === 0 ? "No keys yet" : "No keys in this folder"}>
+              <p>A folder is there for as long as a key begins with its name. Create a key here, or in a terminal:</p>
+              <Command text={concord(`put ${shellWord(joinBytes(prefix, utf8("greeting")))} hello`)} />
+            </Empty>
+          )
+        }
+      </Loading>
+      {doomed !== undefined && <DeleteFolder prefix={prefix} shown={doomed} onClose={() => setDoomed(undefined)} />}
+    </Detail>
+  );
+}
+
+function Entries({ prefix, folder, readAt }: { prefix: Uint8Array; folder: Folder; readAt: number }): VNode {
+  const { entries, cursor } = folder;
+  const rows = entries.flatMap((entry) => (entry.type === "key" ? entry.row : []));
+  const origins = useOrigins(rows.map(({ keyBytes, modRevision }) => ({ keyBytes, revision: modRevision })));
+  const hasValues = parameter("values") !== "";
+  const cut = { ...LOCAL, valueBytesMax: PREVIEW_BYTES };
+  const previews = useLoad(
+    (signal) => Promise.all((hasValues ? rows : []).map((row) => store().read(row.keyBytes, { ...cut, signal }))),
+    [hasValues, folder.revision],
+  );
+  const ofKey = (name: string, cell: (row: Row, at: number) => VNode | string): Column<FolderEntry>[] =>
+    rows.length === 0
+      ? []
+      : [{ name, cell: (entry) => (entry.type === "key" ? cell(entry.row, rows.indexOf(entry.row)) : undefined) }];
+  const nameCell = (entry: FolderEntry): VNode => (
+    <>
+      <a class="mono" href={entry.type === "key" ? keyLink(pathOf(entry)) : link("keys", pathOf(entry))}>
+        {nameIn(prefix, pathOf(entry))}
+      </a>
+      {entry.type === "folder" && <span class="quiet keys-count">{counted(entry.keys, "key")}</span>}
+    </>
+  );
+  const columns: Column<FolderEntry>[] = [
+    { name: "Key", cell: nameCell },
+    ...(hasValues ? ofKey("Value", (_, at) => <code>{preview(previews.data?.[at])}</code>) : []),
+    ...ofKey("Changed", (_, at) => <When origin={origins[at]} />),
+    ...ofKey("By", (_, at) => authorOf(origins[at]) ?? "–"),
+    ...ofKey("Expires", (row) => <Expiry row={row} readAt={readAt} />),
+    { name: "Bytes", kind: "number", cell: (each) => whole(each.type === "key" ? each.row.valueBytes : each.bytes) },
+  ];
+  const last = cursor === undefined ? undefined : entries.at(-1);
+  const isLater = parameterBytes("from").length > 0;
+  return (
+    <>
+      <Table
+        label="Keys of the folder"
+        columns={columns}
+        rows={entries}
+        idOf={(entry) => percentEncoded(pathOf(entry))}
+      />
+      {previews.error !== undefined && (
+        <Loading loaded={previews} what="the values">
+          {() => undefined}
+        </Loading>
+      )}
+      {(rows.length > 0 || isLater || last !== undefined) && (
+        <footer class="row wrap">
+          <Checkbox
+            label="Show values"
+            checked={hasValues}
+            onChange={(on) => setParameters({ values: on ? "yes" : "" })}
+          />
+          <div class="row end">
+            {isLater && (
+              <a class="button" href={linkWith({ from: "" })}>
+                First page
+              </a>
+            )}
+            {last !== undefined && (
+              <a class="button" href={linkWith({ from: behind(pathOf(last)).subarray(prefix.length) })}>
+                Next page
+              </a>
+            )}
+          </div>
+        </footer>
+      )}
+    </>
+  );
+}
+
+function preview(row: Row | undefined): string {
+  if (row === undefined) return "";
+  const { value, valueBytes } = row;
+  const isCut = value.length < valueBytes;
+  // The cut may fall inside a character, which has up to four bytes.
+  const text = (isCut ? [0, 1, 2, 3] : [0])
+    .map((less) => readableText(value.subarray(0, value.length - less)))
+    .find((each) => each !== undefined);
+  if (text === undefined) return `${hexLines(value.subarray(0, 8)).join("")}${valueBytes > 8 ? " …" : ""}`;
+  return visible(text.replace(/\s+/g, " ")) + (isCut ? "…" : "");
+}

@@ -1,0 +1,158 @@
+import type { ComponentChildren, VNode } from "preact";
+import { useMemo } from "preact/hooks";
+import type { Change, Row } from "../../../client/store/row.ts";
+import type { History } from "../../../client/store/store.ts";
+import { ConcordError } from "../../../contract/errors.ts";
+import { LOCAL, useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { status, store } from "../../cluster/session.ts";
+import { Empty } from "../../parts/layout.tsx";
+import { Note, Tag } from "../../parts/state.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { linkWith, parameter, setParameters } from "../../route.ts";
+import { Loading } from "../../shared/loading.tsx";
+import { link } from "../../text/address.ts";
+import { NO_BYTES } from "../../text/bytes.ts";
+import { size, whole } from "../../text/numbers.ts";
+import { summary } from "./comparison.ts";
+import { contentOf, SHOWN_BYTES_MAX } from "./content.ts";
+import { editOf } from "./edit.ts";
+import { editDraft } from "./editor.tsx";
+import { authorOf, useOrigins, When } from "./origins.tsx";
+import { useAnnouncedChange } from "./own-changes.ts";
+import { useTask } from "./task.tsx";
+import { ValueDiff } from "./value.tsx";
+
+const ROWS_A_PAGE = 20;
+
+const isCut = (row: Row | undefined): boolean => row !== undefined && row.value.length < row.valueBytes;
+
+export function KeyHistory({ path }: { path: Uint8Array }): VNode {
+  const toRevision = /^\d{1,15}$/.test(parameter("until")) ? Number(parameter("until")) : 0;
+  // One more than is shown, for the last row to be compared with.
+  const options = { ...LOCAL, toRevision, limit: ROWS_A_PAGE + 1, valueBytesMax: SHOWN_BYTES_MAX };
+  const loaded = useLoad((signal) => store().history(path, { ...options, signal }), [toRevision]);
+  useAnnouncedChange(loaded.reload);
+  const changes = loaded.data?.changes ?? [];
+  const last = changes.length > ROWS_A_PAGE ? changes[ROWS_A_PAGE - 1] : undefined;
+  const compacted = status.value?.compactRevision ?? 0;
+  return (
+    <>
+      <Loading loaded={loaded} what="the history">
+        {(history) =>
+          changes.length === 0 ? (
+            <Empty title="No changes of this key are kept" />
+          ) : (
+            <Changes path={path} history={history} toRevision={toRevision} />
+          )
+        }
+      </Loading>
+      <footer class="row wrap">
+        <span class="quiet small">
+          {compacted > 0
+            ? `What was overwritten before revision ${whole(compacted)} is gone. `
+            : "All changes are still kept. "}
+          <a href={link("settings", "", { find: "compact" })}>How long history is kept</a>
+        </span>
+        <div class="row end">
+          {toRevision > 0 && (
+            <a class="button" href={linkWith({ until: "" })}>
+              Newest
+            </a>
+          )}
+          {last !== undefined && (
+            <a class="button" href={linkWith({ until: String(last.revision - 1) })}>
+              Older
+            </a>
+          )}
+        </div>
+      </footer>
+    </>
+  );
+}
+
+function Changes({ path, history, toRevision }: { path: Uint8Array; history: History; toRevision: number }): VNode {
+  const { changes } = history;
+  const shown = changes.slice(0, ROWS_A_PAGE);
+  const origins = useOrigins(shown);
+  const summaries = useMemo(() => shown.map((each, at) => summaryOf(each.value, changes[at + 1]?.value)), [history]);
+  const task = useTask();
+  const kept = editDraft(path);
+  const opened = parameter("revision");
+
+  const restore = ({ revision }: Change, at: number): void =>
+    task.run("Cannot restore it.", async (signal) => {
+      // The oldest change may lie before the compaction, where no read can name its revision.
+      const page = { toRevision: toRevision === 0 ? history.revision : toRevision, limit: at + 1, signal };
+      const old = isCut(changes[at]?.value) ? (await store().history(path, page)).changes[at] : changes[at];
+      if (old?.value === undefined) throw new ConcordError("CONCORD_COMPACTED");
+      kept.set({
+        ...editOf(await store().read(path, { signal })),
+        content: contentOf(old.value.value),
+        contentType: old.value.contentType ?? "",
+        step: "review",
+        remark: { tone: "idle", text: `This restores the value of revision ${whole(revision)}, as a new change.` },
+      });
+      setParameters({ tab: "", revision: "", until: "" });
+    });
+  const mayRestore = may("write", { key: path });
+  const column = (name: string, cell: (change: Change, at: number) => ComponentChildren): Column<Change> => ({
+    name,
+    cell: (change) => cell(change, shown.indexOf(change)),
+  });
+  const buttons = (change: Change, at: number): VNode => {
+    const [id, named] = [String(change.revision), `revision ${whole(change.revision)}`];
+    const isRestorable = mayRestore && change.value !== undefined && (at > 0 || toRevision > 0);
+    return (
+      <>
+        {isRestorable && (
+          <button
+            aria-label={`Restore ${named}`}
+            disabled={kept.value !== undefined}
+            onClick={() => restore(change, at)}
+          >
+            Restore …
+          </button>
+        )}
+        <button
+          aria-label={`Diff of ${named}`}
+          aria-expanded={opened === id}
+          onClick={() => setParameters({ revision: opened === id ? "" : id })}
+        >
+          Diff
+        </button>
+      </>
+    );
+  };
+  const details = (change: Change): ComponentChildren => {
+    if (String(change.revision) !== opened) return false;
+    const [after, before] = [change.value, changes[shown.indexOf(change) + 1]?.value];
+    if (isCut(after) || isCut(before)) return <p>The value is too long to compare here.</p>;
+    return <ValueDiff label="What changed" before={before?.value ?? NO_BYTES} after={after?.value ?? NO_BYTES} />;
+  };
+  const columns: Column<Change>[] = [
+    column("Revision", ({ revision }) => <b>{whole(revision)}</b>),
+    column("When", (_, at) => <When origin={origins[at]} />),
+    column("By", (_, at) => authorOf(origins[at]) ?? "–"),
+    column("Change", (_, at) => summaries[at]),
+    { ...column("Bytes", ({ value }) => (value === undefined ? "–" : whole(value.valueBytes))), kind: "number" },
+    { ...column("Actions", buttons), kind: "actions" },
+  ];
+  return (
+    <>
+      {task.note}
+      {kept.value !== undefined && (
+        <Note>You are editing this key. Save or cancel that before you restore a value.</Note>
+      )}
+      <Table label="History" columns={columns} rows={shown} idOf={({ revision }) => revision} details={details} />
+    </>
+  );
+}
+
+function summaryOf(after: Row | undefined, before: Row | undefined): ComponentChildren {
+  if (after === undefined) return <Tag tone="bad">deleted</Tag>;
+  if (after.version === 1) return <Tag tone="good">created</Tag>;
+  if (before === undefined) return "The oldest value that is kept";
+  if (isCut(before) || isCut(after)) return `${size(before.valueBytes)} → ${size(after.valueBytes)}`;
+  return summary(before.value, after.value);
+}

@@ -1,0 +1,174 @@
+import type { VNode } from "preact";
+import { useMemo, useState } from "preact/hooks";
+import type { Row } from "../../../client/store/row.ts";
+import { ConcordError } from "../../../contract/errors.ts";
+import { LOCAL, useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { store } from "../../cluster/session.ts";
+import { CopyButton } from "../../parts/command.tsx";
+import { download } from "../../parts/download.ts";
+import { Checkbox } from "../../parts/form.tsx";
+import { Empty, Facts, Tabs } from "../../parts/layout.tsx";
+import { linkWith, parameter, setParameters } from "../../route.ts";
+import { Loading, NotAllowed } from "../../shared/loading.tsx";
+import { timeText } from "../../shared/time.tsx";
+import { textOf, visible } from "../../text/bytes.ts";
+import { size, whole } from "../../text/numbers.ts";
+import { ChangedNote } from "./changed-note.tsx";
+import { type Format, formatOf, SHOWN_BYTES_MAX } from "./content.ts";
+import { DeleteKey } from "./delete.tsx";
+import { editOf } from "./edit.ts";
+import { editDraft, Editor } from "./editor.tsx";
+import { KeyHistory } from "./history.tsx";
+import { NoSuchKey, Similar } from "./no-such-key.tsx";
+import { authorOf, Expiry, useOrigins, When } from "./origins.tsx";
+import { announceChange, useAnnouncedChange } from "./own-changes.ts";
+import { Detail, lastName } from "./path.tsx";
+import { useTask } from "./task.tsx";
+import { Usage } from "./usage.tsx";
+import { Value } from "./value.tsx";
+
+const LABEL = "The chosen key";
+const TABS = [
+  ["", "Value"],
+  ["history", "History"],
+  ["use", "Use it"],
+] as const;
+const TYPES: Readonly<Record<Format, string | undefined>> = {
+  json: "JSON",
+  text: "text",
+  hex: "binary",
+  file: undefined,
+};
+
+export function KeyView({ path }: { path: Uint8Array }): VNode {
+  if (may("read", { key: path })) return <ReadableKey path={path} />;
+  return (
+    <Detail label={LABEL} path={path}>
+      <NotAllowed missing="the permission to read this key" />
+      <Similar path={path} />
+    </Detail>
+  );
+}
+
+function ReadableKey({ path }: { path: Uint8Array }): VNode {
+  const options = { ...LOCAL, valueBytesMax: SHOWN_BYTES_MAX };
+  const loaded = useLoad((signal) => store().page({ key: path }, { ...options, signal }), []);
+  useAnnouncedChange(loaded.reload);
+  const row = loaded.data?.rows[0];
+  const format = useMemo(
+    () => (row === undefined || row.valueBytes > SHOWN_BYTES_MAX ? "file" : formatOf(row.value)),
+    [row],
+  );
+  const [doomed, setDoomed] = useState<Row>();
+  const task = useTask();
+  const kept = editDraft(path);
+  const edit = kept.value;
+  const tab = TABS.find(([id]) => id === parameter("tab"))?.[0] ?? "";
+  const isEditing = edit !== undefined && tab === "";
+
+  const beginEdit = (): void =>
+    task.run("Cannot edit it now.", async (signal) => {
+      kept.set(editOf(await store().read(path, { signal })));
+      setParameters({ tab: "" });
+    });
+  const endEdit = (isSaved: boolean): void => {
+    kept.clear();
+    if (!isSaved) loaded.reload();
+  };
+  const actions = row !== undefined && edit === undefined && (
+    <>
+      {may("write", { key: path }) && <button onClick={beginEdit}>Edit</button>}
+      {may("delete", { key: path }) && (
+        <button class="danger" onClick={() => setDoomed(row)}>
+          Delete …
+        </button>
+      )}
+    </>
+  );
+  const tabs = TABS.map(([id, name]) => ({
+    name: id === "" && edit !== undefined ? "Value (not saved)" : name,
+    href: linkWith({ tab: id, revision: "", until: "" }),
+    isCurrent: id === tab,
+  }));
+  return (
+    <Detail label={LABEL} path={path} actions={actions} mode={isEditing ? "edit" : `read ${row?.modRevision ?? 0}`}>
+      {task.note}
+      <Loading loaded={loaded} what="the key">
+        {({ revision }) => (
+          <>
+            {!isEditing && <ChangedNote path={path} revision={revision} onShow={announceChange} />}
+            {row !== undefined && <KeyFacts row={row} format={format} readAt={loaded.at} />}
+          </>
+        )}
+      </Loading>
+      <Tabs label="Views of the key" tabs={tabs} />
+      {tab === "history" && <KeyHistory path={path} />}
+      {tab === "use" && <Usage path={path} />}
+      {isEditing && <Editor path={path} edit={edit} onChange={kept.set} onEnd={endEdit} />}
+      {tab === "" &&
+        !isEditing &&
+        loaded.data !== undefined &&
+        (row === undefined ? <NoSuchKey path={path} /> : <ValueTab row={row} format={format} />)}
+      {doomed !== undefined && <DeleteKey row={doomed} onClose={() => setDoomed(undefined)} />}
+    </Detail>
+  );
+}
+
+function KeyFacts({ row, format, readAt }: { row: Row; format: Format; readAt: number }): VNode {
+  const [origin] = useOrigins([{ keyBytes: row.keyBytes, revision: row.modRevision }]);
+  return (
+    <div class="pad">
+      <Facts
+        facts={[
+          ["Changed", <When key="when" origin={origin} />, origin?.timeMs && timeText(origin.timeMs)],
+          ["By", authorOf(origin) ?? "–"],
+          ["Revision", whole(row.modRevision), `created in ${whole(row.createRevision)}`],
+          ["Version", whole(row.version)],
+          ["Expires", <Expiry key="expiry" row={row} readAt={readAt} />],
+          ["Size", size(row.valueBytes), row.contentType === undefined ? TYPES[format] : visible(row.contentType)],
+        ]}
+      />
+    </div>
+  );
+}
+
+function ValueTab({ row, format }: { row: Row; format: Format }): VNode {
+  const task = useTask();
+  const isFormatted = format === "json" && parameter("formatted") !== "";
+  const save = (): void =>
+    task.run("Not downloaded.", async (signal) => {
+      const all = format === "file" ? await store().read(row.keyBytes, { ...LOCAL, signal }) : row;
+      if (all?.modRevision !== row.modRevision)
+        throw new ConcordError("CONCORD_CONDITION_FAILED", "The key has changed. Show its new value first");
+      download(lastName(row.keyBytes), [all.value]);
+    });
+  if (row.valueBytes === 0) return <Empty title="The value is empty" />;
+  return (
+    <>
+      {format === "file" ? (
+        <Empty title={`${size(row.valueBytes)} are too many to show here`}>
+          <p>Values of more than {size(SHOWN_BYTES_MAX)} are downloaded and uploaded as files.</p>
+        </Empty>
+      ) : (
+        <Value bytes={row.value} format={format} isFormatted={isFormatted} />
+      )}
+      {task.note}
+      <footer class="row wrap">
+        {format === "json" && (
+          <Checkbox
+            label="Show formatted"
+            checked={isFormatted}
+            onChange={(on) => setParameters({ formatted: on ? "yes" : "" })}
+          />
+        )}
+        <div class="row end">
+          {(format === "json" || format === "text") && <CopyButton text={textOf(row.value) ?? ""} what="the value" />}
+          <button aria-disabled={task.isBusy} onClick={save}>
+            Download
+          </button>
+        </div>
+      </footer>
+    </>
+  );
+}

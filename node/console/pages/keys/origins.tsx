@@ -1,0 +1,45 @@
+/** When a key was changed, by whom, and when it ends. */
+import type { VNode } from "preact";
+import { toBase64 } from "../../../client/store/base64.ts";
+import type { Row } from "../../../client/store/row.ts";
+import type { ChangeOrigins, Origin } from "../../../contract/rest-inspection.ts";
+import { call } from "../../cluster/api.ts";
+import { useLoad } from "../../cluster/load.ts";
+import { Ago } from "../../shared/time.tsx";
+import { link } from "../../text/address.ts";
+import { visible } from "../../text/bytes.ts";
+import { leaseText } from "../../text/numbers.ts";
+
+const CAUSES = { leaseExpired: "its lease's end", leaseRevoked: "its lease's revocation", ttlExpired: "its expiry" };
+
+/** In the order of the changes. Empty until the member has answered: the page is of use without them. */
+export function useOrigins(changes: readonly { keyBytes: Uint8Array; revision: number }[]): readonly Origin[] {
+  const body = { changes: changes.map(({ keyBytes, revision }) => ({ key: toBase64(keyBytes), revision })) };
+  const lookUp = async (signal: AbortSignal): Promise<Origin[]> =>
+    changes.length === 0 ? [] : (await call<ChangeOrigins>("POST", "api/v1/changes/lookup", { body, signal })).items;
+  return useLoad(lookUp, [JSON.stringify(body)]).data ?? [];
+}
+
+/** Undefined without auth, and for what is older than the memory of the member. */
+export function authorOf({ user, administrator, cause }: Origin = {}): string | undefined {
+  if (cause !== undefined) return CAUSES[cause];
+  return user === undefined ? (administrator === true ? "an administrator" : undefined) : visible(user);
+}
+
+export function When({ origin }: { origin: Origin | undefined }): VNode {
+  return origin?.timeMs === undefined ? <>–</> : <Ago ms={origin.timeMs} />;
+}
+
+/** @param readAt - when the row came */
+export function Expiry({ row, readAt }: { row: Row; readAt: number }): VNode {
+  const { ttlMs, lease } = row;
+  const id = lease === undefined ? undefined : leaseText(lease);
+  return (
+    <>
+      {ttlMs !== undefined && <Ago ms={readAt + ttlMs} />}
+      {ttlMs !== undefined && id !== undefined && ", or "}
+      {id !== undefined && <a href={link("locks", "leases", { id })}>with lease …{id.slice(-6)}</a>}
+      {ttlMs === undefined && id === undefined && "never"}
+    </>
+  );
+}

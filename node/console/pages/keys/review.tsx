@@ -1,0 +1,165 @@
+import type { VNode } from "preact";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import type { Client } from "../../../client/client.ts";
+import { when } from "../../../client/store/operations.ts";
+import type { Change, Row } from "../../../client/store/row.ts";
+import { ConcordError } from "../../../contract/errors.ts";
+import type { PutOperation } from "../../../contract/wire/types.ts";
+import { useLoad } from "../../cluster/load.ts";
+import { useSave } from "../../cluster/save.ts";
+import { store } from "../../cluster/session.ts";
+import { Form } from "../../parts/form.tsx";
+import { notify } from "../../parts/notices.tsx";
+import { Note } from "../../parts/state.tsx";
+import { Loading } from "../../shared/loading.tsx";
+import { SaveNote, Submit } from "../../shared/saving.tsx";
+import { keyLink } from "../../text/address.ts";
+import { compareBytes, NO_BYTES, shownKey, visible } from "../../text/bytes.ts";
+import { whole } from "../../text/numbers.ts";
+import { baseBytes, type KeyEdit, rebased } from "./edit.ts";
+import type { EditorProps } from "./editor.tsx";
+import { authorOf, useOrigins } from "./origins.tsx";
+import { announceChange } from "./own-changes.ts";
+import { ValueDiff } from "./value.tsx";
+
+/** The last step of every change to a key: what it does, and a write that happens only if the key is still as it was read. */
+export function Review(props: EditorProps & { put: PutOperation }): VNode {
+  const { path, edit, put, onChange, onEnd } = props;
+  const { base, name, remark } = edit;
+  const saving = useSave();
+  const [refused, setRefused] = useState<KeyEdit>();
+  const before = useMemo(() => baseBytes(edit), [base]);
+  const isClash = refused === edit && name === undefined;
+  const heading = useRef<HTMLHeadingElement>(null);
+  useEffect(() => heading.current?.focus(), [isClash]);
+  if (isClash) return <Clash {...props} />;
+
+  const save = async (): Promise<void> => {
+    const outcome = await saving.run(compareAndSet(put, base.revision));
+    if (outcome.state !== "saved") return;
+    if (!outcome.result.succeeded) return setRefused(edit);
+    notify({ text: `Saved ${shownKey(path)} as revision ${whole(outcome.result.revision)}.` });
+    announceChange();
+    onEnd(true);
+  };
+  const isNew = base.revision === 0;
+  const others = otherChanges(edit);
+  const isSame = !isNew && others.length === 0 && compareBytes(before, put.value) === 0;
+  return (
+    <Form class="stack pad" onSubmit={save}>
+      <div>
+        <h2 ref={heading} tabIndex={-1}>
+          {isNew ? `Create ${shownKey(path)}` : isSame ? "Nothing has changed" : "Review your change"}
+        </h2>
+        <p class="quiet">If someone else {isNew ? "creates" : "changes"} this key first, nothing is saved.</p>
+      </div>
+      {remark !== undefined && <Note tone={remark.tone}>{remark.text}</Note>}
+      <ValueDiff label="What changes" before={before} after={put.value} />
+      {others.map((text) => (
+        <p key={text}>{text}</p>
+      ))}
+      <SaveNote saving={saving} />
+      {refused === edit && (
+        <Note tone="bad">
+          <span>
+            <b>Not saved.</b> This key exists already. Go back and choose another name.
+          </span>
+          <a class="button" href={keyLink(path)}>
+            Open it
+          </a>
+        </Note>
+      )}
+      <div class="row wrap">
+        {!isNew && <span class="quiet small">Based on revision {whole(base.revision)}</span>}
+        <div class="row end">
+          <button type="button" class="plain" disabled={saving.isBusy} onClick={() => onEnd(false)}>
+            Discard
+          </button>
+          <button
+            type="button"
+            disabled={saving.isBusy}
+            onClick={() => onChange({ ...edit, step: "edit", remark: undefined })}
+          >
+            Back
+          </button>
+          <Submit saving={saving} disabled={isSame}>
+            Save
+          </Submit>
+        </div>
+      </div>
+    </Form>
+  );
+}
+
+function otherChanges({ base, contentType, expiry, ttl, lease }: KeyEdit): string[] {
+  const named = (type: string): string => (type === "" ? "none" : visible(type));
+  const expiries = {
+    never: "never",
+    ttl: `${ttl}${/\d\s*$/.test(ttl) ? " s" : ""} after saving`,
+    lease: `with lease ${lease}`,
+  };
+  return [
+    ...(contentType === base.contentType ? [] : [`Content type: ${named(base.contentType)} → ${named(contentType)}`]),
+    ...(expiry === "keep" ? [] : [`Expires: ${expiries[expiry]}`]),
+  ];
+}
+
+/** For `useSave`: every attempt sends the same request. */
+function compareAndSet(wanted: PutOperation, revision: number): (idempotencyKey: string) => ReturnType<Client["txn"]> {
+  let put = wanted;
+  const send = (idempotencyKey: string): ReturnType<Client["txn"]> =>
+    store().txn({ if: [when.modRevision(put.key, revision)], then: [put] }, { idempotencyKey });
+  return async (idempotencyKey) => {
+    const { keepTtl, ...plain } = put;
+    try {
+      return await send(idempotencyKey);
+    } catch (error) {
+      if (!ConcordError.is(error) || error.code !== "CONCORD_UNIMPLEMENTED" || keepTtl !== true) throw error;
+    }
+    // While a cluster still has members of the first release, a put cannot keep a TTL. It sets what is left of it.
+    const ttlMs = (await store().read(put.key, { valueBytesMax: 0 }))?.ttlMs;
+    put = ttlMs === undefined ? plain : { ...plain, ttlMs: Math.max(1, ttlMs) };
+    return send(idempotencyKey);
+  };
+}
+
+function Clash({ path, edit, onChange, onEnd }: EditorProps): VNode {
+  const loaded = useLoad(async (signal): Promise<{ row: Row | undefined; changes: readonly Change[] }> => {
+    const { changes } = await store().history(path, { limit: 1, valueBytesMax: 0, signal });
+    return { row: await store().read(path, { signal }), changes };
+  }, []);
+  const author = authorOf(useOrigins(loaded.data?.changes ?? [])[0]) ?? "someone else";
+  const before = useMemo(() => baseBytes(edit), [edit]);
+  const panel = useRef<HTMLHeadingElement>(null);
+  useEffect(() => panel.current?.focus(), [loaded.data === undefined]);
+  const giveUp = (): void => {
+    announceChange();
+    onEnd(false);
+  };
+  return (
+    <div class="stack pad">
+      <Note tone="warn">
+        <span>
+          <b>Not saved.</b> This key was {loaded.data && !loaded.data.row ? "deleted" : "changed"} by {author} while you
+          were editing. Your text is still here.
+        </span>
+      </Note>
+      <Loading loaded={loaded} what="their change">
+        {({ row }) => (
+          <>
+            <h2 ref={panel} tabIndex={-1}>
+              Their change
+            </h2>
+            <ValueDiff label="Their change" before={before} after={row?.value ?? NO_BYTES} />
+            <div class="row wrap end">
+              <button onClick={giveUp}>Use theirs</button>
+              <button class="primary" onClick={() => onChange(rebased(edit, row))}>
+                {row === undefined ? "Create it again with mine" : "Apply mine to theirs"}
+              </button>
+            </div>
+          </>
+        )}
+      </Loading>
+    </div>
+  );
+}

@@ -1,0 +1,110 @@
+import type { VNode } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import { pause } from "../../../client/store/timers.ts";
+import type { ConcordError } from "../../../contract/errors.ts";
+import { me } from "../../cluster/account.ts";
+import { failureOf } from "../../cluster/api.ts";
+import { LOCAL } from "../../cluster/load.ts";
+import { store } from "../../cluster/session.ts";
+import { Note } from "../../parts/state.tsx";
+import { parameter, route } from "../../route.ts";
+import { keyLink } from "../../text/address.ts";
+import { compareBytes, NO_BYTES, percentEncoded, shownKey, visible } from "../../text/bytes.ts";
+import { explained } from "../../text/failures.ts";
+import { counted, whole } from "../../text/numbers.ts";
+import { type Range, readableRanges } from "./readable.ts";
+
+/** It pauses at the end of the page that reaches either. */
+const PAUSE_AFTER_KEYS = 50_000;
+const PAUSE_AFTER_HITS = 200;
+/** Members should not search for every letter that is typed. */
+const TYPING_MS = 250;
+
+interface Progress {
+  /** What is still to be searched, and where the first of them goes on. */
+  readonly ranges: readonly Range[];
+  readonly cursor?: string | undefined;
+  readonly hits: readonly Uint8Array[];
+  readonly looked: number;
+  readonly unread: number;
+}
+
+const beginning = (): Progress => ({ ranges: readableRanges(me.peek(), NO_BYTES), hits: [], looked: 0, unread: 0 });
+
+async function* search(text: string, from: Progress, signal: AbortSignal): AsyncGenerator<Progress> {
+  let now = from;
+  for (let [range] = now.ranges; range !== undefined; [range] = now.ranges) {
+    const limit = from.hits.length + PAUSE_AFTER_HITS - now.hits.length;
+    if (limit === 0 || now.looked - from.looked >= PAUSE_AFTER_KEYS) return;
+    const options = { where: { key: { contains: text } }, keysOnly: true, cursor: now.cursor, limit, signal };
+    const { rows, cursor, looked = 0, unread } = await store().page(range, { ...LOCAL, ...options });
+    now = {
+      ranges: now.ranges.slice(cursor === undefined ? 1 : 0),
+      cursor,
+      hits: [...now.hits, ...rows.map(({ keyBytes }) => keyBytes)],
+      looked: now.looked + looked,
+      unread: now.unread + unread,
+    };
+    yield now;
+  }
+}
+
+/** The keys with the text in their name. @param total - of all keys that the user may read */
+export function Search({ text, total }: { text: string; total: number | undefined }): VNode {
+  const [progress, setProgress] = useState(beginning);
+  const [start, setStart] = useState({ progress });
+  const [end, setEnd] = useState<{ start: unknown; error?: ConcordError }>();
+  useEffect(() => {
+    const stop = new AbortController();
+    const run = async (): Promise<void> => {
+      if (start.progress.looked === 0 && !(await pause(TYPING_MS, stop.signal))) return;
+      for await (const each of search(text, start.progress, stop.signal)) setProgress(each);
+    };
+    run().then(
+      () => setEnd({ start }),
+      (error: unknown) => setEnd({ start, error: failureOf(error) }),
+    );
+    return () => stop.abort();
+  }, [start]);
+
+  const { hits, looked, unread, ranges } = progress;
+  const isRunning = end?.start !== start;
+  const error = isRunning ? undefined : end.error;
+  const isLost = error?.code === "CONCORD_COMPACTED";
+  const resume = (): void => void (isRunning || setStart({ progress: isLost ? beginning() : progress }));
+  return (
+    <>
+      <div class="row wrap keys-progress">
+        <p role="status" aria-label="Search">
+          {ranges.length > 0
+            ? `Searched ${whole(looked)} of ${counted(Math.max(looked, total ?? 0), "key")}${isRunning ? " …" : "."}`
+            : `Searched all ${counted(looked, "key")}.`}{" "}
+          {hits.length > 0 && `${whole(hits.length)} found.`}
+          {hits.length + ranges.length + unread === 0 &&
+            `Not found: no name has “${visible(text)}”. Upper and lower case differ.`}
+          {unread > 0 && ` ${counted(unread, "name")} could not be searched.`}
+        </p>
+        {ranges.length > 0 && end !== undefined && (
+          <button aria-disabled={isRunning} onClick={resume}>
+            {isLost ? "Start again" : "Continue"}
+          </button>
+        )}
+      </div>
+      {error !== undefined && <Note tone="warn">{explained(error)}</Note>}
+      <ul class="keys-hits" aria-label="Found keys">
+        {hits.map((key) => (
+          <li key={percentEncoded(key)}>
+            <a
+              href={keyLink(key, { find: parameter("find") })}
+              aria-current={compareBytes(key, route.value.rest) === 0 ? "page" : undefined}
+            >
+              {shownKey(key)
+                .split(text)
+                .map((part, at) => [at > 0 && <mark key={at}>{text}</mark>, part])}
+            </a>
+          </li>
+        ))}
+      </ul>
+    </>
+  );
+}

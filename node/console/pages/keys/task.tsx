@@ -1,0 +1,39 @@
+import type { VNode } from "preact";
+import { useEffect, useMemo, useState } from "preact/hooks";
+import type { ConcordError } from "../../../contract/errors.ts";
+import { failureOf } from "../../cluster/api.ts";
+import { Note } from "../../parts/state.tsx";
+import { explained } from "../../text/failures.ts";
+
+export interface Task {
+  readonly isBusy: boolean;
+  /** Does nothing while another runs. @param failed - begins the note if it fails: `Not exported.` */
+  readonly run: (failed: string, work: (signal: AbortSignal) => Promise<void>) => void;
+  readonly note: VNode | undefined;
+}
+
+/** A read that a click begins, and that ends with the component. */
+export function useTask(): Task {
+  const stop = useMemo(() => new AbortController(), []);
+  useEffect(() => () => stop.abort(), []);
+  const [state, setState] = useState<"idle" | "busy" | { failed: string; error: ConcordError }>("idle");
+  return {
+    isBusy: state === "busy",
+    run(failed, work) {
+      if (state === "busy") return;
+      setState("busy");
+      work(stop.signal).then(
+        () => setState("idle"),
+        (error: unknown) => setState({ failed, error: failureOf(error) }),
+      );
+    },
+    note:
+      typeof state === "string" ? undefined : (
+        <Note tone="bad">
+          <span>
+            <b>{state.failed}</b> {explained(state.error)}
+          </span>
+        </Note>
+      ),
+  };
+}

@@ -1,0 +1,158 @@
+import type { VNode } from "preact";
+import { useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { Icon } from "../../parts/icon.tsx";
+import { Tag } from "../../parts/state.tsx";
+import { go } from "../../route.ts";
+import { keyLink, link } from "../../text/address.ts";
+import { percentEncoded, shownKey } from "../../text/bytes.ts";
+import { whole } from "../../text/numbers.ts";
+import { announceChange } from "./own-changes.ts";
+import { nameIn } from "./path.tsx";
+import { NEWS_MAX } from "./tree-news.tsx";
+import { rowId, type TreeRow } from "./tree-rows.ts";
+import type { TreeState } from "./tree-state.ts";
+
+const ROW_PX = matchMedia("(pointer: coarse)").matches ? 44 : 28;
+const SPARE_ROWS = 8;
+
+export interface TreeProps {
+  tree: TreeState;
+  /** The id of the row that the address names. */
+  selected: string;
+  /** The row to go to. Each new object does so again. */
+  target: { readonly id: string } | undefined;
+}
+
+/** The focus stays on the tree itself, because a row that scrolls out of sight ceases to be an element. */
+export function Tree({ tree, selected, target }: TreeProps): VNode {
+  const rows = tree.rows.value;
+  const id = useId();
+  const element = useRef<HTMLDivElement>(null);
+  const [view, setView] = useState({ top: 0, height: 0 });
+  const [cursor, setCursor] = useState({ id: "", at: 0 });
+  const found = rows.findIndex((row) => row.id === cursor.id);
+  const active = found < 0 ? Math.min(cursor.at, rows.length - 1) : found;
+
+  const measure = (): void =>
+    setView({ top: element.current?.scrollTop ?? 0, height: element.current?.clientHeight ?? 0 });
+  const moveTo = (wanted: number, isJump = false): void => {
+    const at = Math.max(0, Math.min(rows.length - 1, wanted));
+    const box = element.current;
+    if (box === null) return;
+    setCursor({ id: rows[at]?.id ?? "", at });
+    const [least, most] = [(at + 1) * ROW_PX - box.clientHeight, at * ROW_PX];
+    if (box.scrollTop < least || box.scrollTop > most)
+      box.scrollTop = isJump ? (least + most) / 2 : Math.max(least, Math.min(most, box.scrollTop));
+    measure();
+  };
+  useLayoutEffect(() => {
+    const observer = new ResizeObserver(measure);
+    if (element.current !== null) observer.observe(element.current);
+    return () => observer.disconnect();
+  }, []);
+  // On a small screen the tree has no height while a key is shown.
+  useLayoutEffect(() => {
+    const at = rows.findIndex((row) => row.id === target?.id);
+    if (at >= 0) moveTo(at, true);
+  }, [target, view.height === 0]);
+
+  const first = Math.max(0, Math.floor(view.top / ROW_PX) - SPARE_ROWS);
+  const inSight = rows.slice(first, Math.ceil((view.top + view.height) / ROW_PX) + SPARE_ROWS);
+  const drawn = new Map(inSight.map((row, at) => [first + at, row]));
+  const current = rows[active];
+  if (current !== undefined) drawn.set(active, current);
+
+  // The end of a folder loads by itself. A gap before further entries does not: it would push them away, again and again.
+  const end = inSight.find((row, at) => row.kind === "gap" && rows[first + at + 1]?.parent !== row.parent);
+  useEffect(() => void (end && tree.load(end.parent, end.path)), [end?.id]);
+
+  const toggle = (row: TreeRow): void => (row.isOpen ? tree.close(row.path) : void tree.open(row.path));
+  const choose = (row: TreeRow): void => {
+    if (row.kind === "gap") void tree.load(row.parent, row.path);
+    else if (row.kind === "folder" && row.id === selected) toggle(row);
+    else go(addressOf(row));
+    if (newsOf(tree, row) > 0) announceChange();
+  };
+  const onKeyDown = (event: KeyboardEvent): void => {
+    if (current === undefined || event.altKey || event.ctrlKey || event.metaKey) return;
+    const page = Math.floor(view.height / ROW_PX) - 1;
+    const parent = rowId("folder", current.parent);
+    const actions: Partial<Record<string, () => unknown>> = {
+      ArrowDown: () => moveTo(active + 1),
+      ArrowUp: () => moveTo(active - 1),
+      PageDown: () => moveTo(active + page),
+      PageUp: () => moveTo(active - page),
+      Home: () => moveTo(0),
+      End: () => moveTo(rows.length - 1),
+      ArrowRight: () => (current.isOpen ? moveTo(active + 1) : current.kind === "folder" && toggle(current)),
+      ArrowLeft: () =>
+        current.isOpen ? toggle(current) : current.depth > 0 && moveTo(rows.findIndex((row) => row.id === parent)),
+      Enter: () => choose(current),
+      " ": () => choose(current),
+    };
+    if (actions[event.key] !== undefined) event.preventDefault();
+    actions[event.key]?.();
+  };
+  const onClick = (event: MouseEvent, row: TreeRow, at: number): void => {
+    if (event.ctrlKey || event.metaKey || event.shiftKey) return;
+    event.preventDefault();
+    element.current?.focus({ preventScroll: true });
+    moveTo(at);
+    if (row.kind === "folder" && (event.target as Element).closest(".keys-twist") !== null) toggle(row);
+    else choose(row);
+  };
+
+  return (
+    <div
+      ref={element}
+      class="keys-tree"
+      role="tree"
+      aria-label="Keys"
+      aria-activedescendant={current && `${id}-${active}`}
+      tabIndex={0}
+      style={{ "--row": `${ROW_PX}px`, "--rows": rows.length }}
+      onScroll={measure}
+      onKeyDown={onKeyDown}
+    >
+      {[...drawn].map(([at, row]) => (
+        <a
+          key={row.id}
+          id={`${id}-${at}`}
+          role="treeitem"
+          href={addressOf(row)}
+          class={`keys-row-${row.kind}${at === active ? " keys-active" : ""}`}
+          style={{ "--at": at, "--depth": row.depth }}
+          tabIndex={-1}
+          aria-level={row.depth + 1}
+          aria-posinset={row.place}
+          aria-setsize={row.siblings}
+          aria-expanded={row.kind === "folder" ? row.isOpen : undefined}
+          aria-selected={row.id === selected}
+          onClick={(event) => onClick(event, row, at)}
+        >
+          <RowContent row={row} news={newsOf(tree, row)} />
+        </a>
+      ))}
+    </div>
+  );
+}
+
+function RowContent({ row, news }: { row: TreeRow; news: number }): VNode {
+  const isGap = row.kind === "gap";
+  return (
+    <>
+      <span class="keys-twist">{row.kind !== "key" && <Icon name={isGap ? "more" : "right"} />}</span>
+      <span class="keys-name" title={isGap ? undefined : shownKey(row.path)}>
+        {isGap ? "Show more" : nameIn(row.parent, row.path)}
+      </span>
+      {news > 0 && <Tag tone="accent">{news < NEWS_MAX ? news : `${NEWS_MAX}+`} new</Tag>}
+      {row.keys !== undefined && <small>{whole(row.keys)}</small>}
+    </>
+  );
+}
+
+const newsOf = (tree: TreeState, { isOpen, path }: TreeRow): number =>
+  isOpen ? (tree.news.value.get(percentEncoded(path))?.size ?? 0) : 0;
+
+const addressOf = ({ kind, path, parent }: TreeRow): string =>
+  kind === "key" ? keyLink(path) : link("keys", kind === "gap" ? parent : path);

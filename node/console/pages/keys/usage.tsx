@@ -1,0 +1,37 @@
+import type { VNode } from "preact";
+import { toBase64 } from "../../../client/store/base64.ts";
+import { me } from "../../cluster/account.ts";
+import { concord, endpoint, endpointFlag } from "../../cluster/commands.ts";
+import { Command } from "../../parts/command.tsx";
+import { percentEncoded, textOf, visible } from "../../text/bytes.ts";
+import { shellWord } from "../../text/shell.ts";
+
+/** How to read a key from a shell and in code. */
+export function Usage({ path }: { path: Uint8Array }): VNode {
+  const text = textOf(path);
+  const user = me.value?.withoutAuth === undefined ? me.value?.user : undefined;
+  const word = `${text?.startsWith("-") === true ? "-- " : ""}${shellWord(path)}`;
+  // Clients would take `..` between slashes for a step up.
+  const url = shellWord(`${endpoint.value}/api/v1/kv/${percentEncoded(path).replace(/\/(?=\.)|(?<=\.)\//g, "%2F")}`);
+  const literal = text === undefined ? `Buffer.from("${toBase64(path)}", "base64")` : visible(JSON.stringify(text));
+  const ways = [
+    ["curl", `curl ${user === undefined ? "" : '-H "Authorization: Bearer $CONCORD_TOKEN" '}${url}`],
+    ["TypeScript", `const row = await client.read(${literal});`],
+  ];
+  // Arguments of a program cannot hold every byte.
+  if (text !== undefined && !path.includes(0))
+    ways.unshift(
+      ["Shell", concord(`get ${word}`)],
+      ["etcdctl", `etcdctl${endpointFlag()}${user === undefined ? "" : ` --user=${shellWord(user)}`} get ${word}`],
+    );
+  return (
+    <div class="stack pad">
+      {ways.map(([name, command = ""]) => (
+        <div key={name} class="stack tight">
+          <h3>{name}</h3>
+          <Command text={command} />
+        </div>
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,24 @@
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { whole } from "../text/numbers.ts";
+
+const AT_A_TIME = 1000;
+
+/** Numbered lines of a text. A long one comes in parts, because the browser would stand still while it lays out all. */
+export function Lines<T>(props: { label: string; lines: readonly T[]; line: (line: T, at: number) => VNode }): VNode {
+  const [count, setCount] = useState(AT_A_TIME);
+  const { label, lines, line } = props;
+  return (
+    <div class="lines" role="group" aria-label={label}>
+      {lines.slice(0, count).map(line)}
+      {lines.length > count && (
+        <p class="row wrap">
+          {whole(count)} of {whole(lines.length)} lines
+          <button type="button" onClick={() => setCount(count + AT_A_TIME)}>
+            Show more
+          </button>
+        </p>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,264 @@
+import { readFile } from "node:fs/promises";
+import type { Locator, Page } from "playwright-core";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { op } from "../../../node/client/store/operations.ts";
+import { FaultProxy } from "../../support/fault-proxy.ts";
+import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
+import { sees, useBrowser } from "../support/journey.ts";
+import { goTo, signIn } from "../support/tabs.ts";
+
+const openProfile = useBrowser();
+let cluster: ConsoleCluster;
+let mara: ConsoleCluster["client"];
+
+beforeAll(async () => {
+  cluster = await ConsoleCluster.start({ auth: true });
+  const permissions = ["config/", "flags/"].map((keyText) => ({ keyText, prefix: true }));
+  await cluster.addUser("mara", {
+    permissions: permissions.map((range) => ({ ...range, verbs: ["read", "write", "delete"] })),
+  });
+  mara = await cluster.clientOf("mara");
+});
+afterAll(async () => cluster[Symbol.asyncDispose]());
+
+async function open(view: string, user = "root", url = cluster.url): Promise<Page> {
+  const page = await (await openProfile()).tab(url, view);
+  await signIn(page, user, PASSWORD);
+  return page;
+}
+
+const button = (within: Page | Locator, name: string): Locator => within.getByRole("button", { name, exact: true });
+const editor = (page: Page): Locator => page.getByRole("textbox", { name: "Value" });
+const group = (page: Page, name: string): Locator => page.getByRole("group", { name, exact: true });
+const notice = (page: Page): Locator => page.getByRole("status", { name: "Notices" });
+const textAt = async (key: string): Promise<string | undefined> => (await cluster.client.read(key))?.text();
+
+async function downloaded(page: Page, name: string): Promise<Buffer> {
+  const [file] = await Promise.all([page.waitForEvent("download"), button(page, name).click()]);
+  return readFile(await file.path());
+}
+
+async function tabTo(page: Page, element: Locator): Promise<void> {
+  await element.waitFor();
+  for (let presses = 0; !(await element.evaluate((each) => each === document.activeElement)); presses += 1) {
+    expect(presses).toBeLessThan(40);
+    await page.keyboard.press("Tab");
+  }
+}
+
+async function press(page: Page, name: string): Promise<void> {
+  await tabTo(page, button(page, name));
+  await page.keyboard.press("Enter");
+}
+
+test("5. edit, reload, review and save; somebody else saved first", async () => {
+  const key = "config/checkout/limits.json";
+  const json = (hold: number, items: number): string =>
+    `\ufeff{\r\n  "hold": ${hold},\r\n  "id": 12345678901234567890,\r\n  "items": ${items}\r\n}`;
+  await mara.put(key, json(900, 50), { ttlMs: 86_400_000, contentType: "application/json" });
+  const page = await open(`#/keys/${key}`);
+  await sees(page.getByRole("region", { name: "The chosen key" }), /By\s+mara[^]*in 23 h[^]*"hold": 900/);
+  await button(page, "Edit").click();
+  const typed = (await editor(page).inputValue()).replace("900", "600");
+  await editor(page).fill(typed.replace("50", "50,"));
+  await sees(page.getByRole("main"), "not JSON in line 5, column 1");
+  await editor(page).fill(typed);
+  await button(page, "Format").click();
+
+  await mara.update(key, () => json(900, 75));
+  await page.reload();
+  await sees(page.getByRole("main"), "Changed by mara. Your text stays");
+  expect(await editor(page).inputValue()).toBe(typed);
+  await button(page, "Review change").click();
+  await button(page, "Save").click();
+  await sees(page.getByRole("alert"), "Not saved. This key was changed by mara");
+  await sees(group(page, "Their change"), '"items": 75');
+  await button(page, "Apply mine to theirs").click();
+  await button(page, "Save").click();
+  await sees(group(page, "Value"), /"hold": 600[^]*"items": 75/);
+  const row = await cluster.client.read(key);
+  expect(Buffer.from(row!.value).toString()).toBe(json(600, 75));
+  expect(row).toMatchObject({ version: 3, contentType: "application/json", ttlMs: expect.any(Number) as number });
+
+  await mara.put(key, "later");
+  await sees(page.getByRole("main"), /Changed by mara[^]*"hold": 600/);
+  await button(page, "Show").click();
+  await sees(group(page, "Value"), "later");
+
+  await page.getByRole("link", { name: "Create key" }).click();
+  await page.getByLabel("Key", { exact: true }).fill(key);
+  await button(page, "Review").click();
+  await button(page, "Save").click();
+  await sees(page.getByRole("alert"), "This key exists already");
+  expect(await textAt(key)).toBe("later");
+});
+
+test("6. history, restore of a deleted key, a binary value and a long one", async () => {
+  const key = "flags/search";
+  await mara.put(key, '{"share":10}');
+  const { revision } = await mara.put(key, '{"share":25}');
+  await mara.delete(key);
+  const lease = await cluster.client.lease(3600);
+  await cluster.client.put("flags/search.bin", Uint8Array.of(0, 0xff, 0x41), { lease: lease.id });
+  const page = await open(`#/keys/${key}`);
+  await sees(page.getByRole("list", { name: "Keys that begin with it" }), "flags/search.bin");
+  await page.getByRole("link", { name: "Its history" }).click();
+  await sees(page.getByRole("table", { name: "History" }), /mara\s+deleted[^]*share 10 → 25[^]*created/);
+  await button(page, `Diff of revision ${revision}`).click();
+  await sees(group(page, "What changed"), /":10}[^]*":25}/);
+  await button(page, `Restore revision ${revision}`).click();
+  await button(page, "Save").click();
+  await sees(group(page, "Value"), '{"share":25}');
+  expect(await textAt(key)).toBe('{"share":25}');
+
+  await page.getByRole("treeitem", { name: "search.bin" }).click();
+  await sees(group(page, "Value"), "00 ff 41");
+  await button(page, "Edit").click();
+  await editor(page).fill("00 fe 41 0a");
+  await button(page, "Review change").click();
+  await button(page, "Save").click();
+  await sees(group(page, "Value"), "00 fe 41 0a");
+  expect((await cluster.client.read("flags/search.bin"))?.lease).toBe(lease.id);
+
+  const buffer = Buffer.alloc(300_000, "long ");
+  await button(page, "Edit").click();
+  const [chooser] = await Promise.all([page.waitForEvent("filechooser"), button(page, "Upload a file …").click()]);
+  await chooser.setFiles({ name: "long.txt", mimeType: "text/plain", buffer });
+  await sees(page.getByRole("main"), "too long to edit here");
+  await button(page, "Review change").click();
+  await button(page, "Save").click();
+  await sees(page.getByRole("main"), "too many to show here");
+  expect((await downloaded(page, "Download")).equals(buffer)).toBe(true);
+});
+
+test("7. export and delete a folder; refused after a key in it changed; undo", async () => {
+  const prefix = "config/old/";
+  const binary = Buffer.concat([Buffer.from(prefix), Uint8Array.of(0xff)]);
+  await mara.txn({ then: [op.put(`${prefix}a`, "secret"), op.put(binary, Uint8Array.of(0xfe))] });
+  const page = await open(`#/keys/${prefix}`, "mara");
+  const table = page.getByRole("table", { name: "Keys of the folder" });
+  await sees(table, /a\s.*mara\s+never\s+6/);
+  expect(await table.innerText()).not.toContain("secret");
+  await page.getByLabel("Show values").check();
+  await sees(table, "secret");
+  expect(JSON.parse(String(await downloaded(page, "Export")))).toEqual({
+    success: [
+      { put: { keyText: `${prefix}a`, valueText: "secret" } },
+      { put: { key: binary.toString("base64"), value: "/g==" } },
+    ],
+  });
+
+  await button(page, "Delete all …").click();
+  await page.getByLabel("to confirm").fill(prefix);
+  await mara.put(`${prefix}b`, "new");
+  await button(page, "Delete 2 keys").click();
+  await sees(page.getByRole("dialog"), /Not deleted.*has 3 keys now/);
+  expect(await mara.count({ prefix })).toBe(3);
+  await button(page, "Delete 3 keys").click();
+  await sees(notice(page), "Deleted 3 keys");
+  expect(await mara.count({ prefix })).toBe(0);
+  await button(page, "Undo").click();
+  await sees(table, /secret[^]*new/);
+  expect(await mara.count({ prefix })).toBe(3);
+});
+
+test("8. the answer to a save is lost: unknown, then saved, and applied once", async () => {
+  const key = "config/mode";
+  await mara.put(key, "slow");
+  const proxy = await FaultProxy.open(() => Number(new URL(cluster.url).port));
+  try {
+    const page = await open(`#/keys/${key}`, "root", proxy.url);
+    await button(page, "Edit").click();
+    await editor(page).fill("fast");
+    await button(page, "Review change").click();
+    // The page stops saving once it notices the silence, so the silence begins with the click.
+    await page.exposeFunction("deafen", () => void (proxy.answersToPass = 0));
+    await button(page, "Save").evaluate(async (save: HTMLElement) => {
+      await (window as unknown as { deafen: () => Promise<void> }).deafen();
+      save.click();
+    });
+    await expect.poll(async () => textAt(key)).toBe("fast");
+    await sees(page.getByRole("main"), "Unknown whether it was saved");
+    proxy.answersToPass = Infinity;
+    proxy.cut();
+    await sees(group(page, "Value"), "fast");
+    expect((await cluster.client.read(key))?.version).toBe(2);
+  } finally {
+    await proxy.close();
+  }
+});
+
+test("15. with the keyboard alone: edit with a clash, and delete a folder that has changed", async () => {
+  await mara.put("config/board/colour", "red");
+  const page = await open("#/keys/config/", "mara");
+  const { keyboard } = page;
+  await page.getByRole("treeitem", { name: "board/" }).waitFor();
+  await tabTo(page, page.getByRole("tree"));
+  await keyboard.press("ArrowDown");
+  await keyboard.press("ArrowRight");
+  await page.getByRole("treeitem", { name: "colour" }).waitFor();
+  await keyboard.press("ArrowRight");
+  await keyboard.press("Enter");
+  await press(page, "Edit");
+  await expect.poll(async () => editor(page).evaluate((each) => each === document.activeElement)).toBe(true);
+  await keyboard.press("ControlOrMeta+a");
+  await keyboard.type("green");
+  await press(page, "Review change");
+  await mara.put("config/board/colour", "blue");
+  await press(page, "Save");
+  await press(page, "Apply mine to theirs");
+  await sees(page.getByRole("alert"), "yours replaces theirs");
+  await press(page, "Save");
+  await sees(group(page, "Value"), "green");
+
+  await tabTo(page, page.getByRole("link", { name: "board/", exact: true }));
+  await keyboard.press("Enter");
+  await press(page, "Delete all …");
+  await tabTo(page, page.getByLabel("to confirm"));
+  await keyboard.type("config/board/");
+  await mara.put("config/board/size", "3");
+  await keyboard.press("Enter");
+  await press(page, "Delete 2 keys");
+  await sees(notice(page), "Deleted 2 keys");
+  expect(await mara.count({ prefix: "config/board/" })).toBe(0);
+});
+
+test("4. one of 100,000 keys by tree, by prefix and by part of its name", async () => {
+  const order = (n: number): string => `orders/${String(n).padStart(6, "0")}`;
+  await Promise.all(
+    Array.from({ length: 4 }, async (_, writer) => {
+      for (let from = writer * 500; from < 100_000; from += 2000)
+        await cluster.client.txn({ then: Array.from({ length: 500 }, (__, n) => op.put(order(from + n), "")) });
+    }),
+  );
+  await cluster.client.txn({ then: ["flags/needle", "zones/needle", ".concord/note"].map((key) => op.put(key, "")) });
+  const page = await open(`#/keys/${order(90_000)}`);
+  const [rows, find] = [page.getByRole("treeitem"), page.getByLabel("Keys that begin with")];
+  await sees(page.getByRole("treeitem", { selected: true }), "090000");
+  await sees(rows, "090010");
+  expect(await rows.count()).toBeLessThan(80);
+
+  await find.fill("orders/04242");
+  await sees(rows, "042420");
+  await find.press("Enter");
+  await page.keyboard.press("Enter");
+  await page.getByRole("heading", { name: "042420" }).waitFor();
+  await page.keyboard.press("ArrowLeft");
+  await cluster.client.txn({ then: ["a", "b", "c/1", "c/2"].map((name) => op.put(`orders/0-${name}`, "")) });
+  await sees(page.getByRole("treeitem", { name: "orders/" }), /3 new\s+100,000/);
+  await page.keyboard.press("ArrowLeft");
+  await sees(rows, /zones\/\s+1\s+\.concord\/\s+1$/);
+  await find.fill("orders/x");
+  await sees(page.getByRole("main"), "No key begins with “orders/x”");
+
+  const progress = (tab: Page): Locator => tab.getByRole("status", { name: "Search" });
+  await goTo(page, "#/keys?find=*needle*");
+  await sees(progress(page), /^Searched [\d,]+ of 100,0\d\d keys\. 1 found/);
+  await button(page, "Continue").click();
+  await sees(progress(page), /Searched all 100,0\d\d keys\. 2 found/);
+
+  const limited = await open("#/keys?find=*needle*", "mara");
+  await sees(progress(limited), /Searched all \d+ keys?\. 1 found/);
+  await limited.getByLabel("Keys that begin with").fill("*orders*");
+  await sees(progress(limited), "Not found");
+});

@@ -1,0 +1,85 @@
+import { expect, test } from "vitest";
+import { summary } from "../../../node/console/pages/keys/comparison.ts";
+import { bytesOf, contentOf, formatOf } from "../../../node/console/pages/keys/content.ts";
+import { ttlMsOf } from "../../../node/console/pages/keys/edit.ts";
+import { formatted } from "../../../node/console/pages/keys/json.ts";
+import { type OpenFolder, rowsOf, withPage } from "../../../node/console/pages/keys/tree-rows.ts";
+import { textOf, utf8 } from "../../../node/console/text/bytes.ts";
+import { Prng } from "../../support/prng.ts";
+
+test("a value that nobody has touched comes back byte for byte", () => {
+  const prng = new Prng("values");
+  const parts = ["\ufeff", "\r\n", "\r", "\n", "a", "ä", "😀", " "];
+  for (let round = 0; round < 500; round += 1) {
+    const text = utf8(Array.from({ length: prng.below(10) }, () => prng.pick(parts)).join(""));
+    for (const bytes of [text, Uint8Array.from(prng.bytes(prng.below(40)))])
+      expect(bytesOf(contentOf(bytes))).toEqual(bytes);
+  }
+});
+
+test.each([
+  ["\ufeffa\r\nb", "a\nnew\nb", "\ufeffa\r\nnew\r\nb"],
+  ["a\r\nb\nc\rd\n", "new\na\nB\nc\nd\n", "new\r\na\r\nB\nc\rd\n"],
+  ["a\r\nb", "a\nb\nc", "a\r\nb\r\nc"],
+])("%j, edited to %j, keeps its line ends", (original, text, saved) => {
+  expect(textOf(bytesOf({ ...contentOf(utf8(original)), text })!)).toBe(saved);
+});
+
+test("values are JSON, text, hex or files", () => {
+  const values = ['\ufeff{"a":1}', "{a}", "12", "a\0", "a".repeat(256 * 1024 + 1)];
+  expect(values.map((value) => formatOf(utf8(value)))).toEqual(["json", "text", "text", "hex", "file"]);
+  expect(bytesOf({ format: "hex", text: "0a f", source: "" })).toBeUndefined();
+});
+
+test("formatting changes only the space between tokens", () => {
+  const usual = { a: [1, [], {}, [{ b: null }]], 'c": ,': "\\ [" };
+  expect(formatted(JSON.stringify(usual))).toBe(JSON.stringify(usual, null, 2));
+  expect(formatted('{"a":12345678901234567890,"a":1.0e0}\n')).toBe(
+    '{\n  "a": 12345678901234567890,\n  "a": 1.0e0\n}\n',
+  );
+});
+
+test.each([
+  ['{"a":1,"b":true}', '{"a":2,"b":false}', "a 1 → 2, b true → false"],
+  ['{"a":1}', '{ "a": 1 }', "Only the layout changed"],
+  ["on", "off", "on → off"],
+  ["a\nb", "a\nb\nc\nd", "2 lines added"],
+  ["\0", "\0\0", "1 byte → 2 bytes"],
+])("from %j to %j is %j", (before, after, words) => {
+  expect(summary(utf8(before), utf8(after))).toBe(words);
+});
+
+test("a time to live has a unit, or is in seconds", () => {
+  expect(["90", "1.5 h", "7d", "0", "", "soon"].map(ttlMsOf)).toEqual([
+    90_000,
+    5_400_000,
+    604_800_000,
+    undefined,
+    undefined,
+    undefined,
+  ]);
+});
+
+function folder(prefix: string, ...pages: [from: string, names: string, more: boolean][]): OpenFolder {
+  const entry = (name: string) => ({ path: utf8(prefix + name), ...(name.endsWith("/") ? { keys: 1 } : {}) });
+  return pages.reduce<OpenFolder>(
+    (open, [from, names, more]) =>
+      withPage(open, { from: utf8(prefix + from), entries: names.split(" ").map(entry), more }),
+    { prefix: utf8(prefix), pages: [] },
+  );
+}
+
+const drawn = (...open: OpenFolder[]): string =>
+  rowsOf(new Map(open.map((each) => [textOf(each.prefix)!, each])))
+    .map(({ kind, path, depth }) => ">".repeat(depth) + (kind === "gap" ? "…" : textOf(path)!))
+    .join(" ");
+
+test("the tree shows open folders in place, and .concord/ last", () => {
+  const root = folder("", ["", ".concord/ a a/ b/", false]);
+  expect(drawn(root, folder("a/", ["", " x", false]))).toBe("a a/ >a/ >a/x b/ .concord/");
+});
+
+test("pages of a folder leave gaps until they meet", () => {
+  expect(drawn(folder("", ["m", "m n", true], ["", "a b", true]))).toBe("a b … m n …");
+  expect(drawn(folder("", ["m", "m n", false], ["", "a b", true], ["b\0", "c m", true]))).toBe("a b c m n");
+});
