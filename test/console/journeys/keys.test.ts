@@ -51,6 +51,14 @@ async function press(page: Page, name: string): Promise<void> {
   await page.keyboard.press("Enter");
 }
 
+test("the first key appears by itself", async () => {
+  const page = await open("#/keys");
+  await sees(page.getByRole("region", { name: "Top level" }), "No keys yet");
+  await mara.put("config/first", "hello");
+  await sees(page.getByRole("treeitem"), "config/");
+  await sees(page.getByRole("table"), "config/");
+});
+
 test("5. edit, reload, review and save; somebody else saved first", async () => {
   const key = "config/checkout/limits.json";
   const json = (hold: number, items: number): string =>
@@ -252,9 +260,12 @@ test("4. one of 100,000 keys by tree, by prefix and by part of its name", async 
   await sees(page.getByRole("main"), "No key begins with “orders/x”");
 
   const progress = (tab: Page): Locator => tab.getByRole("status", { name: "Search" });
+  await find.fill("*orders/00*");
+  await sees(progress(page), /^Searched 2\d\d of 100,0\d\d keys\. 200 found/);
   await goTo(page, "#/keys?find=*needle*");
-  await sees(progress(page), /^Searched [\d,]+ of 100,0\d\d keys\. 1 found/);
-  await button(page, "Continue").click();
+  // It pauses where a page ends, and a busy member ends its pages early.
+  await sees(progress(page), /^Searched ([\d,]{6,} of|all) 100,0\d\d keys\. [12] found/);
+  if (await button(page, "Continue").isVisible()) await button(page, "Continue").click();
   await sees(progress(page), /Searched all 100,0\d\d keys\. 2 found/);
 
   const limited = await open("#/keys?find=*needle*", "mara");

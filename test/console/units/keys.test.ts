@@ -3,8 +3,10 @@ import { summary } from "../../../node/console/pages/keys/comparison.ts";
 import { bytesOf, contentOf, formatOf } from "../../../node/console/pages/keys/content.ts";
 import { ttlMsOf } from "../../../node/console/pages/keys/edit.ts";
 import { formatted } from "../../../node/console/pages/keys/json.ts";
+import { readableRanges } from "../../../node/console/pages/keys/readable.ts";
 import { type OpenFolder, rowsOf, withPage } from "../../../node/console/pages/keys/tree-rows.ts";
 import { textOf, utf8 } from "../../../node/console/text/bytes.ts";
+import type { Caller } from "../../../node/contract/access.ts";
 import { Prng } from "../../support/prng.ts";
 
 test("a value that nobody has touched comes back byte for byte", () => {
@@ -82,4 +84,20 @@ test("the tree shows open folders in place, and .concord/ last", () => {
 test("pages of a folder leave gaps until they meet", () => {
   expect(drawn(folder("", ["m", "m n", true], ["", "a b", true]))).toBe("a b … m n …");
   expect(drawn(folder("", ["m", "m n", false], ["", "a b", true], ["b\0", "c m", true]))).toBe("a b c m n");
+});
+
+test("what somebody may read of a prefix is ranges in order, without overlap", () => {
+  const ranges = [
+    { keyText: "b/", prefix: true },
+    { keyText: "b/x/", prefix: true },
+    { keyText: "a/one" },
+    { keyText: "b/y", rangeEndText: "\0" },
+  ];
+  const caller = { permissions: ranges.map((range) => ({ ...range, verbs: ["read"] })) } as unknown as Caller;
+  const within = (prefix: string): string[] =>
+    readableRanges(caller, utf8(prefix)).map(({ from, to }) => `${textOf(from)!} ${textOf(to)!}`);
+  expect(within("")).toEqual(["a/one a/one\0", "b/ b0", "b0 \0"]);
+  expect(within("a/")).toEqual(["a/one a/one\0"]);
+  expect(within("c/")).toEqual(["c/ c0"]);
+  expect(within("a/two")).toEqual([]);
 });

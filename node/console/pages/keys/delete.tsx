@@ -18,7 +18,7 @@ import { announceChange } from "./own-changes.ts";
 import { lastName } from "./path.tsx";
 import { useTask } from "./task.tsx";
 
-const UNDO = "Undo works for as long as the history is kept, but not for keys with a lease.";
+const UNDO = "You can undo it while the history is kept. Keys with a lease stay deleted, and TTLs do not come back.";
 
 export function DeleteFolder(props: { prefix: Uint8Array; shown: Folder; onClose: () => void }): VNode {
   const { prefix, onClose } = props;

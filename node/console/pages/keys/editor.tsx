@@ -166,7 +166,9 @@ function ValueField({ content, mistake, onChange }: ValueFieldProps): VNode {
             label="Edit as"
             value={format}
             choices={isText ? formats : formats.slice(2)}
-            onChange={(each) => void (bytes && onChange(contentOf(bytes, each)))}
+            onChange={(each) => {
+              if (bytes !== undefined) onChange(contentOf(bytes, each));
+            }}
           />
         )}
         {format === "json" && (
@@ -182,6 +184,11 @@ function ValueField({ content, mistake, onChange }: ValueFieldProps): VNode {
         <button type="button" class={format === "file" ? undefined : "plain"} onClick={() => chooser.current?.click()}>
           Upload a file …
         </button>
+        {format === "file" && (
+          <button type="button" class="plain" onClick={() => onChange(contentOf(NO_BYTES))}>
+            Type a new value
+          </button>
+        )}
         <input ref={chooser} type="file" hidden onChange={(event) => upload(event.currentTarget)} />
       </div>
       {reading.note}

@@ -112,7 +112,7 @@ function Entries({ prefix, folder, readAt }: { prefix: Uint8Array; folder: Folde
   );
   const columns: Column<FolderEntry>[] = [
     { name: "Key", cell: nameCell },
-    ...(hasValues ? ofKey("Value", (_, at) => <code>{preview(previews.data?.[at])}</code>) : []),
+    ...(hasValues ? ofKey("Value", (_, at) => <code class="keys-preview">{preview(previews.data?.[at])}</code>) : []),
     ...ofKey("Changed", (_, at) => <When origin={origins[at]} />),
     ...ofKey("By", (_, at) => authorOf(origins[at]) ?? "–"),
     ...ofKey("Expires", (row) => <Expiry row={row} readAt={readAt} />),
@@ -122,12 +122,14 @@ function Entries({ prefix, folder, readAt }: { prefix: Uint8Array; folder: Folde
   const isLater = parameterBytes("from").length > 0;
   return (
     <>
-      <Table
-        label="Keys of the folder"
-        columns={columns}
-        rows={entries}
-        idOf={(entry) => percentEncoded(pathOf(entry))}
-      />
+      <div class="keys-entries">
+        <Table
+          label="Keys of the folder"
+          columns={columns}
+          rows={entries}
+          idOf={(entry) => percentEncoded(pathOf(entry))}
+        />
+      </div>
       {previews.error !== undefined && (
         <Loading loaded={previews} what="the values">
           {() => undefined}

@@ -11,5 +11,7 @@ export function announceChange(): void {
 export function useAnnouncedChange(reload: () => unknown): void {
   const count = announced.value;
   const first = useRef(count);
-  useEffect(() => void (count !== first.current && reload()), [count]);
+  useEffect(() => {
+    if (count !== first.current) reload();
+  }, [count]);
 }

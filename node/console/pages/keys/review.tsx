@@ -37,7 +37,10 @@ export function Review(props: EditorProps & { put: PutOperation }): VNode {
   const save = async (): Promise<void> => {
     const outcome = await saving.run(compareAndSet(put, base.revision));
     if (outcome.state !== "saved") return;
-    if (!outcome.result.succeeded) return setRefused(edit);
+    if (!outcome.result.succeeded) {
+      setRefused(edit);
+      return;
+    }
     notify({ text: `Saved ${shownKey(path)} as revision ${whole(outcome.result.revision)}.` });
     announceChange();
     onEnd(true);

@@ -14,7 +14,7 @@ import { explained } from "../../text/failures.ts";
 import { counted, whole } from "../../text/numbers.ts";
 import { type Range, readableRanges } from "./readable.ts";
 
-/** It pauses at the end of the page that reaches either. */
+/** It pauses at the end of the page that reaches either. A member looks at up to 100,000 keys for one page. */
 const PAUSE_AFTER_KEYS = 50_000;
 const PAUSE_AFTER_HITS = 200;
 /** Members should not search for every letter that is typed. */
@@ -71,7 +71,9 @@ export function Search({ text, total }: { text: string; total: number | undefine
   const isRunning = end?.start !== start;
   const error = isRunning ? undefined : end.error;
   const isLost = error?.code === "CONCORD_COMPACTED";
-  const resume = (): void => void (isRunning || setStart({ progress: isLost ? beginning() : progress }));
+  const resume = (): void => {
+    if (!isRunning) setStart({ progress: isLost ? beginning() : progress });
+  };
   return (
     <>
       <div class="row wrap keys-progress">

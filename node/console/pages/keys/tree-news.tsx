@@ -36,15 +36,20 @@ function FolderNews({ tree, folder }: { tree: TreeState; folder: OpenFolder }): 
   const [isFull, setFull] = useState(false);
   // An empty tree has no rows that could move.
   const isEmpty = prefix.length === 0 && pages[0]?.entries.length === 0;
+  const lookForFirstKey = async (): Promise<void> => {
+    if (!isEmpty) return;
+    await tree.load(prefix, prefix);
+    if (tree.rows.peek().length > 0) announceChange();
+  };
   useChanges(
     isFull ? undefined : { prefix },
     { only: "put", valueBytesMax: 0, where: newEntries(folder) },
     {
-      started: () => void (isEmpty && tree.load(prefix, prefix)),
+      started: () => void lookForFirstKey(),
       change({ keyBytes, value }) {
         heard.current += 1;
         if (heard.current > NEWS_MAX) setFull(true);
-        else if (isEmpty && heard.current === 1) announceChange();
+        else if (isEmpty && heard.current === 1) void lookForFirstKey();
         else if (value?.version === 1) tree.noteCreated(prefix, keyBytes);
       },
     },

@@ -64,7 +64,7 @@ function hexLine(bytes: Uint8Array, hex: string, at: number): VNode {
 export function ValueDiff({ label, before, after }: { label: string; before: Uint8Array; after: Uint8Array }): VNode {
   return useMemo(() => {
     if (compareBytes(before, after) === 0) return <p>The value {after.length === 0 ? "is empty" : "is the same"}.</p>;
-    const sizes = `${size(before.length)} → ${size(after.length)}`;
+    const sizes = [...new Set([size(before.length), size(after.length)])].join(" → ");
     if (Math.max(before.length, after.length) > SHOWN_BYTES_MAX) return <p>{sizes}: too long to compare here.</p>;
     const comparison = compared(before, after);
     return (
