@@ -1,6 +1,101 @@
 import type { VNode } from "preact";
-import { Page } from "../../parts/layout.tsx";
+import { useEffect, useMemo } from "preact/hooks";
+import type { ClusterStatus } from "../../../contract/cluster/status.ts";
+import { offers } from "../../cluster/account.ts";
+import { now } from "../../cluster/clock.ts";
+import { useClusterStatus } from "../../cluster/cluster-status.ts";
+import { may } from "../../cluster/may.ts";
+import { lostAt, status as own } from "../../cluster/session.ts";
+import { Icon } from "../../parts/icon.tsx";
+import { Page, Panel } from "../../parts/layout.tsx";
+import { parameter, route, setParameters } from "../../route.ts";
+import { AsOf } from "../../shared/loading.tsx";
+import { textOf } from "../../text/bytes.ts";
+import { counted } from "../../text/numbers.ts";
+import { passedChecks } from "./checks.ts";
+import { ComingUp, Events } from "./events.tsx";
+import { Figures } from "./figures.tsx";
+import { FirstSteps } from "./first-steps.tsx";
+import { MemberTable } from "./member-table.tsx";
+import { presentDetails, sum } from "./members.ts";
+import { Recover } from "./recover.tsx";
+import { ClusterVerdict } from "./verdict.tsx";
+
+/** Answers come every second. A member that hangs refuses nothing, so only their age gives it away. */
+const BELIEVED_MS = 4000;
+const TITLES = { cluster: "Overview", start: "First steps", recover: "Recover from a lost majority" };
 
 export default function OverviewPage(): VNode {
-  return <Page title="Overview" />;
+  const loaded = useClusterStatus();
+  const { data: status, at, error } = loaded;
+  const isOld = error !== undefined || now.value - at > BELIEVED_MS;
+  const view = useView(status);
+  const other = view === "cluster" ? "start" : "cluster";
+  return (
+    <Page
+      title={TITLES[view ?? "cluster"]}
+      detail={status && (isOld ? <AsOf ms={at} /> : view === "cluster" && summary(status))}
+      actions={view && <a href={`#/overview?view=${other}`}>{other === "start" ? TITLES.start : "Go to the overview"}</a>}
+    >
+      <ClusterVerdict loaded={loaded} isOld={isOld} withSteps={view !== "recover"} />
+      {status && view === "cluster" && <Cluster status={status} isOld={isOld} />}
+      {status && view === "start" && <FirstSteps status={status} />}
+      {status && view === "recover" && <Recover status={status} />}
+    </Page>
+  );
+}
+
+/**
+ * A healthy cluster without keys greets with the first steps. That is decided once and written into the address, so the steps
+ * outlast the first write, a reload and the back button. Undefined until it is decided.
+ */
+function useView(status: ClusterStatus | undefined): keyof typeof TITLES | undefined {
+  const wanted = textOf(route.value.rest) === "recover" ? "recover" : parameter("view");
+  const isHealthy = status?.health.state === "healthy";
+  const isKnown = status !== undefined && (!isHealthy || own.value !== undefined || lostAt.value !== undefined);
+  const isNew = useMemo(() => wanted === "" && isHealthy && own.value?.keys === 0 && may("write"), [wanted, isKnown]);
+  useEffect(() => {
+    if (isNew) setParameters({ view: "start" });
+  }, [isNew]);
+  if (wanted === "recover" || wanted === "start") return wanted;
+  return isNew ? "start" : isKnown ? "cluster" : undefined;
+}
+
+function summary(status: ClusterStatus): string {
+  const details = presentDetails(status);
+  const clients = [
+    counted(sum(details.map(({ sessions }) => sessions)), "session"),
+    counted(sum(details.map(({ watches }) => watches)), "watch", "watches"),
+  ];
+  return [counted(status.members.length, "member"), ...(details.length > 0 ? clients : [])].join(" · ");
+}
+
+function Cluster({ status, isOld }: { status: ClusterStatus; isOld: boolean }): VNode {
+  const { history } = status;
+  const checks = isOld || !offers("cluster") ? [] : passedChecks(status.health);
+  const lacking = offers("cluster") ? "the capability monitor" : "a newer version of Concord";
+  return (
+    <>
+      {history && <Figures status={status} steps={history.steps} />}
+      <MemberTable status={status} isOld={isOld} />
+      <div class="overview-columns">
+        {history ? <Events events={history.events} /> : <p class="quiet">Charts and events need {lacking}.</p>}
+        <div class="stack">
+          {history && <ComingUp status={status} />}
+          {checks.length > 0 && (
+            <Panel title={`${counted(checks.length, "check")} passed`}>
+              <ul class="pad overview-checks">
+                {checks.map((check) => (
+                  <li key={check} class="row">
+                    <Icon name="check" />
+                    {check}
+                  </li>
+                ))}
+              </ul>
+            </Panel>
+          )}
+        </div>
+      </div>
+    </>
+  );
 }

@@ -1,6 +1,95 @@
 import type { VNode } from "preact";
-import { Page } from "../../parts/layout.tsx";
+import type { ClusterStatus } from "../../../contract/cluster/status.ts";
+import { useClusterStatus } from "../../cluster/cluster-status.ts";
+import { concord, kubectl } from "../../cluster/commands.ts";
+import { may } from "../../cluster/may.ts";
+import { Command, CopyButton } from "../../parts/command.tsx";
+import { Empty, Page, Panel } from "../../parts/layout.tsx";
+import { State } from "../../parts/state.tsx";
+import { Table } from "../../parts/table.tsx";
+import { Verdict } from "../../parts/verdict.tsx";
+import { zone } from "../../preferences.ts";
+import { Loading, NotAllowed } from "../../shared/loading.tsx";
+import { visible } from "../../text/bytes.ts";
+import { date, relative } from "../../text/times.ts";
+import { backupState } from "./backups.ts";
+
+const DAY_MS = 86_400_000;
 
 export default function SafetyPage(): VNode {
-  return <Page title="Safety" />;
+  return <Page title="Backups and TLS">{may("monitor") ? <Safety /> : <NotAllowed missing="the capability monitor" />}</Page>;
+}
+
+function Safety(): VNode {
+  const loaded = useClusterStatus();
+  const list = kubectl(() => "get cschedule,cbackup");
+  const step = (text: string, command: string): VNode => (
+    <div class="stack tight">
+      <p>{text}</p>
+      <Command text={command} />
+    </div>
+  );
+  return (
+    <Loading loaded={loaded} what="the state of the members">
+      {(status) => (
+        <>
+          <Verdict label="Backups" {...backupState(status)} {...(loaded.error && { tone: "idle" })}>
+            {list === undefined ? (
+              <>
+                {step("To save all data now, and check the file:", concord("snapshot save backup.snap.zst --verify"))}
+                {step("To keep a continuous backup, in a directory or a bucket:", concord("snapshot ship backups/"))}
+              </>
+            ) : (
+              step("Members cannot see the bucket. To list the schedules, and what you can restore:", list)
+            )}
+          </Verdict>
+          <Certificates status={status} />
+        </>
+      )}
+    </Loading>
+  );
+}
+
+function Certificates({ status: { members, atMs } }: { status: ClusterStatus }): VNode {
+  const rows = members.flatMap(({ name, details }) => details?.certificates.map((each) => ({ name, ...each })) ?? []);
+  return (
+    <Panel title="Certificates">
+      {rows.length === 0 ? (
+        <Empty title="The members use no TLS">
+          <p>
+            Whoever can read the network can read keys, values and passwords. Give the members certificates with the{" "}
+            <a href="#/settings?find=cert">settings for TLS</a>.
+          </p>
+        </Empty>
+      ) : (
+        <Table
+          label="Certificates"
+          rows={rows}
+          idOf={({ name, use }) => `${name} ${use}`}
+          columns={[
+            { name: "Member", cell: ({ name }) => <b>{visible(name)}</b> },
+            { name: "For", cell: ({ use }) => use },
+            { name: "Subject", cell: ({ subject }) => <code>{visible(subject)}</code> },
+            {
+              name: "Expires",
+              cell: ({ notAfterMs: ms }) => (
+                <State tone={ms - atMs < 3 * DAY_MS ? "bad" : ms - atMs < 14 * DAY_MS ? "warn" : "good"}>
+                  {date(ms, zone.value)}, {relative(ms, atMs)}
+                </State>
+              ),
+            },
+            {
+              name: "Fingerprint, SHA-256",
+              cell: ({ name, use, fingerprint }) => (
+                <span class="row">
+                  <code>{fingerprint.slice(0, 10)}…</code>
+                  <CopyButton text={fingerprint} what={`the fingerprint of ${visible(name)} for ${use}`} />
+                </span>
+              ),
+            },
+          ]}
+        />
+      )}
+    </Panel>
+  );
 }

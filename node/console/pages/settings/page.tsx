@@ -1,6 +1,118 @@
 import type { VNode } from "preact";
-import { Page } from "../../parts/layout.tsx";
+import type { ClusterSetting, ClusterSettings, SettingValue } from "../../../contract/cluster/settings.ts";
+import { about } from "../../cluster/account.ts";
+import { call } from "../../cluster/api.ts";
+import { useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { Field, Segments } from "../../parts/form.tsx";
+import { Empty, Page, Panel } from "../../parts/layout.tsx";
+import { Note, Tag } from "../../parts/state.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { parameter, setParameters } from "../../route.ts";
+import { Loading, NotAllowed } from "../../shared/loading.tsx";
+import { visible } from "../../text/bytes.ts";
+import { counted, listed, size } from "../../text/numbers.ts";
+
+const EVERY_MS = 10_000;
+const SHOW = [
+  ["", "All"],
+  ["set", "Not default"],
+  ["different", "Different"],
+] as const;
 
 export default function SettingsPage(): VNode {
-  return <Page title="Settings" />;
+  if (may("monitor")) return <Settings />;
+  return (
+    <Page title="Settings">
+      <NotAllowed missing="the capability monitor" />
+    </Page>
+  );
+}
+
+function Settings(): VNode {
+  const loaded = useLoad((signal) => call<ClusterSettings>("GET", "api/v1/cluster/settings", { signal }), [], EVERY_MS);
+  const [find, show] = [parameter("find"), parameter("show")];
+  const place = about.value?.kubernetes === undefined ? "its flags or its configuration file" : "the ConcordCluster";
+  const fits = ({ name, description, differs, values }: ClusterSetting): boolean =>
+    `--${name} ${description}`.toLowerCase().includes(find.trim().toLowerCase()) &&
+    (show === "different" ? differs : show !== "set" || values.some(({ from }) => from !== "default"));
+  return (
+    <Page
+      title="Settings"
+      detail={loaded.data && `of ${visible(loaded.data.memberName)}. To change them, edit ${place}`}
+      actions={
+        <>
+          <Field label="Find a setting" placeholder="Find a setting" bare value={find} onInput={(text) => setParameters({ find: text })} />
+          <Segments<string> label="Show" value={show} choices={SHOW} onChange={(each) => setParameters({ show: each })} />
+        </>
+      }
+    >
+      <Loading loaded={loaded} what="the settings">
+        {({ memberName, missing, settings }) => (
+          <>
+            {missing.length > 0 && <Note tone="warn">Not compared, for lack of an answer: {visible(listed(missing))}.</Note>}
+            {[...Map.groupBy(settings.filter(fits), ({ group }) => group)].map(([group, rows]) => (
+              <Panel key={group} title={group}>
+                <div class="settings-table">
+                  <Table label={group} columns={columnsOf(memberName)} rows={rows} idOf={({ name }) => name} />
+                </div>
+              </Panel>
+            ))}
+            {!settings.some(fits) && (
+              <Empty title="No setting fits">
+                <p>
+                  Searched the names and descriptions of {counted(settings.length, "setting")}.{" "}
+                  <a href="#/settings">Show all</a>
+                </p>
+              </Empty>
+            )}
+          </>
+        )}
+      </Loading>
+    </Page>
+  );
+}
+
+function valueText({ unit, isSecret }: ClusterSetting, { value = "" }: Partial<SettingValue> = {}): string {
+  if (isSecret) return "(secret)";
+  if (typeof value === "number" && unit === "bytes" && value > 0) return size(value);
+  if (typeof value === "number" && unit === "ms") return `${value} ms`;
+  return visible([value].flat().join(", ")) || "(none)";
+}
+
+function columnsOf(self: string): Column<ClusterSetting>[] {
+  const own = ({ values }: ClusterSetting): SettingValue | undefined => values.find(({ member }) => member === self);
+  return [
+    {
+      name: "Setting",
+      cell: ({ name, description, isReloadable }) => (
+        <>
+          <b class="mono">{name}</b> {isReloadable && <Tag>no restart</Tag>}
+          <p class="quiet small">{description}</p>
+        </>
+      ),
+    },
+    { name: "Value", cell: (setting) => <code>{valueText(setting, own(setting))}</code> },
+    {
+      name: "From",
+      cell(setting) {
+        const { from = "default" } = own(setting) ?? {};
+        return from === "default" ? <span class="quiet">default</span> : <Tag tone="accent">{from}</Tag>;
+      },
+    },
+    {
+      name: "Other members",
+      cell(setting) {
+        const others = setting.values.filter(({ value }) => String(value) !== String(own(setting)?.value));
+        if (others.length === 0) return <span class="quiet">{setting.isSecret || setting.values.length < 2 ? "–" : "the same"}</span>;
+        return others.map((other) => (
+          <p key={other.member}>
+            <Tag tone={setting.differs ? "warn" : "idle"}>
+              {valueText(setting, other)} on {visible(other.member)}
+            </Tag>
+          </p>
+        ));
+      },
+    },
+  ];
 }

@@ -1,0 +1,174 @@
+/** The findings of the members as a verdict with steps. What is wrong is their judgement; this orders and words it. */
+import type { ClusterEvent } from "../../../contract/cluster/events.ts";
+import type { ClusterStatus } from "../../../contract/cluster/status.ts";
+import type { FindingCode } from "../../../contract/health/health.ts";
+import { majorityOf } from "../../../contract/health/no-leader.ts";
+import { visible } from "../../text/bytes.ts";
+import { counted, listed } from "../../text/numbers.ts";
+import { roughly } from "../../text/times.ts";
+import { type Member, membersOf } from "./members.ts";
+import { sentence, type Situation, type Step, stepsFor, type Tools } from "./steps.ts";
+
+/** An election that takes no longer is no outage. */
+const ELECTION_MS = 5000;
+const CERTIFICATE_URGENT_MS = 3 * 86_400_000;
+
+interface Wording {
+  readonly title: string;
+  /** What it means, and what still works. */
+  readonly text: string;
+  readonly tone?: "good" | "warn" | "bad" | "idle";
+  readonly sinceMs?: number | undefined;
+  /** The worst that can come next. */
+  readonly warning?: string | undefined;
+}
+
+export interface Advice extends Wording {
+  readonly code?: FindingCode;
+  readonly tone: NonNullable<Wording["tone"]>;
+  readonly steps: readonly Step[];
+}
+
+const isAre = ({ names, affected }: Situation): string => `${names} ${affected.length === 1 ? "is" : "are"}`;
+
+function earliest(members: readonly Member[], timeOf: (member: Member) => number | string | undefined): number | undefined {
+  const times = members.flatMap((member) => timeOf(member) ?? []).map((time) => new Date(time).getTime());
+  return times.length === 0 ? undefined : Math.min(...times);
+}
+
+const lastEvent = ({ history }: ClusterStatus, type: ClusterEvent["type"]): number | undefined =>
+  history?.events.findLast((event) => event.type === type)?.atMs;
+
+function starting({ status, all }: Situation): Wording {
+  return {
+    tone: "warn",
+    title: `Starting: waiting for ${listed(status.awaited.map(visible)) || "a cluster to join"}`,
+    text: "Writes begin when the cluster is complete.",
+    sinceMs: earliest(all, ({ stateSinceMs }) => stateSinceMs),
+  };
+}
+
+function noLeader({ status, all, affected, names, spare }: Situation): Wording {
+  const self = visible(status.memberName);
+  const text = `Nothing that was written is lost. Clients can still read from ${self}, with consistency “eventual”.`;
+  if (spare < 0) {
+    const whom = affected.length > 1 && affected.length === all.length - 1 ? `the other ${affected.length} members` : names;
+    return { title: `Writes fail: ${self} cannot reach ${whom}`, text, sinceMs: status.noMajoritySinceMs };
+  }
+  const { noLeaderSinceMs: sinceMs, atMs } = status;
+  return atMs - (sinceMs ?? 0) < ELECTION_MS
+    ? { tone: "idle", title: "The members are electing a leader", text: "Writes wait for a moment." }
+    : { title: "Writes fail: the members cannot elect a leader", text, sinceMs };
+}
+
+function certificate({ status, affected }: Situation): Wording {
+  const endOf = (member: Member): string | undefined => member.certificateNotAfter;
+  const endMs = earliest(affected, endOf) ?? 0;
+  const name = affected.find((member) => earliest([member], endOf) === endMs)?.name ?? "";
+  const leftMs = endMs - status.atMs;
+  return {
+    tone: leftMs < CERTIFICATE_URGENT_MS ? "bad" : "warn",
+    title: `The certificate of ${name} ${leftMs < 0 ? "has expired" : `expires in ${roughly(leftMs)}`}`,
+    text: "Clients refuse to connect to a member whose certificate has expired.",
+  };
+}
+
+function versions({ all }: Situation): Wording {
+  const known = all.flatMap(({ version }) => version ?? []).sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+  const count = known.filter((version) => version === known.at(-1)).length;
+  return {
+    tone: "idle",
+    title: `Upgrading: ${count} of ${all.length} members ${count === 1 ? "runs" : "run"} ${visible(known.at(-1) ?? "")}`,
+    text: "Members of different versions work together.",
+  };
+}
+
+const WAIT = "Requests may take longer.";
+
+/** Among findings of one severity, the first row here is told first. */
+const WORDINGS: Partial<Record<FindingCode, (situation: Situation) => Wording>> = {
+  waiting: starting,
+  founding: starting,
+  noLeader,
+  noSpace: ({ status, finding }) => ({
+    title: "Writes fail: storage is full",
+    text: `Reads and deletes still work. ${sentence(finding.message.replace(/^.*?: /, ""))}`,
+    sinceMs: lastEvent(status, "alarmRaised"),
+  }),
+  memberMissing: (situation) => ({
+    title: `${isAre(situation)} not responding`,
+    text: situation.all.some(({ alarms }) => alarms.length > 0) ? "" : "Reads and writes still work.",
+    warning: situation.spare === 0 ? "If one more member fails, writes stop." : undefined,
+    sinceMs: earliest(situation.affected, ({ silentSinceMs }) => silentSinceMs),
+  }),
+  recovering: ({ finding, affected }) => ({
+    title: `${affected[0]?.state === "recovering" ? "Starting: " : ""}${visible(finding.message)}`,
+    text: "Clients should use the other members.",
+    sinceMs: earliest(affected, ({ stateSinceMs }) => stateSinceMs),
+  }),
+  fewVoters: ({ all }) => ({
+    title: "A single failure stops writes",
+    text: `Everything works, with only ${counted(all.filter(({ role }) => role !== "learner").length, "voter")}.`,
+  }),
+  learner: (situation) => ({
+    tone: "idle",
+    title: `${isAre(situation)} ${situation.affected.every(({ caughtUp }) => caughtUp) ? "ready for a vote" : "catching up"}`,
+    text: "A learner gets all data, but does not count towards a majority.",
+  }),
+  lag: (situation) => ({ title: `${isAre(situation)} catching up`, text: sentence(situation.finding.message) }),
+  fillsUp({ finding, affected }) {
+    const leftMs = earliest(affected, ({ fullInMs }) => fullInMs);
+    const title = leftMs === undefined ? "Storage is nearly full" : `Storage will be full in about ${roughly(leftMs)}`;
+    return { title, text: sentence(finding.message) };
+  },
+  slowDisk: ({ names, affected }) => ({
+    title: affected.length === 1 ? `The disk of ${names} is slow` : `The disks of ${names} are slow`,
+    text: WAIT,
+    sinceMs: earliest(affected, ({ slowDiskSince }) => slowDiskSince),
+  }),
+  overloaded: (situation) => ({
+    title: `${isAre(situation)} overloaded`,
+    text: WAIT,
+    sinceMs: earliest(situation.affected, ({ overloadedSince }) => overloadedSince),
+  }),
+  pauses: ({ names, finding }) => ({ title: `${names} stood still in the last minute`, text: sentence(finding.message) }),
+  clock: ({ names, finding }) => ({ title: `The clock of ${names} is wrong`, text: sentence(finding.message) }),
+  certificate,
+  configurationRejected: ({ status, names, affected }) => ({
+    title: `${names} still ${affected.length === 1 ? "runs with its" : "run with their"} old configuration`,
+    text: sentence(affected[0]?.details?.configurationRejection ?? "The new file was rejected"),
+    sinceMs: lastEvent(status, "configurationRejected"),
+  }),
+  backupOld: ({ status, all }) => ({
+    title: `The last backup was ${roughly(status.atMs - Math.max(...all.map(({ lastBackupAt = 0 }) => new Date(lastBackupAt).getTime())))} ago`,
+    text: "If all members were lost, so would be everything written since.",
+  }),
+  versions,
+};
+
+const ORDER = Object.keys(WORDINGS);
+const SEVERITIES = ["critical", "warning", "info"];
+
+/** The verdict, and behind it the notes. Findings of one kind are told together. */
+export function advise(status: ClusterStatus, tools: Tools): readonly [Advice, ...Advice[]] {
+  const all = membersOf(status);
+  const voters = all.filter(({ role }) => role !== "learner");
+  const spare = voters.filter(({ answers }) => answers).length - majorityOf(voters.length);
+  const findings = status.health.findings.toSorted(
+    (a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity) || ORDER.indexOf(a.code) - ORDER.indexOf(b.code),
+  );
+  const firsts = findings.filter((finding) => finding === findings.find(({ code }) => code === finding.code));
+  const [verdict, ...notes] = firsts.map((finding): Advice => {
+    const { code, severity, message } = finding;
+    const named = findings.flatMap((each) => (each.code === code ? each.members : []));
+    const affected = all.filter((_, at) => named.includes(status.health.members[at]?.name ?? ""));
+    const situation = { status, all, finding, affected, names: listed(affected.map(({ name }) => name)), spare };
+    // A newer member may know findings that this page does not.
+    const wording = WORDINGS[code]?.(situation) ?? { title: visible(message), text: "" };
+    const { tone = severity === "critical" ? "bad" : "warn" } = wording;
+    return { ...wording, code, tone, steps: code === "noLeader" && tone === "idle" ? [] : stepsFor(situation, tools) };
+  });
+  const margin = spare > 0 ? ` The cluster keeps working if ${spare === 1 ? "one of them fails" : `${spare} of them fail`}.` : "";
+  const text = `${all.length === 1 ? "The only member is" : `All ${all.length} members are`} up to date.${margin}`;
+  return [verdict ?? { tone: "good", title: "Everything works", text, steps: [] }, ...notes];
+}

@@ -1,0 +1,53 @@
+import type { VNode } from "preact";
+import type { ClusterStatus, ClusterStep } from "../../../contract/cluster/status.ts";
+import { Chart } from "../../parts/chart.tsx";
+import { zone } from "../../preferences.ts";
+import { measured, size } from "../../text/numbers.ts";
+import type { Point } from "../../text/series.ts";
+import { clockTime } from "../../text/times.ts";
+import { presentDetails, sum } from "./members.ts";
+
+const STEP_MS = 10_000;
+/** The charts of a young cluster show only the time that it has had. */
+const [SPAN_MIN_MS, SPAN_MAX_MS] = [60_000, 3_600_000];
+
+type Measure = Exclude<keyof ClusterStep, "atMs" | "members">;
+
+export function Figures({ status, steps }: { status: ClusterStatus; steps: readonly ClusterStep[] }): VNode {
+  const details = presentDetails(status);
+  const loads = details.map(({ load }) => load);
+  const latencies = loads.flatMap(({ writeP99Ms }) => writeP99Ms ?? []);
+  const quota = Math.min(...details.map(({ quotaBytes }) => quotaBytes).filter((bytes) => bytes > 0));
+  const limit = Number.isFinite(quota) ? quota : undefined;
+  const toMs = status.atMs;
+  const spanMs = Math.min(SPAN_MAX_MS, Math.max(SPAN_MIN_MS, toMs - (steps[0]?.atMs ?? toMs) - STEP_MS));
+  const timeText = (ms: number): string => clockTime(ms, zone.value).slice(0, 5);
+  const figure = (name: string, measure: Measure, present: number | undefined, unit: string): VNode => {
+    const isData = measure === "databaseBytes";
+    const valueText = isData ? size : measured;
+    const points = [...steps.map((step): Point => [step.atMs + STEP_MS, step[measure]]), [toMs, present] as const];
+    return (
+      <section class="panel" aria-label={name}>
+        <h2 class="quiet small">{name}</h2>
+        <p class="quiet">
+          <b>{present === undefined ? "–" : valueText(present)}</b> {present === undefined ? "no writes" : unit}
+        </p>
+        <Chart
+          {...{ name, points, toMs, valueText, timeText }}
+          fromMs={toMs - spanMs}
+          gapMs={1.5 * STEP_MS}
+          limit={isData ? limit : undefined}
+        />
+      </section>
+    );
+  };
+  const bytes = Math.max(0, ...details.map(({ databaseBytes }) => databaseBytes));
+  return (
+    <div class="overview-figures">
+      {figure("Writes", "writesPerSecond", sum(loads.map((load) => load.writesPerSecond)), "a second")}
+      {figure("Write latency, p99", "writeP99Ms", latencies.length === 0 ? undefined : Math.max(...latencies), "ms")}
+      {figure("Reads", "readsPerSecond", sum(loads.map((load) => load.readsPerSecond)), "a second")}
+      {figure("Data", "databaseBytes", bytes, limit === undefined ? "" : `of ${size(limit)}`)}
+    </div>
+  );
+}

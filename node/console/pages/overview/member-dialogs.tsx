@@ -1,0 +1,69 @@
+import type { VNode } from "preact";
+import type { ClusterStatus } from "../../../contract/cluster/status.ts";
+import { call } from "../../cluster/api.ts";
+import { kubectl } from "../../cluster/commands.ts";
+import { useSave } from "../../cluster/save.ts";
+import { Command } from "../../parts/command.tsx";
+import { Dialog } from "../../parts/dialog.tsx";
+import { notify } from "../../parts/notices.tsx";
+import { ChangeDialog, ConfirmDialog } from "../../shared/saving.tsx";
+import { counted } from "../../text/numbers.ts";
+import { shellWord } from "../../text/shell.ts";
+import type { Member } from "./members.ts";
+import { operation } from "./steps.ts";
+import { TOOLS } from "./verdict.tsx";
+
+interface Props {
+  member: Member;
+  status: ClusterStatus;
+  onClose: () => void;
+}
+
+/** Neither request takes an idempotency key. The table shows what came of one whose answer was lost. */
+function useChange(change: () => Promise<unknown>, text: string, onClose: () => void) {
+  const saving = useSave();
+  const onSubmit = async (): Promise<void> => {
+    if ((await saving.run(change, { once: true })).state !== "saved") return;
+    notify({ text });
+    onClose();
+  };
+  return { saving, onSubmit, onClose };
+}
+
+export function TransferDialog({ member: { id, name }, onClose }: Props): VNode {
+  const form = useChange(() => call("POST", "admin/v1/transfer", { body: { to: id } }), `${name} leads now.`, onClose);
+  return (
+    <ChangeDialog title={`Make ${name} the leader?`} action="Transfer leadership" done="transferred" {...form}>
+      <p>Writes wait for a moment while the leader hands over. Nothing is lost.</p>
+    </ChangeDialog>
+  );
+}
+
+export function RemoveDialog({ member: { id, name }, status, onClose }: Props): VNode {
+  const form = useChange(() => call("DELETE", `admin/v1/members/${id}`), `${name} was removed.`, onClose);
+  const voters = status.health.members.filter((each) => each.role !== "learner" && each.id !== id).length;
+  return (
+    <ConfirmDialog title={`Remove ${name}?`} name={name} action="Remove member" done="removed" {...form}>
+      <p>
+        It stops, and can only come back as a new member with an empty data directory. That leaves{" "}
+        {counted(voters, "voter")}. {voters < 3 && <b>A single failure then stops writes.</b>}{" "}
+        {id === status.memberId && "This page comes from it, and loses its connection."}
+      </p>
+    </ConfirmDialog>
+  );
+}
+
+/** The operator would undo what the page did to the members. */
+export function ReplaceDialog({ member: { name }, onClose }: Props): VNode {
+  return (
+    <Dialog title={`Replace ${name}`} wide onClose={onClose}>
+      <p>The operator adds and removes the members of this cluster. To have a new one, on a new volume, take its place:</p>
+      <Command text={operation(TOOLS, `replaceMember: { name: ${shellWord(name)} }`) ?? ""} />
+      <p>To change the number of members:</p>
+      <Command text={kubectl((cluster) => `scale concordcluster/${cluster} --replicas=3`) ?? ""} />
+      <button class="end" onClick={onClose}>
+        Close
+      </button>
+    </Dialog>
+  );
+}

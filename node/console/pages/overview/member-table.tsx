@@ -1,0 +1,111 @@
+import type { ComponentChildren, VNode } from "preact";
+import type { ClusterStatus } from "../../../contract/cluster/status.ts";
+import { about } from "../../cluster/account.ts";
+import { may } from "../../cluster/may.ts";
+import { Panel } from "../../parts/layout.tsx";
+import { Meter, State, type Tone } from "../../parts/state.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { parameter, setParameters } from "../../route.ts";
+import { Time } from "../../shared/time.tsx";
+import { visible } from "../../text/bytes.ts";
+import { counted, measured, size } from "../../text/numbers.ts";
+import { duration } from "../../text/times.ts";
+import { RemoveDialog, ReplaceDialog, TransferDialog } from "./member-dialogs.tsx";
+import { type Member, membersOf } from "./members.ts";
+
+const ROLES = { leader: "Leader", follower: "Follower", learner: "Learner" };
+
+const milliseconds = (ms: number | undefined): string | undefined =>
+  ms === undefined ? undefined : `${measured(ms)} ms`;
+
+function stateOf({ answers, state, role }: Member, isLed: boolean): readonly [Tone, string] {
+  if (!answers) return ["bad", "Not responding"];
+  if (state === "waiting" || state === "recovering") return ["idle", "Starting"];
+  if (state === "failed" || state === "removed") return ["bad", state === "failed" ? "Failed" : "Removed"];
+  return isLed ? ["good", ROLES[role]] : ["warn", "No leader"];
+}
+
+/** The numbers of a silent member are its last ones, and look it. */
+const figure = (name: string, of: (member: Member) => ComponentChildren): Column<Member> => ({
+  name,
+  kind: "number",
+  cell: (member) => <span class={member.answers ? undefined : "quiet"}>{of(member) ?? "–"}</span>,
+});
+
+const DETAILS = [
+  figure("Round trip", ({ answers, roundTripMs }) => milliseconds(answers ? roundTripMs : undefined)),
+  figure("Disk sync, p99", ({ details }) => milliseconds(details?.load.syncP99Ms)),
+  figure(
+    "Data",
+    ({ details }) =>
+      details && (
+        <>
+          {details.quotaBytes > 0 && <Meter used={details.databaseBytes} limit={details.quotaBytes} />}
+          {size(details.databaseBytes)}
+        </>
+      ),
+  ),
+  figure("Memory", ({ details }) => details && size(details.memoryBytes)),
+  figure("Uptime", ({ answers, details }) => (answers && details ? duration(details.atMs - details.startedAtMs) : null)),
+];
+
+/** @param isOld - then no member is shown as well: nobody knows. */
+export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: boolean }): VNode {
+  const members = membersOf(status);
+  const isLed = members.some(({ role, answers }) => role === "leader" && answers);
+  const isOperated = about.value?.kubernetes !== undefined;
+  const button = (text: string, action: string, { id, name }: Member): VNode => (
+    <button aria-label={`${text}: ${name}`} onClick={() => setParameters({ [action]: id })}>
+      {text} …
+    </button>
+  );
+  const actions: Column<Member> = {
+    name: "Actions",
+    kind: "actions",
+    cell: (member) => (
+      <>
+        {member.role === "follower" && member.answers && button("Make leader", "transfer", member)}
+        {members.length > 1 && button(isOperated ? "Replace" : "Remove", "remove", member)}
+      </>
+    ),
+  };
+  const columns: Column<Member>[] = [
+    { name: "Member", cell: ({ name }) => <b>{name}</b> },
+    {
+      name: "State",
+      cell(member) {
+        const [tone, word] = stateOf(member, isLed);
+        return (
+          <State tone={isOld ? "idle" : tone}>
+            <span>
+              {word}
+              {member.silentSinceMs !== undefined && (
+                <small class="overview-since quiet">
+                  since <Time ms={member.silentSinceMs} />
+                </small>
+              )}
+            </span>
+          </State>
+        );
+      },
+    },
+    figure("Lag", ({ lag, role }) => (lag === undefined || role === "leader" ? null : counted(lag, "entry", "entries"))),
+    ...(status.history === undefined ? [] : DETAILS),
+    figure("Version", ({ version, details, isOlderRelease }) =>
+      visible(version ?? details?.version ?? (isOlderRelease === true ? "older" : "–")),
+    ),
+    ...(may("operate") ? [actions] : []),
+  ];
+  const chosen = (action: string): Member | undefined =>
+    members.find(({ id }) => may("operate") && id !== "" && id === parameter(action));
+  const [heir, leaver] = [chosen("transfer"), chosen("remove")];
+  const Leave = isOperated ? ReplaceDialog : RemoveDialog;
+  const onClose = (): void => setParameters({ transfer: "", remove: "" });
+  return (
+    <Panel title="Members" detail={`as ${visible(status.memberName)} sees them`}>
+      <Table label="Members" columns={columns} rows={members} idOf={({ id, name }) => id + name} />
+      {heir && <TransferDialog member={heir} status={status} onClose={onClose} />}
+      {leaver && <Leave member={leaver} status={status} onClose={onClose} />}
+    </Panel>
+  );
+}

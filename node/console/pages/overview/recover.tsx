@@ -1,0 +1,92 @@
+import type { VNode } from "preact";
+import type { ClusterSettings } from "../../../contract/cluster/settings.ts";
+import type { ClusterStatus } from "../../../contract/cluster/status.ts";
+import { call } from "../../cluster/api.ts";
+import { concord, kubectl } from "../../cluster/commands.ts";
+import { useLoad } from "../../cluster/load.ts";
+import { Panel } from "../../parts/layout.tsx";
+import { Note } from "../../parts/state.tsx";
+import { visible } from "../../text/bytes.ts";
+import { whole } from "../../text/numbers.ts";
+import { shellWord } from "../../text/shell.ts";
+import { operation, type Step } from "./steps.ts";
+import { Steps, TOOLS } from "./verdict.tsx";
+
+/** The steps stay when a majority is back, because that happens halfway through them. */
+export function Recover({ status }: { status: ClusterStatus }): VNode {
+  const { data } = useLoad((signal) => call<ClusterSettings>("GET", "api/v1/cluster/settings", { signal }), []);
+  const values = data?.settings.find(({ name }) => name === "data-dir")?.values;
+  const directory = values?.find(({ member }) => member === status.memberName)?.value ?? "DATA-DIR";
+  return (
+    <>
+      {status.health.state !== "unavailable" && (
+        <Note tone="warn">The cluster has a majority. Do not begin these steps now.</Note>
+      )}
+      <Panel title="What would be lost">
+        <div class="pad stack tight overview-prose">
+          <p>This makes a new cluster from the data of one member. It cannot be undone.</p>
+          <ul>
+            <li>
+              <b>The latest writes may be missing,</b> although clients were told that they are done.{" "}
+              {visible(status.memberName)} has revision {whole(status.health.revision)}; the lost members may have had more.
+              Writes that were never confirmed may appear.
+            </li>
+            <li>
+              <b>The history is gone.</b> Revisions jump by a billion and the cluster gets a new id, so clients that watch
+              must list again.
+            </li>
+            <li>
+              <b>A lost member that comes back forms a second cluster,</b> and what clients write there is lost.
+            </li>
+          </ul>
+          <p>If enough members can be started with their data, do that instead: it loses nothing.</p>
+        </div>
+      </Panel>
+      <Panel title="How to recover">
+        <div class="pad">
+          <Steps
+            steps={[
+              { text: "Make sure that the lost members are off, and stay off." },
+              ...(byOperator() ?? byHand(status, String(directory))),
+            ]}
+          />
+        </div>
+      </Panel>
+    </>
+  );
+}
+
+function byOperator(): Step[] | undefined {
+  const id = kubectl((cluster) => `get concord ${cluster} -o jsonpath={.status.clusterID}`);
+  if (id === undefined) return undefined;
+  return [
+    {
+      text: "Have the operator continue with the newest data that is left. The address and the certificates stay.",
+      command: operation(TOOLS, `recoverQuorum: { confirmClusterID: "$(${id})" }`),
+    },
+    { text: "Follow its progress:", command: kubectl(() => "get coperation --watch") },
+  ];
+}
+
+function byHand({ memberId, memberName, health }: ClusterStatus, directory: string): Step[] {
+  const [url = ""] = health.members.find(({ id }) => id === memberId)?.peerUrls ?? [];
+  const fresh = `${directory.replace(/\/+$/, "")}-new`;
+  const compare = {
+    text: "Use the member with the highest lastLogTerm, then lastLogIndex. If that is another one, go to its console.",
+    command: concord("status --output=json"),
+  };
+  return [
+    ...(health.members.filter(({ answers }) => answers).length > 1 ? [compare] : []),
+    {
+      text: `Stop ${visible(memberName)}. On its machine, make a new data directory from the old one, which stays as it is:`,
+      command:
+        `concord snapshot restore ${shellWord(directory)} --data-dir=${shellWord(fresh)} --name=${shellWord(memberName)} ` +
+        `--initial-cluster=${shellWord(`${memberName}=${url}`)} --initial-advertise-peer-urls=${shellWord(url)}`,
+    },
+    { text: "Start it with the new directory and without --initial-cluster. It takes writes again. Check your data." },
+    {
+      text: "Start the other members with empty data directories and --initial-cluster-state=existing. Add and promote each:",
+      command: concord("members add --help"),
+    },
+  ];
+}

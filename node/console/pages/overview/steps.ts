@@ -1,0 +1,172 @@
+/** What to do about each finding, in the commands of the place where the cluster runs. */
+import type { ClusterStatus } from "../../../contract/cluster/status.ts";
+import type { Finding, FindingCode } from "../../../contract/health/health.ts";
+import { link } from "../../text/address.ts";
+import { visible } from "../../text/bytes.ts";
+import { shellWord } from "../../text/shell.ts";
+import type { Member } from "./members.ts";
+
+/** As in `cluster/commands.ts`. */
+export interface Tools {
+  readonly concord: (words: string) => string;
+  readonly kubectl: (words: (cluster: string) => string) => string | undefined;
+}
+
+export interface Step {
+  readonly text: string;
+  /** What would make things worse. */
+  readonly warning?: string;
+  readonly command?: string | undefined;
+  readonly link?: readonly [name: string, href: string];
+}
+
+/** A finding, and whom it is about. */
+export interface Situation {
+  readonly status: ClusterStatus;
+  readonly all: readonly Member[];
+  readonly finding: Finding;
+  readonly affected: readonly Member[];
+  /** Of the affected members, as a phrase. */
+  readonly names: string;
+  /** So many more voters may fail. Negative without a majority. */
+  readonly spare: number;
+}
+
+/** Undefined outside Kubernetes. @param task - as in the `spec` of a ConcordOperation */
+export const operation = ({ kubectl }: Tools, task: string): string | undefined =>
+  kubectl(
+    (cluster) => `create -f - <<YAML
+apiVersion: concord.io/v1alpha1
+kind: ConcordOperation
+metadata: { generateName: ${cluster}- }
+spec: { clusterRef: { name: "${cluster}" }, ${task} }
+YAML`,
+  );
+
+/** The words of the members, for findings that need no others. */
+export const sentence = (text: string): string => `${visible(text)}.`;
+
+export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
+  const { status, all, finding, affected, names, spare } = situation;
+  const { concord, kubectl } = tools;
+  const [first] = affected;
+  const member = shellWord(first?.name ?? "");
+  const pods = kubectl((cluster) => `get pods,pvc -l concord.io/cluster=${cluster}`);
+  const describe = kubectl((cluster) => `describe concordcluster ${cluster}`);
+  const edit = kubectl((cluster) => `edit concordcluster ${cluster}`);
+  const logs = kubectl(() => `logs ${member}-0`);
+  const either = (onKubernetes: Step, elsewhere: Step): Step => (pods === undefined ? elsewhere : onKubernetes);
+  const told: Step = { text: sentence(finding.next) };
+  const leading = affected.filter(({ role }) => role === "leader" && all.length > 1);
+  const relieve = (what: string): Step[] => [
+    ...leading.map(({ name }) => ({
+      text: `${name} leads, so every write waits for it. Let another member lead:`,
+      command: operation(tools, "transferLeader: {}") ?? concord("members transfer-leadership"),
+    })),
+    { text: `Check what else uses the ${what} of ${names}.`, command: kubectl(() => `get pod ${member}-0 -o wide`) },
+  ];
+  const starting = [
+    either(
+      { text: "The operator starts the members. If it takes long, it says why:", command: describe },
+      status.awaited.length === 0 ? told : { text: "Start the missing members, with the same --initial-cluster." },
+    ),
+  ];
+  const makeRoom: Step[] = [
+    {
+      text: "Delete keys that nobody needs, then drop the old revisions. Their history is gone for good.",
+      command: operation(tools, "compact: {}") ?? concord(`compact ${status.health.revision}`),
+    },
+    either(
+      { text: "Or raise spec.config.quotaBackendBytes, or spec.storage.size if the volume is full:", command: edit },
+      { text: "Or give the members a larger --quota-backend-bytes, or a larger disk if that is full." },
+    ),
+  ];
+  const noMajority: Step[] = [
+    {
+      text:
+        `Check whether ${names} ${affected.length === 1 ? "is" : "are"} running. If so, the network between the members is broken. ` +
+        `If not, start ${-spare === affected.length ? names : `${-spare} of them`}: writes work again, and nothing is lost.`,
+      warning: `Do not delete any ${pods === undefined ? "data directory" : "volume"}.`,
+      command: pods ?? concord("status"),
+    },
+    {
+      text: "Only if their data is lost for good: continue with the data that is left.",
+      link: ["Read first what would be lost", link("overview", "recover")],
+    },
+  ];
+  const noElection: Step[] = [
+    either(
+      { text: "Look for a NetworkPolicy that blocks port 2380:", command: kubectl(() => "get networkpolicies") },
+      { text: "Check that each member reaches the peer URLs of the others:", command: concord("members list") },
+    ),
+    { text: "Check that their disks are neither full nor slow.", command: describe },
+    ...all.flatMap(({ name, details }) =>
+      details?.lastError ? { text: `The last error of ${name}: ${visible(details.lastError.message)}` } : [],
+    ),
+  ];
+  const behind: Step = { text: "Wait, and restart no other member. If it lasts, check its disk and its network." };
+  const steps: Partial<Record<FindingCode, readonly Step[]>> = {
+    waiting: starting,
+    founding: starting,
+    recovering: [{ ...told, command: logs }],
+    noLeader: spare < 0 ? noMajority : noElection,
+    noSpace: [
+      ...makeRoom,
+      {
+        text: "Writes resume when a tenth of the quota is free. If a full member is gone for good, clear its alarm:",
+        command: operation(tools, "disarmAlarms: {}") ?? concord("alarm disarm"),
+      },
+    ],
+    memberMissing: [
+      {
+        text: `Check whether ${names} ${affected.length === 1 ? "is" : "are"} running. After a restart, a member catches up by itself.`,
+        command: pods ?? concord("status"),
+      },
+      either(
+        { text: "If a volume is lost, the operator replaces the member. To see the progress:", command: describe },
+        {
+          text: "Only if its data is lost: remove the member, and add it again with an empty data directory.",
+          command: concord(`members remove ${member}`),
+        },
+      ),
+    ],
+    fewVoters: [
+      either(
+        { text: "For production, run three members:", command: kubectl((it) => `scale concordcluster/${it} --replicas=3`) },
+        {
+          text: "For production, run three members. Start each new one with --initial-cluster-state=existing, then add and promote it:",
+          command: concord("members add --help"),
+        },
+      ),
+    ],
+    lag: [behind],
+    learner: [
+      ...(first?.caughtUp === true ? [] : [behind]),
+      either(
+        { text: "The operator gives it a vote when it has all data:", command: describe },
+        { text: "Give it a vote when it has all data:", command: concord(`members promote ${member}`) },
+      ),
+    ],
+    fillsUp: makeRoom,
+    slowDisk: relieve("disk"),
+    overloaded: relieve("machine"),
+    pauses: relieve("machine"),
+    certificate: [
+      either({ text: "The operator renews certificates in time. See what keeps it from that:", command: describe }, told),
+    ],
+    configurationRejected: [
+      either(
+        { text: "Correct spec.config:", command: edit },
+        { text: "Correct the file, and check it on that machine:", command: "concord config check concord.yaml" },
+      ),
+    ],
+    backupOld: [
+      either(
+        { text: "Check the ConcordBackupSchedule and its last backups:", command: kubectl(() => "get cschedule,cbackup") },
+        { text: "Check the job that makes backups, or keep a continuous one:", command: concord("snapshot ship backups/") },
+      ),
+    ],
+    versions: [],
+  };
+  return steps[finding.code] ?? [told];
+}

@@ -1,0 +1,32 @@
+import type { ClusterStatus } from "../../../contract/cluster/status.ts";
+import { visible } from "../../text/bytes.ts";
+import { duration, relative } from "../../text/times.ts";
+
+export interface BackupState {
+  readonly tone: "good" | "warn" | "idle";
+  readonly title: string;
+  readonly text: string;
+}
+
+/** What the members know of backups: who last read from them. They cannot see what became of it. */
+export function backupState({ members, health, atMs }: ClusterStatus): BackupState {
+  const reads = members.flatMap(({ details }) => details?.backups ?? []);
+  const [full] = reads.flatMap((read) => read.full ?? []).sort((a, b) => b.atMs - a.atMs);
+  const [log] = reads.flatMap((read) => read.log ?? []).sort((a, b) => b.atMs - a.atMs);
+  if (full === undefined && log === undefined)
+    return { tone: "idle", title: "No backup is known", text: "Nobody has read one since the members started." };
+  const behind = log?.caughtUpAtMs === undefined ? "catching up" : `${duration(atMs - log.caughtUpAtMs)} behind`;
+  const text = [
+    log && `${visible(log.by)} ${log.isReading ? `follows the log, and is ${behind}` : `last read the log ${relative(log.atMs, atMs)}`}.`,
+    full && `${visible(full.by)} read all data ${relative(full.atMs, atMs)}.`,
+  ]
+    .join(" ")
+    .trim();
+  if (health.findings.some(({ code }) => code === "backupOld")) return { tone: "warn", title: "The last backup is old", text };
+  // The members do not judge the age of backups while one of them is not heard.
+  if (health.members.some(({ state }) => state === undefined))
+    return { tone: "idle", title: "Not all members tell of their backups", text };
+  if (health.members.every(({ lastBackupAt }) => lastBackupAt === undefined))
+    return { tone: "idle", title: "No backup is complete yet", text };
+  return { tone: "good", title: "Backups are up to date", text };
+}

@@ -1,0 +1,31 @@
+/** Measurements over time, as the paths of a chart that is 100 wide and 100 high. */
+
+export type Point = readonly [atMs: number, value: number | undefined];
+
+export interface Scale {
+  readonly fromMs: number;
+  readonly toMs: number;
+  /** The value at the upper edge. */
+  readonly top: number;
+  /** Points that are further apart are not joined: nobody knows what happened between them. */
+  readonly gapMs: number;
+}
+
+export function pathsOf(points: readonly Point[], { fromMs, toMs, top, gapMs }: Scale): { line: string; area: string } {
+  const runs: (readonly [x: string, y: string])[][] = [];
+  let lastMs = -Infinity;
+  for (const [atMs, value] of points) {
+    if (atMs < fromMs || atMs > toMs) continue;
+    if (value !== undefined) {
+      if (atMs - lastMs > gapMs) runs.push([]);
+      runs.at(-1)?.push([((100 * (atMs - fromMs)) / (toMs - fromMs)).toFixed(2), (100 - (100 * value) / top).toFixed(1)]);
+    }
+    lastMs = value === undefined ? -Infinity : atMs;
+  }
+  const through = (run: (typeof runs)[number]): string => `M${run.map((point) => point.join(" ")).join("L")}`;
+  return {
+    // A line of no length is drawn as a dot, so a single point is seen too.
+    line: runs.map((run) => `${through(run)}h0`).join(""),
+    area: runs.map((run) => `${through(run)}V100H${run[0]?.[0] ?? ""}Z`).join(""),
+  };
+}
