@@ -51,6 +51,7 @@ function starting({ status, all }: Situation): Wording {
 function noLeader({ status, all, affected, names, spare }: Situation): Wording {
   const self = visible(status.memberName);
   const text = `Nothing that was written is lost. Clients can still read from ${self}, with consistency “eventual”.`;
+  if (all.length === 0) return { title: `Writes fail: ${self} has no leader`, text };
   if (spare < 0) {
     const whom = affected.length > 1 && affected.length === all.length - 1 ? `the other ${affected.length} members` : names;
     return { title: `Writes fail: ${self} cannot reach ${whom}`, text, sinceMs: status.noMajoritySinceMs };
@@ -170,5 +171,9 @@ export function advise(status: ClusterStatus, tools: Tools): readonly [Advice, .
   });
   const margin = spare > 0 ? ` The cluster keeps working if ${spare === 1 ? "one of them fails" : `${spare} of them fail`}.` : "";
   const text = `${all.length === 1 ? "The only member is" : `All ${all.length} members are`} up to date.${margin}`;
-  return [verdict ?? { tone: "good", title: "Everything works", text, steps: [] }, ...notes];
+  const well =
+    all.length === 0
+      ? { title: `${visible(status.memberName)} has a leader`, text: "It is too old to tell how the other members are." }
+      : { title: "Everything works", text };
+  return [verdict ?? { ...well, tone: "good", steps: [] }, ...notes];
 }

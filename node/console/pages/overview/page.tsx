@@ -67,7 +67,7 @@ function summary(status: ClusterStatus): string {
     counted(sum(details.map(({ sessions }) => sessions)), "session"),
     counted(sum(details.map(({ watches }) => watches)), "watch", "watches"),
   ];
-  return [counted(status.members.length, "member"), ...(details.length > 0 ? clients : [])].join(" · ");
+  return details.length === 0 ? "" : [counted(status.members.length, "member"), ...clients].join(" · ");
 }
 
 function Cluster({ status, isOld }: { status: ClusterStatus; isOld: boolean }): VNode {
@@ -77,7 +77,7 @@ function Cluster({ status, isOld }: { status: ClusterStatus; isOld: boolean }): 
   return (
     <>
       {history && <Figures status={status} steps={history.steps} />}
-      <MemberTable status={status} isOld={isOld} />
+      {status.members.length > 0 && <MemberTable status={status} isOld={isOld} />}
       <div class="overview-columns">
         {history ? <Events events={history.events} /> : <p class="quiet">Charts and events need {lacking}.</p>}
         <div class="stack">

@@ -97,7 +97,7 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
   const noElection: Step[] = [
     either(
       { text: "Look for a NetworkPolicy that blocks port 2380:", command: kubectl(() => "get networkpolicies") },
-      { text: "Check that each member reaches the peer URLs of the others:", command: concord("members list") },
+      { text: "Check that each member runs, and reaches the peer URLs of the others:", command: concord("members list") },
     ),
     { text: "Check that their disks are neither full nor slow.", command: describe },
     ...all.flatMap(({ name, details }) =>
@@ -109,7 +109,7 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
     waiting: starting,
     founding: starting,
     recovering: [{ ...told, command: logs }],
-    noLeader: spare < 0 ? noMajority : noElection,
+    noLeader: spare < 0 && all.length > 0 ? noMajority : noElection,
     noSpace: [
       ...makeRoom,
       {

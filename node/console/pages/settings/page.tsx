@@ -105,7 +105,7 @@ function columnsOf(self: string): Column<ClusterSetting>[] {
       cell(setting) {
         const others = setting.values.filter(({ value }) => String(value) !== String(own(setting)?.value));
         if (others.length === 0) return <span class="quiet">{setting.isSecret || setting.values.length < 2 ? "–" : "the same"}</span>;
-        return others.map((other) => (
+        return others.sort((a, b) => a.member.localeCompare(b.member)).map((other) => (
           <p key={other.member}>
             <Tag tone={setting.differs ? "warn" : "idle"}>
               {valueText(setting, other)} on {visible(other.member)}

@@ -1,0 +1,145 @@
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import type { Locator, Page } from "playwright-core";
+import { expect, test } from "vitest";
+import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
+import { sees, useBrowser } from "../support/journey.ts";
+import { goTo, signIn, WAIT_MS } from "../support/tabs.ts";
+
+const openProfile = useBrowser();
+const CONCORD = join(import.meta.dirname, "../../../node/cli/concord.js");
+
+const region = (page: Page, name: string): Locator => page.getByRole("region", { name, exact: true });
+const verdict = (page: Page): Locator => region(page, "State of the cluster");
+const member = (page: Page, name: string): Locator =>
+  page.getByRole("row").filter({ has: page.getByRole("cell", { name, exact: true }) });
+
+/** A busy machine makes members stand still, and that comes before "Everything works". */
+const WELL = /Everything works|stood still|is slow|are slow/;
+const isWell = (page: Page): Promise<void> => sees(verdict(page).getByRole("status"), WELL);
+
+async function tabTo(page: Page, target: Locator): Promise<void> {
+  await target.waitFor();
+  for (let presses = 0; !(await target.evaluate((element) => element === document.activeElement)); presses += 1) {
+    expect(presses).toBeLessThan(60);
+    await page.keyboard.press("Tab");
+  }
+}
+
+/** The greeting is for a healthy cluster, which this one is not while the machine is too busy. */
+async function greeted(page: Page): Promise<void> {
+  await page.getByRole("link", { name: /^(First steps|Go to the overview)$/ }).waitFor();
+  if ((await verdict(page).innerText()).includes("Everything works")) return;
+  await goTo(page, "#/overview?view=start");
+}
+
+test("1. and 15. The first minutes, with the keyboard alone: the command of the page writes a key, which appears", async () => {
+  await using cluster = await ConsoleCluster.start();
+  const page = await (await openProfile({ permissions: ["clipboard-read", "clipboard-write"] })).tab(cluster.url);
+  await greeted(page);
+  const write = region(page, "1. Write a key");
+  await sees(write, "Waiting for your first write");
+
+  await tabTo(page, write.getByRole("button", { name: "Copy the command" }));
+  await page.keyboard.press("Enter");
+  const copied = (): Promise<string> => page.evaluate(() => navigator.clipboard.readText());
+  await expect.poll(copied, { timeout: WAIT_MS }).toMatch(/^concord /);
+  await promisify(execFile)(process.execPath, [CONCORD, ...(await copied()).split(" ").slice(1), `--timeout=${WAIT_MS}`]);
+  await sees(write, "greeting was written");
+  expect((await cluster.client.read("greeting"))?.text()).toBe("Hello");
+  await tabTo(page, write.getByRole("link", { name: "greeting" }));
+  expect(await page.locator(":focus").getAttribute("href")).toBe("#/keys/greeting");
+
+  await sees(region(page, "2. Watch changes"), "Nobody watches yet");
+  const watch = cluster.client.watch({ prefix: "greet" });
+  const changed = watch.next();
+  await sees(region(page, "2. Watch changes"), "1 watch besides this page");
+  await cluster.client.put("greeting", "Hello again");
+  await changed;
+  {
+    await using _lock = await cluster.client.lock("report");
+    await sees(region(page, "3. Take a lock"), "The lock is held, 0 waiting");
+  }
+  await sees(region(page, "3. Take a lock"), "The lock was released");
+  await watch.return?.();
+
+  await tabTo(page, page.getByRole("button", { name: "curl" }));
+  await page.keyboard.press("Space");
+  await page.reload();
+  await sees(region(page, "From your code"), `curl -X PUT -d Hello ${cluster.url}/api/v1/kv/greeting`);
+  await sees(write, "The cluster has 1 key");
+  await tabTo(page, page.getByRole("link", { name: "Go to the overview" }));
+  await page.keyboard.press("Enter");
+  await page.getByRole("img", { name: /^Writes since \d\d:\d\d: / }).waitFor();
+  await sees(region(page, "Members"), /Leader/);
+});
+
+test("2. and 3. A member stops and comes back; then the majority is lost, and at last the member of the page", async () => {
+  await using cluster = await ConsoleCluster.start({ auth: true, elections: true });
+  const { servers } = cluster.members;
+  await cluster.client.put("flags/dark-mode", "on");
+  await cluster.addUser("ann", { permissions: [{ verbs: ["read"], keyText: "flags/", prefix: true }] });
+  const page = await (await openProfile()).tab(cluster.url);
+  await signIn(page, "root", PASSWORD);
+  await isWell(page);
+
+  await servers[2]!.stop();
+  await sees(verdict(page).getByRole("status"), /^c is not responding$/);
+  await sees(verdict(page), /Since \d\d:\d\d:\d\d, .* Reads and writes still work\. If one more member fails, writes stop/);
+  await sees(page.getByRole("list", { name: "What to do" }), "members remove c");
+  await sees(member(page, "c"), "Not responding");
+  await sees(region(page, "Recent events"), "c stopped responding");
+  await cluster.members.restart(2);
+  await isWell(page);
+  await sees(region(page, "Recent events"), "c responds again");
+
+  await Promise.all([servers[1]!.stop(), servers[2]!.stop()]);
+  const lost = /Writes fail: a cannot reach the other 2 members\s+Since \d\d:\d\d:\d\d/;
+  await sees(verdict(page), lost);
+  await sees(member(page, "b"), /Not responding\s+since \d\d:\d\d:\d\d/);
+  await page.getByRole("button", { name: "Remove: b" }).click();
+  await page.getByLabel("to confirm").fill("b");
+  await sees(page.getByRole("dialog"), "Saving is off while the cluster has no leader");
+  expect(await page.getByRole("button", { name: "Remove member" }).isDisabled()).toBe(true);
+  await page.keyboard.press("Escape");
+  await page.getByRole("link", { name: "Read first what would be lost" }).click();
+  await sees(region(page, "What would be lost"), /a has revision \d/);
+  await sees(region(page, "How to recover"), /concord snapshot restore \/\S+\/a --data-dir=\S+\/a-new --name=a/);
+
+  const phone = await (await openProfile({ viewport: { width: 320, height: 640 } })).tab(cluster.url);
+  await signIn(phone, "ann", PASSWORD);
+  await sees(verdict(phone), lost);
+  await sees(phone.getByRole("main"), "Charts and events need the capability monitor");
+  expect(await phone.getByRole("button", { name: /^Remove/ }).count()).toBe(0);
+
+  await servers[0]!.stop();
+  await sees(verdict(phone), /This page cannot reach a\s.*Last known state, at \d\d:\d\d:\d\d: Writes fail/s);
+  await sees(phone.getByRole("main"), /Overview\s+As of \d\d:\d\d:\d\d/);
+});
+
+test("An operator compares settings, takes a backup, moves the leadership and removes a member", async () => {
+  await using cluster = await ConsoleCluster.start();
+  const page = await (await openProfile()).tab(cluster.url, "#/settings?find=election");
+  await sees(page.getByRole("row", { name: /^election-timeout/ }), /20000 ms\s+flag\s+the same/);
+  await page.getByLabel("Find a setting").fill("--name");
+  await sees(page.getByRole("row", { name: /^name/ }), /b on b\s+c on c/);
+  await page.getByRole("button", { name: "Different" }).click();
+  await page.getByRole("heading", { name: "No setting fits" }).waitFor();
+
+  await goTo(page, "#/safety");
+  await sees(page.getByRole("main"), /No backup is known.*The members use no TLS/s);
+  await (await fetch(`${cluster.url}/admin/v1/snapshot`)).arrayBuffer();
+  await sees(region(page, "Backups"), /Backups are up to date.*read all data/s);
+
+  await goTo(page, "#/overview?view=cluster");
+  await page.getByRole("button", { name: "Make leader: b" }).click();
+  await page.getByRole("button", { name: "Transfer leadership" }).click();
+  await sees(member(page, "b"), "Leader");
+  await page.getByRole("button", { name: "Remove: c" }).click();
+  await page.getByLabel("to confirm").fill("c");
+  await page.getByRole("button", { name: "Remove member" }).click();
+  await sees(verdict(page), "A single failure stops writes");
+  const { health } = await cluster.admin.storeStatus();
+  expect(health?.members.map(({ name, role }) => `${name} ${role}`)).toEqual(["a follower", "b leader"]);
+});

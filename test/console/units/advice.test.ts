@@ -1,0 +1,119 @@
+import { expect, test } from "vitest";
+import { joinHistory } from "../../../node/console/cluster/history.ts";
+import { ofOlderMember } from "../../../node/console/cluster/older-member.ts";
+import { advise } from "../../../node/console/pages/overview/advice.ts";
+import { passedChecks } from "../../../node/console/pages/overview/checks.ts";
+import type { Tools } from "../../../node/console/pages/overview/steps.ts";
+import { pathsOf } from "../../../node/console/text/series.ts";
+import type { ClusterStatus, ClusterStep } from "../../../node/contract/cluster/status.ts";
+import { assess } from "../../../node/contract/health/assess.ts";
+import type { MemberHealth } from "../../../node/contract/health/health.ts";
+import type { StoreStatus } from "../../../node/contract/rest.ts";
+
+const NOW = Date.UTC(2026, 11, 20, 3, 12);
+const DAY = 86_400_000;
+const at = (ms: number): string => new Date(NOW + ms).toISOString();
+const BY_HAND: Tools = { concord: (words) => `concord ${words}`, kubectl: () => undefined };
+const OPERATED: Tools = { ...BY_HAND, kubectl: (words) => `kubectl -n prod ${words("shop")}` };
+
+type Members = readonly Partial<MemberHealth>[];
+
+/** The findings are the real ones. The first member leads unless it says otherwise, and serves the page. */
+function statusOf(given: Members, more: Partial<ClusterStatus> = {}): ClusterStatus {
+  const members = given.map((member, place): MemberHealth => ({
+    ...{ id: `${place}`, name: `m${place + 1}`, role: place === 0 ? "leader" : "follower", answers: true },
+    ...{ peerUrls: [], clientUrls: [], alarms: [], state: "serving", version: "0.9.2", ...member },
+  }));
+  const awaited = more.awaited ?? [];
+  return {
+    ...{ memberId: "0", memberName: "m1", clusterId: "1", clusterUid: "", atMs: NOW, awaited },
+    health: assess({ members, revision: 47, awaited, now: NOW, flags: "" }),
+    members: members.map(({ id, name, answers }) => ({ id, name, ...(answers ? {} : { silentSinceMs: NOW - 9000 }) })),
+    ...more,
+  };
+}
+
+const oldest = (told: Partial<StoreStatus>): ClusterStatus =>
+  ofOlderMember({
+    ...{ state: "serving", clusterId: "1", memberId: "0", leaderId: "0", memberName: "m1", role: "leader", version: "0.1.0" },
+    ...{ term: 1, revision: 47, compactRevision: 0, databaseBytes: 0, keys: 0, leases: 0, alarms: [], valueBytesMax: 1, ...told },
+  });
+
+const GONE = { answers: false };
+const UNLED = { role: "follower" } as const;
+const FULL: Partial<MemberHealth> = { alarms: ["noSpace"], databaseBytes: 100, quotaBytes: 100 };
+
+// prettier-ignore
+const TABLE: readonly (readonly [title: string, tone: string, status: ClusterStatus, byHand: string, operated: string])[] = [
+  ["Everything works", "good", statusOf([{}, {}, {}]), "", ""],
+  ["Starting: waiting for m3", "warn", statusOf([{ state: "waiting" }], { awaited: ["m3"] }), "--initial-cluster", "describe concordcluster shop"],
+  ["Starting: waiting for m2 and m3", "warn", statusOf([{}], { awaited: ["m2", "m3"] }), "--initial-cluster", "describe"],
+  ["Starting: m2 is getting its data from the leader", "warn", statusOf([{}, { state: "recovering" }, {}]), "Wait", "logs m2-0"],
+  ["Writes fail: m1 cannot reach the other 2 members", "bad", statusOf([UNLED, GONE, GONE]), "start 1 of them", "get pods,pvc -l concord.io/cluster=shop"],
+  ["Writes fail: m1 cannot reach m2", "bad", statusOf([UNLED, GONE]), "start m2:", "Do not delete any volume"],
+  ["Writes fail: m1 cannot reach m3, m4 and m5", "bad", statusOf([UNLED, {}, GONE, GONE, GONE]), "#/overview/recover", "#/overview/recover"],
+  ["The members are electing a leader", "idle", statusOf([UNLED, {}, {}], { noLeaderSinceMs: NOW - 4000 }), "", ""],
+  ["Writes fail: the members cannot elect a leader", "bad", statusOf([UNLED, {}, {}], { noLeaderSinceMs: NOW - 5000 }), "concord members list", "get networkpolicies"],
+  ["Writes fail: storage is full", "bad", statusOf([FULL, FULL, {}]), "concord compact 47", "disarmAlarms: {}"],
+  ["m3 is not responding", "warn", statusOf([{}, {}, GONE]), "concord members remove m3", "get pods"],
+  ["A single failure stops writes", "warn", statusOf([{}]), "members add", "scale concordcluster/shop --replicas=3"],
+  ["m4 is catching up", "idle", statusOf([{}, {}, {}, { role: "learner" }]), "concord members promote m4", "describe"],
+  ["m2 is catching up", "warn", statusOf([{}, { lagMs: 5000 }, {}]), "its disk and its network", "its disk"],
+  ["Storage will be full in about 3 days", "warn", statusOf([{ databaseBytes: 85, quotaBytes: 100, fullInMs: 3 * DAY }, {}, {}]), "--quota-backend-bytes", "compact: {}"],
+  ["Storage is nearly full", "warn", statusOf([{ databaseBytes: 85, quotaBytes: 100 }, {}, {}]), "compact 47", "quotaBackendBytes"],
+  ["The disk of m1 is slow", "warn", statusOf([{ slowDiskSince: at(-400_000) }, {}, {}]), "members transfer-leadership", "transferLeader: {}"],
+  ["m2 is overloaded", "warn", statusOf([{}, { overloadedSince: at(-400_000) }, {}]), "the machine of m2", "get pod m2-0 -o wide"],
+  ["The certificate of m1 expires in 12 days", "warn", statusOf([{ certificateNotAfter: at(12 * DAY) }, {}, {}]), "new files", "describe"],
+  ["The certificate of m2 expires in 2 days", "bad", statusOf([{ certificateNotAfter: at(12 * DAY) }, { certificateNotAfter: at(2 * DAY) }, {}]), "new files", "describe"],
+  ["The certificate of m1 has expired", "bad", statusOf([{ certificateNotAfter: at(-1) }, {}, {}]), "new files", "describe"],
+  ["m2 still runs with its old configuration", "warn", statusOf([{}, { configurationRejected: true }, {}]), "concord config check", "edit concordcluster shop"],
+  ["The last backup was 2 days ago", "warn", statusOf([{ lastBackupAt: at(-9 * DAY) }, { lastBackupAt: at(-2 * DAY) }, {}]), "snapshot ship", "get cschedule"],
+  ["m1 has a leader", "good", oldest({}), "", ""],
+  ["Writes fail: m1 has no leader", "bad", oldest({ leaderId: "" }), "members list", "describe"],
+  ["Writes fail: storage is full", "bad", oldest({ alarms: ["NOSPACE at 0"] }), "compact 47", "compact: {}"],
+  ["m2 is not responding", "warn", oldest({ health: statusOf([{}, GONE, {}]).health }), "members remove m2", "get pods"],
+  ["Upgrading: 2 of 3 members run 0.10.0", "idle", statusOf([{}, { version: "0.10.0" }, { version: "0.10.0" }]), "", ""],
+];
+
+test.each(TABLE)("%s", (title, tone, status, byHand, operated) => {
+  for (const [tools, step] of [
+    [BY_HAND, byHand],
+    [OPERATED, operated],
+  ] as const) {
+    const advice = advise(status, tools);
+    expect(advice).toMatchObject([{ title, tone }]);
+    expect(JSON.stringify(advice[0].steps)).toContain(step === "" ? "[]" : step);
+    for (const { command = "" } of advice[0].steps) expect(command).not.toMatch(tools === OPERATED ? /^concord/ : /^kubectl/);
+  }
+});
+
+test("the worst is the verdict, and no note behind it says that writes work", () => {
+  const status = statusOf([{ ...FULL, version: "0.9.3" }, { configurationRejected: true }, GONE]);
+  const advice = advise(status, BY_HAND);
+  expect(advice.map(({ code }) => code)).toEqual(["noSpace", "memberMissing", "configurationRejected", "versions"]);
+  expect(advice[1]).toMatchObject({ sinceMs: NOW - 9000, text: "" });
+  expect(passedChecks(status.health)).toEqual(["A majority has elected a leader"]);
+});
+
+test("the name of a member can neither hide text nor end a command", () => {
+  const [{ title, steps }] = advise(statusOf([{}, {}, { ...GONE, name: "x\u202e; reboot" }]), BY_HAND);
+  expect(title).toBe("x\\u202e; reboot is not responding");
+  expect(steps.at(-1)?.command).toBe("concord members remove 'x\\u202e; reboot'");
+});
+
+test("a chart has gaps where nothing was measured, and a dot for a single point", () => {
+  const points = [[-10, 9], [0, 0], [10, 5], [20, undefined], [30, 10], [90, 5], [100, 5]] as const; // prettier-ignore
+  expect(pathsOf(points, { fromMs: 0, toMs: 100, top: 10, gapMs: 15 }).line).toBe(
+    "M0.00 100.0L10.00 50.0h0M30.00 0.0h0M90.00 50.0L100.00 50.0h0",
+  );
+});
+
+test("new steps replace those of their time, and only an hour is kept", () => {
+  const step = (atMs: number, databaseBytes = 0): ClusterStep => ({
+    ...{ atMs, databaseBytes, writesPerSecond: 0, readsPerSecond: 0, members: [] },
+  });
+  const known = { cursor: "1", isComplete: true, events: [], steps: Array.from({ length: 360 }, (_, n) => step(n)) };
+  const news = { cursor: "2", isComplete: false, events: [], steps: [step(359, 7), step(360)] };
+  expect(joinHistory(known, news)).toEqual({ ...news, steps: [...known.steps.slice(1, -1), ...news.steps] });
+  expect(joinHistory(known, { ...news, isComplete: true }).steps).toEqual(news.steps);
+});
