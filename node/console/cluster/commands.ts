@@ -23,13 +23,11 @@ export function endpointFlag(): string {
   return DEFAULT_ENDPOINTS.includes(endpoint.value) ? "" : ` --endpoints=${shellWord(endpoint.value)}`;
 }
 
-/**
- * The cluster of `npm start` runs from a clone, where `concord` is not on the PATH.
- *
- * @param words - behind `concord`; text of others in them has gone through `shellWord`.
- */
-export const concord = (words: string): string =>
-  `${about.value?.name === "dev" ? "npx " : ""}concord${endpointFlag()} ${words}`;
+/** The cluster of `npm start` runs from a clone, where `concord` is not on the PATH. */
+export const program = (): string => (about.value?.name === "dev" ? "npx concord" : "concord");
+
+/** @param words - behind `concord`; text of others in them has gone through `shellWord`. */
+export const concord = (words: string): string => `${program()}${endpointFlag()} ${words}`;
 
 /** Undefined outside Kubernetes. @param words - made from the name of the ConcordCluster, which is quoted already. */
 export function kubectl(words: (name: string) => string): string | undefined {

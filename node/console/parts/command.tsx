@@ -44,7 +44,8 @@ export function CopyButton({ text, what }: { text: string; what: string }): VNod
 export function Command({ text }: { text: string }): VNode {
   return (
     <div class="command">
-      <code>{text}</code>
+      {/* A browser would break a flag behind its dashes. */}
+      <code>{text.split(/(?<= )(--\S+)/).map((part, at) => (at % 2 === 1 ? <span key={at}>{part}</span> : part))}</code>
       <CopyButton text={text} what="the command" />
     </div>
   );

@@ -18,7 +18,9 @@ export function pathsOf(points: readonly Point[], { fromMs, toMs, top, gapMs }: 
     if (atMs < fromMs || atMs > toMs) continue;
     if (value !== undefined) {
       if (atMs - lastMs > gapMs) runs.push([]);
-      runs.at(-1)?.push([((100 * (atMs - fromMs)) / (toMs - fromMs)).toFixed(2), (100 - (100 * value) / top).toFixed(1)]);
+      runs
+        .at(-1)
+        ?.push([((100 * (atMs - fromMs)) / (toMs - fromMs)).toFixed(2), (100 - (100 * value) / top).toFixed(1)]);
     }
     lastMs = value === undefined ? -Infinity : atMs;
   }

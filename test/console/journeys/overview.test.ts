@@ -45,7 +45,11 @@ test("1. and 15. The first minutes, with the keyboard alone: the command of the 
   await page.keyboard.press("Enter");
   const copied = (): Promise<string> => page.evaluate(() => navigator.clipboard.readText());
   await expect.poll(copied, { timeout: WAIT_MS }).toMatch(/^concord /);
-  await promisify(execFile)(process.execPath, [CONCORD, ...(await copied()).split(" ").slice(1), `--timeout=${WAIT_MS}`]);
+  await promisify(execFile)(process.execPath, [
+    CONCORD,
+    ...(await copied()).split(" ").slice(1),
+    `--timeout=${WAIT_MS}`,
+  ]);
   await sees(write, "greeting was written");
   expect((await cluster.client.read("greeting"))?.text()).toBe("Hello");
   await tabTo(page, write.getByRole("link", { name: "greeting" }));
@@ -86,7 +90,10 @@ test("2. and 3. A member stops and comes back; then the majority is lost, and at
 
   await servers[2]!.stop();
   await sees(verdict(page).getByRole("status"), /^c is not responding$/);
-  await sees(verdict(page), /Since \d\d:\d\d:\d\d, .* Reads and writes still work\. If one more member fails, writes stop/);
+  await sees(
+    verdict(page),
+    /Since \d\d:\d\d:\d\d, .* Reads and writes still work\. If one more member fails, writes stop/,
+  );
   await sees(page.getByRole("list", { name: "What to do" }), "members remove c");
   await sees(member(page, "c"), "Not responding");
   await sees(region(page, "Recent events"), "c stopped responding");
@@ -123,7 +130,7 @@ test("An operator compares settings, takes a backup, moves the leadership and re
   const page = await (await openProfile()).tab(cluster.url, "#/settings?find=election");
   await sees(page.getByRole("row", { name: /^election-timeout/ }), /20000 ms\s+flag\s+the same/);
   await page.getByLabel("Find a setting").fill("--name");
-  await sees(page.getByRole("row", { name: /^name/ }), /b on b\s+c on c/);
+  await sees(page.getByRole("row", { name: /^name/ }), /b: b\s+c: c/);
   await page.getByRole("button", { name: "Different" }).click();
   await page.getByRole("heading", { name: "No setting fits" }).waitFor();
 

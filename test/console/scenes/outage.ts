@@ -1,5 +1,9 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { keepBusy } from "../support/load.ts";
 import type { Scene } from "./scene.ts";
+
+/** The charts in the README need a past. Tests do not wait for one. */
+const PAST_MS = process.argv.includes("--readme") ? 120_000 : 0;
 
 let over: AbortSignal;
 
@@ -23,6 +27,7 @@ export const scene: Scene = {
       async reach(page, { client, members }) {
         void keepBusy(client, over);
         await page.getByRole("img", { name: /^Write latency.* to / }).waitFor();
+        await delay(PAST_MS);
         await members.servers[2]?.stop();
         await page.getByRole("heading", { name: "c is not responding" }).waitFor();
       },

@@ -8,8 +8,16 @@ export const scene: Scene = {
     void keepBusy(client, signal);
   },
   views: [
-    { name: "overview", address: "#/overview", reach: (page) => page.getByRole("table", { name: "Members" }).waitFor() },
+    {
+      name: "overview",
+      address: "#/overview",
+      reach: (page) => page.getByRole("table", { name: "Members" }).waitFor(),
+    },
     { name: "safety", address: "#/safety", reach: (page) => page.getByRole("region", { name: "Backups" }).waitFor() },
-    { name: "settings", address: "#/settings?show=set", reach: (page) => page.getByText("listen-peer-urls", { exact: true }).waitFor() },
+    {
+      name: "settings",
+      address: "#/settings?show=set",
+      reach: (page) => page.getByText("listen-peer-urls", { exact: true }).waitFor(),
+    },
   ],
 };

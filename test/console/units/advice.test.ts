@@ -35,8 +35,26 @@ function statusOf(given: Members, more: Partial<ClusterStatus> = {}): ClusterSta
 
 const oldest = (told: Partial<StoreStatus>): ClusterStatus =>
   ofOlderMember({
-    ...{ state: "serving", clusterId: "1", memberId: "0", leaderId: "0", memberName: "m1", role: "leader", version: "0.1.0" },
-    ...{ term: 1, revision: 47, compactRevision: 0, databaseBytes: 0, keys: 0, leases: 0, alarms: [], valueBytesMax: 1, ...told },
+    ...{
+      state: "serving",
+      clusterId: "1",
+      memberId: "0",
+      leaderId: "0",
+      memberName: "m1",
+      role: "leader",
+      version: "0.1.0",
+    },
+    ...{
+      term: 1,
+      revision: 47,
+      compactRevision: 0,
+      databaseBytes: 0,
+      keys: 0,
+      leases: 0,
+      alarms: [],
+      valueBytesMax: 1,
+      ...told,
+    },
   });
 
 const GONE = { answers: false };
@@ -49,7 +67,7 @@ const TABLE: readonly (readonly [title: string, tone: string, status: ClusterSta
   ["Starting: waiting for m3", "warn", statusOf([{ state: "waiting" }], { awaited: ["m3"] }), "--initial-cluster", "describe concordcluster shop"],
   ["Starting: waiting for m2 and m3", "warn", statusOf([{}], { awaited: ["m2", "m3"] }), "--initial-cluster", "describe"],
   ["Starting: m2 is getting its data from the leader", "warn", statusOf([{}, { state: "recovering" }, {}]), "Wait", "logs m2-0"],
-  ["Writes fail: m1 cannot reach the other 2 members", "bad", statusOf([UNLED, GONE, GONE]), "start 1 of them", "get pods,pvc -l concord.io/cluster=shop"],
+  ["Writes fail: m1 cannot reach the other 2 members", "bad", statusOf([UNLED, GONE, GONE]), "start one of them", "get pods,pvc -l concord.io/cluster=shop"],
   ["Writes fail: m1 cannot reach m2", "bad", statusOf([UNLED, GONE]), "start m2:", "Do not delete any volume"],
   ["Writes fail: m1 cannot reach m3, m4 and m5", "bad", statusOf([UNLED, {}, GONE, GONE, GONE]), "#/overview/recover", "#/overview/recover"],
   ["The members are electing a leader", "idle", statusOf([UNLED, {}, {}], { noLeaderSinceMs: NOW - 4000 }), "", ""],
@@ -83,7 +101,8 @@ test.each(TABLE)("%s", (title, tone, status, byHand, operated) => {
     const advice = advise(status, tools);
     expect(advice).toMatchObject([{ title, tone }]);
     expect(JSON.stringify(advice[0].steps)).toContain(step === "" ? "[]" : step);
-    for (const { command = "" } of advice[0].steps) expect(command).not.toMatch(tools === OPERATED ? /^concord/ : /^kubectl/);
+    for (const { command = "" } of advice[0].steps)
+      expect(command).not.toMatch(tools === OPERATED ? /^concord/ : /^kubectl/);
   }
 });
 
@@ -92,7 +111,7 @@ test("the worst is the verdict, and no note behind it says that writes work", ()
   const advice = advise(status, BY_HAND);
   expect(advice.map(({ code }) => code)).toEqual(["noSpace", "memberMissing", "configurationRejected", "versions"]);
   expect(advice[1]).toMatchObject({ sinceMs: NOW - 9000, text: "" });
-  expect(passedChecks(status.health)).toEqual(["A majority has elected a leader"]);
+  expect(passedChecks(status.health)).toEqual(["A leader is elected"]);
 });
 
 test("the name of a member can neither hide text nor end a command", () => {

@@ -31,7 +31,10 @@ export interface Advice extends Wording {
 
 const isAre = ({ names, affected }: Situation): string => `${names} ${affected.length === 1 ? "is" : "are"}`;
 
-function earliest(members: readonly Member[], timeOf: (member: Member) => number | string | undefined): number | undefined {
+function earliest(
+  members: readonly Member[],
+  timeOf: (member: Member) => number | string | undefined,
+): number | undefined {
   const times = members.flatMap((member) => timeOf(member) ?? []).map((time) => new Date(time).getTime());
   return times.length === 0 ? undefined : Math.min(...times);
 }
@@ -50,10 +53,11 @@ function starting({ status, all }: Situation): Wording {
 
 function noLeader({ status, all, affected, names, spare }: Situation): Wording {
   const self = visible(status.memberName);
-  const text = `Nothing that was written is lost. Clients can still read from ${self}, with consistency “eventual”.`;
+  const text = `Clients can still read from ${self}, with consistency “eventual”.`;
   if (all.length === 0) return { title: `Writes fail: ${self} has no leader`, text };
   if (spare < 0) {
-    const whom = affected.length > 1 && affected.length === all.length - 1 ? `the other ${affected.length} members` : names;
+    const whom =
+      affected.length > 1 && affected.length === all.length - 1 ? `the other ${affected.length} members` : names;
     return { title: `Writes fail: ${self} cannot reach ${whom}`, text, sinceMs: status.noMajoritySinceMs };
   }
   const { noLeaderSinceMs: sinceMs, atMs } = status;
@@ -132,7 +136,10 @@ const WORDINGS: Partial<Record<FindingCode, (situation: Situation) => Wording>> 
     text: WAIT,
     sinceMs: earliest(situation.affected, ({ overloadedSince }) => overloadedSince),
   }),
-  pauses: ({ names, finding }) => ({ title: `${names} stood still in the last minute`, text: sentence(finding.message) }),
+  pauses: ({ names, finding }) => ({
+    title: `${names} stood still in the last minute`,
+    text: sentence(finding.message),
+  }),
   clock: ({ names, finding }) => ({ title: `The clock of ${names} is wrong`, text: sentence(finding.message) }),
   certificate,
   configurationRejected: ({ status, names, affected }) => ({
@@ -156,7 +163,8 @@ export function advise(status: ClusterStatus, tools: Tools): readonly [Advice, .
   const voters = all.filter(({ role }) => role !== "learner");
   const spare = voters.filter(({ answers }) => answers).length - majorityOf(voters.length);
   const findings = status.health.findings.toSorted(
-    (a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity) || ORDER.indexOf(a.code) - ORDER.indexOf(b.code),
+    (a, b) =>
+      SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity) || ORDER.indexOf(a.code) - ORDER.indexOf(b.code),
   );
   const firsts = findings.filter((finding) => finding === findings.find(({ code }) => code === finding.code));
   const [verdict, ...notes] = firsts.map((finding): Advice => {
@@ -169,11 +177,15 @@ export function advise(status: ClusterStatus, tools: Tools): readonly [Advice, .
     const { tone = severity === "critical" ? "bad" : "warn" } = wording;
     return { ...wording, code, tone, steps: code === "noLeader" && tone === "idle" ? [] : stepsFor(situation, tools) };
   });
-  const margin = spare > 0 ? ` The cluster keeps working if ${spare === 1 ? "one of them fails" : `${spare} of them fail`}.` : "";
+  const margin =
+    spare > 0 ? ` The cluster keeps working if ${spare === 1 ? "one of them fails" : `${spare} of them fail`}.` : "";
   const text = `${all.length === 1 ? "The only member is" : `All ${all.length} members are`} up to date.${margin}`;
   const well =
     all.length === 0
-      ? { title: `${visible(status.memberName)} has a leader`, text: "It is too old to tell how the other members are." }
+      ? {
+          title: `${visible(status.memberName)} has a leader`,
+          text: "It is too old to tell how the other members are.",
+        }
       : { title: "Everything works", text };
   return [verdict ?? { ...well, tone: "good", steps: [] }, ...notes];
 }

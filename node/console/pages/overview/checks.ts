@@ -2,7 +2,7 @@ import type { Health, MemberHealth, FindingCode } from "../../../contract/health
 
 /** What holds, the findings that would deny it, and the fact without which nobody has looked. */
 const CHECKS: readonly (readonly [string, readonly FindingCode[], keyof MemberHealth])[] = [
-  ["A majority has elected a leader", [], "id"],
+  ["A leader is elected", [], "id"],
   ["All members respond", ["memberMissing", "recovering"], "id"],
   ["The cluster survives a failure", ["fewVoters", "memberMissing"], "id"],
   ["No member lags behind", ["lag", "learner", "memberMissing"], "lag"],

@@ -41,7 +41,9 @@ function textOf(event: ClusterEvent): string {
 
 export function Events({ events }: { events: readonly ClusterEvent[] }): VNode {
   const isAll = parameter("events") === "all";
-  const more = <a href={linkWith({ events: isAll ? "" : "all" })}>{isAll ? "Show fewer" : `Show all ${events.length}`}</a>;
+  const more = (
+    <a href={linkWith({ events: isAll ? "" : "all" })}>{isAll ? "Show fewer" : `Show all ${events.length}`}</a>
+  );
   return (
     <Panel title="Recent events" actions={events.length > SHOWN ? more : undefined}>
       <ul class="overview-events">
@@ -61,7 +63,9 @@ export function Events({ events }: { events: readonly ClusterEvent[] }): VNode {
 
 export function ComingUp({ status }: { status: ClusterStatus }): VNode {
   const dates = membersOf(status).flatMap(({ name, fullInMs, details }) => [
-    ...(fullInMs === undefined ? [] : [{ atMs: status.atMs + fullInMs, text: `${name} is full, if its data keeps growing` }]),
+    ...(fullInMs === undefined
+      ? []
+      : [{ atMs: status.atMs + fullInMs, text: `${name} is full, if its data keeps growing` }]),
     ...(details?.certificates ?? []).map(({ use, notAfterMs }) => ({
       atMs: notAfterMs,
       text: `The certificate of ${name} for ${use} expires`,

@@ -81,7 +81,9 @@ export function FirstSteps({ status }: { status: ClusterStatus }): VNode {
           title="3. Take a lock"
           command={run(`lock ${LOCK} -- sleep 20`)}
           waiting="Nobody holds the lock"
-          effect={queue && (queue.length === 0 ? "The lock was released" : `The lock is held, ${queue.length - 1} waiting`)}
+          effect={
+            queue && (queue.length === 0 ? "The lock was released" : `The lock is held, ${queue.length - 1} waiting`)
+          }
         >
           Run it in two terminals: the second one waits. <a href={`#/locks?name=${LOCK}`}>Locks and leases</a> shows the
           queue.
@@ -89,7 +91,10 @@ export function FirstSteps({ status }: { status: ClusterStatus }): VNode {
       </div>
       <Panel
         title="From your code"
-        detail={url.startsWith("https:") ? "Give the client the certificates of your cluster too" : undefined}
+        detail={[
+          user === undefined || language === "Go" ? "" : "Put an API token into the file “token”.",
+          url.startsWith("https:") ? "Give the client the certificates of your cluster too." : "",
+        ].join(" ")}
         actions={
           <>
             <Segments

@@ -57,7 +57,9 @@ export function RemoveDialog({ member: { id, name }, status, onClose }: Props): 
 export function ReplaceDialog({ member: { name }, onClose }: Props): VNode {
   return (
     <Dialog title={`Replace ${name}`} wide onClose={onClose}>
-      <p>The operator adds and removes the members of this cluster. To have a new one, on a new volume, take its place:</p>
+      <p>
+        The operator adds and removes the members of this cluster. To have a new one, on a new volume, take its place:
+      </p>
       <Command text={operation(TOOLS, `replaceMember: { name: ${shellWord(name)} }`) ?? ""} />
       <p>To change the number of members:</p>
       <Command text={kubectl((cluster) => `scale concordcluster/${cluster} --replicas=3`) ?? ""} />

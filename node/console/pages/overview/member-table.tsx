@@ -46,7 +46,9 @@ const DETAILS = [
       ),
   ),
   figure("Memory", ({ details }) => details && size(details.memoryBytes)),
-  figure("Uptime", ({ answers, details }) => (answers && details ? duration(details.atMs - details.startedAtMs) : null)),
+  figure("Uptime", ({ answers, details }) =>
+    answers && details ? duration(details.atMs - details.startedAtMs) : null,
+  ),
 ];
 
 /** @param isOld - then no member is shown as well: nobody knows. */
@@ -64,7 +66,7 @@ export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: b
     kind: "actions",
     cell: (member) => (
       <>
-        {member.role === "follower" && member.answers && button("Make leader", "transfer", member)}
+        {isLed && member.role === "follower" && member.answers && button("Make leader", "transfer", member)}
         {members.length > 1 && button(isOperated ? "Replace" : "Remove", "remove", member)}
       </>
     ),
@@ -77,10 +79,10 @@ export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: b
         const [tone, word] = stateOf(member, isLed);
         return (
           <State tone={isOld ? "idle" : tone}>
-            <span>
+            <span class="overview-role">
               {word}
               {member.silentSinceMs !== undefined && (
-                <small class="overview-since quiet">
+                <small class="quiet">
                   since <Time ms={member.silentSinceMs} />
                 </small>
               )}
@@ -89,7 +91,9 @@ export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: b
         );
       },
     },
-    figure("Lag", ({ lag, role }) => (lag === undefined || role === "leader" ? null : counted(lag, "entry", "entries"))),
+    figure("Lag", ({ lag, role }) =>
+      lag === undefined || role === "leader" ? null : counted(lag, "entry", "entries"),
+    ),
     ...(status.history === undefined ? [] : DETAILS),
     figure("Version", ({ version, details, isOlderRelease }) =>
       visible(version ?? details?.version ?? (isOlderRelease === true ? "older" : "–")),
@@ -102,7 +106,7 @@ export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: b
   const Leave = isOperated ? ReplaceDialog : RemoveDialog;
   const onClose = (): void => setParameters({ transfer: "", remove: "" });
   return (
-    <Panel title="Members" detail={`as ${visible(status.memberName)} sees them`}>
+    <Panel title="Members" detail={`seen from member ${visible(status.memberName)}`}>
       <Table label="Members" columns={columns} rows={members} idOf={({ id, name }) => id + name} />
       {heir && <TransferDialog member={heir} status={status} onClose={onClose} />}
       {leaver && <Leave member={leaver} status={status} onClose={onClose} />}

@@ -5,7 +5,7 @@ import { offers } from "../../cluster/account.ts";
 import { now } from "../../cluster/clock.ts";
 import { useClusterStatus } from "../../cluster/cluster-status.ts";
 import { may } from "../../cluster/may.ts";
-import { lostAt, status as own } from "../../cluster/session.ts";
+import { lostAt, refreshStatus, status as own } from "../../cluster/session.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { Page, Panel } from "../../parts/layout.tsx";
 import { parameter, route, setParameters } from "../../route.ts";
@@ -30,12 +30,16 @@ export default function OverviewPage(): VNode {
   const { data: status, at, error } = loaded;
   const isOld = error !== undefined || now.value - at > BELIEVED_MS;
   const view = useView(status);
+  // The top bar asks less often, and should not contradict the verdict.
+  useEffect(refreshStatus, [status?.health.state, isOld]);
   const other = view === "cluster" ? "start" : "cluster";
   return (
     <Page
       title={TITLES[view ?? "cluster"]}
       detail={status && (isOld ? <AsOf ms={at} /> : view === "cluster" && summary(status))}
-      actions={view && <a href={`#/overview?view=${other}`}>{other === "start" ? TITLES.start : "Go to the overview"}</a>}
+      actions={
+        view && <a href={`#/overview?view=${other}`}>{other === "start" ? TITLES.start : "Go to the overview"}</a>
+      }
     >
       <ClusterVerdict loaded={loaded} isOld={isOld} withSteps={view !== "recover"} />
       {status && view === "cluster" && <Cluster status={status} isOld={isOld} />}

@@ -2,7 +2,7 @@ import type { VNode } from "preact";
 import type { ClusterSettings } from "../../../contract/cluster/settings.ts";
 import type { ClusterStatus } from "../../../contract/cluster/status.ts";
 import { call } from "../../cluster/api.ts";
-import { concord, kubectl } from "../../cluster/commands.ts";
+import { concord, kubectl, program } from "../../cluster/commands.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { Panel } from "../../parts/layout.tsx";
 import { Note } from "../../parts/state.tsx";
@@ -28,12 +28,12 @@ export function Recover({ status }: { status: ClusterStatus }): VNode {
           <ul>
             <li>
               <b>The latest writes may be missing,</b> although clients were told that they are done.{" "}
-              {visible(status.memberName)} has revision {whole(status.health.revision)}; the lost members may have had more.
-              Writes that were never confirmed may appear.
+              {visible(status.memberName)} has revision {whole(status.health.revision)}; the lost members may have had
+              more. Writes that were never confirmed may appear.
             </li>
             <li>
-              <b>The history is gone.</b> Revisions jump by a billion and the cluster gets a new id, so clients that watch
-              must list again.
+              <b>The history is gone.</b> Revisions jump by a billion and the cluster gets a new id, so clients that
+              watch must list again.
             </li>
             <li>
               <b>A lost member that comes back forms a second cluster,</b> and what clients write there is lost.
@@ -80,13 +80,15 @@ function byHand({ memberId, memberName, health }: ClusterStatus, directory: stri
     {
       text: `Stop ${visible(memberName)}. On its machine, make a new data directory from the old one, which stays as it is:`,
       command:
-        `concord snapshot restore ${shellWord(directory)} --data-dir=${shellWord(fresh)} --name=${shellWord(memberName)} ` +
+        `${program()} snapshot restore ${shellWord(directory)} --data-dir=${shellWord(fresh)} --name=${shellWord(memberName)} ` +
         `--initial-cluster=${shellWord(`${memberName}=${url}`)} --initial-advertise-peer-urls=${shellWord(url)}`,
     },
     { text: "Start it with the new directory and without --initial-cluster. It takes writes again. Check your data." },
-    {
-      text: "Start the other members with empty data directories and --initial-cluster-state=existing. Add and promote each:",
-      command: concord("members add --help"),
-    },
+    ...health.members
+      .filter(({ id }) => id !== memberId)
+      .map(({ name, peerUrls }) => ({
+        text: `Start ${visible(name)} with an empty data directory and --initial-cluster-state=existing. Add it, and promote it when it has all data:`,
+        command: `${concord(`members add ${shellWord(name)} ${shellWord(peerUrls.join(","))}`)}\n${concord(`members promote ${shellWord(name)}`)}`,
+      })),
   ];
 }

@@ -85,7 +85,7 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
     {
       text:
         `Check whether ${names} ${affected.length === 1 ? "is" : "are"} running. If so, the network between the members is broken. ` +
-        `If not, start ${-spare === affected.length ? names : `${-spare} of them`}: writes work again, and nothing is lost.`,
+        `If not, start ${-spare === affected.length ? names : `${spare === -1 ? "one" : -spare} of them`}: writes work again, and nothing is lost.`,
       warning: `Do not delete any ${pods === undefined ? "data directory" : "volume"}.`,
       command: pods ?? concord("status"),
     },
@@ -97,7 +97,10 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
   const noElection: Step[] = [
     either(
       { text: "Look for a NetworkPolicy that blocks port 2380:", command: kubectl(() => "get networkpolicies") },
-      { text: "Check that each member runs, and reaches the peer URLs of the others:", command: concord("members list") },
+      {
+        text: "Check that each member runs, and reaches the peer URLs of the others:",
+        command: concord("members list"),
+      },
     ),
     { text: "Check that their disks are neither full nor slow.", command: describe },
     ...all.flatMap(({ name, details }) =>
@@ -132,10 +135,13 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
     ],
     fewVoters: [
       either(
-        { text: "For production, run three members:", command: kubectl((it) => `scale concordcluster/${it} --replicas=3`) },
+        {
+          text: "For production, run three members:",
+          command: kubectl((it) => `scale concordcluster/${it} --replicas=3`),
+        },
         {
           text: "For production, run three members. Start each new one with --initial-cluster-state=existing, then add and promote it:",
-          command: concord("members add --help"),
+          command: `${concord("members add NAME PEER-URL")}\n${concord("members promote NAME")}`,
         },
       ),
     ],
@@ -152,7 +158,10 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
     overloaded: relieve("machine"),
     pauses: relieve("machine"),
     certificate: [
-      either({ text: "The operator renews certificates in time. See what keeps it from that:", command: describe }, told),
+      either(
+        { text: "The operator renews certificates in time. See what keeps it from that:", command: describe },
+        told,
+      ),
     ],
     configurationRejected: [
       either(
@@ -162,8 +171,14 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
     ],
     backupOld: [
       either(
-        { text: "Check the ConcordBackupSchedule and its last backups:", command: kubectl(() => "get cschedule,cbackup") },
-        { text: "Check the job that makes backups, or keep a continuous one:", command: concord("snapshot ship backups/") },
+        {
+          text: "Check the ConcordBackupSchedule and its last backups:",
+          command: kubectl(() => "get cschedule,cbackup"),
+        },
+        {
+          text: "Check the job that makes backups, or keep a continuous one:",
+          command: concord("snapshot ship backups/"),
+        },
       ),
     ],
     versions: [],

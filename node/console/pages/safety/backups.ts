@@ -17,12 +17,14 @@ export function backupState({ members, health, atMs }: ClusterStatus): BackupSta
     return { tone: "idle", title: "No backup is known", text: "Nobody has read one since the members started." };
   const behind = log?.caughtUpAtMs === undefined ? "catching up" : `${duration(atMs - log.caughtUpAtMs)} behind`;
   const text = [
-    log && `${visible(log.by)} ${log.isReading ? `follows the log, and is ${behind}` : `last read the log ${relative(log.atMs, atMs)}`}.`,
+    log &&
+      `${visible(log.by)} ${log.isReading ? `follows the log, and is ${behind}` : `last read the log ${relative(log.atMs, atMs)}`}.`,
     full && `${visible(full.by)} read all data ${relative(full.atMs, atMs)}.`,
   ]
     .join(" ")
     .trim();
-  if (health.findings.some(({ code }) => code === "backupOld")) return { tone: "warn", title: "The last backup is old", text };
+  if (health.findings.some(({ code }) => code === "backupOld"))
+    return { tone: "warn", title: "The last backup is old", text };
   // The members do not judge the age of backups while one of them is not heard.
   if (health.members.some(({ state }) => state === undefined))
     return { tone: "idle", title: "Not all members tell of their backups", text };

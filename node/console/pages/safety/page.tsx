@@ -17,7 +17,9 @@ import { backupState } from "./backups.ts";
 const DAY_MS = 86_400_000;
 
 export default function SafetyPage(): VNode {
-  return <Page title="Backups and TLS">{may("monitor") ? <Safety /> : <NotAllowed missing="the capability monitor" />}</Page>;
+  return (
+    <Page title="Backups and TLS">{may("monitor") ? <Safety /> : <NotAllowed missing="the capability monitor" />}</Page>
+  );
 }
 
 function Safety(): VNode {

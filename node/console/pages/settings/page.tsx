@@ -42,15 +42,28 @@ function Settings(): VNode {
       detail={loaded.data && `of ${visible(loaded.data.memberName)}. To change them, edit ${place}`}
       actions={
         <>
-          <Field label="Find a setting" placeholder="Find a setting" bare value={find} onInput={(text) => setParameters({ find: text })} />
-          <Segments<string> label="Show" value={show} choices={SHOW} onChange={(each) => setParameters({ show: each })} />
+          <Field
+            label="Find a setting"
+            placeholder="Find a setting"
+            bare
+            value={find}
+            onInput={(text) => setParameters({ find: text })}
+          />
+          <Segments<string>
+            label="Show"
+            value={show}
+            choices={SHOW}
+            onChange={(each) => setParameters({ show: each })}
+          />
         </>
       }
     >
       <Loading loaded={loaded} what="the settings">
         {({ memberName, missing, settings }) => (
           <>
-            {missing.length > 0 && <Note tone="warn">Not compared, for lack of an answer: {visible(listed(missing))}.</Note>}
+            {missing.length > 0 && (
+              <Note tone="warn">Not compared, for lack of an answer: {visible(listed(missing))}.</Note>
+            )}
             {[...Map.groupBy(settings.filter(fits), ({ group }) => group)].map(([group, rows]) => (
               <Panel key={group} title={group}>
                 <div class="settings-table">
@@ -104,14 +117,17 @@ function columnsOf(self: string): Column<ClusterSetting>[] {
       name: "Other members",
       cell(setting) {
         const others = setting.values.filter(({ value }) => String(value) !== String(own(setting)?.value));
-        if (others.length === 0) return <span class="quiet">{setting.isSecret || setting.values.length < 2 ? "–" : "the same"}</span>;
-        return others.sort((a, b) => a.member.localeCompare(b.member)).map((other) => (
-          <p key={other.member}>
-            <Tag tone={setting.differs ? "warn" : "idle"}>
-              {valueText(setting, other)} on {visible(other.member)}
-            </Tag>
-          </p>
-        ));
+        if (others.length === 0)
+          return <span class="quiet">{setting.isSecret || setting.values.length < 2 ? "–" : "the same"}</span>;
+        return others
+          .sort((a, b) => a.member.localeCompare(b.member))
+          .map((other) => (
+            <p key={other.member}>
+              <Tag tone={setting.differs ? "warn" : "idle"}>
+                <b>{visible(other.member)}:</b> {valueText(setting, other)}
+              </Tag>
+            </p>
+          ));
       },
     },
   ];
