@@ -61,10 +61,9 @@ test("1. and 15. The first minutes, with the keyboard alone: the command of the 
   await sees(region(page, "2. Watch changes"), "1 watch besides this page");
   await cluster.client.put("greeting", "Hello again");
   await changed;
-  {
-    await using _lock = await cluster.client.lock("report");
-    await sees(region(page, "3. Take a lock"), "The lock is held, 0 waiting");
-  }
+  const lock = await cluster.client.lock("report");
+  await sees(region(page, "3. Take a lock"), "The lock is held, 0 waiting");
+  await lock[Symbol.asyncDispose]();
   await sees(region(page, "3. Take a lock"), "The lock was released");
   await watch.return?.();
 
