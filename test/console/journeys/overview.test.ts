@@ -63,7 +63,7 @@ test("1. and 15. The first minutes, with the keyboard alone: the command of the 
   await changed;
   const lock = await cluster.client.lock("report");
   await sees(region(page, "3. Take a lock"), "The lock is held, 0 waiting");
-  await lock[Symbol.asyncDispose]();
+  await lock.release();
   await sees(region(page, "3. Take a lock"), "The lock was released");
   await watch.return?.();
 
@@ -83,8 +83,11 @@ test("2. and 3. A member stops and comes back; then the majority is lost, and at
   const { servers } = cluster.members;
   await cluster.client.put("flags/dark-mode", "on");
   await cluster.addUser("ann", { permissions: [{ verbs: ["read"], keyText: "flags/", prefix: true }] });
-  const page = await (await openProfile()).tab(cluster.url);
+  const page = await (await openProfile()).tab(cluster.url, "#/keys/flags/dark-mode");
   await signIn(page, "root", PASSWORD);
+  await page.getByRole("button", { name: "Edit", exact: true }).click();
+  await page.getByRole("textbox", { name: "Value" }).fill("off");
+  await goTo(page, "#/overview");
   await isWell(page);
 
   await servers[2]!.stop();
@@ -112,6 +115,10 @@ test("2. and 3. A member stops and comes back; then the majority is lost, and at
   await page.getByRole("link", { name: "Read first what would be lost" }).click();
   await sees(region(page, "What would be lost"), /a has revision \d/);
   await sees(region(page, "How to recover"), /concord snapshot restore \/\S+\/a --data-dir=\S+\/a-new --name=a/);
+  await goTo(page, "#/keys/flags/dark-mode");
+  await page.getByRole("button", { name: "Review change" }).click();
+  await sees(page.getByRole("main"), "Saving is off while the cluster has no leader");
+  expect(await page.getByRole("button", { name: "Save", exact: true }).isDisabled()).toBe(true);
 
   const phone = await (await openProfile({ viewport: { width: 320, height: 640 } })).tab(cluster.url);
   await signIn(phone, "ann", PASSWORD);

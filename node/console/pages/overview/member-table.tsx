@@ -107,7 +107,9 @@ export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: b
   const onClose = (): void => setParameters({ transfer: "", remove: "" });
   return (
     <Panel title="Members" detail={`seen from member ${visible(status.memberName)}`}>
-      <Table label="Members" columns={columns} rows={members} idOf={({ id, name }) => id + name} />
+      <div class="overview-members">
+        <Table label="Members" columns={columns} rows={members} idOf={({ id, name }) => id + name} />
+      </div>
       {heir && <TransferDialog member={heir} status={status} onClose={onClose} />}
       {leaver && <Leave member={leaver} status={status} onClose={onClose} />}
     </Panel>
