@@ -152,6 +152,18 @@ describe("choosing a member", () => {
     await expect(start(ready.url)).rejects.toThrow(`Status 69: Failed: ${ready.url} does not answer`);
   });
 
+  test("without a majority, a member that hangs does not keep the console from one that answers", async () => {
+    const silent = createServer(() => undefined);
+    await once(silent.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => silent.close().closeAllConnections());
+    const unready = await member();
+    unready.leave();
+    const endpoints = `http://127.0.0.1:${(silent.address() as AddressInfo).port},${unready.url}`;
+    // Longer than a test may take.
+    const { base } = await start(endpoints, "--timeout=3600000");
+    expect(await statusOf(`${base}/api/v1/status`)).toBe(200);
+  });
+
   test("a read whose answer is lost is sent again, and a write is not", async () => {
     const seen: string[] = [];
     const url = await oddMember(({ method = "", socket }, response) => {

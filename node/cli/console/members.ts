@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { ConcordError } from "../../contract/errors.ts";
 import { Member } from "./member.ts";
 import type { Route } from "./route.ts";
@@ -5,6 +6,10 @@ import type { Route } from "./route.ts";
 /** While requests come, the member in use is asked this often whether it is still ready. */
 const LOOK_PERIOD_MS = 2000;
 const ATTEMPTS_MAX = 3;
+/** The others are asked only if the member in use has not said by then that it is ready. */
+const HEAD_START_MS = 2000;
+/** Once a member answers, those whose machines are gone do not keep the console waiting for longer than this. */
+const STRAGGLERS_MS = 300;
 
 type State = "ready" | "answers" | ConcordError;
 
@@ -73,18 +78,29 @@ export class Members {
 
   async #best(): Promise<Member> {
     const states = new Map<Member, State>();
+    const asked = new Map<Member, Promise<Member>>();
+    let onAnswer = (): void => undefined;
+    const someAnswer = new Promise<void>((resolve) => (onAnswer = resolve));
     const ifReady = async (member: Member): Promise<Member> => {
       const state = await stateOf(member);
       states.set(member, state);
       if (state === "ready") return member;
-      if (state !== "answers") this.#giveUp(member);
+      if (state === "answers") onAnswer();
+      else this.#giveUp(member);
       throw new Error(`${member.name} is not ready`);
     };
-    const firstReady = (some: readonly Member[]): Promise<Member | undefined> =>
-      Promise.any(some.map(ifReady)).catch(() => undefined);
+    const firstReady = (some: readonly Member[], enough: Promise<undefined>): Promise<Member | undefined> => {
+      for (const member of some) asked.set(member, asked.get(member) ?? ifReady(member));
+      return Promise.race([Promise.any(asked.values()).catch(() => undefined), enough]);
+    };
+    const after = (ms: number): Promise<undefined> => delay(ms, undefined, { ref: false });
+    const inUse = this.#known.filter((member) => member === this.#chosen);
     const ready =
-      (await firstReady(this.#known.filter((member) => member === this.#chosen))) ??
-      (await firstReady((await this.#list()).filter((member) => !states.has(member))));
+      (await firstReady(inUse, after(HEAD_START_MS))) ??
+      (await firstReady(
+        await this.#list(),
+        someAnswer.then(() => after(STRAGGLERS_MS)),
+      ));
     const best = ready ?? [...states.keys()].find((member) => states.get(member) === "answers");
     if (best !== undefined) return best;
     const failures = [...states.values()].filter((state) => typeof state !== "string");

@@ -2,6 +2,9 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { type Browser, chromium } from "playwright-core";
 
+/** A name of somebody else, which points to this machine in the browser of the tests. */
+export const OTHER_SITE = "other-site.example";
+
 const NAMES = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
 const ON_MACOS = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome";
 
@@ -12,5 +15,8 @@ export async function launchBrowser(): Promise<Browser> {
   const executablePath = process.env["CONCORD_BROWSER"] ?? places.find((path) => existsSync(path));
   if (executablePath === undefined)
     throw new Error("This needs Chromium or Chrome. Install one (apt-get install chromium), or set CONCORD_BROWSER");
-  return chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic"] });
+  return chromium.launch({
+    executablePath,
+    args: ["--disable-gpu", "--disable-quic", `--host-resolver-rules=MAP ${OTHER_SITE} 127.0.0.1`],
+  });
 }
