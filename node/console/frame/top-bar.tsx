@@ -83,7 +83,7 @@ function Connection(): VNode {
       </span>
       {member !== undefined && (
         <span class="connection-detail">
-          {visible(member.memberName)} · revision {whole(member.revision)}
+          at member {visible(member.memberName)} · revision {whole(member.revision)}
         </span>
       )}
     </div>
