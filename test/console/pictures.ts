@@ -20,7 +20,12 @@ await using profile = await Profile.open(browser);
 await tour(profile, scenes, async (page, name, { theme, width }) => {
   const file = `${name}-${width}-${theme}.png`;
   const fullPage = (await page.getByRole("dialog").count()) === 0;
+  // In a picture of the whole page, the bar at the bottom of a phone would lie across the middle.
+  const bar = page.getByRole("navigation", { name: "Main pages" });
+  const place = (position: string) => bar.evaluateAll((all) => all.map((each) => (each.style.position = position)));
+  await place(fullPage ? "static" : "");
   await page.screenshot({ path: join(FOLDER, file), fullPage });
+  await place("");
   if (file === IN_README && values.readme === true) copyFileSync(join(FOLDER, file), join(ROOT, "docs/console.png"));
   console.log(join(FOLDER, file));
 });

@@ -28,10 +28,10 @@ export class ServerCluster {
   }
 
   /** @param flags for every member, besides its name, places and list. */
-  static async start(logger: Logger, flags: readonly string[] = []): Promise<ServerCluster> {
+  static async start(logger: Logger, flags: readonly string[] = [], names = ["a", "b", "c"]): Promise<ServerCluster> {
     const directory = mkdtempSync(join(tmpdir(), "concord-servers-"));
     const members = [];
-    for (const name of ["a", "b", "c"]) {
+    for (const name of names) {
       const [client, peer] = [await freePort(), await freePort()];
       members.push({ name, client: `http://127.0.0.1:${client}`, peer: `http://127.0.0.1:${peer}` });
     }

@@ -1,5 +1,6 @@
+import { prefixRange } from "../../client/store/prefix-range.ts";
 import type { Caller } from "../../contract/access.ts";
-import { compareBytes, startsWith } from "../text/bytes.ts";
+import { behind, compareBytes, startsWith } from "../text/bytes.ts";
 import { allows, rangeOf } from "./rights.ts";
 
 /** The widest prefixes within `prefix` whose keys the caller may all read, in order. None of them contains another. */
@@ -11,4 +12,31 @@ export function readablePrefixes(caller: Caller, prefix: Uint8Array): Uint8Array
     if ((last === undefined || !startsWith(each, last)) && allows(caller, "read", { prefix: each })) widest.push(each);
   }
   return widest;
+}
+
+export interface Range {
+  readonly from: Uint8Array;
+  /** A single zero byte: it has no end. */
+  readonly to: Uint8Array;
+}
+
+const isEndless = (to: Uint8Array): boolean => to.length === 1 && to[0] === 0;
+const isBefore = (key: Uint8Array, to: Uint8Array): boolean => isEndless(to) || compareBytes(key, to) < 0;
+
+/** The parts of a prefix that the caller may read, in order and without overlap. A member refuses a list that reaches further. */
+export function readableRanges(caller: Caller | undefined, prefix: Uint8Array): Range[] {
+  const whole = prefixRange(prefix);
+  if (caller === undefined || allows(caller, "read", { prefix })) return [{ from: whole.key, to: whole.rangeEnd }];
+  const granted = caller.permissions.filter(({ verbs }) => verbs.includes("read")).map(rangeOf);
+  const ranges: Range[] = [];
+  for (const { key, rangeEnd } of granted.sort((a, b) => compareBytes(a.key, b.key))) {
+    const reached = ranges.at(-1)?.to;
+    if (reached !== undefined && isEndless(reached)) break;
+    const start = reached ?? whole.key;
+    const from = compareBytes(key, start) < 0 ? start : key;
+    const end = rangeEnd.length === 0 ? behind(key) : rangeEnd;
+    const to = !isEndless(end) && isBefore(end, whole.rangeEnd) ? end : whole.rangeEnd;
+    if (isBefore(from, to)) ranges.push({ from, to });
+  }
+  return ranges;
 }

@@ -4,7 +4,7 @@ import { keyRange, type Selection } from "../../client/store/operations.ts";
 import { prefixRange } from "../../client/store/prefix-range.ts";
 import type { Caller, Capability, Permission, Verb } from "../../contract/access.ts";
 import type { KeyRange } from "../../contract/wire/types.ts";
-import { compareBytes, joinBytes, NO_BYTES, utf8 } from "../text/bytes.ts";
+import { behind, compareBytes, NO_BYTES, utf8 } from "../text/bytes.ts";
 
 /** A capability, or a verb on keys. A verb without keys asks whether there are any that it is allowed on. */
 export type Question = readonly [action: Capability] | readonly [action: Verb, keys?: Selection];
@@ -32,7 +32,7 @@ export function rangeOf({ key, keyText, rangeEnd, rangeEndText, prefix }: Permis
 }
 
 function spanOf({ key, rangeEnd }: KeyRange): Span {
-  if (rangeEnd.length === 0) return { start: key, end: joinBytes(key, Uint8Array.of(0)) };
+  if (rangeEnd.length === 0) return { start: key, end: behind(key) };
   return { start: key, end: rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd };
 }
 

@@ -77,3 +77,6 @@ export function joinBytes(first: Uint8Array, second: Uint8Array): Uint8Array {
   both.set(second, first.length);
   return both;
 }
+
+/** The first key that follows this one. */
+export const behind = (key: Uint8Array): Uint8Array => joinBytes(key, Uint8Array.of(0));

@@ -38,7 +38,7 @@ export async function measureChanges(browser: Browser): Promise<void> {
   const page = await profile.tab(members.url, "#/changes?values=on");
   const devtools = await profile.context.newCDPSession(page);
   const seen = page.getByLabel("Changes seen");
-  while (!/^[1-9]/.test(await seen.innerText())) await members.client.put("first", "");
+  await page.getByText("Following").waitFor();
   const tasks = await page.evaluateHandle(() => {
     const durations: number[] = [];
     const observer = new PerformanceObserver((list) =>

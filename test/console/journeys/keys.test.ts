@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { op } from "../../../node/client/store/operations.ts";
+import { runCommand } from "../../support/command.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
 import { sees, useBrowser } from "../support/journey.ts";
@@ -168,6 +169,33 @@ test("7. export and delete a folder; refused after a key in it changed; undo", a
   await button(page, "Undo").click();
   await sees(table, /secret[^]*new/);
   expect(await mara.count({ prefix })).toBe(3);
+});
+
+test("create a key that expires, export it, delete it, and import the export with the command line", async () => {
+  const key = "flags/sale/banner";
+  const page = await open("#/keys/flags/", "mara");
+  await page.getByRole("link", { name: "Create key" }).click();
+  await page.getByLabel("Key", { exact: true }).fill(key);
+  await editor(page).fill("on");
+  await page.getByLabel("Expires").selectOption("ttl");
+  await page.getByLabel("Time to live").fill("2 h");
+  await button(page, "Review").click();
+  await button(page, "Save").click();
+  await sees(group(page, "Value"), "on");
+  expect((await mara.read(key))?.ttlMs).toBeGreaterThan(3_600_000);
+
+  await goTo(page, "#/keys/flags/sale/");
+  const exported = await downloaded(page, "Export");
+  await goTo(page, `#/keys/${key}`);
+  await button(page, "Delete …").click();
+  await page.getByLabel("to confirm").fill("banner");
+  await button(page, "Delete key").click();
+  await sees(notice(page), `Deleted ${key}`);
+  expect(await textAt(key)).toBeUndefined();
+
+  const options = { endpoints: cluster.url, stdin: exported, env: { CONCORD_PASSWORD: PASSWORD } };
+  expect(await runCommand(["txn", "--user=mara", "--timeout=60000"], options)).toMatchObject({ status: 0 });
+  expect(await textAt(key)).toBe("on");
 });
 
 test("8. the answer to a save is lost: unknown, then saved, and applied once", async () => {

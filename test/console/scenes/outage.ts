@@ -29,7 +29,7 @@ export const scene: Scene = {
         await page.getByRole("img", { name: /^Write latency.* to / }).waitFor();
         await delay(PAST_MS);
         await members.servers[2]?.stop();
-        await page.getByRole("heading", { name: "c is not responding" }).waitFor();
+        await page.getByRole("heading", { name: "shop-m3 is not responding" }).waitFor();
       },
     },
     {
@@ -37,7 +37,7 @@ export const scene: Scene = {
       address: "#/overview",
       async reach(page, { members }) {
         await members.servers[1]?.stop();
-        await page.getByRole("heading", { name: "Writes fail: a cannot reach" }).waitFor();
+        await page.getByRole("heading", { name: "Writes fail: shop-m1 cannot reach" }).waitFor();
       },
     },
     {

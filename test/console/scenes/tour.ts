@@ -38,7 +38,12 @@ export async function tour(
   const together = scenes.filter(({ alone }) => alone !== true);
   for (const group of [together, ...scenes.filter(({ alone }) => alone).map((scene) => [scene])]) {
     if (group.length === 0) continue;
-    await using cluster = await ConsoleCluster.start({ auth: true, elections: group !== together, flags: FLAGS });
+    await using cluster = await ConsoleCluster.start({
+      auth: true,
+      elections: group !== together,
+      flags: FLAGS,
+      names: ["shop-m1", "shop-m2", "shop-m3"],
+    });
     const over = new AbortController();
     try {
       for (const scene of group) await scene.fill?.(cluster, over.signal);

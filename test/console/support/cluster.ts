@@ -14,12 +14,14 @@ export interface ClusterOptions {
   /** For journeys that stop members. Else a leader stays in office however busy the machine is. */
   readonly elections?: boolean;
   readonly flags?: readonly string[];
+  /** @default a, b and c */
+  readonly names?: string[];
 }
 
-/** Three real members, a, b and c, with clients that set the scene. */
+/** Three real members, with clients that set the scene. */
 export class ConsoleCluster implements AsyncDisposable {
   readonly members: ServerCluster;
-  /** Of member a. */
+  /** Of the first member. */
   readonly url: string;
   readonly client: Client;
   readonly admin: AdminClient;
@@ -32,8 +34,13 @@ export class ConsoleCluster implements AsyncDisposable {
     this.admin = admin;
   }
 
-  static async start({ auth = false, elections = false, flags = [] }: ClusterOptions = {}): Promise<ConsoleCluster> {
-    const members = await ServerCluster.start(SILENT_LOGGER, [...(elections ? [] : [STEADY_LEADER]), ...flags]);
+  static async start({
+    auth = false,
+    elections = false,
+    flags = [],
+    names,
+  }: ClusterOptions = {}): Promise<ConsoleCluster> {
+    const members = await ServerCluster.start(SILENT_LOGGER, [...(elections ? [] : [STEADY_LEADER]), ...flags], names);
     const url = members.urls[0]!;
     const options = { timeoutMs: WAIT_MS, ...(auth ? { credentials: { user: "root", password: PASSWORD } } : {}) };
     if (auth) {

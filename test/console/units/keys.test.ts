@@ -3,7 +3,7 @@ import { summary } from "../../../node/console/pages/keys/comparison.ts";
 import { bytesOf, contentOf, formatOf } from "../../../node/console/pages/keys/content.ts";
 import { ttlMsOf } from "../../../node/console/pages/keys/edit.ts";
 import { formatted } from "../../../node/console/pages/keys/json.ts";
-import { readableRanges } from "../../../node/console/pages/keys/readable.ts";
+import { readableRanges } from "../../../node/console/cluster/readable.ts";
 import { type OpenFolder, rowsOf, withPage } from "../../../node/console/pages/keys/tree-rows.ts";
 import { textOf, utf8 } from "../../../node/console/text/bytes.ts";
 import type { Caller } from "../../../node/contract/access.ts";
@@ -31,6 +31,12 @@ test("values are JSON, text, hex or files", () => {
   const values = ['\ufeff{"a":1}', "{a}", "12", "a\0", "a".repeat(256 * 1024 + 1)];
   expect(values.map((value) => formatOf(utf8(value)))).toEqual(["json", "text", "text", "hex", "file"]);
   expect(bytesOf({ format: "hex", text: "0a f", source: "" })).toBeUndefined();
+});
+
+test("a value with too many lines for a text field is edited as a file, and stays as it is", () => {
+  const value = utf8("1\n".repeat(80_000));
+  expect(contentOf(value).format).toBe("file");
+  expect(Buffer.compare(bytesOf(contentOf(value))!, value)).toBe(0);
 });
 
 test("formatting changes only the space between tokens", () => {

@@ -6,6 +6,8 @@ import { jsonMistake } from "./json.ts";
 
 /** Longer values travel as files. */
 export const SHOWN_BYTES_MAX = 256 * 1024;
+/** A browser lays out every line of a `textarea`, on every key stroke. Values with more are edited as files too. */
+const EDITED_LINES_MAX = 10_000;
 export const HEX_BYTES_A_LINE = 16;
 const BOM = "\ufeff";
 const LINE_END = /\r\n|\r|\n/g;
@@ -47,8 +49,10 @@ export function hexLines(bytes: Uint8Array): string[] {
 /** @param format - `json` and `text` only for bytes that have a `readableText` */
 export function contentOf(bytes: Uint8Array, format = formatOf(bytes)): Content {
   const source = toBase64(bytes);
-  if (format === "file") return { format, source, text: "" };
-  return { format, source, text: format === "hex" ? hexLines(bytes).join("\n") : plainText(textOf(bytes) ?? "") };
+  const file = { format: "file", source, text: "" } as const;
+  if (format === "file") return file;
+  const lines = format === "hex" ? hexLines(bytes) : plainText(textOf(bytes) ?? "").split("\n");
+  return lines.length > EDITED_LINES_MAX ? file : { format, source, text: lines.join("\n") };
 }
 
 /** Undefined for text that is not hex. */

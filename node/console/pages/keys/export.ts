@@ -4,7 +4,7 @@ import { me } from "../../cluster/account.ts";
 import { LOCAL } from "../../cluster/load.ts";
 import { store } from "../../cluster/session.ts";
 import { textOf } from "../../text/bytes.ts";
-import { readableRanges } from "./readable.ts";
+import { readableRanges } from "../../cluster/readable.ts";
 
 const ROWS_A_PAGE = 1000;
 

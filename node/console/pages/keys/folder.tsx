@@ -15,7 +15,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { linkWith, parameter, parameterBytes, setParameters } from "../../route.ts";
 import { Loading } from "../../shared/loading.tsx";
 import { keyLink, link } from "../../text/address.ts";
-import { joinBytes, percentEncoded, utf8, visible } from "../../text/bytes.ts";
+import { behind, joinBytes, percentEncoded, utf8, visible } from "../../text/bytes.ts";
 import { counted, size, whole } from "../../text/numbers.ts";
 import { shellWord } from "../../text/shell.ts";
 import { hexLines, readableText } from "./content.ts";
@@ -25,7 +25,6 @@ import { authorOf, Expiry, useOrigins, When } from "./origins.tsx";
 import { useAnnouncedChange } from "./own-changes.ts";
 import { Detail, lastName, nameIn } from "./path.tsx";
 import { useTask } from "./task.tsx";
-import { behind } from "./tree-rows.ts";
 
 const ROWS_A_PAGE = 50;
 const PREVIEW_BYTES = 60;

@@ -12,7 +12,7 @@ import { keyLink } from "../../text/address.ts";
 import { compareBytes, NO_BYTES, percentEncoded, shownKey, visible } from "../../text/bytes.ts";
 import { explained } from "../../text/failures.ts";
 import { counted, whole } from "../../text/numbers.ts";
-import { type Range, readableRanges } from "./readable.ts";
+import { type Range, readableRanges } from "../../cluster/readable.ts";
 
 /** It pauses at the end of the page that reaches either. A member looks at up to 100,000 keys for one page. */
 const PAUSE_AFTER_KEYS = 50_000;

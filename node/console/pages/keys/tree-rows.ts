@@ -1,5 +1,5 @@
 /** The rows of the tree, made from the pages of its open folders. A folder may have gaps: nobody loads 90,000 entries to see one. */
-import { compareBytes, joinBytes, NO_BYTES, percentEncoded, startsWith, utf8 } from "../../text/bytes.ts";
+import { behind, compareBytes, NO_BYTES, percentEncoded, startsWith, utf8 } from "../../text/bytes.ts";
 
 const SLASH = 0x2f;
 const OWN_FOLDER = percentEncoded(utf8(".concord/"));
@@ -54,9 +54,6 @@ export function childOf(folder: Uint8Array, path: Uint8Array): Uint8Array {
   const slash = path.indexOf(SLASH, folder.length);
   return slash < 0 ? path : path.subarray(0, slash + 1);
 }
-
-/** The first path that may follow. */
-export const behind = (path: Uint8Array): Uint8Array => joinBytes(path, Uint8Array.of(0));
 
 export function withPage({ prefix, pages }: OpenFolder, page: TreePage): OpenFolder {
   const others = pages.filter(({ from }) => compareBytes(from, page.from) !== 0);

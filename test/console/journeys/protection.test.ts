@@ -1,0 +1,166 @@
+import { once } from "node:events";
+import { createServer, request as httpRequest, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { pipeline } from "node:stream";
+import type { Page } from "playwright-core";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { runCommand } from "../../support/command.ts";
+import { runningConsole } from "../../support/running-console.ts";
+import { OTHER_SITE } from "../support/browser.ts";
+import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
+import { sees, useBrowser } from "../support/journey.ts";
+import { goTo, signIn } from "../support/tabs.ts";
+
+const openProfile = useBrowser();
+let cluster: ConsoleCluster;
+
+beforeAll(async () => {
+  cluster = await ConsoleCluster.start();
+});
+afterAll(() => cluster[Symbol.asyncDispose]());
+
+async function listening(server: Server): Promise<number> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => server.close().closeAllConnections());
+  return (server.address() as AddressInfo).port;
+}
+
+/** Serves the member below a prefix, and nothing beside it, as a reverse proxy would. */
+function proxyBelow(prefix: string): Server {
+  const server = createServer((request, response) => {
+    const { method, headers, url = "" } = request;
+    if (!url.startsWith(`${prefix}/`)) return void response.writeHead(404).end();
+    const options = { method, path: url.slice(prefix.length), headers: { ...headers, "x-forwarded-for": "192.0.2.7" } };
+    const passed = httpRequest(cluster.url, options, (answer) => {
+      answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
+    });
+    request.pipe(passed.on("error", () => response.destroy()));
+  });
+  return server.on("upgrade", ({ url = "", headers }, browser) => {
+    const passed = httpRequest(cluster.url, { path: url.slice(prefix.length), headers }).end();
+    passed.on("error", () => browser.destroy());
+    passed.on("upgrade", (answer, member) => {
+      const lines = Object.entries(answer.headers).map(([name, value]) => `${name}: ${String(value)}\r\n`);
+      browser.write(`HTTP/1.1 101 Switching Protocols\r\n${lines.join("")}\r\n`);
+      pipeline(browser, member, browser, () => undefined);
+    });
+  });
+}
+
+const main = (page: Page) => page.getByRole("main");
+
+test("13. behind a proxy with a path prefix, and through concord console", async () => {
+  const proxied = `http://127.0.0.1:${await listening(proxyBelow("/tools/kv"))}/tools/kv`;
+  const endpoints = cluster.members.urls.join();
+  const { base } = await runningConsole((options) => runCommand(["console", "--no-open"], { ...options, endpoints }));
+  const profile = await openProfile();
+  for (const [name, url] of Object.entries({ proxied, base })) {
+    await cluster.client.put(name, "before");
+    const page = await profile.context.newPage();
+    await page.goto(`${url}/`);
+    expect(page.url()).toBe(`${url}/console/`);
+    await sees(main(page), "Everything works");
+    await goTo(page, `#/keys/${name}`);
+    await main(page).getByRole("button", { name: "Edit" }).click();
+    await main(page).getByRole("textbox", { name: "Value" }).fill("after");
+    await main(page).getByRole("button", { name: "Review" }).click();
+    await main(page).getByRole("button", { name: "Save" }).click();
+    await expect.poll(async () => (await cluster.client.read(name))?.text()).toBe("after");
+  }
+});
+
+test("14. a page of another site can neither frame, read nor write, and markup stays text", async () => {
+  await cluster.client.put("secret", "hidden");
+  const profile = await openProfile();
+  const page = await profile.context.newPage();
+  // On another port of this machine: browsers have no rule of their own against that.
+  const other = await listening(createServer((_request, response) => response.end("<!doctype html><body>")));
+  await page.goto(`http://127.0.0.1:${other}/`);
+  const tried = await page.evaluate(async (url) => {
+    const frame = Object.assign(document.createElement("iframe"), { src: `${url}/console/` });
+    await new Promise((resolve) => (document.body.appendChild(frame).onload = resolve));
+    const body = JSON.stringify({ keys: [{ keyText: "secret" }] });
+    await fetch(`${url}/api/v1/bulk/delete`, { method: "POST", mode: "no-cors", body }).catch(() => undefined);
+    const socket = new WebSocket(`${url.replace("http", "ws")}/api/v1/session`, "concord.v1");
+    const session = await new Promise((resolve) => (socket.onopen = socket.onerror = ({ type }) => resolve(type)));
+    const read = await fetch(`${url}/api/v1/kv/secret`).then(
+      (answer) => answer.text(),
+      () => "refused",
+    );
+    return { session, read };
+  }, cluster.url);
+  expect(tried).toEqual({ session: "error", read: "refused" });
+  expect(profile.mishaps.splice(0)).toEqual([expect.stringContaining("frame-ancestors 'none'")]);
+
+  // A site whose name has come to point to the member is the same origin for the browser.
+  await page.goto(`${cluster.url.replace("127.0.0.1", OTHER_SITE)}/console/`);
+  await sees(main(page), "--console-origins");
+  const statuses = await page.evaluate(async () => [
+    (await fetch("/api/v1/kv/secret")).status,
+    (await fetch("/api/v1/kv/secret", { method: "DELETE" })).status,
+  ]);
+  expect(statuses).toEqual([403, 403]);
+  expect((await cluster.client.read("secret"))?.text()).toBe("hidden");
+
+  const markup = "<img src=x onerror=alert(1)>";
+  const own = await profile.tab(cluster.url, "#/changes?values=on");
+  await expect
+    .poll(async () => {
+      await cluster.client.put(`pages/${markup}\u202egnp.exe`, `<script>alert(2)</script>${markup}`);
+      return main(own).innerText();
+    })
+    .toContain("<script>alert(2)</script>");
+  await using _lock = await cluster.client.lock(`jobs/${markup}`);
+  for (const [view, text] of [
+    ["#/keys/pages/", `${markup}\\u202egnp.exe`],
+    [`#/keys/pages/${encodeURIComponent(`${markup}\u202egnp.exe`)}`, `<script>alert(2)</script>${markup}`],
+    ["#/locks", `jobs/${markup}`],
+  ] as const) {
+    await goTo(own, view);
+    await sees(main(own), text);
+    expect(await own.getByRole("img", { includeHidden: true }).and(own.locator("img")).count()).toBe(0);
+  }
+});
+
+test("12. a viewer sees no button that would be refused, and no value without permission", async () => {
+  await using guarded = await ConsoleCluster.start({ auth: true });
+  await guarded.addUser("viewer", { permissions: [{ verbs: ["read"], keyText: "config/", prefix: true }] });
+  for (const value of ["the old limit", "the new limit"]) await guarded.client.put("config/limit", value);
+  await guarded.client.put("payments/card", "4111-1111");
+  await guarded.client.createIndex("by-env", { prefix: "config/", path: "/env" });
+  await using _lock = await guarded.client.lock("config/deploy");
+  /** With what shows that it is complete for both users. */
+  const views = [
+    ["#/overview", "Everything works"],
+    ["#/keys/config/", "limit"],
+    ["#/keys/config/limit", "the new limit"],
+    ["#/keys/config/limit?tab=history", "root"],
+    ["#/keys/payments/card", /4111-1111|may not/],
+    ["#/locks?name=config/deploy", "config/deploy"],
+    ["#/indexes", /by-env|may not/],
+    ["#/access/users", /viewer|may not/],
+    ["#/settings", /election-timeout|may not/],
+  ] as const;
+  const changes = /^(Create|New|Edit|Delete|Restore|Revoke|Remove|Transfer|Make|Reset|Upload)/;
+  const walk = async (user: string): Promise<{ buttons: string[]; received: string }> => {
+    const page = await (await openProfile()).context.newPage();
+    const received: string[] = [];
+    page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => received.push(payload.toString())));
+    await page.goto(`${guarded.url}/console/`);
+    await signIn(page, user, PASSWORD);
+    const buttons = [];
+    for (const [view, text] of views) {
+      await goTo(page, view);
+      await sees(main(page), text);
+      buttons.push(...(await main(page).getByRole("button", { name: changes }).allInnerTexts()));
+      received.push(await page.content());
+    }
+    await page.close();
+    return { buttons, received: received.join() };
+  };
+  const [root, viewer] = [await walk("root"), await walk("viewer")];
+  for (const word of ["Edit", "Delete", "Restore", "Revoke"]) expect(root.buttons.join()).toContain(word);
+  expect(root.received).toContain("4111-1111");
+  expect(viewer.buttons).toEqual([]);
+  expect(viewer.received).not.toContain("4111-1111");
+});
