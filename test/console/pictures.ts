@@ -22,7 +22,8 @@ await tour(profile, scenes, async (page, name, { theme, width }) => {
   const fullPage = (await page.getByRole("dialog").count()) === 0;
   // In a picture of the whole page, the bar at the bottom of a phone would lie across the middle.
   const bar = page.getByRole("navigation", { name: "Main pages" });
-  const place = (position: string) => bar.evaluateAll((all) => all.map((each) => (each.style.position = position)));
+  const place = (position: string) =>
+    bar.evaluateAll((all, value) => all.map((each) => (each.style.position = value)), position);
   await place(fullPage ? "static" : "");
   await page.screenshot({ path: join(FOLDER, file), fullPage });
   await place("");

@@ -38,6 +38,7 @@ export const scene: Scene = {
       async reach(page, { members }) {
         await members.servers[1]?.stop();
         await page.getByRole("heading", { name: "Writes fail: shop-m1 cannot reach" }).waitFor();
+        await page.getByRole("status", { name: "Connection" }).getByText("No leader").waitFor();
       },
     },
     {
