@@ -12,7 +12,10 @@ export const About = Type.Object({
   features: Type.Array(Type.String(), { description: CONSOLE_FEATURES.join(", ") }),
   links: Type.Array(Type.Object({ name: Type.String(), url: Type.String() }), { description: "--console-links" }),
   kubernetes: Type.Optional(
-    Type.Object({ name: Type.String(), namespace: Type.String() }, { description: "The ConcordCluster, if there is one" }),
+    Type.Object(
+      { name: Type.String(), namespace: Type.String() },
+      { description: "The ConcordCluster, if there is one" },
+    ),
   ),
 });
 export type About = Readonly<Static<typeof About>>;

@@ -63,8 +63,10 @@ export class ServerCluster {
       const admin = new AdminClient(url);
       const told = async (): Promise<number | undefined> =>
         (await admin.storeStatus().catch(() => undefined))?.health?.members.flatMap((each) => each.clientUrls).length;
-      for (const deadline = performance.now() + 60_000; (await told()) !== this.urls.length; await delay(20))
+      for (const deadline = performance.now() + 60_000; (await told()) !== this.urls.length;) {
         if (performance.now() > deadline) throw new Error(`${url} does not know the client URLs of all members`);
+        await delay(20);
+      }
       await admin.close();
     }
   }

@@ -10,6 +10,14 @@ import { call, failureOf } from "./api.ts";
 import { askOtherTabs, listenToOtherTabs, offerToken, setToken, signOutOtherTabs, token } from "./token.ts";
 
 const RETRY_MS = 2000;
+/** Members of release 0.1.0 know no users, and do not say who may administer them. */
+const BEFORE_USERS: Caller = {
+  auth: "off",
+  roles: [],
+  permissions: [],
+  capabilities: [],
+  withoutAuth: { keys: true, capabilities: [] },
+};
 
 export const about = signal<About | undefined>(undefined);
 /** Undefined until somebody has signed in. It stays when the token ends, and so does the page behind the dialog. */
@@ -46,7 +54,10 @@ export async function begin(): Promise<void> {
 export async function askWhoIAm(): Promise<void> {
   const asked = token.peek();
   try {
-    const caller = await call<Caller>("GET", "api/v1/me");
+    const caller = await call<Caller>("GET", "api/v1/me").catch((error: unknown) => {
+      if (failureOf(error).code === "CONCORD_NOT_FOUND") return BEFORE_USERS;
+      throw error;
+    });
     if (asked !== token.peek()) return;
     if (JSON.stringify(caller) !== JSON.stringify(me.peek())) me.value = caller;
     mustSignIn.value = false;

@@ -5,15 +5,17 @@ import { shellWord } from "../text/shell.ts";
 import { about, me } from "./account.ts";
 import { call } from "./api.ts";
 
-const DEFAULT_ENDPOINTS = ["http://127.0.0.1:2379", "http://localhost:2379"];
+const DEFAULT_ENDPOINT = "http://127.0.0.1:2379";
+const DEFAULT_ENDPOINTS = [DEFAULT_ENDPOINT, "http://localhost:2379"];
+const isProxied = location.pathname !== "/console/";
 
 /** Where clients reach the cluster: the address of this page, unless a path prefix shows that a proxy stands between. */
-export const endpoint = signal(location.origin);
+export const endpoint = signal(isProxied ? DEFAULT_ENDPOINT : location.origin);
 
 effect(() => {
-  if (me.value === undefined || location.pathname === "/console/") return;
+  if (me.value === undefined || !isProxied) return;
   const take = ({ health, memberId }: StoreStatus): void => {
-    endpoint.value = health?.members.find(({ id }) => id === memberId)?.clientUrls[0] ?? location.origin;
+    endpoint.value = health?.members.find(({ id }) => id === memberId)?.clientUrls[0] ?? DEFAULT_ENDPOINT;
   };
   call<StoreStatus>("GET", "api/v1/status").then(take, () => undefined);
 });

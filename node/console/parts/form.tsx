@@ -44,7 +44,7 @@ export function Field({ label, onInput, hint, error, mono, bare, type, ...input 
       </label>
       <input
         id={id}
-        type={(type ?? "text") as "text"}
+        {...(type === "password" ? { type } : { type: "text" })}
         class={mono === true ? "mono" : undefined}
         autocomplete="off"
         autocapitalize="off"

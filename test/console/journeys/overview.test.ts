@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 import type { Locator, Page } from "playwright-core";
 import { expect, test } from "vitest";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
-import { sees, useBrowser } from "../support/journey.ts";
+import { sees, useBrowser, WELL } from "../support/journey.ts";
 import { goTo, signIn, WAIT_MS } from "../support/tabs.ts";
 
 const openProfile = useBrowser();
@@ -15,8 +15,6 @@ const verdict = (page: Page): Locator => region(page, "State of the cluster");
 const member = (page: Page, name: string): Locator =>
   page.getByRole("row").filter({ has: page.getByRole("cell", { name, exact: true }) });
 
-/** A busy machine makes members stand still, and that comes before "Everything works". */
-const WELL = /Everything works|stood still|is slow|are slow/;
 const isWell = (page: Page): Promise<void> => sees(verdict(page).getByRole("status"), WELL);
 
 async function tabTo(page: Page, target: Locator): Promise<void> {

@@ -8,7 +8,7 @@ import { runCommand } from "../../support/command.ts";
 import { runningConsole } from "../../support/running-console.ts";
 import { OTHER_SITE } from "../support/browser.ts";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
-import { sees, useBrowser } from "../support/journey.ts";
+import { sees, useBrowser, WELL } from "../support/journey.ts";
 import { goTo, signIn } from "../support/tabs.ts";
 
 const openProfile = useBrowser();
@@ -59,7 +59,7 @@ test("13. behind a proxy with a path prefix, and through concord console", async
     const page = await profile.context.newPage();
     await page.goto(`${url}/`);
     expect(page.url()).toBe(`${url}/console/`);
-    await sees(main(page), "Everything works");
+    await sees(main(page), WELL);
     await goTo(page, `#/keys/${name}`);
     await main(page).getByRole("button", { name: "Edit" }).click();
     await main(page).getByRole("textbox", { name: "Value" }).fill("after");
@@ -67,6 +67,14 @@ test("13. behind a proxy with a path prefix, and through concord console", async
     await main(page).getByRole("button", { name: "Save" }).click();
     await expect.poll(async () => (await cluster.client.read(name))?.text()).toBe("after");
   }
+});
+
+test("a member that knows neither users nor the console, as release 0.1.0, still has an overview", async () => {
+  const profile = await openProfile();
+  const about = { name: "old", label: "", version: "", features: [], links: [] };
+  await profile.context.route("**/about.json", (route) => route.fulfill({ json: about }));
+  await profile.context.route("**/api/v1/me", (route) => route.continue({ url: `${cluster.url}/api/v1/unknown` }));
+  await sees(main(await profile.tab(cluster.url)), WELL);
 });
 
 test("14. a page of another site can neither frame, read nor write, and markup stays text", async () => {
@@ -90,7 +98,8 @@ test("14. a page of another site can neither frame, read nor write, and markup s
     return { session, read };
   }, cluster.url);
   expect(tried).toEqual({ session: "error", read: "refused" });
-  expect(profile.mishaps.splice(0)).toEqual([expect.stringContaining("frame-ancestors 'none'")]);
+  await expect.poll(() => profile.mishaps).toEqual([expect.stringContaining("frame-ancestors 'none'")]);
+  profile.mishaps.length = 0;
 
   // A site whose name has come to point to the member is the same origin for the browser.
   await page.goto(`${cluster.url.replace("127.0.0.1", OTHER_SITE)}/console/`);
@@ -110,7 +119,7 @@ test("14. a page of another site can neither frame, read nor write, and markup s
       return main(own).innerText();
     })
     .toContain("<script>alert(2)</script>");
-  await using _lock = await cluster.client.lock(`jobs/${markup}`);
+  await cluster.client.lock(`jobs/${markup}`);
   for (const [view, text] of [
     ["#/keys/pages/", `${markup}\\u202egnp.exe`],
     [`#/keys/pages/${encodeURIComponent(`${markup}\u202egnp.exe`)}`, `<script>alert(2)</script>${markup}`],
@@ -128,15 +137,15 @@ test("12. a viewer sees no button that would be refused, and no value without pe
   for (const value of ["the old limit", "the new limit"]) await guarded.client.put("config/limit", value);
   await guarded.client.put("payments/card", "4111-1111");
   await guarded.client.createIndex("by-env", { prefix: "config/", path: "/env" });
-  await using _lock = await guarded.client.lock("config/deploy");
+  await guarded.client.lock("config/deploy");
   /** With what shows that it is complete for both users. */
   const views = [
-    ["#/overview", "Everything works"],
+    ["#/overview", WELL],
     ["#/keys/config/", "limit"],
     ["#/keys/config/limit", "the new limit"],
-    ["#/keys/config/limit?tab=history", "root"],
+    ["#/keys/config/limit?tab=history", "Diff"],
     ["#/keys/payments/card", /4111-1111|may not/],
-    ["#/locks?name=config/deploy", "config/deploy"],
+    ["#/locks?name=config/deploy", "Why is it still held?"],
     ["#/indexes", /by-env|may not/],
     ["#/access/users", /viewer|may not/],
     ["#/settings", /election-timeout|may not/],

@@ -21,7 +21,7 @@ describe("keys", () => {
 
   test("any key comes back from an input field", () => {
     fc.assert(
-      fc.property(anyKey, (key) => void expect(typedKey(editableKey(key))).toEqual(key)),
+      fc.property(anyKey, (key) => Buffer.compare(typedKey(editableKey(key)), key) === 0),
       SEEDED,
     );
   });

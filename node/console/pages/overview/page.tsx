@@ -25,6 +25,9 @@ import { ClusterVerdict } from "./verdict.tsx";
 const BELIEVED_MS = 4000;
 const TITLES = { cluster: "Overview", start: "First steps", recover: "Recover from a lost majority" };
 
+/** They show their effect with what members of release 0.1.0 lack. */
+const hasFirstSteps = (): boolean => offers("folders");
+
 export default function OverviewPage(): VNode {
   const loaded = useClusterStatus();
   const { data: status, at, error } = loaded;
@@ -38,7 +41,10 @@ export default function OverviewPage(): VNode {
       title={TITLES[view ?? "cluster"]}
       detail={status && (isOld ? <AsOf ms={at} /> : view === "cluster" && summary(status))}
       actions={
-        view && <a href={`#/overview?view=${other}`}>{other === "start" ? TITLES.start : "Go to the overview"}</a>
+        view &&
+        hasFirstSteps() && (
+          <a href={`#/overview?view=${other}`}>{other === "start" ? TITLES.start : "Go to the overview"}</a>
+        )
       }
     >
       <ClusterVerdict loaded={loaded} isOld={isOld} withSteps={view !== "recover"} />
@@ -57,7 +63,10 @@ function useView(status: ClusterStatus | undefined): keyof typeof TITLES | undef
   const wanted = textOf(route.value.rest) === "recover" ? "recover" : parameter("view");
   const isHealthy = status?.health.state === "healthy";
   const isKnown = status !== undefined && (!isHealthy || own.value !== undefined || lostAt.value !== undefined);
-  const isNew = useMemo(() => wanted === "" && isHealthy && own.value?.keys === 0 && may("write"), [wanted, isKnown]);
+  const isNew = useMemo(
+    () => wanted === "" && isHealthy && own.value?.keys === 0 && may("write") && hasFirstSteps(),
+    [wanted, isKnown],
+  );
   useEffect(() => {
     if (isNew) setParameters({ view: "start" });
   }, [isNew]);
