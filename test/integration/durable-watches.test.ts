@@ -64,7 +64,7 @@ test("a holder that has lost its lease is told, and a store that closes ends the
 
 const MUTANTS = [
   ["a position is written before done()", "saved-position", "this.#given = revision;", "void this.#save(revision);"],
-  ["done() needs no lock", "saved-position", "compares: [isHeld]", "compares: []"],
+  ["done() needs no lock", "saved-position", "compares: [stillHolds(this.#lock)]", "compares: []"],
   ["a position serves any where", "saved-position", "position?.of === of", "position"],
   ["a batch ends within a revision", "consume", "!watch.isPartial && ", ""],
 ] as const;
