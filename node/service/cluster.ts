@@ -39,7 +39,7 @@ export class ClusterService {
   /** Admits a request for the status of the cluster. @returns whether it may see the details too */
   async admitViewer(principal: Principal): Promise<boolean> {
     await this.#authority.authorize(principal, [{ type: "status" }]);
-    return this.#authority.mayMonitor(principal);
+    return this.#authority.may(principal, { type: "monitor" });
   }
 
   /** @param linearizable - as the quorum sees them, instead of as this member does. */

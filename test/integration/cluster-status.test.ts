@@ -2,6 +2,7 @@ import { Value } from "typebox/value";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { ClusterSettings } from "../../node/contract/cluster/settings.ts";
 import { ClusterStatus } from "../../node/contract/cluster/status.ts";
+import type { LeasePage } from "../../node/contract/rest-inspection.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
@@ -56,6 +57,21 @@ test("details, history and settings need monitor, and secrets are never shown", 
     expect([body.missing, body.settings.filter(({ differs }) => differs)]).toEqual([[], []]);
     expect(JSON.stringify(body)).not.toContain("hush");
   });
+});
+
+test("the address of a client that renews a lease needs monitor, also with auth off", async () => {
+  const body = JSON.stringify({ ttlSeconds: 600, id: "00000000000000a7" });
+  const headers = { "content-type": "application/json" };
+  expect((await request("/api/v1/leases", { method: "POST", headers, body })).ok).toBe(true);
+  const renewer = async (as = {}): Promise<unknown> => {
+    const answer = await request("/api/v1/lease-details?id=00000000000000a7", { headers: as });
+    return ((await answer.json()) as LeasePage).items[0]?.renewer;
+  };
+  await eventually(async () => {
+    await (await request("/api/v1/leases/00000000000000a7/keepalive", { method: "POST" })).text();
+    expect(await renewer()).toMatchObject({ member: "a", address: "127.0.0.1" });
+  });
+  expect(await renewer(STRANGER)).toEqual({ member: "a", timeMs: expect.any(Number) as number });
 });
 
 test("members that stop keep their last details, and the last one tells since when it has no majority", async () => {

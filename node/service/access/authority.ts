@@ -94,18 +94,12 @@ export class Authority {
 
   /** For a request that was admitted, and may show more to some. A "no" refuses nothing, so it is not counted or audited. */
   may(principal: Principal, access: Access): boolean {
-    return this.mode !== "on" || this.#judge(principal, [access]).refusal === undefined;
+    if (this.mode !== "on") return refusalWithoutUsers(principal, [access]) === undefined;
+    return this.#judge(principal, [access]).refusal === undefined;
   }
 
   mayRead(principal: Principal, range: KeyRange): boolean {
     return this.may(principal, { type: "read", range });
-  }
-
-  /** The same for the details of the cluster. */
-  mayMonitor(principal: Principal): boolean {
-    const accesses = [{ type: "monitor" }] as const;
-    if (this.mode !== "on") return refusalWithoutUsers(principal, accesses) === undefined;
-    return this.#judge(principal, accesses).refusal === undefined;
   }
 
   /** For a request that was admitted to `browse`: the parts of the range that it may read, in order. */

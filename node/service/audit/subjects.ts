@@ -1,6 +1,6 @@
 /** What the audit log says that a request concerned. Fields are picked one by one, so no value or hash gets in. */
 import { type AuditEvent, type KeyForm, shownKey, type ShownRange } from "../../audit/line.ts";
-import { leaseText } from "../../contract/rest-row.ts";
+import { leaseText } from "../../contract/text.ts";
 import type { Access } from "../../machine/access/accesses.ts";
 import { type AccessChange, type AccessObject, AUTH_SETTING } from "../../machine/access/objects.ts";
 import type { AccessView } from "../../machine/access/table.ts";
