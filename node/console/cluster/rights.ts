@@ -2,9 +2,11 @@
 import { fromBase64 } from "../../client/store/base64.ts";
 import { keyRange, type Selection } from "../../client/store/operations.ts";
 import { prefixRange } from "../../client/store/prefix-range.ts";
-import type { Caller, Capability, Permission, Verb } from "../../contract/access.ts";
+import type { Caller, Capability, Permission, RoleInfo, Verb } from "../../contract/access.ts";
 import type { KeyRange } from "../../contract/wire/types.ts";
 import { behind, compareBytes, NO_BYTES, utf8 } from "../text/bytes.ts";
+
+export const VERBS: readonly Verb[] = ["read", "write", "delete"];
 
 /** A capability, or a verb on keys. A verb without keys asks whether there are any that it is allowed on. */
 export type Question = readonly [action: Capability] | readonly [action: Verb, keys?: Selection];
@@ -20,8 +22,25 @@ export function allows(caller: Caller, ...[action, keys]: Question): boolean {
   if (action !== "read" && action !== "write" && action !== "delete")
     return (withoutAuth ?? caller).capabilities.includes(action);
   if (withoutAuth !== undefined) return withoutAuth.keys;
-  const granted = caller.permissions.filter(({ verbs }) => verbs.includes(action)).map(rangeOf);
-  return keys === undefined ? granted.length > 0 : covers(granted.map(spanOf), spanOf(keyRange(keys)));
+  const granted = spansOf(caller.permissions, action);
+  return keys === undefined ? granted.length > 0 : covers(granted, spanOf(keyRange(keys)));
+}
+
+/** While auth is not on, an administrator is as good as root. */
+export const hasAllRights = (caller: Caller): boolean => caller.auth !== "on" || caller.roles.includes("root");
+
+/** Whether the role would add nothing to the rights of the caller. */
+export function includes(caller: Caller, role: Pick<RoleInfo, "name" | "permissions" | "capabilities">): boolean {
+  if (hasAllRights(caller)) return true;
+  if (role.name === "root" || !role.capabilities.every((each) => caller.capabilities.includes(each))) return false;
+  return VERBS.every((verb) => {
+    const granted = spansOf(caller.permissions, verb);
+    return spansOf(role.permissions, verb).every((span) => covers(granted, span));
+  });
+}
+
+function spansOf(permissions: readonly Permission[], verb: Verb): Span[] {
+  return permissions.filter(({ verbs }) => verbs.includes(verb)).map((each) => spanOf(rangeOf(each)));
 }
 
 export function rangeOf({ key, keyText, rangeEnd, rangeEndText, prefix }: Permission): KeyRange {
@@ -33,7 +52,9 @@ export function rangeOf({ key, keyText, rangeEnd, rangeEndText, prefix }: Permis
 
 function spanOf({ key, rangeEnd }: KeyRange): Span {
   if (rangeEnd.length === 0) return { start: key, end: behind(key) };
-  return { start: key, end: rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd };
+  // No key is empty, so the first one is a zero byte.
+  const start = key.length === 0 ? behind(key) : key;
+  return { start, end: rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd };
 }
 
 /** Several permissions that touch each other allow a range together. */

@@ -155,6 +155,33 @@ test("a role, a user and a token are made, checked and revoked, and the audit lo
   expect(await access.tenant("team")).toMatchObject({ prefix: "team/", limits: { keys: 5, bytes: 0 } });
 });
 
+test("an administrator gets no buttons for users, roles and tokens that have more rights", async () => {
+  const reading = (keyText: string) => [{ verbs: ["read" as const], keyText, prefix: true }];
+  await cluster.addUser("warden", { capabilities: ["access"], permissions: reading("yard/") });
+  await cluster.addUser("lesser", { permissions: reading("yard/shed/") });
+  await cluster.addUser("greater", { permissions: reading("y") });
+  for (const user of ["lesser", "greater"]) await cluster.admin.access.tokens.create({ user });
+  const page = await (await openProfile()).tab(cluster.url, "#/access/users");
+  await signIn(page, "warden", PASSWORD);
+  const row = (name: string): Locator =>
+    page.getByRole("row").filter({ has: page.getByRole("link", { name, exact: true }) });
+  for (const [list, action] of [
+    ["tokens", "Revoke"],
+    ["roles", "Delete"],
+    ["users", "Delete"],
+  ]) {
+    await goTo(page, `#/access/${list}`);
+    await sees(page.getByRole("main"), new RegExp(`Listed \\d+ ${list}`));
+    await sees(row("lesser"), action!);
+    await sees(row("greater"), "has rights that you lack");
+    expect(await row("greater").getByRole("button").count()).toBe(0);
+  }
+  await sees(row("root"), "has rights that you lack");
+  await press(page, "Change lesser");
+  await field(page.getByRole("dialog"), "warden").waitFor();
+  expect(await field(page.getByRole("dialog"), "greater").count()).toBe(0);
+});
+
 test("the administrator of a tenant stays inside it, and a plain user changes its password", async () => {
   const { access } = cluster.admin;
   await access.putTenant("shop", { prefix: "shop/", limits: { keys: 1 } });

@@ -1,8 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { permittedKeys } from "../../../node/client/permitted-keys.ts";
-import { allows } from "../../../node/console/cluster/rights.ts";
+import { allows, includes } from "../../../node/console/cluster/rights.ts";
 import type { Caller } from "../../../node/contract/access.ts";
+import { Rights, rightsOfRole } from "../../../node/machine/access/rights.ts";
 
 const NOBODY: Caller = { auth: "on", roles: [], permissions: [], capabilities: [] };
 
@@ -43,4 +44,38 @@ test("while auth is not on, the rights of a user do not count", () => {
     withoutAuth: { keys: true, capabilities: [] },
   };
   expect([allows(caller, "operate"), allows(caller, "delete", { prefix: "" })]).toEqual([false, true]);
+});
+
+test("the page and the member agree on whether a role has rights that the caller lacks", () => {
+  const range = fc
+    .uniqueArray(fc.integer({ min: 0, max: 4 }), { minLength: 2, maxLength: 2 })
+    .map((ends) => ends.toSorted() as [number, number])
+    .chain(([start, end]) =>
+      fc.record({
+        key: fc.constant(Uint8Array.of(start)),
+        rangeEnd: fc.constantFrom(Uint8Array.of(end), Uint8Array.of(0), Uint8Array.of()),
+        verbs: fc.subarray(["read", "write"] as const, { minLength: 1 }),
+      }),
+    );
+  const role = (maxLength: number) =>
+    fc.record({
+      name: fc.constant("some"),
+      permissions: fc.array(range, { maxLength }),
+      capabilities: fc.subarray(["audit"] as const),
+    });
+  const answers = new Set<boolean>();
+  fc.assert(
+    fc.property(role(6), role(2), (...both) => {
+      const [own, other] = both.map((each) => ({
+        ...each,
+        permissions: each.permissions.map((keys) => ({ verbs: keys.verbs, ...permittedKeys(keys) })),
+      }));
+      const [ownRights, otherRights] = both.map((each) => rightsOfRole({ kind: "role", ...each }));
+      const answer = includes({ ...NOBODY, ...own }, other!);
+      answers.add(answer);
+      return answer === new Rights([ownRights!]).includes(otherRights!);
+    }),
+    { seed: 25, numRuns: 1000 },
+  );
+  expect(answers.size).toBe(2);
 });

@@ -5,6 +5,7 @@ import { me } from "../../cluster/account.ts";
 import { call } from "../../cluster/api.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
+import { VERBS } from "../../cluster/rights.ts";
 import { Field, Select } from "../../parts/form.tsx";
 import { Panel } from "../../parts/layout.tsx";
 import { Note } from "../../parts/state.tsx";
@@ -13,7 +14,7 @@ import { Loading, NotAllowed } from "../../shared/loading.tsx";
 import { shownKey, typedKey, visible } from "../../text/bytes.ts";
 import { GrantsByRole, Name, RoleNames } from "./grants.tsx";
 import { TYPING_MS } from "./objects.ts";
-import { CAPABILITIES, VERBS } from "./permissions.ts";
+import { CAPABILITIES } from "./permissions.ts";
 
 const ACTIONS = [
   ...VERBS.map((verb) => [verb, verb] as const),

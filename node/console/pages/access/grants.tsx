@@ -2,12 +2,13 @@
 import { Fragment, type VNode } from "preact";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
+import { VERBS } from "../../cluster/rights.ts";
 import { Tag } from "../../parts/state.tsx";
 import { Loading } from "../../shared/loading.tsx";
 import { visible } from "../../text/bytes.ts";
 import { whole } from "../../text/numbers.ts";
 import { type Kind, linkTo, readRoles } from "./objects.ts";
-import { type Grants, grantsOf, isEmpty, keysInWords, VERBS } from "./permissions.ts";
+import { type Grants, grantsOf, isEmpty, keysInWords } from "./permissions.ts";
 
 /** A link for those who may follow it. */
 export function Name({ kind, name }: { kind: Kind; name: string }): VNode {

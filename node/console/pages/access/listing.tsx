@@ -140,3 +140,8 @@ export function RowButton(props: { name: string; of: string; onClick: () => void
     </button>
   );
 }
+
+/** Stands in for the buttons of a row that the viewer may not change. */
+export function OutOfReach(): VNode {
+  return <span class="quiet">has rights that you lack</span>;
+}

@@ -2,8 +2,9 @@
 import type { RoleInfo } from "../../../contract/access.ts";
 import { LIST_LIMIT_MAX } from "../../../contract/rest-limits.ts";
 import { call } from "../../cluster/api.ts";
+import { VERBS } from "../../cluster/rights.ts";
 import { link, type Parameters } from "../../text/address.ts";
-import { CAPABILITIES, VERBS } from "./permissions.ts";
+import { CAPABILITIES } from "./permissions.ts";
 
 export type Kind = "user" | "role" | "tenant";
 

@@ -3,8 +3,6 @@ import { fromBase64, toBase64 } from "../../../client/store/base64.ts";
 import type { Capability, Permission, RoleRequest, Verb } from "../../../contract/access.ts";
 import { editableKey, NO_BYTES, shownKey, typedKey, utf8 } from "../../text/bytes.ts";
 
-export const VERBS: readonly Verb[] = ["read", "write", "delete"];
-
 export const CAPABILITIES: readonly (readonly [name: Capability, allows: string])[] = [
   ["monitor", "see the detailed status of members"],
   ["compact", "discard history, for all users"],

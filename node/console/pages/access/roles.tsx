@@ -3,6 +3,7 @@ import type { RoleInfo, RoleRequest, TenantInfo } from "../../../contract/access
 import { concord } from "../../cluster/commands.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
+import { VERBS } from "../../cluster/rights.ts";
 import { Checkbox, Field, Select } from "../../parts/form.tsx";
 import { Icon } from "../../parts/icon.tsx";
 import type { Column } from "../../parts/table.tsx";
@@ -10,7 +11,7 @@ import { parameter } from "../../route.ts";
 import { link } from "../../text/address.ts";
 import { deletion, EditDialog, type Editing, editor, useDestruction } from "./changing.tsx";
 import { GrantList, Name } from "./grants.tsx";
-import { Listing, RowButton } from "./listing.tsx";
+import { Listing, OutOfReach, RowButton } from "./listing.tsx";
 import { readList } from "./objects.ts";
 import {
   beyond,
@@ -22,8 +23,8 @@ import {
   permissionOf,
   toggled,
   type TypedPermission,
-  VERBS,
 } from "./permissions.ts";
+import { reachesRole } from "./reach.ts";
 
 const PERMISSIONS_IN_LIST = 4;
 const NEW_PERMISSION: TypedPermission = { verbs: ["read"], scope: "prefix", key: "", end: "" };
@@ -45,6 +46,7 @@ export function Roles(): VNode {
   const actions = (role: RoleInfo): VNode => {
     if (role.name === "root") return <span class="quiet">built in</span>;
     if (tenants.some(({ name }) => name === role.name)) return <span class="quiet">comes with its tenant</span>;
+    if (!reachesRole(role)) return <OutOfReach />;
     const consequence = "Every user that has this role loses it at once. This cannot be undone.";
     return (
       <>

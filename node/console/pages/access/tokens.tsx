@@ -15,8 +15,9 @@ import { visible } from "../../text/bytes.ts";
 import { shellWord } from "../../text/shell.ts";
 import { type Destruction, useDestruction } from "./changing.tsx";
 import { Name, RoleNames } from "./grants.tsx";
-import { Listing, RowButton } from "./listing.tsx";
+import { Listing, OutOfReach, RowButton } from "./listing.tsx";
 import { unchanged } from "./objects.ts";
+import { useOwnerReach } from "./reach.ts";
 import { beginRotation, beginToken, TokenDialogs, tokensPath } from "./token-dialogs.tsx";
 
 const SOON_MS = 14 * 86_400_000;
@@ -51,6 +52,7 @@ const revocation = (token: TokenInfo): Destruction => ({
 
 export function Tokens(): VNode {
   const [ask, question] = useDestruction();
+  const reaches = useOwnerReach();
   const { user: self, tokenId } = me.value ?? {};
   const isAdmin = may("access");
   if (!isAdmin && self === undefined) return <NotAllowed missing="a user, or the capability access" />;
@@ -78,14 +80,20 @@ export function Tokens(): VNode {
     {
       name: "Actions",
       kind: "actions",
-      cell: (token) => (
-        <>
-          {mayChange && <RowButton name="Rotate" of={token.id} onClick={() => beginRotation(token)} />}
-          {(mayChange || token.id === tokenId) && (
-            <RowButton name="Revoke" of={token.id} onClick={() => ask(revocation(token))} />
-          )}
-        </>
-      ),
+      cell: (token) => {
+        const isReached = !isAdmin || reaches(token.user);
+        if (isReached !== true && token.id !== tokenId) return isReached === false && <OutOfReach />;
+        return (
+          <>
+            {mayChange && isReached === true && (
+              <RowButton name="Rotate" of={token.id} onClick={() => beginRotation(token)} />
+            )}
+            {(mayChange || token.id === tokenId) && (
+              <RowButton name="Revoke" of={token.id} onClick={() => ask(revocation(token))} />
+            )}
+          </>
+        );
+      },
     },
   ];
   const owner = isAdmin ? user : (self ?? "");

@@ -6,6 +6,7 @@ import { call } from "../../cluster/api.ts";
 import { concord } from "../../cluster/commands.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
+import { hasAllRights } from "../../cluster/rights.ts";
 import { Checkbox, Field } from "../../parts/form.tsx";
 import { Note, State } from "../../parts/state.tsx";
 import type { Column } from "../../parts/table.tsx";
@@ -16,8 +17,9 @@ import { whole } from "../../text/numbers.ts";
 import { deletion, type Destruction, EditDialog, type Editing, editor, useDestruction } from "./changing.tsx";
 import { GrantsByRole, Name, RoleNames } from "./grants.tsx";
 import { isLimit, LimitField, limitText } from "./limit-field.tsx";
-import { Listing, RowButton } from "./listing.tsx";
+import { Listing, OutOfReach, RowButton } from "./listing.tsx";
 import { pathOf, readList } from "./objects.ts";
+import { reachesRole, useUserReach } from "./reach.ts";
 import { RoleChoice } from "./role-choice.tsx";
 
 interface UserForm {
@@ -45,6 +47,7 @@ export const logout = (name: string): Destruction => ({
 
 export function Users(): VNode {
   const [ask, question] = useDestruction();
+  const reaches = useUserReach();
   const consequence = "Its tokens and logins end at once. Its keys stay. This cannot be undone.";
   const columns: Column<UserInfo>[] = [
     {
@@ -70,14 +73,17 @@ export function Users(): VNode {
     {
       name: "Actions",
       kind: "actions",
-      cell: (user) => (
-        <>
-          <RowButton name="Change" of={user.name} onClick={() => edited.open(user)} />
-          {(user.name !== "root" || me.value?.auth !== "on") && (
-            <RowButton name="Delete" of={user.name} onClick={() => ask(deletion("user", user, consequence))} />
-          )}
-        </>
-      ),
+      cell: (user) => {
+        if (reaches(user) !== true) return reaches(user) === false && <OutOfReach />;
+        return (
+          <>
+            <RowButton name="Change" of={user.name} onClick={() => edited.open(user)} />
+            {(user.name !== "root" || me.value?.auth !== "on") && (
+              <RowButton name="Delete" of={user.name} onClick={() => ask(deletion("user", user, consequence))} />
+            )}
+          </>
+        );
+      },
     },
   ];
   const details = ({ name, roles, subjects, hasPassword }: UserInfo): VNode => (
@@ -100,7 +106,9 @@ export function Users(): VNode {
             What it did
           </a>
         )}
-        {hasPassword && <button onClick={() => ask(logout(name))}>Sign out everywhere</button>}
+        {hasPassword && reaches({ roles }) === true && (
+          <button onClick={() => ask(logout(name))}>Sign out everywhere</button>
+        )}
       </div>
     </div>
   );
@@ -137,7 +145,7 @@ function UserDialog({ base, form }: Editing<UserInfo, UserForm>): VNode {
     requestsPerSecond: Number(form.rate),
     ...(dropsPassword ? { password: null } : password === "" ? {} : { password }),
   });
-  const isRoot = me.value?.auth !== "on" || me.value.roles.includes("root");
+  const isRoot = me.value !== undefined && hasAllRights(me.value);
   const hasPassword = base?.hasPassword === true;
   return (
     <EditDialog
@@ -150,7 +158,7 @@ function UserDialog({ base, form }: Editing<UserInfo, UserForm>): VNode {
         {({ items }) => (
           <RoleChoice
             // Root's role counts also where it is not stored yet.
-            offered={[...new Set([...(isRoot ? ["root"] : []), ...items.map(({ name }) => name)])]}
+            offered={[...new Set([...(isRoot ? ["root"] : []), ...items.filter(reachesRole).map(({ name }) => name)])]}
             chosen={form.roles}
             onChange={(chosen) => edited.edit({ roles: chosen })}
           />

@@ -1,0 +1,38 @@
+/** Nobody may change a role that has more rights than they have, nor a user with such a role, nor its tokens. */
+import type { RoleInfo, UserInfo } from "../../../contract/access.ts";
+import { me } from "../../cluster/account.ts";
+import { useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { hasAllRights, includes } from "../../cluster/rights.ts";
+import { readList } from "./objects.ts";
+
+export const reachesRole = (role: RoleInfo): boolean => me.value !== undefined && includes(me.value, role);
+
+/** Root reaches everybody, and so reads nothing. If the list cannot be read, the member alone decides. */
+function useAll<T>(path: string): readonly T[] | undefined {
+  const isNeeded = may("access") && me.value !== undefined && !hasAllRights(me.value);
+  const { data, error } = useLoad<readonly T[]>(
+    async (signal) => (isNeeded ? (await readList<T>(path, Infinity, signal)).items : []),
+    [isNeeded],
+  );
+  return isNeeded && error === undefined ? data : [];
+}
+
+/** @returns whether the viewer may change a user; undefined until that is known */
+export function useUserReach(): (user: Pick<UserInfo, "roles">) => boolean | undefined {
+  const roles = useAll<RoleInfo>("admin/v1/roles");
+  // Root's role counts also where it is not stored.
+  const beyond = new Set(
+    [{ name: "root" }, ...(roles ?? []).filter((role) => !reachesRole(role))].map(({ name }) => name),
+  );
+  if (me.value !== undefined && hasAllRights(me.value)) return () => true;
+  return (user) => roles && !user.roles.some((name) => beyond.has(name));
+}
+
+/** The same for the tokens of a user. */
+export function useOwnerReach(): (owner: string) => boolean | undefined {
+  const reaches = useUserReach();
+  const users = useAll<UserInfo>("admin/v1/users");
+  const byName = new Map(users?.map((user) => [user.name, user]));
+  return (owner) => users && reaches(byName.get(owner) ?? { roles: [] });
+}
