@@ -77,7 +77,7 @@ export function commaList(text: string): string[] {
     .filter((each) => each !== "");
 }
 
-export function listText(names: readonly string[]): string {
+export function listCell(names: readonly string[]): string {
   return names.length === 0 ? "-" : names.join(",");
 }
 

@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import { ConcordError } from "../contract/errors.ts";
 import { baseUrl } from "../client/endpoint.ts";
-import { leaseOf } from "../contract/rest-row.ts";
+import { leaseOf } from "../contract/text.ts";
 import { decodeText, variable } from "../text/file-text.ts";
 import { parseJson } from "../text/json-text.ts";
 import { addCredentialOptions, credentialsOf } from "./credential-options.ts";

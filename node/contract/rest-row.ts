@@ -1,5 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import type { KeyName, Row } from "./rest.ts";
+import { leaseOf, leaseText } from "./text.ts";
 import type { KeyValue } from "./wire/types.ts";
 
 /**
@@ -38,16 +39,6 @@ export function keyValue(row: Partial<Row>): KeyValue {
     ...(contentType === undefined ? {} : { contentType }),
     ...(valueBytes === undefined ? {} : { valueBytes }),
   };
-}
-
-/** 16 hex digits, as `etcdctl` prints them; a negative id is shown as its two's complement. */
-export function leaseText(id: bigint): string {
-  return BigInt.asUintN(64, id).toString(16).padStart(16, "0");
-}
-
-/** @param text - as `leaseText` made it. */
-export function leaseOf(text: string): bigint {
-  return BigInt.asIntN(64, BigInt(`0x${text}`));
 }
 
 /** Those of base64; none for no text. */

@@ -155,7 +155,8 @@ function wholeRow(store: Store, row: KeyValue, version: number): KeyValue {
 }
 
 function wholeEvent(store: Store, event: ChangeEvent, version: number): ChangeEvent {
-  return { ...event, row: wholeRow(store, event.row, version) };
+  const row = wholeRow(store, event.row, version);
+  return row === event.row ? event : { ...event, row };
 }
 
 function eventOf(store: Store, version: number, valueBytesMax: number | undefined): ChangeEvent {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as delay, setImmediate as turn } from "node:timers/promises";
 import { op, type Store } from "../../node/index.ts";
+import { quantile } from "../support/quantile.ts";
 
 // What `data.ts` measures, on one store in this process. Each load checks its answers.
 
@@ -20,10 +21,6 @@ export const keyOf = (n: number, prefix = ROWS.prefix): string => prefix + Strin
 export function valueOf(n: number): string {
   const fields = `"id":"${idOf(n)}","env":"${n % 1000 === 0 ? "test" : "prod"}","port":${n % 65_536}`;
   return `${`{${fields},"tags":["web","eu"],"spec":{"image":"web:1.2","replicas":3},"note":"`.padEnd(254, "x")}"}`;
-}
-
-export function quantile(values: readonly number[], share: number): number {
-  return values.toSorted((a, b) => a - b)[Math.floor(values.length * share)] ?? NaN;
 }
 
 /** Operations a second, until `work` ends. `settle` is work that they have left behind. */

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Concord } from "../../node/index.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
-import { DataLoads, keyOf, quantile, RARE, valueOf } from "./data-loads.ts";
+import { quantile } from "../support/quantile.ts";
+import { DataLoads, keyOf, RARE, valueOf } from "./data-loads.ts";
 import { etcdBinary } from "./etcd-binary.ts";
 import { startEtcd } from "./subjects.ts";
 

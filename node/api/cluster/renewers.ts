@@ -3,7 +3,7 @@ import { peerQuestion, type Peers } from "../../contract/peer-question.ts";
 import { LeaseId } from "../../contract/rest.ts";
 import type { LeaseState } from "../../contract/rest-inspection.ts";
 import { LIST_LIMIT_MAX } from "../../contract/rest-limits.ts";
-import { leaseOf, leaseText } from "../../contract/rest-row.ts";
+import { leaseOf, leaseText } from "../../contract/text.ts";
 import type { Renewer } from "../../runtime/inspection/provenance.ts";
 import { oncePerSecond, PATIENCE_MS } from "./rounds.ts";
 

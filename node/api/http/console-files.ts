@@ -82,7 +82,7 @@ export class ConsoleFiles {
     return { status: isCached ? 304 : 200, headers, body: gzipped ?? file.plain };
   }
 
-  /** A failure is not remembered: whoever builds the console then needs no restart. */
+  /** A failure is not remembered, so a console that is built later is served without a restart. */
   #read(): Promise<ReadonlyMap<string, BuiltFile>> {
     this.#files ??= readBuild(this.#folder).catch((error: unknown) => {
       this.#files = undefined;

@@ -1,6 +1,7 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { Campaign, Deleted, RowRead, Proclamation, WonElection, Written } from "../../contract/rest.ts";
-import { keyJson, leaseText, rowJson } from "../../contract/rest-row.ts";
+import { keyJson, rowJson } from "../../contract/rest-row.ts";
+import { leaseText } from "../../contract/text.ts";
 import { placeOf } from "../../service/contest.ts";
 import { contention, contestName, nameParameter, refuseIdempotencyKey, whileConnected } from "./contest.ts";
 import { badRequest } from "./exchange.ts";

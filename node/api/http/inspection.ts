@@ -7,7 +7,8 @@ import {
   QueuePage,
 } from "../../contract/rest-inspection.ts";
 import { KEY_BYTES_MAX, LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from "../../contract/rest-limits.ts";
-import { asText, keyJson, leaseText } from "../../contract/rest-row.ts";
+import { asText, keyJson } from "../../contract/rest-row.ts";
+import { leaseText } from "../../contract/text.ts";
 import type { Origin } from "../../runtime/inspection/origins.ts";
 import type { LeaseReport } from "../../runtime/inspection/reports.ts";
 import {

@@ -1,6 +1,7 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { Deleted, GrantedLease, GrantLease, LeaseInfo, LeaseList, RenewedLease } from "../../contract/rest.ts";
-import { keyJson, leaseText } from "../../contract/rest-row.ts";
+import { keyJson } from "../../contract/rest-row.ts";
+import { leaseText } from "../../contract/text.ts";
 import { json, jsonBody, endpoint, type EndpointGroup, PROBLEMS_OF_CLUSTER, PROBLEMS_OF_WRITES } from "./endpoint.ts";
 import { flag, LEASE_PARAMETER, leaseId } from "./parameters.ts";
 

@@ -1,5 +1,6 @@
 import { AcquiredLock, AcquireLock, Deleted } from "../../contract/rest.ts";
-import { keyJson, leaseText } from "../../contract/rest-row.ts";
+import { keyJson } from "../../contract/rest-row.ts";
+import { leaseText } from "../../contract/text.ts";
 import { contention, contestName, nameParameter, refuseIdempotencyKey, whileConnected } from "./contest.ts";
 import { json, jsonBody, endpoint, type EndpointGroup, PROBLEMS_OF_WRITES } from "./endpoint.ts";
 import { LEASE_PARAMETER, leaseId } from "./parameters.ts";

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Command } from "commander";
 import { type IssuerInfo, type Jwk, JwtAlgorithm } from "../../contract/issuers.ts";
 import { keysToStore } from "../../security/jwt-keys.ts";
-import { changeAccess, commaList, listText, oneOf, withAdmin } from "../access.ts";
+import { changeAccess, commaList, listCell, oneOf, withAdmin } from "../access.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, readJson, wholeNumber } from "../context.ts";
 import { discoverKeys, keysIn } from "../issuer-keys.ts";
 import { print, table } from "../output.ts";
@@ -99,7 +99,7 @@ function issuersText(issuers: readonly IssuerInfo[]): string {
   const rows = issuers.map(({ name, url, audiences, subjectClaim = "sub", keys }) => [
     name,
     url,
-    listText(audiences),
+    listCell(audiences),
     subjectClaim,
     String(keys.length),
   ]);

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { ConcordError } from "../../contract/errors.ts";
-import { keyJson, leaseText } from "../../contract/rest-row.ts";
+import { keyJson } from "../../contract/rest-row.ts";
+import { leaseText } from "../../contract/text.ts";
 import type { LeaseTime } from "../../client/store/lease.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, leaseId, wholeNumber, withStore } from "../context.ts";
 import { print, shown } from "../output.ts";

@@ -3,7 +3,7 @@ import { type PermittedKeys, permittedKeys } from "../../client/permitted-keys.t
 import type { Capability, Permission, RoleInfo, RoleRequest, Verb } from "../../contract/access.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { CAPABILITIES, ROOT, VERBS } from "../../machine/access/objects.ts";
-import { changeAccess, commaList, creating, listText, oneOf, updating, withAdmin } from "../access.ts";
+import { changeAccess, commaList, creating, listCell, oneOf, updating, withAdmin } from "../access.ts";
 import { addClientOptions, type ClientOptions, type CommandIo } from "../context.ts";
 import { addKeyFlags, type KeyFlags, rangeOfArguments } from "../key-arguments.ts";
 import { print, table } from "../output.ts";
@@ -36,7 +36,7 @@ export function registerRole(program: Command, io: CommandIo): void {
     .description("list the roles that were added; the role root needs no adding")
     .action(async (options: ClientOptions) => {
       const roles = await withAdmin(options, ({ access }) => access.roles());
-      const rows = roles.map((each) => [each.name, String(each.permissions.length), listText(each.capabilities)]);
+      const rows = roles.map((each) => [each.name, String(each.permissions.length), listCell(each.capabilities)]);
       print(io, options.output, { roles }, () => table([["NAME", "PERMISSIONS", "CAPABILITIES"], ...rows]));
     });
 
@@ -128,7 +128,7 @@ function without(permissions: readonly Permission[], keys: PermittedKeys): Permi
 
 function roleText({ name, permissions, capabilities }: RoleInfo): string {
   const rows = [
-    ...permissions.map((permission) => ["", listText(permission.verbs), keysText(permission)]),
+    ...permissions.map((permission) => ["", listCell(permission.verbs), keysText(permission)]),
     ...capabilities.map((capability) => ["", capability]),
   ];
   return `The role ${name} allows${rows.length === 0 ? " nothing" : ":"}\n${table(rows)}`;

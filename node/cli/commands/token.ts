@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { AccessClient, TokenClient } from "../../client/access-client.ts";
 import type { CreatedToken, TokenInfo } from "../../contract/access.ts";
 import { ConcordError } from "../../contract/errors.ts";
-import { changeAccess, commaList, isOrdinaryUser, listText, withAdmin } from "../access.ts";
+import { changeAccess, commaList, isOrdinaryUser, listCell, withAdmin } from "../access.ts";
 import { addClientOptions, type ClientOptions, type CommandIo } from "../context.ts";
 import { print, table } from "../output.ts";
 
@@ -93,7 +93,7 @@ function tokensText(tokens: readonly TokenInfo[]): string {
   const rows = tokens.map(({ id, user, roles, expiresAt = "never", lastUsedOn = "never", description }) => [
     id,
     user,
-    roles === undefined ? "(all)" : listText(roles),
+    roles === undefined ? "(all)" : listCell(roles),
     expiresAt,
     lastUsedOn,
     description,

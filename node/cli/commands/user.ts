@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { UserInfo, UserRequest } from "../../contract/access.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { issuerOf, ROOT } from "../../machine/access/objects.ts";
-import { changeAccess, commaList, creating, isOrdinaryUser, listText, updating, withAdmin } from "../access.ts";
+import { changeAccess, commaList, creating, isOrdinaryUser, listCell, updating, withAdmin } from "../access.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, wholeNumber } from "../context.ts";
 import { print, table } from "../output.ts";
 import { readPassword } from "../password-input.ts";
@@ -76,7 +76,7 @@ function registerSubjects(user: Command, io: CommandIo): void {
     .action((name: string, subject: string, options: ClientOptions) =>
       update(io, options, name, ({ subjects }) => {
         if (subjects.includes(subject)) return { subjects: subjects.filter((each) => each !== subject) };
-        throw new ConcordError("CONCORD_INVALID_ARGUMENT", `The user has no such subject, only: ${listText(subjects)}`);
+        throw new ConcordError("CONCORD_INVALID_ARGUMENT", `The user has no such subject, only: ${listCell(subjects)}`);
       }),
     );
 }
@@ -180,8 +180,8 @@ function usersText(users: readonly UserInfo[]): string {
     disabled ? "disabled" : "enabled",
     hasPassword ? "yes" : "no",
     requestsPerSecond === 0 ? "-" : `${requestsPerSecond}/s`,
-    listText(roles),
-    listText(subjects),
+    listCell(roles),
+    listCell(subjects),
   ]);
   return table([["NAME", "STATE", "PASSWORD", "LIMIT", "ROLES", "SUBJECTS"], ...rows]);
 }

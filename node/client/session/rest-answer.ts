@@ -10,7 +10,8 @@ import type {
   RevertedPage,
   RowWritten,
 } from "../../contract/rest-query.ts";
-import { bytesOf, keyValue, leaseOf } from "../../contract/rest-row.ts";
+import { bytesOf, keyValue } from "../../contract/rest-row.ts";
+import { leaseOf } from "../../contract/text.ts";
 import type {
   AcquiredLock,
   Deleted,

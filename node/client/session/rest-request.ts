@@ -2,7 +2,7 @@ import type { Call } from "../http-connection.ts";
 import { base64, escapeBytes, idempotencyHeader, isHeaderText, queryOf, writeSessionHeader } from "../rest-call.ts";
 import { folderCursorText } from "../../contract/folder-cursor.ts";
 import { encodeCursor, type RequestWithPages } from "../../contract/rest-cursor.ts";
-import { leaseText } from "../../contract/rest-row.ts";
+import { leaseText } from "../../contract/text.ts";
 import type { TxnCompare, TxnOperation, TxnRequest } from "../../contract/rest.ts";
 import type {
   Compare,

@@ -19,11 +19,3 @@ export function size(bytes: number): string {
   if (power === 0) return counted(bytes, "byte");
   return `${THREE_DIGITS.format(bytes / 1024 ** power)} ${UNITS[power - 1] ?? ""}`;
 }
-
-/** `a, b and c` */
-export function listed(names: readonly string[]): string {
-  return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1) ?? ""}`;
-}
-
-/** As `concord lease list` prints it. */
-export const leaseText = (id: bigint): string => BigInt.asUintN(64, id).toString(16).padStart(16, "0");

@@ -1,3 +1,4 @@
+import { listText } from "../text.ts";
 import type { ClusterFacts, Finding, Health, MemberHealth } from "./health.ts";
 import { memberFindings } from "./member-findings.ts";
 import { majorityOf, noLeaderSentence } from "./no-leader.ts";
@@ -29,11 +30,6 @@ export function assess(facts: ClusterFacts): Health {
 export function labelOf({ name, peerUrls, clientUrls }: MemberHealth): string {
   const url = clientUrls[0] ?? peerUrls[0];
   return url === undefined || url === name ? name : `${name} (${url})`;
-}
-
-/** `a, b and c` */
-export function listText(names: readonly string[]): string {
-  return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1) ?? ""}`;
 }
 
 const labels = (members: readonly MemberHealth[]): string => listText(members.map(labelOf));

@@ -1,7 +1,8 @@
 import type { Browser } from "playwright-core";
 import { Profile } from "../support/tabs.ts";
 import { paced, startMembers } from "./members.ts";
-import { quantile, report, spread } from "./report.ts";
+import { quantile } from "../../support/quantile.ts";
+import { report, spread } from "./report.ts";
 
 const VERDICT_MS = 1000;
 const ROUNDS = 9;

@@ -1,7 +1,8 @@
 import { connect } from "node:net";
 import { cpuSecondsOf } from "../../bench/system.ts";
 import { type Members, startMembers } from "./members.ts";
-import { quantile, report, spread } from "./report.ts";
+import { quantile } from "../../support/quantile.ts";
+import { report, spread } from "./report.ts";
 
 const CONNECTIONS = 16;
 const ROUNDS = 7;

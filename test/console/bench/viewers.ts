@@ -4,7 +4,8 @@ import { op } from "../../../node/client/store/operations.ts";
 import { cpuSecondsOf, residentBytesOf } from "../../bench/system.ts";
 import { Profile } from "../support/tabs.ts";
 import { type Members, paced, startMembers } from "./members.ts";
-import { quantile, report } from "./report.ts";
+import { quantile } from "../../support/quantile.ts";
+import { report } from "./report.ts";
 
 const SECONDS = 20;
 const PUTS_A_SECOND = 20;

@@ -5,7 +5,7 @@ import { op } from "../../../node/client/store/operations.ts";
 import { runCommand } from "../../support/command.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
-import { sees, useBrowser } from "../support/journey.ts";
+import { sees, tabTo, useBrowser } from "../support/journey.ts";
 import { goTo, signIn } from "../support/tabs.ts";
 
 const openProfile = useBrowser();
@@ -37,14 +37,6 @@ const textAt = async (key: string): Promise<string | undefined> => (await cluste
 async function downloaded(page: Page, name: string): Promise<Buffer> {
   const [file] = await Promise.all([page.waitForEvent("download"), button(page, name).click()]);
   return readFile(await file.path());
-}
-
-async function tabTo(page: Page, element: Locator): Promise<void> {
-  await element.waitFor();
-  for (let presses = 0; !(await element.evaluate((each) => each === document.activeElement)); presses += 1) {
-    expect(presses).toBeLessThan(40);
-    await page.keyboard.press("Tab");
-  }
 }
 
 async function press(page: Page, name: string): Promise<void> {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
-import { leaseText } from "../../../node/contract/rest-row.ts";
+import { leaseText } from "../../../node/contract/text.ts";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
 import { sees, useBrowser } from "../support/journey.ts";
 import { goTo, signIn, WAIT_MS } from "../support/tabs.ts";

@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 import type { Locator, Page } from "playwright-core";
 import { expect, test } from "vitest";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
-import { sees, useBrowser, WELL } from "../support/journey.ts";
+import { sees, tabTo, useBrowser, WELL } from "../support/journey.ts";
 import { goTo, signIn, WAIT_MS } from "../support/tabs.ts";
 
 const openProfile = useBrowser();
@@ -16,14 +16,6 @@ const member = (page: Page, name: string): Locator =>
   page.getByRole("row").filter({ has: page.getByRole("cell", { name, exact: true }) });
 
 const isWell = (page: Page): Promise<void> => sees(verdict(page).getByRole("status"), WELL);
-
-async function tabTo(page: Page, target: Locator): Promise<void> {
-  await target.waitFor();
-  for (let presses = 0; !(await target.evaluate((element) => element === document.activeElement)); presses += 1) {
-    expect(presses).toBeLessThan(60);
-    await page.keyboard.press("Tab");
-  }
-}
 
 /** The greeting is for a healthy cluster, which this one is not while the machine is too busy. */
 async function greeted(page: Page): Promise<void> {

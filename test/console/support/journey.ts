@@ -1,4 +1,4 @@
-import type { Browser, BrowserContextOptions, Locator } from "playwright-core";
+import type { Browser, BrowserContextOptions, Locator, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, expect } from "vitest";
 import { launchBrowser } from "./browser.ts";
 import { Profile, WAIT_MS } from "./tabs.ts";
@@ -32,4 +32,13 @@ export function useBrowser(): (options?: BrowserContextOptions) => Promise<Profi
 /** Waits until the text that somebody sees in an element fits. A failure shows what is there instead. */
 export async function sees(element: Locator, text: string | RegExp): Promise<void> {
   await expect.poll(async () => (await element.allInnerTexts()).join("\n"), { timeout: WAIT_MS }).toMatch(text);
+}
+
+/** Moves the focus as a person without a mouse does. */
+export async function tabTo(page: Page, target: Locator): Promise<void> {
+  await target.waitFor();
+  for (let presses = 0; !(await target.evaluate((element) => element === document.activeElement)); presses += 1) {
+    expect(presses).toBeLessThan(60);
+    await page.keyboard.press("Tab");
+  }
 }

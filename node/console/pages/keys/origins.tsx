@@ -3,12 +3,12 @@ import type { VNode } from "preact";
 import { toBase64 } from "../../../client/store/base64.ts";
 import type { Row } from "../../../client/store/row.ts";
 import type { ChangeOrigins, Origin } from "../../../contract/rest-inspection.ts";
+import { leaseText } from "../../../contract/text.ts";
 import { call } from "../../cluster/api.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { Ago } from "../../shared/time.tsx";
 import { link } from "../../text/address.ts";
 import { visible } from "../../text/bytes.ts";
-import { leaseText } from "../../text/numbers.ts";
 
 const CAUSES = { leaseExpired: "its lease's end", leaseRevoked: "its lease's revocation", ttlExpired: "its expiry" };
 

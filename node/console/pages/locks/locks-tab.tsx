@@ -1,5 +1,6 @@
 import type { ComponentChildren, VNode } from "preact";
 import type { Contender } from "../../../contract/rest-inspection.ts";
+import { listText } from "../../../contract/text.ts";
 import { me } from "../../cluster/account.ts";
 import { concord } from "../../cluster/commands.ts";
 import { useLoad } from "../../cluster/load.ts";
@@ -14,7 +15,7 @@ import { linkWith, parameter, parameterBytes } from "../../route.ts";
 import { Loading, NotAllowed } from "../../shared/loading.tsx";
 import { Ago } from "../../shared/time.tsx";
 import { compareBytes, joinBytes, NO_BYTES, percentEncoded, shownKey, utf8, visible } from "../../text/bytes.ts";
-import { counted, listed, whole } from "../../text/numbers.ts";
+import { counted, whole } from "../../text/numbers.ts";
 import { shellWord } from "../../text/shell.ts";
 import { LeaseStanding, Pager } from "./lease-parts.tsx";
 import { OpenQueue, useQueue } from "./open-queue.tsx";
@@ -97,7 +98,7 @@ const pageLink = (at: Position | undefined): string =>
 
 function named(prefixes: readonly Uint8Array[]): string {
   const rest = prefixes.length - PREFIXES_NAMED;
-  return listed([...prefixes.slice(0, PREFIXES_NAMED).map(shownKey), ...(rest > 0 ? [`${whole(rest)} more`] : [])]);
+  return listText([...prefixes.slice(0, PREFIXES_NAMED).map(shownKey), ...(rest > 0 ? [`${whole(rest)} more`] : [])]);
 }
 
 function Name({ queue }: { queue: Queue }): VNode {

@@ -3,8 +3,9 @@ import type { ClusterEvent } from "../../../contract/cluster/events.ts";
 import type { ClusterStatus } from "../../../contract/cluster/status.ts";
 import type { FindingCode } from "../../../contract/health/health.ts";
 import { majorityOf } from "../../../contract/health/no-leader.ts";
+import { listText } from "../../../contract/text.ts";
 import { visible } from "../../text/bytes.ts";
-import { counted, listed } from "../../text/numbers.ts";
+import { counted } from "../../text/numbers.ts";
 import { roughly } from "../../text/times.ts";
 import { type Member, membersOf } from "./members.ts";
 import { sentence, type Situation, type Step, stepsFor, type Tools } from "./steps.ts";
@@ -45,7 +46,7 @@ const lastEvent = ({ history }: ClusterStatus, type: ClusterEvent["type"]): numb
 function starting({ status, all }: Situation): Wording {
   return {
     tone: "warn",
-    title: `Starting: waiting for ${listed(status.awaited.map(visible)) || "a cluster to join"}`,
+    title: `Starting: waiting for ${listText(status.awaited.map(visible)) || "a cluster to join"}`,
     text: "Writes begin when the cluster is complete.",
     sinceMs: earliest(all, ({ stateSinceMs }) => stateSinceMs),
   };
@@ -171,7 +172,7 @@ export function advise(status: ClusterStatus, tools: Tools): readonly [Advice, .
     const { code, severity, message } = finding;
     const named = findings.flatMap((each) => (each.code === code ? each.members : []));
     const affected = all.filter((_, at) => named.includes(status.health.members[at]?.name ?? ""));
-    const situation = { status, all, finding, affected, names: listed(affected.map(({ name }) => name)), spare };
+    const situation = { status, all, finding, affected, names: listText(affected.map(({ name }) => name)), spare };
     // A newer member may know findings that this page does not.
     const wording = WORDINGS[code]?.(situation) ?? { title: visible(message), text: "" };
     const { tone = severity === "critical" ? "bad" : "warn" } = wording;

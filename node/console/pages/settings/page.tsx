@@ -1,5 +1,6 @@
 import type { VNode } from "preact";
 import type { ClusterSetting, ClusterSettings, SettingValue } from "../../../contract/cluster/settings.ts";
+import { listText } from "../../../contract/text.ts";
 import { about } from "../../cluster/account.ts";
 import { call } from "../../cluster/api.ts";
 import { useLoad } from "../../cluster/load.ts";
@@ -11,7 +12,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { parameter, setParameters } from "../../route.ts";
 import { Loading, NotAllowed } from "../../shared/loading.tsx";
 import { visible } from "../../text/bytes.ts";
-import { counted, listed, size } from "../../text/numbers.ts";
+import { counted, size } from "../../text/numbers.ts";
 
 const EVERY_MS = 10_000;
 const SHOW = [
@@ -62,7 +63,7 @@ function Settings(): VNode {
         {({ memberName, missing, settings }) => (
           <>
             {missing.length > 0 && (
-              <Note tone="warn">Not compared, for lack of an answer: {visible(listed(missing))}.</Note>
+              <Note tone="warn">Not compared, for lack of an answer: {visible(listText(missing))}.</Note>
             )}
             {[...Map.groupBy(settings.filter(fits), ({ group }) => group)].map(([group, rows]) => (
               <Panel key={group} title={group}>
