@@ -2,12 +2,12 @@
 import type { Static, TSchema } from "typebox";
 import { Value } from "typebox/value";
 import { ConcordError } from "../contract/errors.ts";
-import type { Call, CallOptions, HttpConnection } from "./http-connection.ts";
+import type { Call, CallOptions, HttpConnection, SlowCallOptions } from "./http-connection.ts";
 
 /** Leaves room for the server's own limit of a transfer (10 s) and of other changes. */
 const CHANGE_TIMEOUT_MS = 15_000;
 
-export type JsonCaller = <T extends TSchema>(schema: T, call: Call, options?: CallOptions) => Promise<Static<T>>;
+export type JsonCaller = <T extends TSchema>(schema: T, call: Call, options?: SlowCallOptions) => Promise<Static<T>>;
 
 export function jsonCaller(connection: HttpConnection): JsonCaller {
   return async (schema, call, options) => {
@@ -34,6 +34,6 @@ export function put(path: string, body: object): Call {
   return { ...post(path, body), method: "PUT" };
 }
 
-export function change(options: CallOptions | undefined): CallOptions {
-  return { timeoutMs: CHANGE_TIMEOUT_MS, ...options };
+export function change(options: CallOptions | undefined): SlowCallOptions {
+  return { timeoutMinMs: CHANGE_TIMEOUT_MS, ...options };
 }

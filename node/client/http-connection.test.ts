@@ -1,6 +1,7 @@
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { ConcordError, ERROR_TABLE, exitStatus, isErrorCode, type ErrorCode } from "../contract/errors.ts";
+import { AdminClient } from "./admin-client.ts";
 import { HttpConnection, type Call } from "./http-connection.ts";
 
 /** A server that does with a request whatever the test wants, once the request is there. */
@@ -115,4 +116,23 @@ test("instanceof across copies of the package goes by brand", () => {
   const foreign = Object.assign(new Error("x"), { [Symbol.for("concord.error")]: true, code: "CONCORD_TIMEOUT" });
   expect(ConcordError.is(foreign)).toBe(true);
   expect(ConcordError.is(new Error("x"))).toBe(false);
+});
+
+test.each([
+  [1_000, 15_000],
+  [60_000, 60_000],
+])("with a timeout of %i ms, an administrator's change may take %i ms", async (timeoutMs, allowedMs) => {
+  await using admin = new AdminClient(connection.url, { timeoutMs });
+  const arrived = new Promise((resolve) => (onRequest = resolve));
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+  try {
+    const began = performance.now();
+    const outcome = admin.compact(1).catch((error: unknown) => error);
+    await arrived;
+    vi.runAllTimers();
+    expect(await outcome).toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
+    expect(performance.now() - began).toBe(allowedMs);
+  } finally {
+    vi.useRealTimers();
+  }
 });

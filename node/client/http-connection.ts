@@ -41,6 +41,11 @@ export interface Answer {
   readonly body: Readable;
 }
 
+export interface SlowCallOptions extends CallOptions {
+  /** For a request that may take long: a shorter timeout of the connection is raised to this, milliseconds. */
+  readonly timeoutMinMs?: number;
+}
+
 export const REQUEST_TIMEOUT_MS = 5000;
 const CONNECT_TIMEOUT_MS = 3000;
 const CONNECTIONS_MAX = 4;
@@ -96,9 +101,9 @@ export class HttpConnection {
   /** The answer's body and headers. Throws for every status from 400 on. */
   async call(
     call: Call,
-    options: CallOptions = {},
+    options: SlowCallOptions = {},
   ): Promise<{ readonly body: Buffer; readonly headers: IncomingHttpHeaders }> {
-    const deadline = withDeadline(options, this.#timeoutMs);
+    const deadline = withDeadline(options, Math.max(this.#timeoutMs, options.timeoutMinMs ?? 0));
     try {
       const answer = await this.send(call, deadline.signal);
       const body = await collect(answer.body);
