@@ -8,11 +8,16 @@ import { readList } from "./objects.ts";
 
 export const reachesRole = (role: RoleInfo): boolean => me.value !== undefined && includes(me.value, role);
 
+interface Listed {
+  users: UserInfo;
+  roles: RoleInfo;
+}
+
 /** Root reaches everybody, and so reads nothing. If the list cannot be read, the member alone decides. */
-function useAll<T>(path: string): readonly T[] | undefined {
+function useAll<K extends keyof Listed>(list: K): readonly Listed[K][] | undefined {
   const isNeeded = may("access") && me.value !== undefined && !hasAllRights(me.value);
-  const { data, error } = useLoad<readonly T[]>(
-    async (signal) => (isNeeded ? (await readList<T>(path, Infinity, signal)).items : []),
+  const { data, error } = useLoad<readonly Listed[K][]>(
+    async (signal) => (isNeeded ? (await readList<Listed[K]>(`admin/v1/${list}`, Infinity, signal)).items : []),
     [isNeeded],
   );
   return isNeeded && error === undefined ? data : [];
@@ -20,7 +25,7 @@ function useAll<T>(path: string): readonly T[] | undefined {
 
 /** @returns whether the viewer may change a user; undefined until that is known */
 export function useUserReach(): (user: Pick<UserInfo, "roles">) => boolean | undefined {
-  const roles = useAll<RoleInfo>("admin/v1/roles");
+  const roles = useAll("roles");
   // Root's role counts also where it is not stored.
   const beyond = new Set(
     [{ name: "root" }, ...(roles ?? []).filter((role) => !reachesRole(role))].map(({ name }) => name),
@@ -32,7 +37,7 @@ export function useUserReach(): (user: Pick<UserInfo, "roles">) => boolean | und
 /** The same for the tokens of a user. */
 export function useOwnerReach(): (owner: string) => boolean | undefined {
   const reaches = useUserReach();
-  const users = useAll<UserInfo>("admin/v1/users");
+  const users = useAll("users");
   const byName = new Map(users?.map((user) => [user.name, user]));
   return (owner) => users && reaches(byName.get(owner) ?? { roles: [] });
 }
