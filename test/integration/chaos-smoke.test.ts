@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { ProcessCluster } from "../chaos/cluster.ts";
 import { grpcPut } from "../chaos/request-loop.ts";
 import { blackouts, keyedWrites, killLeaders, terminateLeaders } from "../chaos/rounds.ts";
-import { sized } from "../support/depth.ts";
+import { IS_DEEP, sized } from "../support/depth.ts";
 
 // A small `npm run chaos`: real processes, real disks, real signals.
 
@@ -32,7 +32,7 @@ test("a leader that is asked to end hands over, and nobody's request fails", asy
   expect(ends).toMatchObject([{ status: 0, signal: null }]);
 });
 
-test("keyed and numbered writes that are sent until they are answered are applied once", async () => {
+test.runIf(IS_DEEP)("keyed and numbered writes that are sent until they are answered are applied once", async () => {
   const { writes, retries, wrong, differing } = await keyedWrites(cluster, 1, CLIENTS);
   expect({ wrong, differing }).toEqual({ wrong: [], differing: [] });
   expect(writes).toBeGreaterThan(400);
@@ -40,7 +40,7 @@ test("keyed and numbered writes that are sent until they are answered are applie
   expect(retries).toBeGreaterThan(10);
 });
 
-test("a blackout of all members takes no acknowledged write with it", async () => {
+test.runIf(IS_DEEP)("a blackout of all members takes no acknowledged write with it", async () => {
   const { verdict } = await blackouts(cluster, 1, CLIENTS);
   expect(verdict).toMatchObject({ lost: [], resurrected: [] });
 });

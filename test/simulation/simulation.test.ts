@@ -11,9 +11,9 @@ interface Regression {
   readonly found: string;
 }
 
-const FIXED_SEEDS = sized(8, 200);
+const FIXED_SEEDS = sized(3, 200);
 const FRESH_SEEDS = sized(2, 40);
-const FOUNDING_SEEDS = sized(4, 400);
+const FOUNDING_SEEDS = sized(2, 400);
 const CONDITIONAL_SEEDS = sized(3, 100);
 const SCENARIO_SEEDS = sized(1, 20);
 

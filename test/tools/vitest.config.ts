@@ -25,7 +25,7 @@ export const SHARED = {
   expect: { poll: { timeout: 60_000 } },
   pool: "forks",
   // Many tests wait for members, more than they compute.
-  maxWorkers: availableParallelism() + 1,
+  maxWorkers: availableParallelism() + 2,
   // Node.js runs the sources as they are, and a file finds the modules that the files before it have loaded: a third of the time.
   experimental: { viteModuleRunner: false },
   isolate: false,
