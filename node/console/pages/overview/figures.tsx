@@ -30,7 +30,8 @@ export function Figures({ status, steps }: { status: ClusterStatus; steps: reado
       <section class="panel" aria-label={name}>
         <h2 class="quiet small">{name}</h2>
         <p class="quiet">
-          <b>{present === undefined ? "–" : valueText(present)}</b> {present === undefined ? "no writes" : unit}
+          <b>{present === undefined ? "–" : valueText(present)}</b>{" "}
+          <span class="overview-unit">{present === undefined ? "no writes" : unit}</span>
         </p>
         <Chart
           {...{ name, points, toMs, valueText, timeText }}

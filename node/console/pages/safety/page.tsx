@@ -59,7 +59,7 @@ function Certificates({ status: { members, atMs } }: { status: ClusterStatus }):
       {rows.length === 0 ? (
         <Empty title="The members use no TLS">
           <p>
-            Whoever can read the network can read keys, values and passwords. Give the members certificates with the{" "}
+            Anyone on the network can read keys, values and passwords. Give the members certificates with the{" "}
             <a href="#/settings?find=cert">settings for TLS</a>.
           </p>
         </Empty>
