@@ -48,6 +48,13 @@ test.each(JwtAlgorithm.enum)("%s is verified, and no damaged token passes that j
   }
 });
 
+test("a signature has one spelling: neither a letter more nor other spare bits", async () => {
+  // 132 bytes fill their last letter, and 64 leave four bits of it unused.
+  const [whole, padded] = [await signed({}, { alg: "ES512" }), await signed({}, { alg: "ES256" })];
+  const next = String.fromCharCode(padded.charCodeAt(padded.length - 1) + 1);
+  expect([parseJwt(`${whole}A`), parseJwt(padded.slice(0, -1) + next)]).toEqual([undefined, undefined]);
+});
+
 test("[C14] a token cannot choose its own algorithm or key", async () => {
   const unsigned = (alg: unknown) => `${encoded({ alg, kid: "k" })}.${encoded(CLAIMS)}`;
   const pem = rsa.publicKey.export({ type: "spki", format: "pem" });

@@ -34,7 +34,10 @@ export function parseJwt(text: string): Jwt | undefined {
   if (first === undefined) return undefined;
   const [header, claims] = [first, second].map(objectIn);
   if (header === undefined || claims === undefined) return undefined;
-  return { header, claims, signed: Buffer.from(`${first}.${second}`), signature: Buffer.from(third, "base64url") };
+  const signature = Buffer.from(third, "base64url");
+  // Node.js ignores letters and bits that are left over, which would give one token many spellings.
+  if (signature.toString("base64url") !== third) return undefined;
+  return { header, claims, signed: Buffer.from(`${first}.${second}`), signature };
 }
 
 /** Verifies the tokens of one issuer. Keys and addresses in a token's header (`jwk`, `jku`, `x5u`) are never looked at. */
