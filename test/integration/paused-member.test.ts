@@ -37,6 +37,18 @@ test("a machine that stands still for twice as long as a request may take fails 
   expect(results).toEqual(members.map(() => expect.objectContaining({ ok: true }) as unknown));
 });
 
+test("nor does it when it has stalled briefly just before", () => {
+  const { clock, members, until } = runningCluster();
+  const stalledAt = clock.now;
+  for (const member of members) member.pause(1_500);
+  until(() => clock.now > stalledAt + 3_000);
+  const results: Settled<Outcome>[] = [];
+  for (const { replica } of members) replica.propose(put("k", "v"), 5_000, (result) => results.push(result));
+  for (const member of members) member.pause(10_000);
+  until(() => results.length === members.length);
+  expect(results).toEqual(members.map(() => expect.objectContaining({ ok: true }) as unknown));
+});
+
 test("requests still time out at a member that stands still again and again", () => {
   const { clock, members, until } = runningCluster();
   const leader = members.find(({ leads }) => leads)!;

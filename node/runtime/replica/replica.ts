@@ -20,6 +20,7 @@ import { Leadership } from "./leadership.ts";
 import { LogHolds } from "./log-holds.ts";
 import { MachineVersion } from "./machine-version.ts";
 import { MembershipRequests } from "./membership-requests.ts";
+import { Patience } from "./patience.ts";
 import { PersistQueue } from "./persist-queue.ts";
 import { dataOf, type Proposal, Proposals } from "./proposals.ts";
 import { ReadRequests } from "./read-requests.ts";
@@ -40,10 +41,6 @@ const APPLY_UNITS = 1000;
 const SWEEP_UNITS = 2_000;
 /** Readies taken in one turn before others get theirs. */
 const READIES_PER_TURN = 8;
-/** A tick that is later than this was held up by more than other work: the process was paused, or its machine. */
-const STOOD_STILL_MS = 1_000;
-/** As long as requests have by default. */
-const PATIENCE_MS = 5_000;
 
 /**
  * The one loop that owns a member's state. Everything that happens (a frame, a tick, a durable group, a request) goes
@@ -78,14 +75,13 @@ export class Replica {
   readonly #quorum = new QuorumWatch(this);
   readonly #expiry: Expiry;
   readonly #advanceListeners = new Set<() => void>();
+  readonly #patience = new Patience();
   #machine: Machine;
   /** The members whose URLs the transport has. */
   #peersOf: readonly Member[] = [];
   #turnScheduled = false;
   #stopped = false;
   #cancelTick: () => void = () => undefined;
-  /** After the process stood still, no request times out before this: its answer may be on its way. */
-  #patientUntil: number | undefined;
 
   constructor(options: ReplicaOptions) {
     this.#options = options;
@@ -428,9 +424,7 @@ export class Replica {
       const now = this.environment.now();
       this.events.ticked(now - dueAt, this.#core);
       this.#sender.expire(now);
-      // Further pauses do not prolong it, or nothing would ever time out on a machine that keeps stalling.
-      if (now > dueAt + STOOD_STILL_MS) this.#patientUntil ??= now + PATIENCE_MS;
-      const isPatient = now < (this.#patientUntil ?? now);
+      const isPatient = this.#patience.lasts(now, dueAt);
       this.watches.tick({ isPatient });
       this.#machine.sweep(SWEEP_UNITS);
       if (!isPatient) this.#expireRequests(now);
@@ -440,7 +434,6 @@ export class Replica {
   }
 
   #expireRequests(now: number): void {
-    this.#patientUntil = undefined;
     const situation = this.#quorum.look(now);
     this.proposals.expire(now, situation);
     this.reads.expire(now, situation);
