@@ -67,7 +67,7 @@ export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: b
     cell: (member) => (
       <>
         {isLed && member.role === "follower" && member.answers && button("Make leader", "transfer", member)}
-        {(isLed || isOperated) && members.length > 1 && button(isOperated ? "Replace" : "Remove", "remove", member)}
+        {members.length > 1 && button(isOperated ? "Replace" : "Remove", "remove", member)}
       </>
     ),
   };
