@@ -43,6 +43,7 @@ export function shown(value: JsonValue): string {
   return value instanceof JsonObject ? "an object" : "an array";
 }
 
+const SPACE = 0x20;
 const WHITE_SPACE = /[ \t\n\r]*/y;
 const NUMBER = /-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?/y;
 /** With the flag `u` a pair of them is one character, which this is not. */
@@ -153,7 +154,8 @@ class Reader {
   }
 
   #skipWhiteSpace(): void {
-    this.#match(WHITE_SPACE);
+    // Programs send none, and this runs before every bracket and comma.
+    if (this.#text.charCodeAt(this.#at) <= SPACE) this.#match(WHITE_SPACE);
   }
 
   #unexpected(expected: string): Error {

@@ -1,10 +1,10 @@
 import { isUtf8 } from "node:buffer";
 import type { Static, TSchema } from "typebox";
-import { Value } from "typebox/value";
 import { ConcordError } from "../../contract/errors.ts";
 import { parseJson } from "../../text/json-text.ts";
 import { shown } from "../../client/store/checks.ts";
 import { decodeText } from "../../text/file-text.ts";
+import { firstMismatch, fits, type Mismatch } from "./schema-check.ts";
 
 /** Brackets in brackets. A txn nested as deep as the state machine takes it has three a level. */
 const JSON_NESTING_MAX = 64;
@@ -38,8 +38,8 @@ function textOf(body: Buffer): string {
 }
 
 function checked<T extends TSchema>(schema: T, parsed: unknown, show: typeof shown): Static<T> {
-  if (Value.Check(schema, parsed)) return parsed;
-  const [first] = Value.Errors(schema, parsed);
+  if (fits(schema, parsed)) return parsed;
+  const first = firstMismatch(schema, parsed);
   throw badRequest(`The body is not as expected${first === undefined ? "" : `: ${sentenceOf(first, parsed, show)}`}`);
 }
 
@@ -54,8 +54,6 @@ function utf8Of(body: Buffer): string {
       : "The body begins with a byte order mark, expected UTF-8 without one",
   );
 }
-
-type Mismatch = ReturnType<typeof Value.Errors>[number];
 
 function sentenceOf(error: Mismatch, body: unknown, show: typeof shown): string {
   const { instancePath: path, message } = error;

@@ -1,0 +1,91 @@
+import { Value } from "typebox/value";
+import { describe, expect, test } from "vitest";
+import { Prng } from "../../../test/support/prng.ts";
+import { RoleRequest } from "../../contract/access.ts";
+import { BulkPut, TxnRequest } from "../../contract/rest.ts";
+import { readJson } from "./json-body.ts";
+import { firstMismatch, fits } from "./schema-check.ts";
+
+const times = <T>(count: number, item: T): T[] => Array<T>(count).fill(item);
+const GET = { get: { keyText: "k" } };
+
+function refusal(body: string): string | undefined {
+  try {
+    readJson(TxnRequest, Buffer.from(body));
+    return undefined;
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+/** Processor time does not pass while the machine is busy with something else, or paused. */
+function processorTime(work: () => unknown): number {
+  const runs = times(3, 0).map(() => {
+    const before = process.threadCpuUsage();
+    for (let round = 0; round < 3; round += 1) work();
+    const { user, system } = process.threadCpuUsage(before);
+    return user + system;
+  });
+  return Math.min(...runs);
+}
+
+describe("checking a large body takes a small multiple of the time to parse it", () => {
+  const wide = times(40, { txn: { success: times(500, GET) } });
+  const wrong = [...wide, { get: { keyText: 1 } }];
+  const deep = times(15, 0).reduce<object>((inner) => ({ success: [{ txn: inner }] }), { success: wrong });
+
+  test.each([
+    ["a right one", { success: wide }, undefined],
+    ["wrong at its end", { success: wrong }, "/success/40/get/keyText is 1, expected string"],
+    ["wrong at its end, far down", deep, `${"/success/0/txn".repeat(15)}/success/40/get/keyText is 1, expected string`],
+    [
+      "too long a list",
+      { success: times(50_000, GET) },
+      "/success is an array, which must not have more than 500 items",
+    ],
+  ])("%s", (_, value, mismatch) => {
+    const body = JSON.stringify(value);
+    expect(refusal(body)).toBe(mismatch && `The body is not as expected: ${mismatch}`);
+    // 2 to 4 times as long. The interpreter of schemas takes 200 times as long.
+    expect(processorTime(() => refusal(body))).toBeLessThan(50 * processorTime(() => JSON.parse(body)));
+  });
+});
+
+describe("the place that is named is one that the interpreter of schemas finds, too", () => {
+  const ODD = [null, true, -1, 0.5, 1e30, "", "x", [], {}, [{}], { put: {}, get: {} }];
+  const NAMES = ["keyText", "txn", "limit", "verbs", "unknown", "constructor", "__proto__"];
+
+  function damaged(value: unknown, random: Prng): unknown {
+    if (typeof value !== "object" || value === null || random.chance(0.1)) return random.pick(ODD);
+    const entries = Object.entries(value);
+    const at = random.below(entries.length + 1);
+    const [name, part] = entries[at] ?? [random.pick(NAMES), null];
+    const changed = random.chance(0.1)
+      ? entries.toSpliced(at, 1)
+      : entries.toSpliced(at, 1, [name, damaged(part, random)]);
+    return Array.isArray(value) ? changed.map(([, item]) => item) : Object.fromEntries(changed);
+  }
+
+  const put = { keyText: "k", valueText: "v", ttlSeconds: 5 };
+  const txn = {
+    compare: [{ keyText: "k", target: "version", version: 1 }],
+    success: [{ put }, { add: { keyText: "n", delta: 1 } }],
+  };
+
+  test.each([
+    ["a txn", TxnRequest, { ...txn, failure: [GET, { txn }] }],
+    ["a bulk put", BulkPut, { items: [put, put] }],
+    ["a role", RoleRequest, { permissions: [{ verbs: ["read"], keyText: "k" }], capabilities: ["monitor"] }],
+  ])("%s", (name, schema, sample) => {
+    expect(fits(schema, sample)).toBe(true);
+    const random = new Prng(name);
+    const values = times(300, sample).map((each) => damaged(each, random));
+    for (const value of values) {
+      const places = Value.Errors(schema, value).map(({ instancePath }) => instancePath);
+      const place = firstMismatch(schema, value)?.instancePath;
+      expect(fits(schema, value), JSON.stringify(value)).toBe(places.length === 0);
+      expect(places.length === 0 ? [undefined] : places, JSON.stringify(value)).toContain(place);
+    }
+    expect(new Set(values.map((value) => fits(schema, value)))).toEqual(new Set([true, false]));
+  });
+});
