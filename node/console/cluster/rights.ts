@@ -30,7 +30,7 @@ export function allows(caller: Caller, ...[action, keys]: Question): boolean {
 export const hasAllRights = (caller: Caller): boolean => caller.auth !== "on" || caller.roles.includes("root");
 
 /** Whether the role would add nothing to the rights of the caller. */
-export function includes(caller: Caller, role: Pick<RoleInfo, "name" | "permissions" | "capabilities">): boolean {
+export function includesRole(caller: Caller, role: Pick<RoleInfo, "name" | "permissions" | "capabilities">): boolean {
   if (hasAllRights(caller)) return true;
   if (role.name === "root" || !role.capabilities.every((each) => caller.capabilities.includes(each))) return false;
   return VERBS.every((verb) => {

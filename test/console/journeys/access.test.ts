@@ -180,6 +180,11 @@ test("an administrator gets no buttons for users, roles and tokens that have mor
   await press(page, "Change lesser");
   await field(page.getByRole("dialog"), "warden").waitFor();
   expect(await field(page.getByRole("dialog"), "greater").count()).toBe(0);
+
+  // A role grows while the page is open: after the refusal, the buttons of its users are gone.
+  await cluster.admin.access.putRole("lesser", { permissions: reading("y") });
+  await press(page.getByRole("dialog"), "Save user");
+  await sees(row("lesser"), "has rights that you lack");
 });
 
 test("the administrator of a tenant stays inside it, and a plain user changes its password", async () => {

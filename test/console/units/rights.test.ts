@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { permittedKeys } from "../../../node/client/permitted-keys.ts";
-import { allows, includes } from "../../../node/console/cluster/rights.ts";
+import { allows, includesRole } from "../../../node/console/cluster/rights.ts";
 import type { Caller } from "../../../node/contract/access.ts";
 import { Rights, rightsOfRole } from "../../../node/machine/access/rights.ts";
 
@@ -71,7 +71,7 @@ test("the page and the member agree on whether a role has rights that the caller
         permissions: each.permissions.map((keys) => ({ verbs: keys.verbs, ...permittedKeys(keys) })),
       }));
       const [ownRights, otherRights] = both.map((each) => rightsOfRole({ kind: "role", ...each }));
-      const answer = includes({ ...NOBODY, ...own }, other!);
+      const answer = includesRole({ ...NOBODY, ...own }, other!);
       answers.add(answer);
       return answer === new Rights([ownRights!]).includes(otherRights!);
     }),

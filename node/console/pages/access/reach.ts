@@ -1,25 +1,28 @@
 /** Nobody may change a role that has more rights than they have, nor a user with such a role, nor its tokens. */
+import { useEffect } from "preact/hooks";
 import type { RoleInfo, UserInfo } from "../../../contract/access.ts";
 import { me } from "../../cluster/account.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
-import { hasAllRights, includes } from "../../cluster/rights.ts";
+import { hasAllRights, includesRole } from "../../cluster/rights.ts";
+import { attempts } from "./changing.tsx";
 import { readList } from "./objects.ts";
 
-export const reachesRole = (role: RoleInfo): boolean => me.value !== undefined && includes(me.value, role);
+export const reachesRole = (role: RoleInfo): boolean => me.value !== undefined && includesRole(me.value, role);
 
-interface Listed {
+interface Lists {
   users: UserInfo;
   roles: RoleInfo;
 }
 
 /** Root reaches everybody, and so reads nothing. If the list cannot be read, the member alone decides. */
-function useAll<K extends keyof Listed>(list: K): readonly Listed[K][] | undefined {
+function useAll<K extends keyof Lists>(list: K): readonly Lists[K][] | undefined {
   const isNeeded = may("access") && me.value !== undefined && !hasAllRights(me.value);
-  const { data, error } = useLoad<readonly Listed[K][]>(
-    async (signal) => (isNeeded ? (await readList<Listed[K]>(`admin/v1/${list}`, Infinity, signal)).items : []),
+  const { data, error, reload } = useLoad<readonly Lists[K][]>(
+    async (signal) => (isNeeded ? (await readList<Lists[K]>(`admin/v1/${list}`, Infinity, signal)).items : []),
     [isNeeded],
   );
+  useEffect(() => attempts.subscribe(reload), []);
   return isNeeded && error === undefined ? data : [];
 }
 
