@@ -1,6 +1,6 @@
+import { STOOD_STILL_MS } from "../contract/pauses.ts";
+
 const LOOK_PERIOD_MS = 5;
-/** A look that is later than this was held up by more than other work: the process was paused, or its machine. */
-const STOOD_STILL_MS = 1_000;
 
 /**
  * Resolves when `holds` does, or after `maxMs`. Time in which the process stood still does not count: clients could not

@@ -1,5 +1,4 @@
-/** A timer that fires later than this was held up by more than other work. */
-const STOOD_STILL_MS = 1_000;
+import { STOOD_STILL_MS } from "../contract/pauses.ts";
 
 /**
  * `setTimeout` for deadlines. When the timer fires much too late, the whole process stood still: it was paused, or moved to

@@ -1,5 +1,5 @@
-/** A tick that is later than this was held up by more than other work: the process was paused, or its machine. */
-const STOOD_STILL_MS = 1_000;
+import { STOOD_STILL_MS } from "../../contract/pauses.ts";
+
 /** As long as requests have by default. */
 const PATIENCE_MS = 5_000;
 /** Further pauses in a row do not prolong the wait, or nothing would ever time out on a machine that keeps stalling. */
