@@ -57,7 +57,7 @@ describe("the place that is named is one that the interpreter of schemas finds, 
 
   function damaged(value: unknown, random: Prng): unknown {
     if (typeof value !== "object" || value === null || random.chance(0.1)) return random.pick(ODD);
-    const entries = Object.entries(value);
+    const entries: [string, unknown][] = Object.entries(value);
     const at = random.below(entries.length + 1);
     const [name, part] = entries[at] ?? [random.pick(NAMES), null];
     const changed = random.chance(0.1)

@@ -10,11 +10,13 @@ export type Mismatch = ReturnType<Validator["Errors"]>[1][number];
 
 /** The keywords with which our schemas lead to the parts of a value. */
 interface Parts {
-  readonly $defs?: Readonly<Record<string, Parts>>;
+  readonly $defs?: Named;
   readonly $ref?: string;
-  readonly properties?: Readonly<Record<string, Parts>>;
+  readonly properties?: Named;
   readonly items?: Parts;
 }
+
+type Named = Readonly<Record<string, Parts>>;
 
 const wholeChecks = new WeakMap<object, Validator>();
 const surfaceChecks = new WeakMap<object, Validator>();
@@ -26,15 +28,18 @@ export function fits<T extends TSchema>(schema: T, value: unknown): value is Sta
 }
 
 /** Visits each part of the value once. What is wrong with an object or a list comes before what is wrong inside it. */
-export function firstMismatch(schema: Parts, value: unknown, definitions = schema.$defs): Mismatch | undefined {
-  const named = schema.$ref === undefined ? undefined : definitions?.[schema.$ref];
-  if (named !== undefined) return firstMismatch(named, value, definitions);
+export const firstMismatch = (schema: TSchema, value: unknown): Mismatch | undefined => visit(schema, value, {});
+
+function visit(schema: Parts, value: unknown, known: Named): Mismatch | undefined {
+  const definitions = schema.$defs ?? known;
+  const named = schema.$ref === undefined ? undefined : definitions[schema.$ref];
+  if (named !== undefined) return visit(named, value, definitions);
   const surface = surfaceCheck(schema);
   if (!surface.Check(value)) return surface.Errors(value)[1][0];
   if (typeof value !== "object" || value === null) return undefined;
   for (const [name, part] of Object.entries(value)) {
     const expected = Array.isArray(value) ? schema.items : propertyOf(schema, name);
-    const found = expected && firstMismatch(expected, part, expected.$defs ?? definitions);
+    const found = expected && visit(expected, part, definitions);
     if (found !== undefined) return { ...found, instancePath: `/${name}${found.instancePath}` };
   }
   return undefined;

@@ -98,7 +98,9 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
       {
         what: "Request, and value",
         bound: ["maxRequestBytes"],
-        beyond: "Refused with `CONCORD_REQUEST_TOO_LARGE`.",
+        beyond:
+          "Refused with `CONCORD_REQUEST_TOO_LARGE`. A request of the default size that consists of tiny parts can hold " +
+          "up a member for about a second. A lower limit shortens that.",
         metrics: [REFUSED],
       },
       {
