@@ -21,7 +21,7 @@ import {
   READ_HEADERS,
 } from "./endpoint.ts";
 import { badRequest, type Exchange } from "./exchange.ts";
-import { bytes, flag, leaseId, READ_QUERY, readMode, text, wholeNumber } from "./parameters.ts";
+import { bytes, flag, LEASE_QUERY, leaseId, READ_QUERY, readMode, text, wholeNumber } from "./parameters.ts";
 import { keyOf, NO_BYTES } from "./row.ts";
 
 const PAGE_QUERY = {
@@ -107,7 +107,7 @@ const leases = endpoint({
   description:
     "Requires `read` on all keys; with `id`, on the keys of that lease. " +
     "The order has no meaning, and is the same at all members.",
-  query: { id: text("Only the lease with this id, if it exists"), ...PAGE_QUERY },
+  query: { id: { ...LEASE_QUERY, description: "Only the lease with this id, if it exists" }, ...PAGE_QUERY },
   answers: [json("The leases", LeasePage, READ_HEADERS)],
   problems: PROBLEMS_OF_READS,
   async handle(exchange, { query }, context) {
@@ -116,7 +116,7 @@ const leases = endpoint({
     const { inspection } = exchange.services;
     const { revision, reply, freshness } = await (id === undefined
       ? inspection.leases(exchange.principal(), after, limit, readMode(query))
-      : inspection.lease(exchange.principal(), leaseId("id", id), readMode(query)));
+      : inspection.lease(exchange.principal(), id, readMode(query)));
     exchange.tellFreshness(freshness);
     const leaseJson = await leaseWriter(exchange, context, reply.leases);
     const items = reply.leases.map((each) => ({
