@@ -3282,7 +3282,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: ghcr.io/concord-kv/concord:0.1.0
+          image: ghcr.io/concord-kv/concord:0.2.0
           imagePullPolicy: IfNotPresent
           command:
             - concord

@@ -8,7 +8,7 @@ spec:
   project: default
   source:
     repoURL: https://github.com/concord-kv/concord
-    targetRevision: v0.1.0
+    targetRevision: v0.2.0
     path: charts/concord-operator
     helm:
       valuesObject:

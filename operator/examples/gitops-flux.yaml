@@ -8,7 +8,7 @@ spec:
   interval: 1h
   url: https://github.com/concord-kv/concord
   ref:
-    tag: v0.1.0
+    tag: v0.2.0
 ---
 apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease

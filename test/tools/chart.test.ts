@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { Ajv } from "ajv";
 import { load, loadAll } from "js-yaml";
 import { describe, expect, it } from "vitest";
+import { VERSION } from "../../node/package.ts";
 import { buildCrds } from "../../operator/api/v1alpha1/crd.ts";
 import { buildManifest } from "./gen/manifest.ts";
 import { valuesSchema } from "./gen/values.ts";
@@ -112,8 +113,8 @@ const OPTIONS: Readonly<Record<string, Option>> = {
   nameOverride: { value: "kv", shown: (o) => o.at("Deployment", "metadata.name"), as: "concord-operator-kv" },
   fullnameOverride: { value: "kv", shown: (o) => o.at("Deployment", "metadata.name") },
   replicaCount: { value: 2, shown: (o) => o.at("Deployment", "spec.replicas") },
-  "image.registry": { value: "r.example", shown: (o) => o.container("image"), as: `r.example/${IMAGE}:0.1.0` },
-  "image.repository": { value: "mine/kv", shown: (o) => o.container("image"), as: "mine/kv:0.1.0" },
+  "image.registry": { value: "r.example", shown: (o) => o.container("image"), as: `r.example/${IMAGE}:${VERSION}` },
+  "image.repository": { value: "mine/kv", shown: (o) => o.container("image"), as: `mine/kv:${VERSION}` },
   "image.tag": { value: "9", shown: (o) => o.container("image"), as: `${IMAGE}:9` },
   "image.digest": { value: DIGEST, shown: (o) => o.container("image"), as: `${IMAGE}@${DIGEST}` },
   "image.pullPolicy": { value: "Always", shown: (o) => o.container("imagePullPolicy") },
@@ -319,6 +320,6 @@ describe.skipIf(helm === undefined)("the chart", () => {
     const [image] = render("--set=global.imageRegistry=all.example,image.registry=own.example")
       .filter(({ kind }) => kind === "Deployment")
       .map((deployment) => new Objects([deployment]).container("image"));
-    expect(image).toBe(`all.example/${IMAGE}:0.1.0`);
+    expect(image).toBe(`all.example/${IMAGE}:${VERSION}`);
   });
 });
