@@ -9,6 +9,14 @@ export interface OpenRequest {
   end(status: number): void;
 }
 
+interface RequestOptions {
+  readonly service?: string;
+  readonly kind?: ApiRequest["kind"];
+  /** HTTP headers or gRPC metadata, which may carry a trace context. */
+  readonly headers?: Readonly<Record<string, unknown>>;
+  readonly traceparent?: unknown;
+}
+
 /** Tells of the requests at the doors of one node. */
 export class RequestEvents {
   readonly #node: NodeHandle;
@@ -20,10 +28,11 @@ export class RequestEvents {
   begin(
     door: ApiRequest["door"],
     operation: string,
-    options: { readonly service?: string; readonly kind?: ApiRequest["kind"]; readonly traceparent?: unknown } = {},
+    options: RequestOptions = {},
   ): OpenRequest {
     if (!CHANNELS.started.hasSubscribers && !CHANNELS.finished.hasSubscribers) return UNHEARD;
-    const { service = "", kind = "unary", traceparent } = options;
+    const { service = "", kind = "unary", headers = {} } = options;
+    const { traceparent = options.traceparent, tracestate } = headers;
     const request: ApiRequest = {
       node: this.#node,
       door,
@@ -31,6 +40,7 @@ export class RequestEvents {
       operation,
       kind,
       traceparent: typeof traceparent === "string" ? traceparent : undefined,
+      tracestate: typeof tracestate === "string" ? tracestate : undefined,
       trace: undefined,
     };
     return new HeardRequest(request);

@@ -38,6 +38,8 @@ export interface ApiRequest extends NodeEvent {
   readonly kind: RequestKind;
   /** The client's `traceparent`, as it came. */
   readonly traceparent: string | undefined;
+  /** The client's `tracestate`, as it came. */
+  readonly tracestate?: string | undefined;
   /**
    * To be set by a tracer while it is told of the request: goes with the write to every member, and into log lines.
    * Undefined: not traced.
