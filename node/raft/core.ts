@@ -195,6 +195,10 @@ export class RaftCore {
     return this.#state.options.heartbeatTicks;
   }
 
+  get electionTimeoutTicks(): number {
+    return this.#state.options.electionTimeoutTicks;
+  }
+
   get transferring(): boolean {
     const { leadership } = this.#state;
     return leadership !== undefined && leadership.transferee !== NONE;

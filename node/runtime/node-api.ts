@@ -189,7 +189,13 @@ export interface NodeInfo {
 export type NodeHeader = Pick<
   NodeInfo,
   "clusterId" | "clusterUid" | "memberId" | "leaderId" | "role" | "term" | "revision"
->;
+> & {
+  /**
+   * Whether this member has had no leader for longer than an election takes, or has no state. Use this to decide whether
+   * a request should give up: `leaderId` is also empty during every election.
+   */
+  readonly isCutOff: boolean;
+};
 
 /** Who may do what, as far as this member has applied the log. */
 export type AccessState = Pick<Machine, "access" | "permits" | "version">;

@@ -1,7 +1,7 @@
 import { Machine } from "../machine/machine.ts";
 import { namesAwaited } from "./member/founding-gate.ts";
 import type { Member } from "./member/member.ts";
-import type { NodeInfo } from "./node-api.ts";
+import type { NodeHeader, NodeInfo } from "./node-api.ts";
 import type { Replica } from "./replica/replica.ts";
 
 /** What is known here, without asking anybody. */
@@ -60,7 +60,25 @@ export function infoOf(member: Member): NodeInfo {
   };
 }
 
-export function roleOf({ core, machine, inOffice }: Replica, memberId: string): NodeInfo["role"] {
+export function headerOf({ memberId, clusterId, replica }: Member): NodeHeader {
+  if (replica === undefined)
+    return {
+      clusterId,
+      clusterUid: "",
+      memberId,
+      leaderId: "",
+      role: "follower",
+      term: 0,
+      revision: 0,
+      isCutOff: true,
+    };
+  const { leader: leaderId, term } = replica.core;
+  const { clusterUid, revision } = replica.machine;
+  const { isCutOff } = replica.quorum;
+  return { clusterId, clusterUid, memberId, leaderId, role: roleOf(replica, memberId), term, revision, isCutOff };
+}
+
+function roleOf({ core, machine, inOffice }: Replica, memberId: string): NodeInfo["role"] {
   // A newly added member has not yet applied a configuration that includes it, and has no vote either.
   if (!core.configuration.voters.includes(memberId) && !machine.isRemoved(memberId)) return "learner";
   // Elected is not in office: until it applied an entry of its own term, what it says of the cluster may be old.

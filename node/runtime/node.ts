@@ -12,7 +12,7 @@ import { FreshnessTracker } from "./freshness.ts";
 import { Inspector } from "./inspection/inspector.ts";
 import { restoredMachine } from "./restored-machine.ts";
 import type { Member } from "./member/member.ts";
-import { infoOf, roleOf } from "./node-info.ts";
+import { headerOf, infoOf } from "./node-info.ts";
 import type { MembershipAnswer } from "./replica/membership-requests.ts";
 import type {
   AccessState,
@@ -73,13 +73,7 @@ export class ConcordNode implements NodeApi {
   }
 
   header(): NodeHeader {
-    const { memberId, clusterId, replica } = this.#member;
-    if (replica === undefined)
-      return { clusterId, clusterUid: "", memberId, leaderId: "", role: "follower", term: 0, revision: 0 };
-    const { machine, core } = replica;
-    const { leader: leaderId, term } = core;
-    const { clusterUid, revision } = machine;
-    return { clusterId, clusterUid, memberId, leaderId, role: roleOf(replica, memberId), term, revision };
+    return headerOf(this.#member);
   }
 
   accessState(): AccessState | undefined {

@@ -271,8 +271,34 @@ describe("Watch", () => {
     await etcd.call("KV", "DeleteRange", { key: bytes("b") });
     expect(await stream.next()).toMatchObject({ watch_id: "0", events: [{ type: "DELETE" }] });
     expect(stream.waiting).toBe(0);
+    stream.cancel();
+  });
+
+  test("watches continue after the client stops sending, and are released when it cancels", async () => {
+    const metric = async (): Promise<string | undefined> =>
+      /^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(await (await fetch(`${doors.url}/metrics`)).text())?.[1];
+    const stream = etcd.watch();
+    stream.send({ create_request: { key: bytes("k") } });
     stream.finish();
-    expect(await stream.ended).toMatchObject({ code: 0 });
+    expect(await stream.next()).toMatchObject({ created: true });
+    for (const value of ["1", "2"]) {
+      await put("k", value);
+      expect(text((await stream.next()).events[0]?.kv.value)).toBe(value);
+    }
+    expect(await metric()).toBe("1");
+    stream.cancel();
+    await expect.poll(metric).toBe("0");
+  });
+
+  test("a half-closed stream ends when it has no watch left", async () => {
+    for (const value of ["1", "2", "3"]) await put("k", value);
+    await etcd.call("KV", "Compact", { revision: 4 });
+    const [empty, compacted] = [etcd.watch(), etcd.watch()];
+    compacted.send({ create_request: { key: bytes("k"), start_revision: 2 } });
+    for (const stream of [empty, compacted]) stream.finish();
+    expect(await compacted.next()).toMatchObject({ created: true });
+    expect(await compacted.next()).toMatchObject({ canceled: true, compact_revision: "4" });
+    for (const stream of [empty, compacted]) expect(await stream.ended).toMatchObject({ code: 0 });
   });
 
   test("a compacted start is cancelled with the revision to list from, a negative one is never begun", async () => {

@@ -48,6 +48,8 @@ const CLUSTER_ID = "c000000000000001";
 export interface LocalSituation {
   /** No leader: linearizable reads and writes fail. */
   leaderless: boolean;
+  /** No leader is known, but one is elected in time for every read and write. */
+  electing: boolean;
   learner: boolean;
   state: NodeInfo["state"];
   /** Thrown by the next write instead of applying it. */
@@ -63,6 +65,7 @@ export class LocalNode implements NodeApi {
   readonly handle = { name: "a" };
   readonly situation: LocalSituation = {
     leaderless: false,
+    electing: false,
     learner: false,
     state: "running",
     nextWriteFails: undefined,
@@ -156,7 +159,7 @@ export class LocalNode implements NodeApi {
       clusterUid: this.machine.clusterUid,
       memberId: OWN_ID,
       memberName: "a",
-      leaderId: this.situation.leaderless ? "" : OWN_ID,
+      leaderId: this.situation.leaderless || this.situation.electing ? "" : OWN_ID,
       role: this.situation.learner ? "learner" : this.situation.leaderless ? "follower" : "leader",
       term: 2,
       commitIndex: this.#index,
@@ -194,7 +197,7 @@ export class LocalNode implements NodeApi {
   }
 
   header(): NodeHeader {
-    return this.info();
+    return { ...this.info(), isCutOff: this.situation.leaderless };
   }
 
   async propose(command: Command, options: ProposeOptions = {}): Promise<Outcome> {

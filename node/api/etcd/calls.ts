@@ -67,9 +67,13 @@ export class EtcdCalls {
     return this.services.info();
   }
 
-  /** A client that sends `hasleader: true` would rather go to another member than wait for an election. */
+  /**
+   * Rejects a call with `hasleader: true` at a member that is cut off. An election is no reason: clientv3 never resumes a
+   * watch or a lease after "no leader". For the same reason, a member that has yet to join responds with another error.
+   */
   requireLeader(call: CallFacts): void {
-    if (wantsLeader(call) && this.services.header().leaderId === "") throw new ConcordError("CONCORD_NO_LEADER");
+    if (!wantsLeader(call) || !this.services.header().isCutOff) return;
+    throw new ConcordError(this.info().state === "waiting" ? "CONCORD_WAITING" : "CONCORD_NO_LEADER");
   }
 
   /**

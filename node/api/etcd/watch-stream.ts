@@ -46,6 +46,7 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
   #isFull = false;
   /** A new watch waits for this member to catch up. Clients match answers to requests by their order, so the rest waits too. */
   #isAdmitting = false;
+  #isHalfClosed = false;
 
   constructor(call: MessageStream<WatchResponse>, calls: EtcdCalls, options: WatchStreamOptions, onClosed: () => void) {
     this.#call = call;
@@ -93,9 +94,10 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
     }
   }
 
+  /** The watches continue, as in etcd: some clients close their side right after the create request. */
   ended(): void {
-    this.#release();
-    this.#call.end();
+    this.#isHalfClosed = true;
+    this.#endIfIdle();
   }
 
   drained(): void {
@@ -166,7 +168,7 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
 
   /** Clients give up a watch that is refused, so the stream fails instead where a new one may succeed. */
   #notOpened(error: unknown): void {
-    if (this.#credential.isOutdated(error)) this.fail(error);
+    if (this.#credential.statusOf(error).code === STATUS.unavailable) this.fail(error);
     else this.#refuse(error);
   }
 
@@ -187,7 +189,19 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
     this.#watches.delete(id);
     running.delivery.cancel();
     this.#write({ header: this.#calls.header(), watch_id: id, canceled: true, cancel_reason: reason });
+    this.#watchRemoved();
+  }
+
+  #watchRemoved(): void {
     if (this.#isAsked) this.#announceProgress();
+    this.#endIfIdle();
+  }
+
+  /** A half-closed stream without watches can never carry another message. */
+  #endIfIdle(): void {
+    if (!this.#isHalfClosed || this.#watches.size > 0) return;
+    this.#release();
+    this.#call.end();
   }
 
   #writer(id: string): WatchWriter {
@@ -221,7 +235,7 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
     this.#write(
       reason === "compacted" ? { ...cancelled, compact_revision: compactRevision, cancel_reason } : cancelled,
     );
-    if (this.#isAsked) this.#announceProgress();
+    this.#watchRemoved();
   }
 
   /** Idle watches that asked for it are told how far they have come. */

@@ -1,3 +1,4 @@
+import type { ErrorCode } from "../../contract/errors.ts";
 import type { Outcome } from "../../machine/commands.ts";
 import { LEASE_RENEWALS_MAX } from "../../machine/machine.ts";
 import type { Replica } from "./replica.ts";
@@ -11,6 +12,7 @@ interface Renewal {
 
 /** Renewals of one turn. Beyond it: too many requests. */
 const WAITING_MAX = 100_000;
+const LOST_WITH_LEADER: ReadonlySet<ErrorCode> = new Set(["CONCORD_OUTCOME_UNKNOWN", "CONCORD_LEADER_CHANGED"]);
 
 /** Renewals of leases. They are writes, so that no change of leader forgets one; those of one turn share an entry. */
 export class LeaseRenewals {
@@ -37,12 +39,22 @@ export class LeaseRenewals {
     for (let start = 0; start < waiting.length; start += LEASE_RENEWALS_MAX) {
       const renewals = waiting.slice(start, start + LEASE_RENEWALS_MAX);
       const timeoutMs = Math.min(...renewals.map((renewal) => renewal.timeoutMs));
-      const command = { type: "leaseKeepAlive", ids: renewals.map(({ id }) => id) } as const;
-      this.#replica.propose(command, timeoutMs, (result) => {
-        for (const [position, { done }] of renewals.entries())
-          done(result.ok ? succeeded(outcomeOf(result.value, position)) : result);
-      });
+      this.#commit(renewals, this.#replica.environment.now() + timeoutMs);
     }
+  }
+
+  /** Renewing twice is harmless, so renewals that were lost with their leader go to the next one. */
+  #commit(renewals: readonly Renewal[], deadline: number): void {
+    const replica = this.#replica;
+    const leftMs = (): number => deadline - replica.environment.now();
+    replica.propose({ type: "leaseKeepAlive", ids: renewals.map(({ id }) => id) }, leftMs(), (result) => {
+      if (!result.ok && LOST_WITH_LEADER.has(result.error.code) && !replica.stopped && leftMs() > 0) {
+        this.#commit(renewals, deadline);
+        return;
+      }
+      for (const [position, { done }] of renewals.entries())
+        done(result.ok ? succeeded(outcomeOf(result.value, position)) : result);
+    });
   }
 }
 

@@ -5,12 +5,13 @@ import type { Replica } from "./replica.ts";
 const IDS = ["a", "b", "c"];
 
 /** What the watch sees of a replica. */
-function watched() {
+function watched(electionTimeoutTicks = 30) {
   const seen = { leader: "", connected: new Set<string>() };
   const lines: string[] = [];
   const replica = {
     core: {
       configuration: { voters: IDS },
+      electionTimeoutTicks,
       get leader() {
         return seen.leader;
       },
@@ -59,3 +60,27 @@ test("with a majority there, requests wait for the election however long it take
   expect(watch.look(10_000).isLost).toBe(false);
   expect(lines).toEqual([`error ${noLeader}`]);
 });
+
+test.each([
+  ["without a majority", 30, [], 2_000],
+  ["with a majority that elects nobody", 30, ["b"], 3_000],
+  ["with a majority and a long election timeout", 500, ["b"], 15_000],
+])(
+  "%s, a member counts as cut off after a bounded time, and until it knows a leader",
+  (_, ticks, connected, afterMs) => {
+    const { seen, watch } = watched(ticks);
+    for (const id of connected) seen.connected.add(id);
+    for (const start of [0, 100_000]) {
+      seen.leader = "";
+      expect(watch.isCutOff).toBe(false);
+      watch.look(start);
+      watch.look(start + afterMs - 1);
+      expect(watch.isCutOff).toBe(false);
+      watch.look(start + afterMs);
+      expect(watch.isCutOff).toBe(true);
+      seen.leader = "b";
+      expect(watch.isCutOff).toBe(false);
+      watch.look(start + afterMs + 1);
+    }
+  },
+);

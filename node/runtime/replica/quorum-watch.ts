@@ -1,9 +1,13 @@
 import { majorityOf, noLeaderSentence, type Voter } from "../../contract/health/no-leader.ts";
 import { NONE } from "../../raft/types.ts";
+import { TICK_MS } from "../constants.ts";
 import type { Replica } from "./replica.ts";
 
 /** An election takes less, ms. What is asked for meanwhile waits for its end. */
 const ELECTION_MS = 2_000;
+/** Like etcd, a member allows an election three election timeouts, and never less than etcd's default, ms. */
+const OVERDUE_TIMEOUTS = 3;
+const OVERDUE_MIN_MS = 3_000;
 /** So long without a leader is told even when a majority answers, ms. */
 const UNDECIDED_MS = 10_000;
 /** From the first line of the log to the next one; every pause is twice as long as the one before, up to an hour, ms. */
@@ -24,11 +28,17 @@ export class QuorumWatch {
   readonly #replica: Replica;
   /** Monotonic ms; undefined while there is a leader. */
   #leaderlessSince: number | undefined;
+  #isOverdue = false;
   #tellAt = 0;
   #pauseMs = 0;
 
   constructor(replica: Replica) {
     this.#replica = replica;
+  }
+
+  /** Whether this member has had no leader for longer than an election takes. */
+  get isCutOff(): boolean {
+    return this.#isOverdue && this.#replica.core.leader === NONE;
   }
 
   look(now: number): Situation {
@@ -43,6 +53,8 @@ export class QuorumWatch {
     const seen = this.#voters(voters);
     const noLeader = noLeaderSentence(seen);
     const isLost = forMs >= ELECTION_MS && seen.filter(({ answers }) => answers).length < majorityOf(seen.length);
+    const allowedMs = Math.max(OVERDUE_MIN_MS, OVERDUE_TIMEOUTS * core.electionTimeoutTicks * TICK_MS);
+    this.#isOverdue = isLost || forMs >= allowedMs;
     if (isLost || forMs >= UNDECIDED_MS) this.#tell(now, noLeader, seen);
     return { noLeader, isLost };
   }
@@ -69,6 +81,7 @@ export class QuorumWatch {
     const seconds = Math.round((now - this.#leaderlessSince) / 1000);
     if (this.#pauseMs > 0) this.#replica.logger.info("There is a leader again", { code: "leader", seconds });
     this.#leaderlessSince = undefined;
+    this.#isOverdue = false;
     this.#pauseMs = 0;
   }
 }

@@ -61,6 +61,7 @@ export class Replica {
   readonly checkpointer: Checkpointer;
   readonly events: ReplicaEvents;
   readonly version = new MachineVersion(this);
+  readonly quorum = new QuorumWatch(this);
   readonly provenance = new Provenance(() => this.environment.wallTime());
   readonly #options: ReplicaOptions;
   readonly #core: RaftCore;
@@ -72,7 +73,6 @@ export class Replica {
   readonly #receiver: SnapshotReceiver;
   readonly #leaderSearch: LeaderSearch;
   readonly #leadership: Leadership;
-  readonly #quorum = new QuorumWatch(this);
   readonly #expiry: Expiry;
   readonly #advanceListeners = new Set<() => void>();
   readonly #patience = new Patience();
@@ -434,7 +434,7 @@ export class Replica {
   }
 
   #expireRequests(now: number): void {
-    const situation = this.#quorum.look(now);
+    const situation = this.quorum.look(now);
     this.proposals.expire(now, situation);
     this.reads.expire(now, situation);
     this.membership.expire(now, situation);
