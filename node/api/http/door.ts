@@ -183,7 +183,10 @@ export class HttpDoor {
       const { sessions } = this.#options;
       if (sessions === undefined || !isSessionPath(exchange.path)) throw exchange.noSuchRoute();
       this.#options.pages.check(request);
-      sessions.open(exchange, socket, head);
+      sessions.open(exchange, (server, opened) => {
+        response.detachSocket(request.socket);
+        server.handleUpgrade(request, socket, head, opened);
+      });
       open.end(SWITCHING_PROTOCOLS);
     } catch (error) {
       response.once("finish", () => hangUp(socket));

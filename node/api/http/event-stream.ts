@@ -1,9 +1,9 @@
-import type { ServerResponse } from "node:http";
 import type { WatchChange, WatchCompacted, WatchProgress } from "../../contract/rest.ts";
 import { keyJson, rowJson } from "../../contract/rest-row.ts";
 import type { Watch, WatchBatch, WatchedEvent } from "../../runtime/node-api.ts";
 import { isAuthRefusal } from "../../service/access/denials.ts";
 import { WatchDelivery } from "../watch-delivery.ts";
+import type { HttpResponse } from "./messages.ts";
 import { problemOf } from "./problem.ts";
 import { waitForReader } from "./stalled-answers.ts";
 
@@ -21,7 +21,7 @@ export interface EventStreamOptions {
  * client that comes back with the last id it saw continues after it, without a gap and without a change twice.
  */
 export class EventStream {
-  readonly #response: ServerResponse;
+  readonly #response: HttpResponse;
   readonly #options: EventStreamOptions;
   readonly #delivery: WatchDelivery;
   #settle: () => void = () => undefined;
@@ -30,7 +30,7 @@ export class EventStream {
   #openRevision = 0;
 
   /** @param open - begins the watch; what it throws is thrown here */
-  constructor(response: ServerResponse, open: (onWake: () => void) => Watch, options: EventStreamOptions) {
+  constructor(response: HttpResponse, open: (onWake: () => void) => Watch, options: EventStreamOptions) {
     this.#response = response;
     this.#options = options;
     const writer = {

@@ -1,10 +1,10 @@
-import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Configuration } from "../../config/configuration.ts";
 import { listenAddress, type Origin, originOf, originText } from "../../config/values.ts";
 import type { ConnectionFacts } from "../../service/principal.ts";
 import { connectionFacts } from "../connection.ts";
+import type { HttpRequest } from "./messages.ts";
 
 /** What a request says of the page behind it, if there is one. */
 export interface PageFacts {
@@ -41,7 +41,7 @@ export class OwnPages {
    * @param pages - `none`: for a door that no page may use.
    * @throws ConcordError `CONCORD_PERMISSION_DENIED`, with what would allow it.
    */
-  check(request: IncomingMessage, pages: "own" | "none" = "own"): void {
+  check(request: HttpRequest, pages: "own" | "none" = "own"): void {
     const { origin } = request.headers;
     const { local } = connectionFacts(request.socket);
     // Most requests: a program on another machine, which may call this one what it likes.
@@ -82,22 +82,22 @@ export class OwnPages {
 }
 
 /**
- * Who sends a request over HTTP/1.1. The rights of this machine are for programs on it that mean it: not for what a proxy
+ * Who sends an HTTP request. The rights of this machine are for programs on it that mean it: not for what a proxy
  * next to this member passes on.
  */
-export function requestFacts(request: IncomingMessage): ConnectionFacts {
+export function requestFacts(request: HttpRequest): ConnectionFacts {
   const { local, ...facts } = connectionFacts(request.socket);
   return { ...facts, local: local && isForThisMachine(request) };
 }
 
-function isForThisMachine(request: IncomingMessage): boolean {
+function isForThisMachine(request: HttpRequest): boolean {
   const { forwarded, "x-forwarded-for": forwardedFor } = request.headers;
   const asked = originOf(`http://${hostOf(request)}`);
   return (forwarded ?? forwardedFor) === undefined && asked !== undefined && THIS_MACHINE.includes(asked.name);
 }
 
 /** Node keeps the first of several, and a proxy may have looked at another. */
-function hostOf({ headers, rawHeaders }: IncomingMessage): string {
+function hostOf({ headers, rawHeaders }: HttpRequest): string {
   const isHost = (text: string, at: number): boolean =>
     at % 2 === 0 && text.length === 4 && text.toLowerCase() === "host";
   return rawHeaders.filter(isHost).length === 1 ? (headers.host ?? "") : "";

@@ -1,7 +1,7 @@
-import type { ServerResponse } from "node:http";
 import { type Static, Type } from "typebox";
 import { adviceFor } from "../../contract/advice.ts";
 import { ConcordError, ERROR_TABLE, type ErrorCode, generalCode } from "../../contract/errors.ts";
+import type { HttpResponse } from "./messages.ts";
 
 /** What a failure says in an answer: one sentence and a code, never a stack or a cause. */
 export const Problem = Type.Object({
@@ -48,7 +48,7 @@ export function refusalText(refusal: ConcordError, title?: string): string {
 }
 
 /** Answers with `application/problem+json` (RFC 9457). Nothing happens when the answer has begun already. */
-export function sendProblem(response: ServerResponse, error: unknown): void {
+export function sendProblem(response: HttpResponse, error: unknown): void {
   if (response.headersSent || response.destroyed) {
     response.destroy();
     return;

@@ -1,15 +1,16 @@
 import type { ServerResponse } from "node:http";
 import { outputOf } from "../socket-internals.ts";
+import type { HttpResponse } from "./messages.ts";
 
 /** For a client to take more of an answer that waits for it. */
 export const STALLED_ANSWER_MS = 60_000;
 /** The time is counted in steps, so that a pause of the machine uses up only one. */
 const STEP_MS = 5_000;
 
-const waitedFor = new WeakSet<ServerResponse>();
+const waitedFor = new WeakSet<HttpResponse>();
 
 /** For a stream, which is made no faster than it is read: its client may pause for as long as it likes. */
-export function waitForReader(response: ServerResponse): void {
+export function waitForReader(response: HttpResponse): void {
   waitedFor.add(response);
 }
 

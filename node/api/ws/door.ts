@@ -1,4 +1,3 @@
-import type { Duplex } from "node:stream";
 import { WebSocketServer, type WebSocket } from "ws";
 import { ConcordError } from "../../contract/errors.ts";
 import { SESSION_PATH, SUBPROTOCOL } from "../../contract/wire/requests.ts";
@@ -7,6 +6,7 @@ import type { Exchange } from "../http/exchange.ts";
 import { requestFacts } from "../http/own-page.ts";
 import { presentedToken } from "../presented-token.ts";
 import { until } from "../until.ts";
+import { checkHandshake, type Upgrade } from "./handshake.ts";
 import { Session, SESSION_LIMITS, type SessionLimit, type SessionOptions } from "./session.ts";
 
 export interface SessionDoorOptions extends Omit<SessionOptions, "onLimit" | "limits" | "progressIntervalMs"> {
@@ -32,7 +32,6 @@ export interface SessionNumbers {
   readonly limitHits: Readonly<Record<SessionLimit, number>>;
 }
 
-const WEBSOCKET_VERSION = "13";
 /** Idle watches are told of progress at least so often. */
 const PROGRESS_MAX_MS = 15_000;
 
@@ -61,17 +60,9 @@ export class SessionDoor {
   }
 
   /** @throws ConcordError when the request cannot become a session; nothing was written to the connection then. */
-  open(exchange: Exchange, socket: Duplex, head: Buffer): void {
-    if (exchange.method !== "GET") throw exchange.methodNotAllowed(["GET"]);
+  open(exchange: Exchange, upgrade: Upgrade): void {
+    const offered = checkHandshake(exchange);
     exchange.query();
-    const { headers } = exchange.request;
-    if (headers["sec-websocket-version"] !== WEBSOCKET_VERSION) {
-      exchange.response.setHeader("sec-websocket-version", WEBSOCKET_VERSION);
-      throw new ConcordError("CONCORD_UPGRADE_REQUIRED", `Expected Sec-WebSocket-Version ${WEBSOCKET_VERSION}`);
-    }
-    if (!/^[+/0-9A-Za-z]{22}==$/.test(headers["sec-websocket-key"] ?? ""))
-      throw new ConcordError("CONCORD_INVALID_ARGUMENT", "Sec-WebSocket-Key is missing or not 16 bytes in base64");
-    const offered = (headers["sec-websocket-protocol"] ?? "").split(",").map((each) => each.trim());
     if (!offered.includes(SUBPROTOCOL))
       throw new ConcordError("CONCORD_INVALID_ARGUMENT", `Expected Sec-WebSocket-Protocol ${SUBPROTOCOL}`);
     const { maxSessions, maxSessionFrameBytes } = this.#options.configuration;
@@ -79,10 +70,9 @@ export class SessionDoor {
       this.#limitHits.sessions += 1;
       throw new ConcordError("CONCORD_TOO_MANY_REQUESTS", `There are ${maxSessions} sessions already`);
     }
-    const token = presentedToken(headers);
+    const token = presentedToken(exchange.request.headers);
     this.#server.options.maxPayload = maxSessionFrameBytes;
-    exchange.response.detachSocket(exchange.request.socket);
-    this.#server.handleUpgrade(exchange.request, socket, head, (webSocket) => this.#begin(exchange, webSocket, token));
+    upgrade(this.#server, (webSocket) => this.#begin(exchange, webSocket, token));
   }
 
   numbers(): SessionNumbers {
