@@ -10,6 +10,8 @@ import { errorOf, type MemberConnection, type WatchMessage } from "./member-conn
 const QUEUE_BYTES_MAX = 8 * 1024 * 1024;
 /** Before a watch that ended is taken up again. */
 const RESUME_MS = 20;
+/** Delay before a watch that a limit has rejected tries again. */
+const LIMITED_MS = 250;
 
 /**
  * A watch that survives reconnects: it resumes at any member, with no gaps and no duplicates. A slow consumer keeps a
@@ -33,6 +35,7 @@ export class RemoteWatch implements BackendWatch {
   #id = 0;
   #connection: MemberConnection | undefined;
   #suspended = false;
+  #hasStarted = false;
   #over = false;
   #error: Error | undefined;
   #wake: (() => void) | undefined;
@@ -122,6 +125,7 @@ export class RemoteWatch implements BackendWatch {
         return;
       case "watching":
         if (this.#next === 0) this.#next = message.revision + 1;
+        this.#hasStarted = true;
         this.#begun(this.#next);
         return;
       case "progress":
@@ -139,11 +143,12 @@ export class RemoteWatch implements BackendWatch {
         // If the session has lost its credential, the next one may have another.
         const mayPass = error.retryable || (isRefusal(error.code) && !connection.open);
         if (error.code === "CONCORD_STOPPED" || error.code === "CONCORD_WAITING") this.#link.leave(connection, error);
-        else if (!mayPass || error.code === "CONCORD_TOO_MANY_REQUESTS") {
+        // A limit may reject a new watch. One that is resuming keeps trying, so that a reconnect does not end it.
+        else if (!mayPass || (error.code === "CONCORD_TOO_MANY_REQUESTS" && !this.#hasStarted)) {
           this.#end(error);
           return;
         }
-        this.#resume(RESUME_MS);
+        this.#resume(error.code === "CONCORD_TOO_MANY_REQUESTS" ? LIMITED_MS : RESUME_MS);
         return;
       }
     }
