@@ -647,7 +647,7 @@ spec:
                               type: string
                               maxLength: 255
                               x-kubernetes-validations:
-                                - rule: self.matches(r"^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$")
+                                - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
                                   message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
                             prefix:
                               type: string
@@ -776,7 +776,7 @@ spec:
                                   type: string
                                   maxLength: 255
                                   x-kubernetes-validations:
-                                    - rule: self.matches(r"^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$")
+                                    - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
                                       message: >-
                                         expected the name of a bucket alone, such as my-backups, without s3:// and
                                         folders
@@ -1064,7 +1064,7 @@ spec:
                               type: string
                               maxLength: 255
                               x-kubernetes-validations:
-                                - rule: self.matches(r"^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$")
+                                - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
                                   message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
                             prefix:
                               type: string
@@ -1467,7 +1467,7 @@ spec:
                           type: string
                           maxLength: 255
                           x-kubernetes-validations:
-                            - rule: self.matches(r"^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$")
+                            - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
                               message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
                         prefix:
                           type: string
@@ -1747,7 +1747,7 @@ spec:
                           type: string
                           maxLength: 255
                           x-kubernetes-validations:
-                            - rule: self.matches(r"^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$")
+                            - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
                               message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
                         prefix:
                           type: string
@@ -2180,7 +2180,7 @@ spec:
                               type: string
                               maxLength: 255
                               x-kubernetes-validations:
-                                - rule: self.matches(r"^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$")
+                                - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
                                   message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
                             prefix:
                               type: string

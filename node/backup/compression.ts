@@ -22,8 +22,13 @@ export async function* decompressed(bytes: AsyncIterable<Uint8Array>): AsyncGene
     if (next.done !== true) head = head.length === 0 ? Buffer.from(next.value) : Buffer.concat([head, next.value]);
   }
   async function* whole(): AsyncGenerator<Uint8Array> {
-    if (head.length > 0) yield head;
-    if (!ended) yield* { [Symbol.asyncIterator]: () => iterator };
+    try {
+      if (head.length > 0) yield head;
+      if (!ended) yield* { [Symbol.asyncIterator]: () => iterator };
+    } finally {
+      // A reader that stops at the first chunk would otherwise leave the file or the connection open.
+      await iterator.return?.();
+    }
   }
   yield* head.subarray(0, ZSTD_MAGIC.length).equals(ZSTD_MAGIC) ? through(whole(), createZstdDecompress()) : whole();
 }

@@ -1,21 +1,49 @@
+import { randomBytes } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
-import { dirname, relative } from "node:path";
-import { type Folder, type Place, placeError } from "./place.ts";
+import { link, lstat, mkdir, open, readdir, rename, rm } from "node:fs/promises";
+import { basename, dirname, join, relative } from "node:path";
+import { type Folder, type Guard, type Place, placeError } from "./place.ts";
 
 const READ_BYTES = 1 << 20;
+/** A partial file that has not grown for this long belongs to a process that was killed. */
+const ABANDONED_MS = 60_000;
+/** File systems round modification times down by up to this much. */
+const TIMESTAMP_GRAIN_MS = 2_000;
+/** Each writer has its own partial file. Those of 0.1.0 lack the random part. */
+const PARTIAL_SUFFIX = /(\.[0-9a-f]{8})?\.partial$/;
 
-/** A file that only its owner may read. Written beside and renamed once it is whole and on disk. */
+/** The name that a partial file was going to get. Undefined for every other file. */
+export const targetOfPartial = (name: string): string | undefined =>
+  PARTIAL_SUFFIX.test(name) ? name.replace(PARTIAL_SUFFIX, "") : undefined;
+
+/** A file that only its owner may read. It gets its name once it is complete and on disk. */
 export function filePlace(path: string): Place {
-  const partial = `${path}.partial`;
+  const file = plainFile(path);
+  return {
+    ...file,
+    write: async (bytes, guard) => {
+      const startedMs = Date.now();
+      await guard?.check(file.read);
+      await removePartials(path, startedMs - ABANDONED_MS);
+      await file.write(bytes, guard);
+      await removePartials(path, startedMs - TIMESTAMP_GRAIN_MS);
+    },
+    remove: async (guard) => {
+      await file.remove(guard);
+      await removePartials(path, Infinity);
+    },
+  };
+}
+
+function plainFile(path: string): Place {
+  // An error of the file shows at its first byte.
+  const read: Place["read"] = () => Promise.resolve(readFile(path));
   return {
     name: path,
-    // An error of the file shows at its first byte.
-    read: () => Promise.resolve(readFile(path)),
-    write: async (bytes) => {
+    read,
+    write: async (bytes, guard) => {
+      const partial = `${path}.${randomBytes(4).toString("hex")}.partial`;
       try {
-        // What is there already may be a link, or readable by others.
-        await rm(partial, { force: true });
         const handle = await open(partial, "wx", 0o600);
         try {
           for await (const chunk of bytes) await handle.writeFile(chunk);
@@ -23,7 +51,7 @@ export function filePlace(path: string): Place {
         } finally {
           await handle.close();
         }
-        await rename(partial, path);
+        await publish(partial, path, guard);
         await syncDirectory(dirname(path));
       } catch (error) {
         await rm(partial, { force: true }).catch(() => undefined);
@@ -31,12 +59,38 @@ export function filePlace(path: string): Place {
         throw error instanceof Error && "syscall" in error ? placeError(`Cannot write "${path}"`, error) : error;
       }
     },
-    remove: async () => {
+    remove: async (guard) => {
+      await guard?.check(read);
       await rm(path, { force: true }).catch((cause: unknown) => {
         throw placeError(`Cannot remove "${path}"`, cause);
       });
     },
   };
+}
+
+/** Unlike a rename, a link fails if the name is taken, so only one of two writers gets a new name unchecked. */
+async function publish(partial: string, path: string, guard: Guard | undefined): Promise<void> {
+  if (guard === undefined) return rename(partial, path);
+  try {
+    await link(partial, path);
+  } catch {
+    // The name is taken, or the file system has no hard links.
+    await guard.check(plainFile(path).read);
+    return rename(partial, path);
+  }
+  await rm(partial, { force: true });
+}
+
+/** Frees the space of earlier attempts. A failure to do so must not fail a backup. */
+async function removePartials(path: string, modifiedBeforeMs: number): Promise<void> {
+  const directory = dirname(path);
+  const names = await readdir(directory).catch(() => []);
+  const partials = names.filter((name) => targetOfPartial(name) === basename(path));
+  await Promise.allSettled(
+    partials.map(async (name) => {
+      if ((await lstat(join(directory, name))).mtimeMs < modifiedBeforeMs) await rm(join(directory, name));
+    }),
+  );
 }
 
 /** A directory. It is made with what is first written to it. @param path - with a slash at its end */
@@ -54,12 +108,13 @@ export function fileFolder(path: string): Folder {
       }
     },
     place: (name) => {
-      const place = filePlace(`${path}${name}`);
-      const write: Place["write"] = async (bytes) => {
+      // Names in a folder are never reused, so retention removes their partial files.
+      const place = plainFile(`${path}${name}`);
+      const write: Place["write"] = async (bytes, guard) => {
         await mkdir(dirname(place.name), { recursive: true, mode: 0o700 }).catch((cause: unknown) => {
           throw placeError(`Cannot write "${place.name}"`, cause);
         });
-        await place.write(bytes);
+        await place.write(bytes, guard);
       };
       return { ...place, write };
     },

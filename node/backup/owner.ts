@@ -1,12 +1,11 @@
 import { ConcordError } from "../contract/errors.ts";
-import { ETCDCTL_REST_BYTES_MAX, SnapshotDecoder, type SnapshotHeader } from "../codec/snapshot.ts";
-import { Machine } from "../machine/machine.ts";
-import { decodeMeta } from "../machine/pages/meta.ts";
+import { ETCDCTL_REST_BYTES_MAX, SnapshotDecoder } from "../codec/snapshot.ts";
 import { archivesIn } from "./archive.ts";
+import { continues } from "./lineage.ts";
 import { unpacked } from "./packing.ts";
-import { type Folder, isHidden, isMissing, type Place, placeError, type Source } from "./place.ts";
+import { type Folder, type Guard, isMissing, type Place, placeError, type Source } from "./place.ts";
 import { refusedKeyId } from "./seal.ts";
-import { unreadable } from "./snapshot-file.ts";
+import { type SnapshotState, stateOf, unreadable } from "./snapshot-file.ts";
 
 /**
  * What a backup says of itself at its beginning; no more of it is read.
@@ -14,7 +13,7 @@ import { unreadable } from "./snapshot-file.ts";
  * @returns undefined when there is none, or an empty file
  * @throws ConcordError `CONCORD_FILE_FAILED` when it cannot be read, or is no backup of Concord
  */
-async function headerOf(place: Source): Promise<SnapshotHeader | undefined> {
+async function stateAt(place: Source): Promise<SnapshotState | undefined> {
   const decoder = new SnapshotDecoder({ restBytesMax: ETCDCTL_REST_BYTES_MAX });
   let isEmpty = true;
   // Nothing is restored from here, and a sealed backup may take the place of one from before there was a key.
@@ -23,40 +22,74 @@ async function headerOf(place: Source): Promise<SnapshotHeader | undefined> {
     for await (const chunk of unpacked({ ...place, seal })) {
       isEmpty = false;
       decoder.push(chunk);
-      if (decoder.header !== undefined) return decoder.header;
+      if (decoder.header !== undefined) return stateOf(decoder.header);
     }
-    return isEmpty ? undefined : decoder.finish();
+    return isEmpty ? undefined : stateOf(decoder.finish());
   } catch (error) {
     if (isMissing(error)) return undefined;
     throw unreadable(place.name, error);
   }
 }
 
-/**
- * A backup gives way to a newer one of the same cluster, and to nothing else: it may be all that is left of another.
- *
- * @throws ConcordError `CONCORD_FILE_FAILED`
- */
-export async function refuseToReplace(place: Place, clusterId: string): Promise<void> {
-  const { name } = place;
-  const header = await headerOf(place).catch((error: unknown) => {
-    // Keys that may only write cannot look.
-    if (isHidden(error)) return undefined;
-    throw placeError("Nothing was saved or replaced", error);
-  });
-  if (header !== undefined && header.clusterId !== clusterId)
-    throw new ConcordError(
-      "CONCORD_FILE_FAILED",
-      `"${name}" is a backup of cluster ${header.clusterId} and stays, this one is of ${clusterId}: give another name`,
-    );
+/** How a save treats what is already stored under its name. */
+export interface Replacing {
+  /** Replaces anything, without a check. @default false */
+  readonly overwrite?: boolean | undefined;
+  /** @default process.emitWarning */
+  readonly warn?: (message: string) => void;
 }
 
-/** @returns whether it is gone: a backup of another cluster stays */
+const ADVICE = "Choose another name, or replace it with --overwrite";
+
+/**
+ * Lets a save replace only a backup of the same cluster, or of one that it was restored from. Any other backup may be all
+ * that is left of its cluster, and so may a file that cannot be read.
+ *
+ * @param saved - the state that is being saved, or only the id of a cluster that is not Concord's
+ */
+export function replacementGuard(
+  place: Place,
+  saved: SnapshotState | string,
+  { overwrite = false, warn = (message) => process.emitWarning(message) }: Replacing = {},
+): Guard | undefined {
+  if (overwrite) return undefined;
+  const { name } = place;
+  const clusterId = typeof saved === "string" ? saved : saved.clusterId;
+  return {
+    check: async (read) => {
+      const existing = await stateAt({ ...place, read }).catch((cause: unknown) => {
+        if (!ConcordError.is(cause)) throw cause;
+        const message = `Nothing was saved or replaced: ${cause.message}. ${ADVICE}`;
+        throw new ConcordError("CONCORD_FILE_FAILED", message, { cause });
+      });
+      if (existing === undefined) return;
+      if (typeof saved === "string" ? existing.clusterId === saved : continues(saved, existing)) return;
+      const message = `"${name}" stays as it is: it is a backup of cluster ${existing.clusterId}, not ${clusterId}. ${ADVICE}`;
+      throw new ConcordError("CONCORD_FILE_FAILED", message);
+    },
+    skipped: () =>
+      warn(
+        `"${name}" is saved without checking for another cluster's backup, because the service has no conditional writes ` +
+          "and the credentials can neither read nor list: allow s3:ListBucket",
+      ),
+  };
+}
+
+class OtherClusterError extends Error {}
+
+/** Removes a backup only if it belongs to the given cluster. @returns false if it belongs to another one */
 export async function removeOf(place: Place, clusterId: string): Promise<boolean> {
-  const header = await headerOf(place);
-  if (header !== undefined && header.clusterId !== clusterId) return false;
-  await place.remove();
-  return true;
+  const check: Guard["check"] = async (read) => {
+    const existing = await stateAt({ ...place, read });
+    if (existing !== undefined && existing.clusterId !== clusterId) throw new OtherClusterError();
+  };
+  try {
+    await place.remove({ check });
+    return true;
+  } catch (error) {
+    if (error instanceof OtherClusterError) return false;
+    throw error;
+  }
 }
 
 /** A folder that several clusters ship to, as if only those with this unique id did. */
@@ -73,17 +106,14 @@ export function shippedBy(folder: Folder, clusterUid: string): Folder {
         if (whole === undefined) continue;
         let isOwn = known.get(clusterId);
         if (isOwn === undefined) {
-          const header = await headerOf(folder.place(whole.name)).catch((error: unknown) => {
-            if (refusedKeyId(error) === undefined) throw error;
+          isOwn = await isShippedBy(folder.place(whole.name), clusterUid).catch((error: unknown) => {
             // The newest come first. To pass over one that may be the newest of its own would restore an old state unnoticed.
-            if (names.length > 0) return undefined;
+            if (refusedKeyId(error) !== undefined && names.length > 0) return false;
             throw placeError(
               `Cannot tell who shipped cluster ${clusterId}; if others did, name the folder of yours`,
               error,
             );
           });
-          isOwn =
-            header !== undefined && decodeMeta(header.machine, Machine.versionMax).cluster.clusterUid === clusterUid;
           known.set(clusterId, isOwn);
         }
         if (isOwn) names.push(...[...snapshots, ...segments].map(({ name }) => name));
@@ -91,4 +121,11 @@ export function shippedBy(folder: Folder, clusterUid: string): Folder {
       return names;
     },
   };
+}
+
+async function isShippedBy(backup: Source, clusterUid: string): Promise<boolean> {
+  const state = await stateAt(backup);
+  if (state === undefined)
+    throw new ConcordError("CONCORD_FILE_FAILED", `"${backup.name}" is empty or was just removed`);
+  return state.cluster.clusterUid === clusterUid;
 }

@@ -1,6 +1,6 @@
 import { ConcordError } from "../contract/errors.ts";
 import { compressed, COMPRESSED_SUFFIX, decompressed } from "./compression.ts";
-import type { Place, Source } from "./place.ts";
+import { isDenied, isMissing, type Place, type Source } from "./place.ts";
 import { Opener, refusedKeyId, Sealer } from "./seal.ts";
 
 /** Bytes as they are to lie at a place: compressed if its name says so, then sealed if it has a key. */
@@ -25,7 +25,11 @@ export async function* opened(bytes: AsyncIterable<Uint8Array>, opener: Opener):
   yield* opener.finish();
 }
 
-/** Id of the key that something is sealed with, or `UNSEALED`; undefined when its beginning cannot be read. */
+/**
+ * Id of the key that something is encrypted with, or `UNSEALED`. Undefined if it is missing, damaged or may not be read.
+ *
+ * @throws ConcordError `CONCORD_FILE_FAILED` when the storage fails, so that an outage is not taken for a missing encryption
+ */
 export async function keyIdAt(source: Source): Promise<string | undefined> {
   const opener = new Opener(source.name, source.seal);
   try {
@@ -35,6 +39,7 @@ export async function keyIdAt(source: Source): Promise<string | undefined> {
     return opener.keyId;
   } catch (error) {
     if (!ConcordError.is(error)) throw error;
+    if (error.cause !== undefined && !isMissing(error) && !isDenied(error)) throw error;
     return refusedKeyId(error);
   }
 }

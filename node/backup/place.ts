@@ -8,10 +8,18 @@ export interface Place {
   /** For `packed` and `unpacked`: `read` and `write` take the bytes as they lie there. */
   readonly seal?: Seal | undefined;
   read(): Promise<AsyncIterable<Uint8Array>>;
-  /** All of it or nothing: what fails leaves nothing under the name. Replaces what was there. */
-  write(bytes: AsyncIterable<Uint8Array>): Promise<void>;
-  /** Gone afterwards, also when nothing was there. */
-  remove(): Promise<void>;
+  /** Atomic: a failure leaves what was there. Without a guard, it replaces anything. */
+  write(bytes: AsyncIterable<Uint8Array>, guard?: Guard): Promise<void>;
+  /** Also succeeds when nothing is there. */
+  remove(guard?: Guard): Promise<void>;
+}
+
+/** Decides whether what is stored under a name may be replaced or removed. A place may consult it several times. */
+export interface Guard {
+  /** Rejects to keep it. @param read - rejects if it cannot be read */
+  check(read: Place["read"]): Promise<void>;
+  /** Called when a write proceeds although the storage offers no way to find out whether the name is taken. */
+  skipped?(): void;
 }
 
 /** What can be read like a backup. */
@@ -30,8 +38,8 @@ export interface Folder {
 /** Whether a place could not be read because nothing is there. */
 export const isMissing = (error: unknown): boolean => hasCause(error, 404, "ENOENT");
 
-/** Whether it could not be read because the reader may not. */
-export const isHidden = (error: unknown): boolean => hasCause(error, 403, "EACCES");
+/** Whether a read failed for a reason that a retry does not change: permissions, an archived object, or its encryption. */
+export const isDenied = (error: unknown): boolean => hasCause(error, 400, 401, 403, "EACCES", "EPERM");
 
 function hasCause(error: unknown, ...values: readonly unknown[]): boolean {
   const { status, code } = (ConcordError.is(error) ? (error.cause ?? {}) : {}) as Readonly<Record<string, unknown>>;

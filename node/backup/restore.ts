@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { join } from "node:path";
 import type { AccessSummary } from "../contract/admin.ts";
 import { ConcordError } from "../contract/errors.ts";
@@ -10,7 +9,6 @@ import { NONE } from "../raft/types.ts";
 import { writeFrozen } from "../runtime/replica/checkpoint-writing.ts";
 import { membersConfiguration } from "../runtime/replica/members-configuration.ts";
 import { GROUP_ID } from "../runtime/constants.ts";
-import { foundingList, type FoundingPeer } from "../runtime/member/member-options.ts";
 import { systemEnvironment } from "../runtime/system-environment.ts";
 import type { CheckpointStore } from "../storage/checkpoint-store.ts";
 import { openRestoredDirectory, requestRootToken } from "../storage/data-directory.ts";
@@ -18,24 +16,16 @@ import { LevelCheckpoints } from "../storage/level/checkpoints.ts";
 import type { LogGroup, LogIdentity } from "../storage/log-store.ts";
 import { NodeDisk } from "../storage/node-disk.ts";
 import { createLog } from "../storage/wal/open.ts";
+import { type ClusterIdOptions, restoredClusterId, restoredMemberId } from "./lineage.ts";
 import type { Source } from "./place.ts";
 import { BACKUP_MACHINE, readSnapshotFile, unreadable } from "./snapshot-file.ts";
 
-export interface RestoreOptions {
+export interface RestoreOptions extends ClusterIdOptions {
   readonly from: Source;
   /** Must be empty, or hold a restore that did not finish. */
   readonly dataDir: string;
   /** Name of the member whose data directory this becomes; one of `initialCluster`. */
   readonly name: string;
-  /** All members of the new cluster, each to be restored from the same state with the same options. */
-  readonly initialCluster: readonly FoundingPeer[];
-  /** Another token makes another cluster of the same state and the same list. */
-  readonly token: string;
-  readonly clusterUid: string;
-  /** @see Restoration.revisionBump */
-  readonly revisionBump: number;
-  /** @see Restoration.newCredentials */
-  readonly newCredentials: boolean;
 }
 
 export interface Restored {
@@ -118,14 +108,12 @@ async function readMachine(from: Source, restorationOf: (header: SnapshotHeader)
 
 /** Ids that nobody had before, and that every member of the list comes to by itself. */
 function newCluster(
-  { initialCluster, token, clusterUid, revisionBump, newCredentials }: RestoreOptions,
+  options: RestoreOptions,
   { clusterId: former, snapshot }: SnapshotHeader,
 ): Pick<Restoration, "clusterId" | "members"> {
-  // Members with different credentials have different states, and must refuse each other.
-  const state = [former, String(snapshot.index), ...(newCredentials ? ["new credentials"] : [])];
-  const clusterId = idOf("cluster", ...state, token, clusterUid, String(revisionBump), foundingList(initialCluster));
-  const members = initialCluster.map(({ name, peerUrls }) => ({
-    id: idOf("member", clusterId, name),
+  const clusterId = restoredClusterId({ clusterId: former, index: snapshot.index }, options);
+  const members = options.initialCluster.map(({ name, peerUrls }) => ({
+    id: restoredMemberId(clusterId, name),
     name,
     peerUrls,
     clientUrls: [],
@@ -133,12 +121,6 @@ function newCluster(
     joined: true,
   }));
   return { clusterId, members };
-}
-
-/** 63 bits, as all ids; JSON keeps the parts apart. */
-function idOf(...parts: readonly string[]): string {
-  const digest = createHash("sha256").update(JSON.stringify(parts)).digest();
-  return (digest.readBigUInt64BE() & 0x7fff_ffff_ffff_ffffn).toString(16).padStart(16, "0");
 }
 
 /** Writes the state, reads it back, and says what the log is to name. */

@@ -1,8 +1,8 @@
 import { type Archive, contentsOf, type Stored } from "./archive.ts";
+import { targetOfPartial } from "./file-place.ts";
 
 /** What a write left that was cut off. Nobody writes for so long. */
 const LEFTOVER_MS = 86_400_000;
-const PARTIAL_SUFFIX = ".partial";
 
 /**
  * What nobody needs to restore the states since `sinceMs`. The last whole backup before it stays, and all behind that: it
@@ -21,8 +21,8 @@ export function outdated({ snapshots, segments }: Archive, sinceMs: number): rea
 /** Parts of files that are to be seen in directories alone. */
 export function leftovers(names: readonly string[], now: number): readonly string[] {
   return names.filter((name) => {
-    if (!name.endsWith(PARTIAL_SUFFIX)) return false;
-    const contents = contentsOf(`/${name.slice(0, -PARTIAL_SUFFIX.length)}`);
+    const target = targetOfPartial(name);
+    const contents = target === undefined ? undefined : contentsOf(`/${target}`);
     return contents !== undefined && contents.timeMs < now - LEFTOVER_MS;
   });
 }

@@ -1,20 +1,25 @@
 import { ConcordError } from "../contract/errors.ts";
 import type { SavedBackup } from "../contract/saved-backup.ts";
+import { replacementGuard, type Replacing } from "./owner.ts";
 import { packed } from "./packing.ts";
 import type { Place } from "./place.ts";
 import { Measured, SnapshotCheck, type SnapshotState } from "./snapshot-file.ts";
+
+export interface SaveOptions extends Replacing {
+  /** Receives the number of bytes that have arrived. */
+  readonly report?: (bytes: number) => void;
+}
 
 /**
  * Takes a backup from a member. What comes is checked on its way, so that what is saved can be restored.
  *
  * @param placeFor - told what it is a backup of
- * @param report - told how many bytes have come
  * @throws ConcordError of the member or of the place; `CONCORD_UNREACHABLE` when the member was lost on the way
  */
 export async function saveSnapshot(
   member: { snapshot(): Promise<AsyncIterable<unknown>> },
-  placeFor: (state: SnapshotState) => Place | Promise<Place>,
-  report: (bytes: number) => void = () => undefined,
+  placeFor: (state: SnapshotState) => Place,
+  options: SaveOptions = {},
 ): Promise<SavedBackup> {
   const check = new SnapshotCheck();
   async function* checked(): AsyncGenerator<Uint8Array> {
@@ -23,7 +28,7 @@ export async function saveSnapshot(
       check.push(chunk);
       yield chunk;
       bytes += chunk.length;
-      report(bytes);
+      options.report?.(bytes);
     }
     // Before the place hears of the end: a part is never taken for the whole.
     check.finish();
@@ -37,11 +42,11 @@ export async function saveSnapshot(
       if (next.done !== true) head.push(next.value);
     }
     const { clusterId, revision } = state;
-    const place = await placeFor(state);
+    const place = placeFor(state);
     const { name } = place;
     const whole = behind(head, chunks);
     const stored = new Measured(packed(place, whole));
-    await place.write(stored);
+    await place.write(stored, replacementGuard(place, state, options));
     // If the reader stopped early, the backup is incomplete too.
     check.finish();
     return { file: name, ...stored.measure(), clusterId, revision };

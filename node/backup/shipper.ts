@@ -7,11 +7,12 @@ import type { Index } from "../raft/types.ts";
 import { type Archive, archivesIn, named, type Stored } from "./archive.ts";
 import { LogTail } from "./log-tail.ts";
 import { keyIdAt } from "./packing.ts";
-import type { Folder } from "./place.ts";
+import type { Folder, Place } from "./place.ts";
 import { leftovers, outdated } from "./retention.ts";
 import { saveSnapshot } from "./save.ts";
 import type { KeyFile } from "./seal-keys.ts";
 import { UNSEALED } from "./seal.ts";
+import type { SnapshotState } from "./snapshot-file.ts";
 
 /** What has come is written so often. With the second in which a member looks, that is well below the 5 s that are promised. */
 const SAVE_MS = 1_500;
@@ -219,9 +220,13 @@ export class Shipper {
     const archive = (await archivesIn(folder)).find((each) => each.clusterId === clusterId);
     const [run, whole] = [archive?.runs.at(-1), archive?.snapshots.at(-1)];
     const newest = [whole, archive?.segments.findLast(({ index }) => index > (whole?.index ?? 0))];
-    const keyIds = newest.filter((each) => each !== undefined).map(({ name }) => keyIdAt(folder.place(name)));
-    // Credentials that may only write cannot look.
-    const neededKeys = (await Promise.all(keyIds)).map((id) => id ?? UNSEALED);
+    const stored = newest.filter((each) => each !== undefined);
+    const keyIds = await Promise.all(stored.map(({ name }) => keyIdAt(folder.place(name))));
+    if (keyFile === undefined && keyIds.includes(undefined))
+      logger.warn("Cannot read the backup to check whether it is encrypted; shipping continues without encryption", {
+        folder: folder.name,
+      });
+    const neededKeys = keyIds.map((id) => id ?? UNSEALED);
     if (keyFile === undefined && neededKeys.some((id) => id !== UNSEALED)) throw keyMissing(folder);
     this.#neededKeys = neededKeys;
     // No member has what is behind this entry.
@@ -264,13 +269,15 @@ export class Shipper {
     const { folder, logger } = this.#options;
     const now = Date.now();
     let stored: Stored | undefined;
-    const { bytes } = await saveSnapshot(admin, ({ clusterId, index, revision, wallTimeMs }) => {
+    const placeFor = ({ clusterId, index, revision, wallTimeMs }: SnapshotState): Place => {
       if (clusterId !== wanted || index < this.#gapless)
         throw new ConcordError("CONCORD_UNHEALTHY", `${admin.url} is behind the log that was shipped`);
       const timeMs = Math.max(now, wallTimeMs);
       stored = named({ type: "snapshot", clusterId, after: index, index, revision, timeMs });
       return folder.place(stored.name);
-    });
+    };
+    // The name contains the cluster's id, so no other cluster's backup can have it.
+    const { bytes } = await saveSnapshot(admin, placeFor, { overwrite: true });
     [this.#whole, this.#wholeAt] = [stored, now];
     logger.info("Whole backup taken", { name: stored?.name, revision: stored?.revision, bytes });
   }

@@ -6,7 +6,7 @@ import { ETCDCTL_REST_BYTES_MAX, SnapshotDecoder, type SnapshotHeader, SNAPSHOT_
 import { decompressValue } from "../codec/value.ts";
 import { Machine, type MachineOptions, CorruptPageError } from "../machine/machine.ts";
 import { LIMIT_CEILINGS } from "../machine/limits.ts";
-import { decodeMeta } from "../machine/pages/meta.ts";
+import { decodeMeta, type Meta } from "../machine/pages/meta.ts";
 import { accessSummary } from "../machine/pages/restoration.ts";
 import type { Index, Term } from "../raft/types.ts";
 import { decompressed } from "./compression.ts";
@@ -180,9 +180,7 @@ export class SnapshotCheck {
   /** What it is a snapshot of; undefined until that has come. */
   get state(): SnapshotState | undefined {
     const { header } = this.#decoder;
-    if (header === undefined) return undefined;
-    const { revision, wallTimeMs } = decodeMeta(header.machine, Machine.versionMax);
-    return { clusterId: header.clusterId, index: header.snapshot.index, revision, wallTimeMs };
+    return header && stateOf(header);
   }
 
   /** @throws CodecError */
@@ -196,12 +194,14 @@ export class SnapshotCheck {
   }
 }
 
-export interface SnapshotState {
+export interface SnapshotState extends Meta {
   readonly clusterId: string;
   readonly index: Index;
-  readonly revision: number;
-  /** Of the last write in it, unix ms. */
-  readonly wallTimeMs: number;
+}
+
+/** @throws CorruptPageError */
+export function stateOf({ clusterId, snapshot, machine }: SnapshotHeader): SnapshotState {
+  return { ...decodeMeta(machine, Machine.versionMax), clusterId, index: snapshot.index };
 }
 
 /** Says why a backup cannot be used; a bug stays what it is. */

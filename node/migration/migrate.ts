@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { refuseToReplace } from "../backup/owner.ts";
+import { replacementGuard, type Replacing } from "../backup/owner.ts";
 import { packed } from "../backup/packing.ts";
 import type { Place } from "../backup/place.ts";
 import { Measured } from "../backup/snapshot-file.ts";
@@ -14,7 +14,7 @@ import { frozenChunks } from "../runtime/replica/snapshot-chunks.ts";
 import type { EtcdSource } from "./etcd-source.ts";
 import { type CopiedUsers, copyUsers } from "./users.ts";
 
-export interface MigrationOptions {
+export interface MigrationOptions extends Replacing {
   /** What is written meanwhile is followed until this aborts; then the file is written. */
   readonly until: AbortSignal;
   /** Cancels all of it. */
@@ -49,7 +49,7 @@ const FIRST_TERM = 1;
  * `CONCORD_COMPACTED` when etcd compacts faster than it can be read, `CONCORD_CANCELLED`; those of the cluster and the place
  */
 export async function migrate(source: EtcdSource, place: Place, options: MigrationOptions): Promise<Migrated> {
-  await refuseToReplace(place, (await source.now()).clusterId);
+  const guard = replacementGuard(place, (await source.now()).clusterId, options);
   let facts: Omit<Migrated, "file" | "bytes" | "sha256"> | undefined;
   async function* backup(): AsyncGenerator<Uint8Array> {
     const { clusterId, store, longestBytes } = await imported(source, options);
@@ -61,7 +61,7 @@ export async function migrate(source: EtcdSource, place: Place, options: Migrati
   }
   // The place is opened first: what was followed for hours must not end at one that cannot be written.
   const stored = new Measured(packed(place, backup()));
-  await place.write(stored);
+  await place.write(stored, guard);
   if (facts === undefined) throw new ConcordError("CONCORD_INTERNAL", `"${place.name}" took a part for the whole`);
   return { file: place.name, ...stored.measure(), ...facts };
 }

@@ -164,6 +164,8 @@ function savingJob(
       REPORT_FLAG,
       ...(verify ? ["--verify"] : []),
     ],
+    // The location contains the backup's UID, so only an earlier attempt can be there. Write-only credentials cannot check that.
+    env: { CONCORD_OVERWRITE: "true" },
     tlsSecret: cluster.tlsSecret,
     timeoutSeconds,
     backoffLimit,

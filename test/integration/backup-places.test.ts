@@ -113,8 +113,10 @@ describe("backups of the same name in one bucket", () => {
     expect(bucket.objects.size).toBe(3);
     const holders = async () => Promise.all([first, again, other].map(({ status }) => holderOf(status.location)));
     expect(await holders()).toEqual(["east", "east", "west"]);
-    // A Job whose first pod ended before it could say that all was saved.
+    // A Job whose first pod ended before it could say that all was saved, with write-only credentials.
+    bucket.answers = (request) => (/^(GET|HEAD)/.test(request) ? [403] : undefined);
     await save(east!, again);
+    bucket.answers = () => undefined;
     expect(bucket.objects.size).toBe(3);
     expect(await remove(east!, again)).toMatchObject({ status: 0 });
     expect(await holders()).toEqual(["east", undefined, "west"]);

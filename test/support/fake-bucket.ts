@@ -37,6 +37,8 @@ export class FakeBucket {
   aheadMs = 0;
   /** As with a retention of Object Lock: uploads need a checksum. */
   isLocked = false;
+  /** What it does with `If-Match` and `If-None-Match` on writes and deletes. "unquoted" fails every quoted ETag. */
+  conditions: "honored" | "ignored" | "rejected" | "unquoted" = "honored";
   readonly uploads = new Map<string, Upload>();
   readonly #server: Server;
 
@@ -96,6 +98,7 @@ export class FakeBucket {
     const [status, answer = "", headers] =
       this.answers(what) ??
       this.#refusal(request, verb, signedBy(request, body), body) ??
+      this.#failedCondition(verb, key, request) ??
       this.#carryOut(verb, key, query, request, body);
     response.writeHead(status, { ...headers, date: new Date(Date.now() + this.aheadMs).toUTCString() });
     if (this.breaks(what, true)) request.socket.destroy();
@@ -120,6 +123,16 @@ export class FakeBucket {
     const md5 = request.headers["content-md5"];
     if (md5 === undefined) return this.isLocked ? refuse(400, "InvalidRequest") : undefined;
     return md5 === createHash("md5").update(body).digest("base64") ? undefined : refuse(400, "BadDigest");
+  }
+
+  #failedCondition(verb: string, key: string, { headers }: IncomingMessage): Answer | undefined {
+    const { "if-match": match, "if-none-match": noneMatch } = headers;
+    if (verb === "GET" || (match ?? noneMatch) === undefined || this.conditions === "ignored") return undefined;
+    if (this.conditions === "rejected") return [501, "<Error><Code>NotImplemented</Code></Error>"];
+    const found = this.objects.get(key);
+    if (found === undefined) return match === undefined ? undefined : [404, "<Error><Code>NoSuchKey</Code></Error>"];
+    const isMatch = match === etagOf(found) && this.conditions === "honored";
+    return isMatch ? undefined : [412, "<Error><Code>PreconditionFailed</Code></Error>"];
   }
 
   #carryOut(verb: string, key: string, query: URLSearchParams, request: IncomingMessage, body: Buffer): Answer {

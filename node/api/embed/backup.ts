@@ -1,4 +1,3 @@
-import { refuseToReplace } from "../../backup/owner.ts";
 import { placeOf } from "../../backup/places.ts";
 import { saveSnapshot } from "../../backup/save.ts";
 import { KeyFile } from "../../backup/seal-keys.ts";
@@ -10,11 +9,9 @@ export async function saveBackup(
   node: Pick<NodeApi, "snapshot">,
   name: string,
   sealKeyFile?: string,
+  overwrite?: boolean,
 ): Promise<SavedBackup> {
   const sealing = sealKeyFile === undefined ? undefined : { file: await KeyFile.open(sealKeyFile) };
   const place = await placeOf(name, process.env, sealing);
-  return saveSnapshot({ snapshot: () => Promise.resolve(node.snapshot()) }, async ({ clusterId }) => {
-    await refuseToReplace(place, clusterId);
-    return place;
-  });
+  return saveSnapshot({ snapshot: () => Promise.resolve(node.snapshot()) }, () => place, { overwrite });
 }

@@ -193,7 +193,7 @@ describe("a failure says what it was, where, with which credentials, and what he
   });
 });
 
-test("an endpoint with a certificate of a private authority is trusted with AWS_CA_BUNDLE", async () => {
+test("an endpoint with a certificate of a private authority is trusted with AWS_CA_BUNDLE or ca_bundle", async () => {
   const authority = await createAuthority({ commonName: "storage", days: 1 });
   const ipAddresses = ["127.0.0.1"];
   const leaf = await issueCertificate(authority, { commonName: "s3", days: 1, ipAddresses, usages: ["serverAuth"] });
@@ -206,7 +206,16 @@ test("an endpoint with a certificate of a private authority is trusted with AWS_
     expect(secure.objects.get("a")).toHaveLength(3);
     const untrusted = await s3Place("s3://bucket/a", { ...secure.env, AWS_CA_BUNDLE: "" });
     await expect(untrusted.write(bytes(3))).rejects.toThrow("not trusted: name it in AWS_CA_BUNDLE");
+    const config = join(directory, "config");
+    writeFileSync(config, `[profile private]\nca_bundle = ${path}\n`);
+    const profile = { AWS_CONFIG_FILE: config, AWS_PROFILE: "private" };
+    await (await s3Place("s3://bucket/b", { ...secure.env, ...profile })).write(bytes(3));
+    expect(secure.objects.get("b")).toHaveLength(3);
     writeFileSync(path, "nothing");
+    const warning = vi.spyOn(process, "emitWarning").mockReturnValue();
+    await (await s3Place("s3://bucket/c", { ...bucket.env, ...profile })).write(bytes(3));
+    expect(warning).toHaveBeenCalledWith(expect.stringContaining("(ca_bundle in the AWS profile) holds no PEM"));
+    warning.mockRestore();
     await expect(s3Place("s3://bucket/a", { ...secure.env, AWS_CA_BUNDLE: path })).rejects.toThrow(
       `The file "${path}" (AWS_CA_BUNDLE) holds no PEM certificate`,
     );

@@ -9,7 +9,7 @@ import { pemOf, readCertificates } from "../../certificates/pem.ts";
 import { type Credentials, credentialsOf, type Environment } from "./credentials.ts";
 import { explained } from "./failure.ts";
 import { type Contact, Retries } from "./retries.ts";
-import { addressing, corrected, type Settings, settingsOf } from "./settings.ts";
+import { addressing, corrected, profileCaBundle, type Settings, settingsOf } from "./settings.ts";
 
 /** How long something is waited for. */
 export interface Patience {
@@ -39,14 +39,20 @@ export class Bucket {
   readonly #patience: Patience;
   #settings: Settings;
 
-  private constructor(name: string, settings: Settings, env: Environment, patience: Patience) {
+  private constructor(
+    name: string,
+    settings: Settings,
+    env: Environment,
+    ca: string[] | undefined,
+    patience: Patience,
+  ) {
     this.name = name;
     this.#patience = patience;
     this.#settings = settings;
     this.#credentials = credentialsOf(env);
     this.#agents = {
       httpAgent: new HttpAgent({ keepAlive: true }),
-      httpsAgent: new HttpsAgent({ keepAlive: true, proxyEnv: env, ...authoritiesIn(env) }),
+      httpsAgent: new HttpsAgent({ keepAlive: true, proxyEnv: env, ca }),
     };
   }
 
@@ -55,7 +61,7 @@ export class Bucket {
     // The SDK reads the process's own, each time it renews credentials. These are the same, without line ends.
     for (const [variable, value] of Object.entries(env))
       if (variable.startsWith("AWS_") && value !== undefined) process.env[variable] = value;
-    return new Bucket(name, await settingsOf(name, env), env, patience);
+    return new Bucket(name, await settingsOf(name, env), env, await trustedCas(env), patience);
   }
 
   /** The key under which an endpoint that names the bucket too once led to an object. */
@@ -104,10 +110,21 @@ export class Bucket {
   }
 }
 
-/** The authorities of `AWS_CA_BUNDLE` besides those that Node.js trusts. */
-function authoritiesIn({ AWS_CA_BUNDLE: path = "" }: Environment): { readonly ca?: string[] } {
-  if (path === "") return {};
-  const name = `The file "${path}" (AWS_CA_BUNDLE)`;
+/** The CAs of `AWS_CA_BUNDLE`, or else of the profile, in addition to the default ones. Undefined if there are none. */
+async function trustedCas({ AWS_CA_BUNDLE: variable = "" }: Environment): Promise<string[] | undefined> {
+  if (variable !== "") return withDefaultCas(variable, "AWS_CA_BUNDLE");
+  const path = (await profileCaBundle()) ?? "";
+  try {
+    return path === "" ? undefined : withDefaultCas(path, "ca_bundle in the AWS profile");
+  } catch (error) {
+    // The endpoint may not need it, and a profile that is shared between machines must not stop their backups.
+    process.emitWarning(`${(error as Error).message}. Only the default CAs are trusted`);
+    return undefined;
+  }
+}
+
+function withDefaultCas(path: string, setting: string): string[] {
+  const name = `The file "${path}" (${setting})`;
   let content: Buffer;
   try {
     content = readFileSync(path);
@@ -115,5 +132,5 @@ function authoritiesIn({ AWS_CA_BUNDLE: path = "" }: Environment): { readonly ca
     const reason = cause instanceof Error ? cause.message : String(cause);
     throw new ConcordError("CONCORD_USAGE", `${name} cannot be read: ${reason}`, { cause });
   }
-  return { ca: [...getCACertificates("default"), pemOf(readCertificates({ content, name, code: "CONCORD_USAGE" }))] };
+  return [...getCACertificates("default"), pemOf(readCertificates({ content, name, code: "CONCORD_USAGE" }))];
 }

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { GetObjectCommand, type GetObjectCommandOutput } from "@aws-sdk/client-s3";
+import { placeError } from "../place.ts";
 import type { Bucket } from "./bucket.ts";
 
 /** In a row, without a byte between them. */
@@ -11,7 +12,18 @@ export async function download(bucket: Bucket, key: string): Promise<AsyncIterab
   return bytesOf(bucket, key, await bucket.send(new GetObjectCommand({ Bucket: bucket.name, Key: key })));
 }
 
-async function* bytesOf(bucket: Bucket, Key: string, first: GetObjectCommandOutput): AsyncGenerator<Uint8Array> {
+export const cannotRead = (bucket: Bucket, key: string): string => `Cannot read "s3://${bucket.name}/${key}"`;
+
+/** The body of a response to GetObject. @throws ConcordError `CONCORD_FILE_FAILED` */
+export async function* bytesOf(bucket: Bucket, key: string, first: GetObjectCommandOutput): AsyncGenerator<Uint8Array> {
+  try {
+    yield* resumed(bucket, key, first);
+  } catch (error) {
+    throw placeError(cannotRead(bucket, key), error);
+  }
+}
+
+async function* resumed(bucket: Bucket, Key: string, first: GetObjectCommandOutput): AsyncGenerator<Uint8Array> {
   const { ContentLength: length = Infinity, ETag } = first;
   let { Body: body } = first;
   let at = 0;

@@ -10,6 +10,16 @@ export class BucketFailure extends Error {
     super(message, { cause });
     this.status = status;
   }
+
+  /** The error code in the response, such as `AccessDenied`. */
+  get serviceCode(): string | undefined {
+    return this.status === undefined ? undefined : (this.cause as Error).name;
+  }
+
+  /** A 404 may also mean a missing bucket or upload, or an endpoint that is not S3's. */
+  get isNoSuchKey(): boolean {
+    return this.status === 404 && /^(NoSuchKey|NotFound)$/.test(this.serviceCode ?? "");
+  }
 }
 
 interface Facts {
@@ -24,6 +34,7 @@ interface Facts {
 /** By the code of S3's error, or of the failure of the connection. */
 const ADVICE: Readonly<Record<string, (facts: Facts) => string>> = {
   AccessDenied: ({ source }) => `the credentials (${source}) may not do that: allow it in their policy`,
+  InvalidObjectState: () => "the object is archived: restore it from its storage class first",
   NoSuchBucket: ({ bucket, address }) =>
     `create the bucket "${bucket}" at ${address}, or correct its name, region or endpoint`,
   InvalidAccessKeyId: ({ source, address }) => `${address} does not know the access key of ${source}`,

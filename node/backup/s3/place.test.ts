@@ -1,5 +1,7 @@
 import { buffer } from "node:stream/consumers";
+import { Value } from "typebox/value";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { BackupDestination } from "../../../operator/api/v1alpha1/backup.ts";
 import { FakeBucket } from "../../../test/support/fake-bucket.ts";
 import { Bucket } from "./bucket.ts";
 import { s3Folder, s3Place } from "./place.ts";
@@ -138,3 +140,20 @@ test("names may have every character that people use", async () => {
   expect(await folder.list()).toEqual(["x y/ü+1.zst"]);
   expect(await buffer(await folder.place("x y/ü+1.zst").read())).toHaveLength(3);
 });
+
+test("deleting succeeds if the service reports a missing key, but not a missing bucket", async () => {
+  const place = await s3Place("s3://bucket/a", bucket.env);
+  bucket.answers = () => [404, "<Error><Code>NoSuchKey</Code></Error>"];
+  await place.remove();
+  bucket.answers = () => [404, "<Error><Code>NoSuchBucket</Code></Error>"];
+  await expect(place.remove()).rejects.toThrow("create the bucket");
+});
+
+test.each(["my_backups", "Legacy-Bucket", `${"a".repeat(60)}.example.com`])(
+  "the bucket name %s is accepted by commands and by custom resources",
+  async (name) => {
+    await (await s3Place(`s3://${name}/a`, bucket.env)).write(bytes(3));
+    expect(bucket.requests).toEqual([`PUT /${name}/a`]);
+    expect(Value.Check(BackupDestination, { s3: { bucket: name } })).toBe(true);
+  },
+);

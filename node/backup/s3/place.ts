@@ -1,7 +1,8 @@
 import { DeleteObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
 import { ConcordError } from "../../contract/errors.ts";
-import { type Folder, isMissing, type Place, placeError } from "../place.ts";
+import { type Folder, type Guard, isMissing, type Place, placeError } from "../place.ts";
 import { Bucket, type Patience } from "./bucket.ts";
+import { type Condition, GuardedObject } from "./conditional.ts";
 import type { Environment } from "./credentials.ts";
 import { download } from "./download.ts";
 import { BucketFailure } from "./failure.ts";
@@ -9,6 +10,8 @@ import { upload } from "./upload.ts";
 
 /** Where many small objects follow each other, who writes them tries again itself, and tells meanwhile how far it is. */
 const SMALL_OBJECT: Patience = { silenceMs: 30_000, retryMs: 20_000 };
+/** Wider than Amazon's current rules: other services, and old Amazon buckets, allow underscores, capitals and long names. */
+const LOCATION = /^s3:\/\/([A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9])(?:\/+(.*))?$/;
 
 /**
  * An object of a bucket of Amazon S3 or whatever speaks its protocol. A large one is uploaded in parts and appears once the
@@ -34,7 +37,7 @@ export async function s3Folder(name: string, env: Environment): Promise<Folder> 
 }
 
 async function bucketOf(name: string, env: Environment): Promise<{ readonly bucket: Bucket; readonly key: string }> {
-  const [, bucket, key = ""] = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:\/+(.*))?$/.exec(name) ?? [];
+  const [, bucket, key = ""] = LOCATION.exec(name) ?? [];
   if (bucket === undefined)
     throw new ConcordError("CONCORD_USAGE", `"${name}" names no bucket, expected s3://<bucket>/<key>`);
   return { bucket: await Bucket.open(bucket, env), key };
@@ -42,19 +45,9 @@ async function bucketOf(name: string, env: Environment): Promise<{ readonly buck
 
 function objectPlace(bucket: Bucket, name: string, key: string, small?: Patience): Place {
   const formerKey = bucket.formerKey(key);
-  const remove = async (Key: string): Promise<void> => {
-    // A key that is not there is removed with success, by S3's own rules.
-    await guarded(`Cannot remove "${name}"`, () => bucket.send(new DeleteObjectCommand({ Bucket: bucket.name, Key })));
-  };
-  const what = `Cannot read "${name}"`;
-  async function* told(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    try {
-      yield* bytes;
-    } catch (error) {
-      throw placeError(what, error);
-    }
-  }
-  const read = async (from: string) => told(await guarded(what, () => download(bucket, from)));
+  const guardedObject = (at: string, guard?: Guard): GuardedObject | undefined =>
+    guard && new GuardedObject(bucket, at, guard);
+  const read = (from: string) => guarded(`Cannot read "${name}"`, () => download(bucket, from));
   return {
     name,
     read: () =>
@@ -62,12 +55,27 @@ function objectPlace(bucket: Bucket, name: string, key: string, small?: Patience
         if (formerKey === undefined || !isMissing(error)) throw error;
         return read(formerKey);
       }),
-    write: (bytes) => guarded(`Cannot write "${name}"`, () => upload(bucket, key, bytes, small)),
-    remove: async () => {
-      await remove(key);
-      if (formerKey !== undefined) await remove(formerKey);
+    write: (bytes, guard) =>
+      guarded(`Cannot write "${name}"`, () =>
+        upload(bucket, key, bytes, { small, existing: guardedObject(key, guard) }),
+      ),
+    remove: async (guard) => {
+      for (const each of formerKey === undefined ? [key] : [key, formerKey])
+        await guarded(`Cannot remove "${name}"`, () => remove(bucket, each, guardedObject(each, guard)));
     },
   };
+}
+
+async function remove(bucket: Bucket, Key: string, existing: GuardedObject | undefined): Promise<void> {
+  const send = async (condition: Condition): Promise<void> => {
+    try {
+      await bucket.send(new DeleteObjectCommand({ Bucket: bucket.name, Key, ...condition }));
+    } catch (error) {
+      // Amazon reports success for a missing key, but Google Cloud Storage responds with 404.
+      if (!(error instanceof BucketFailure && error.isNoSuchKey)) throw error;
+    }
+  };
+  await (existing?.delete(send) ?? send({}));
 }
 
 async function list(bucket: Bucket, prefix: string): Promise<string[]> {

@@ -1,3 +1,4 @@
+import { homedir } from "node:os";
 import { loadConfig } from "@smithy/core/config";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Environment } from "./credentials.ts";
@@ -65,6 +66,11 @@ export function corrected(settings: Settings, error: unknown): Settings | undefi
   if (settings.pathStyle && /^(SecondLevelDomainForbidden|PathStyleDomainForbidden)$/.test(name ?? ""))
     return { ...settings, pathStyle: false };
   return undefined;
+}
+
+/** The profile's `ca_bundle`. As in the AWS CLI, `~` stands for the home directory. */
+export async function profileCaBundle(): Promise<string | undefined> {
+  return (await inProfile((profile) => profile["ca_bundle"]))?.replace(/^~(?=\/)/, () => homedir());
 }
 
 type Selector = NonNullable<Parameters<typeof loadConfig<string | undefined>>[0]["configFileSelector"]>;

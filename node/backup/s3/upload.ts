@@ -10,6 +10,8 @@ import {
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import type { Bucket, Patience } from "./bucket.ts";
+import type { Condition, GuardedObject } from "./conditional.ts";
+import type { BucketFailure } from "./failure.ts";
 
 /** A bucket takes 10 000 parts: enough for the largest store. */
 const PART_BYTES = 16 << 20;
@@ -21,21 +23,30 @@ const ABANDONED_MS = 86_400_000;
 /** A folder that only backups of one cluster are in: it has the cluster's id. */
 const CLUSTER_FOLDER = /^(?:.*\/)?[0-9a-f]{16}\//;
 
-/** Writes an object that appears once all of it is there. @param small - patience for an object that one request takes */
+export interface UploadOptions {
+  /** Timeouts for an object that fits into one request. */
+  readonly small: Patience | undefined;
+  /** Undefined replaces whatever has the key. */
+  readonly existing: GuardedObject | undefined;
+}
+
+/** Writes an object that appears once all of it is there. */
 export async function upload(
   bucket: Bucket,
   key: string,
   bytes: AsyncIterable<Uint8Array>,
-  small?: Patience,
+  { small, existing }: UploadOptions,
 ): Promise<void> {
+  // An early check spares an upload that would be rejected at its end.
+  await existing?.check();
   const parts = partsOf(bytes);
   const first = await parts.next();
   if (first.done === true) return;
   const content = { Bucket: bucket.name, Key: key, ContentType: CONTENT_TYPE };
-  // One request, where several are not needed.
-  if (first.value.length < PART_BYTES)
-    await bucket.send(new PutObjectCommand({ ...content, ...checked(first.value) }), small);
-  else await uploadParts(bucket, key, first.value, parts);
+  if (first.value.length === PART_BYTES) return uploadParts(bucket, key, first.value, parts, existing);
+  const put = (condition: Condition): Promise<unknown> =>
+    bucket.send(new PutObjectCommand({ ...content, ...checked(first.value), ...condition }), small);
+  await (existing?.write(put) ?? put({}));
 }
 
 async function uploadParts(
@@ -43,6 +54,7 @@ async function uploadParts(
   key: string,
   first: Uint8Array<ArrayBuffer>,
   rest: AsyncIterable<Uint8Array<ArrayBuffer>>,
+  existing: GuardedObject | undefined,
 ): Promise<void> {
   const object = { Bucket: bucket.name, Key: key };
   await endAbandoned(bucket, key);
@@ -59,7 +71,11 @@ async function uploadParts(
   try {
     await send(first);
     for await (const part of rest) await send(part);
-    await complete(bucket, new CompleteMultipartUploadCommand({ ...id, MultipartUpload: { Parts: sent } }), bytes);
+    const finish = (condition: Condition): Promise<void> => {
+      const command = new CompleteMultipartUploadCommand({ ...id, MultipartUpload: { Parts: sent }, ...condition });
+      return complete(bucket, command, bytes, existing);
+    };
+    await (existing?.write(finish) ?? finish({}));
   } catch (error) {
     // What stays of an upload that nobody ends costs money.
     await bucket.send(new AbortMultipartUploadCommand(id)).catch(() => undefined);
@@ -67,14 +83,21 @@ async function uploadParts(
   }
 }
 
-async function complete(bucket: Bucket, command: CompleteMultipartUploadCommand, bytes: number): Promise<void> {
+async function complete(
+  bucket: Bucket,
+  command: CompleteMultipartUploadCommand,
+  bytes: number,
+  existing: GuardedObject | undefined,
+): Promise<void> {
   try {
     await bucket.send(command, COMPLETION);
   } catch (error) {
-    // Who repeats it after a lost answer hears that there is no such upload: it became the object.
+    // A retry after a lost response finds that the upload is gone, or that the key is taken: the upload became the object.
     const { $metadata } = (error as Error).cause as { readonly $metadata?: { readonly attempts?: number } };
-    const isRepeated = ($metadata?.attempts ?? 1) > 1 && (error as { readonly status?: number }).status === 404;
+    const isRepeated = ($metadata?.attempts ?? 1) > 1 && [404, 412].includes((error as BucketFailure).status ?? 0);
     if (!isRepeated) throw error;
+    // Another cluster's backup may have the same size.
+    await existing?.check();
     const { Bucket, Key } = command.input;
     const { ContentLength } = await bucket.send(new HeadObjectCommand({ Bucket, Key }));
     if (ContentLength !== bytes) throw error;

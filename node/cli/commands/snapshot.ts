@@ -20,6 +20,7 @@ import {
 } from "../context.ts";
 import { followersFirst, loadAdminClient } from "../followers-first.ts";
 import { addOutputOption, print, table } from "../output.ts";
+import { OVERWRITE_OPTION, type OverwriteFlags, replacingOf } from "../overwrite-option.ts";
 import { OPEN_OPTION, SEAL_OPTION, type SealFlags, sealOf, UNSEALED_OPTION } from "../seal-options.ts";
 import { registerShip } from "./snapshot-ship.ts";
 
@@ -30,7 +31,7 @@ interface TargetFlags extends SealFlags {
   readonly shippedBy?: string;
 }
 
-interface SaveFlags extends ClientOptions, SealFlags {
+interface SaveFlags extends ClientOptions, SealFlags, OverwriteFlags {
   readonly report?: string;
   readonly verify?: true;
 }
@@ -55,6 +56,7 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
   addClientOptions(snapshot.command("save <file>"), io)
     .description("save all data, from a follower if there is one; compressed if the name ends in .zst")
     .option("--verify", "read the backup again, and restore it in memory")
+    .option(...OVERWRITE_OPTION)
     .option(...SEAL_OPTION)
     .option(...REPORT_OPTION)
     .action(async (file: string, options: SaveFlags) => {
@@ -242,25 +244,15 @@ async function verify(name: string, flags: TargetFlags, io: CommandIo, seal: Sea
   return verifySnapshotFile(member ?? (await placeOf(name, io, seal)));
 }
 
-async function save(file: string, options: ClientOptions, io: CommandIo, seal: Seal | undefined): Promise<SavedBackup> {
-  const [{ saveSnapshot }, { refuseToReplace }, place] = await Promise.all([
-    import("../../backup/save.ts"),
-    import("../../backup/owner.ts"),
-    placeOf(file, io, seal),
-  ]);
+async function save(file: string, options: SaveFlags, io: CommandIo, seal: Seal | undefined): Promise<SavedBackup> {
+  const [{ saveSnapshot }, place] = await Promise.all([import("../../backup/save.ts"), placeOf(file, io, seal)]);
+  const replacing = replacingOf(options, io);
   const report = (bytes: number, about: number): void =>
     io.progress(`${Math.floor(bytes / MIB)} MiB of about ${Math.ceil(Math.max(bytes, about) / MIB)}`);
   try {
     return await atAnyEndpoint(options, loadAdminClient, async (admin) => {
       const { databaseBytes } = await admin.status();
-      return saveSnapshot(
-        admin,
-        async ({ clusterId }) => {
-          await refuseToReplace(place, clusterId);
-          return place;
-        },
-        (bytes) => report(bytes, databaseBytes),
-      );
+      return saveSnapshot(admin, () => place, { ...replacing, report: (bytes) => report(bytes, databaseBytes) });
     });
   } finally {
     io.progress("");

@@ -2,6 +2,7 @@ import type { AuthMode, Stored } from "../access/objects.ts";
 import type { AccessView } from "../access/table.ts";
 import type { Member } from "../commands.ts";
 import { Machine, type MachineOptions, type MachineRestorer } from "../machine.ts";
+import { REMOVED_MEMBERS_MAX } from "../tables/members.ts";
 import { isAccessPage, rewriteAccessPage } from "./access-pages.ts";
 import { decodeMeta, encodeMeta, type Meta } from "./meta.ts";
 import { CorruptPageError } from "./page-bytes.ts";
@@ -92,6 +93,8 @@ function restoredMeta(
   { clusterId, clusterUid, members, size = members.length }: Restoration,
 ): Meta {
   const revision = meta.revision + bump;
+  // The id of the source cluster is retired like that of a member, which records the lineage in a field that 0.1.0 reads.
+  const retired = [...meta.cluster.removed, meta.cluster.clusterId];
   return {
     ...meta,
     revision,
@@ -106,7 +109,7 @@ function restoredMeta(
       foundingComplete: members.length >= size,
       awaited: [],
       members: [...members].sort((a, b) => (a.id < b.id ? -1 : 1)),
-      removed: [],
+      removed: retired.filter((id) => members.every((member) => member.id !== id)).slice(-REMOVED_MEMBERS_MAX),
       alarms: [],
     },
   };

@@ -22,7 +22,7 @@ export interface ClusterState {
   readonly awaited: readonly AwaitedMember[];
   /** In the order of their ids. */
   readonly members: readonly Member[];
-  /** In the order of their removal. */
+  /** Ids of removed members, and of the clusters that this one was restored from, oldest first. */
   readonly removed: readonly string[];
   /** In the order of the members' ids. */
   readonly alarms: readonly Alarm[];

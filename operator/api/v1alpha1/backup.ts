@@ -25,7 +25,7 @@ export const BackupDestination = Type.Object(
     s3: Type.Optional(
       Type.Object({
         bucket: written(
-          "^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$",
+          "^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$",
           "the name of a bucket alone, such as my-backups, without s3:// and folders",
           { maxLength: 255 },
         ),

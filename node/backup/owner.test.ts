@@ -1,0 +1,256 @@
+import {
+  chmodSync,
+  copyFileSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { fileURLToPath } from "node:url";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { awsVariables } from "../../test/support/aws-variables.ts";
+import { runCommand } from "../../test/support/command.ts";
+import { type Answer, FakeBucket } from "../../test/support/fake-bucket.ts";
+import { SnapshotEncoder } from "../codec/snapshot.ts";
+import { encodeMeta } from "../machine/pages/meta.ts";
+import { filePlace } from "./file-place.ts";
+import { continues } from "./lineage.ts";
+import { removeOf, shippedBy } from "./owner.ts";
+import { keyIdAt } from "./packing.ts";
+import type { Source } from "./place.ts";
+import { folderOf, placeOf } from "./places.ts";
+import { Bucket } from "./s3/bucket.ts";
+import { type SaveOptions, saveSnapshot } from "./save.ts";
+import { readSnapshotFile, type SnapshotState, stateOf } from "./snapshot-file.ts";
+import { stoppedMember } from "./stopped-member.ts";
+
+const RELEASED = fileURLToPath(new URL("../../test/compat/released/0.1.0/backups/whole.snap", import.meta.url));
+const [EAST, WEST] = ["000000000000000e", "000000000000000f"];
+const OBJECT = "s3://bucket/b";
+/** More than one part of an upload. */
+const LARGE = 16 << 20;
+
+const headerAt = async (source: Source) => (await readSnapshotFile(source, () => ({ page: () => undefined }))).header;
+const stateAt = async (source: Source): Promise<SnapshotState> => stateOf(await headerAt(source));
+const template = await headerAt(filePlace(RELEASED));
+
+let directory: string;
+let bucket: FakeBucket;
+
+beforeEach(async () => {
+  directory = mkdtempSync(join(tmpdir(), "concord-owner-"));
+  bucket = await FakeBucket.open();
+  return awsVariables({});
+});
+
+afterEach(async () => {
+  await bucket.close();
+  rmSync(directory, { recursive: true });
+});
+
+function backupOf(clusterId: string, bytes = 1): Buffer {
+  const meta = stateOf(template);
+  const machine = encodeMeta({ ...meta, cluster: { ...meta.cluster, clusterId } });
+  const encoder = new SnapshotEncoder({ ...template, clusterId, machine });
+  return Buffer.concat([...encoder.push([{ number: 1, bytes: new Uint8Array(bytes) }]), ...encoder.finish()]);
+}
+
+/** @param beforeEnd - runs after the first check, while the backup is on its way */
+async function save(name: string, backup: Buffer, options?: SaveOptions, beforeEnd?: () => unknown): Promise<unknown> {
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    yield backup.subarray(0, -1);
+    await beforeEnd?.();
+    yield backup.subarray(-1);
+  }
+  const place = await placeOf(name, bucket.env);
+  return saveSnapshot({ snapshot: () => Promise.resolve(chunks()) }, () => place, options);
+}
+
+const ownerOf = async (name: string): Promise<string> => (await stateAt(await placeOf(name, bucket.env))).clusterId;
+const failure = (status: number, code: string): Answer => [status, `<Error><Code>${code}</Code></Error>`];
+const OF_EAST = `it is a backup of cluster ${EAST}, not ${WEST}. Choose another name`;
+
+/** Fails the requests that match. A listing is `GET ` without a key. */
+function fail(requests: RegExp, answer = failure(403, "AccessDenied")): void {
+  bucket.answers = (request) => (requests.test(request) ? answer : undefined);
+}
+
+describe("an object that cannot be read", () => {
+  test.each([
+    ["write-only credentials", /^(GET|HEAD)/, failure(403, "AccessDenied"), "honored"],
+    ["credentials that can only list and write", /^(GET|HEAD) b/, failure(403, "AccessDenied"), "ignored"],
+    ["no permission to decrypt", /^GET/, failure(403, "AccessDenied"), "rejected"],
+  ] as const)("with %s is kept, and new names can be saved", async (_, requests, answer, conditions) => {
+    bucket.conditions = conditions;
+    fail(requests, answer);
+    await save(OBJECT, backupOf(EAST));
+    await expect(save(OBJECT, backupOf(WEST))).rejects.toThrow(/^Nothing was saved or replaced: .*403.*--overwrite$/);
+    await expect(removeOf(await placeOf(OBJECT, bucket.env), WEST)).rejects.toThrow("403");
+    expect(bucket.objects.get("b")).toEqual(backupOf(EAST));
+    await save(OBJECT, backupOf(WEST), { overwrite: true });
+    expect(bucket.objects.get("b")).toEqual(backupOf(WEST));
+  });
+
+  test.each([
+    [403, "InvalidObjectState"],
+    [400, "InvalidRequest"],
+  ])("is kept after status %i %s", async (status, code) => {
+    bucket.conditions = "ignored";
+    bucket.objects.set("b", backupOf(EAST));
+    fail(/^(GET|HEAD)/, failure(status, code));
+    await expect(save(OBJECT, backupOf(WEST))).rejects.toThrow("Nothing was saved or replaced");
+    expect(bucket.objects.get("b")).toEqual(backupOf(EAST));
+  });
+
+  test("is kept by a multipart upload with write-only credentials", async () => {
+    bucket.objects.set("b", backupOf(EAST));
+    fail(/^(GET|HEAD)/);
+    await expect(save(OBJECT, backupOf(WEST, LARGE))).rejects.toThrow("Nothing was saved or replaced");
+    expect([bucket.objects.get("b"), bucket.uploads.size]).toEqual([backupOf(EAST), 0]);
+  });
+
+  test("is saved with a warning when neither the credentials nor the service can check", async () => {
+    bucket.conditions = "rejected";
+    fail(/^(GET|HEAD)/);
+    const warn = vi.fn();
+    await save(OBJECT, backupOf(EAST), { warn });
+    expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("allow s3:ListBucket"));
+    expect(bucket.objects.get("b")).toEqual(backupOf(EAST));
+  });
+
+  test("counts as unencrypted for a shipper only if a retry cannot help", async () => {
+    const place = await placeOf(OBJECT, bucket.env);
+    fail(/^GET/);
+    expect(await keyIdAt(place)).toBeUndefined();
+    fail(/^GET/, failure(501, "NotImplemented"));
+    await expect(keyIdAt(place)).rejects.toThrow("NotImplemented");
+  });
+
+  test("is not skipped in the search for the newest continuous backup of a cluster", async () => {
+    bucket.objects.set(`f/${EAST}/snapshot-0000000000000001-r1-20261221T094031.423Z.zst`, backupOf(EAST));
+    fail(/^GET f/, failure(404, "NoSuchKey"));
+    const folder = shippedBy(await folderOf("s3://bucket/f/", bucket.env), "uid");
+    await expect(folder.list()).rejects.toThrow(`Cannot tell who shipped cluster ${EAST}`);
+  });
+});
+
+test.skipIf(process.getuid?.() === 0)("a file that cannot be read is kept", async () => {
+  const file = join(directory, "b");
+  writeFileSync(file, backupOf(EAST), { mode: 0o200 });
+  await expect(save(file, backupOf(WEST))).rejects.toThrow(/^Nothing was saved or replaced: .*EACCES/);
+  chmodSync(file, 0o600);
+  expect(await ownerOf(file)).toBe(EAST);
+});
+
+describe("of two clusters that save to one name", () => {
+  test.each(["honored", "ignored", "rejected", "unquoted"] as const)(
+    "the first to finish keeps it, and can replace and delete it, where conditions are %s",
+    async (conditions) => {
+      bucket.conditions = conditions;
+      await expect(save(OBJECT, backupOf(WEST), {}, () => save(OBJECT, backupOf(EAST)))).rejects.toThrow(OF_EAST);
+      await save(OBJECT, backupOf(EAST, 2));
+      expect(bucket.objects.get("b")).toEqual(backupOf(EAST, 2));
+      expect(await removeOf(await placeOf(OBJECT, bucket.env), EAST)).toBe(true);
+      expect(bucket.objects.size).toBe(0);
+    },
+  );
+
+  /** Stores a backup of east between the last check and the request. */
+  function overtake(request: string): void {
+    bucket.answers = (each) => void (each === request && bucket.objects.set("b", backupOf(EAST)));
+  }
+
+  test.each([
+    ["PUT b", 1, false],
+    ["PUT b", 1, true],
+    ["COMPLETE b", LARGE, false],
+  ])("the one that arrives just before %s keeps it (%i bytes, replacing: %s)", async (request, bytes, isReplacing) => {
+    if (isReplacing) await save(OBJECT, backupOf(WEST));
+    overtake(request);
+    await expect(save(OBJECT, backupOf(WEST, bytes))).rejects.toThrow(OF_EAST);
+    expect([await ownerOf(OBJECT), bucket.uploads.size]).toEqual([EAST, 0]);
+  });
+
+  test("the one that arrives just before a delete keeps it", async () => {
+    await save(OBJECT, backupOf(WEST));
+    overtake("DELETE b");
+    expect(await removeOf(await placeOf(OBJECT, bucket.env), WEST)).toBe(false);
+    expect(await ownerOf(OBJECT)).toBe(EAST);
+  });
+
+  test("the first to finish keeps a file, and two saves of one cluster both succeed", async () => {
+    const file = join(directory, "b");
+    await expect(save(file, backupOf(WEST), {}, () => save(file, backupOf(EAST)))).rejects.toThrow(OF_EAST);
+    await save(file, backupOf(EAST, 2), {}, () => save(file, backupOf(EAST, 3)));
+    expect([readdirSync(directory), readFileSync(file)]).toEqual([["b"], backupOf(EAST, 2)]);
+  });
+});
+
+test.each([
+  ["PUT b", 1],
+  ["COMPLETE b", LARGE],
+])("a save succeeds when the response to %s is lost", async (request, bytes) => {
+  let count = 0;
+  bucket.breaks = (each, isDone) => isDone && each === request && (count += 1) === 1;
+  await save(OBJECT, backupOf(EAST, bytes));
+  expect(await ownerOf(OBJECT)).toBe(EAST);
+});
+
+test("a delete checks the key that an earlier release used, too", async () => {
+  const formerKey = vi.spyOn(Bucket.prototype, "formerKey").mockReturnValue("former/b");
+  onTestFinished(() => formerKey.mockRestore());
+  bucket.objects.set("b", backupOf(WEST)).set("former/b", backupOf(EAST));
+  await removeOf(await placeOf(OBJECT, bucket.env), WEST);
+  expect([...bucket.objects.keys()]).toEqual(["former/b"]);
+});
+
+test("a save removes the partial files of killed attempts at its name", async () => {
+  for (const name of ["b.partial", "b.0123abcd.partial", "c.partial"]) {
+    writeFileSync(join(directory, name), "");
+    utimesSync(join(directory, name), 0, 0);
+  }
+  await filePlace(join(directory, "b")).write(Readable.from([backupOf(EAST)]));
+  expect(readdirSync(directory).sort()).toEqual(["b", "c.partial"]);
+});
+
+describe("a restored cluster", () => {
+  async function restore(from: string, name: string, ...flags: readonly string[]): Promise<Source> {
+    const peer = "http://127.0.0.1:2380";
+    const list = ["--name=n1", `--initial-cluster=n1=${peer}`, `--initial-advertise-peer-urls=${peer}`];
+    const dataDir = join(directory, name);
+    const result = await runCommand(["snapshot", "restore", from, `--data-dir=${dataDir}`, ...list, ...flags]);
+    expect(result).toMatchObject({ status: 0 });
+    return stoppedMember(dataDir);
+  }
+
+  test("replaces the backups of its ancestors, but not those of siblings or descendants", async () => {
+    const child = await restore(RELEASED, "child", "--initial-cluster-token=child");
+    const sibling = await restore(RELEASED, "sibling", "--initial-cluster-token=sibling");
+    const grandchild = await restore(child.name, "grandchild");
+    const file = join(directory, "latest");
+    const saveFrom = (source: Source) => saveSnapshot({ snapshot: () => source.read() }, () => filePlace(file));
+    copyFileSync(RELEASED, file);
+    await saveFrom(child);
+    for (const other of [sibling, filePlace(RELEASED)]) await expect(saveFrom(other)).rejects.toThrow("stays as it is");
+    await saveFrom(grandchild);
+    copyFileSync(RELEASED, file);
+    await saveFrom(grandchild);
+  });
+
+  test.each([[[]], [["--revision-bump=0"]], [["--revision-bump=5000", "--new-credentials", "--cluster-uid=u"]]])(
+    "of 0.1.0, which recorded no source, is recognized by its id after a restore with %j",
+    async (flags) => {
+      const restored = await stateAt(await restore(RELEASED, "n1", ...flags));
+      // This is the id that 0.1.0 derives.
+      if (flags.length === 0) expect(restored.clusterId).toBe("35d69e9eba6f6bd1");
+      const unrecorded = { ...restored, cluster: { ...restored.cluster, removed: [] } };
+      expect(continues(unrecorded, stateOf(template))).toBe(true);
+      expect(continues(unrecorded, { ...stateOf(template), clusterId: EAST })).toBe(false);
+    },
+  );
+});

@@ -1,0 +1,121 @@
+import { GetObjectCommand, HeadObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
+import { type Guard, placeError } from "../place.ts";
+import type { Bucket } from "./bucket.ts";
+import { bytesOf, cannotRead } from "./download.ts";
+import { BucketFailure } from "./failure.ts";
+
+/** Headers that make a request fail if the object is no longer the one that was checked. */
+export interface Condition {
+  readonly IfMatch?: string;
+  readonly IfNoneMatch?: "*";
+}
+
+/** What a check found under a key. */
+interface Checked {
+  readonly condition: Condition;
+  /** Set when the credentials can neither read the object nor find out whether it exists. */
+  readonly denial?: BucketFailure;
+}
+
+const ABSENT: Checked = { condition: { IfNoneMatch: "*" } };
+const ATTEMPTS_MAX = 3;
+/** Error codes of services that do not support a condition. */
+const UNSUPPORTED = /^(NotImplemented|NotSupported|Unsupported\w*|InvalidArgument|InvalidRequest)$/;
+
+/** An object that may only be replaced or deleted with the consent of a guard. */
+export class GuardedObject {
+  readonly #bucket: Bucket;
+  readonly #key: string;
+  readonly #guard: Guard;
+
+  constructor(bucket: Bucket, key: string, guard: Guard) {
+    this.#bucket = bucket;
+    this.#key = key;
+    this.#guard = guard;
+  }
+
+  /** Shows the object to the guard, unless there is none, or nothing reveals whether there is one. */
+  async check(): Promise<Checked> {
+    const [bucket, Key] = [this.#bucket, this.#key];
+    try {
+      const response = await bucket.send(new GetObjectCommand({ Bucket: bucket.name, Key }));
+      await this.#guard.check(() => Promise.resolve(bytesOf(bucket, Key, response)));
+      return { condition: response.ETag === undefined ? {} : { IfMatch: response.ETag } };
+    } catch (error) {
+      if (!(error instanceof BucketFailure)) throw error;
+      if (error.status === 404) return ABSENT;
+      // Without permission to list, S3 also responds with 403 for a key that does not exist.
+      const isAmbiguous = error.status === 403 && error.serviceCode !== "InvalidObjectState";
+      const exists = isAmbiguous ? await this.#exists() : true;
+      if (exists === true) return this.#reject(error);
+      return exists === false ? ABSENT : { ...ABSENT, denial: error };
+    }
+  }
+
+  /**
+   * Sends the request that replaces the object. The check comes right before it, because some services ignore conditions.
+   */
+  async write(send: (condition: Condition) => Promise<unknown>): Promise<void> {
+    await this.#change(async ({ condition }) => send(condition), send);
+  }
+
+  async delete(send: (condition: Condition) => Promise<unknown>): Promise<void> {
+    await this.#change(async ({ condition, denial }) => {
+      if (denial !== undefined) await this.#reject(denial);
+      if (condition.IfNoneMatch === undefined) await send(condition);
+    }, send);
+  }
+
+  async #change(
+    conditionally: (checked: Checked) => Promise<unknown>,
+    send: (condition: Condition) => Promise<unknown>,
+  ): Promise<unknown> {
+    let checked = await this.check();
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await conditionally(checked);
+      } catch (error) {
+        if (!(error instanceof BucketFailure)) throw error;
+        const isConflict = [304, 409, 412].includes(error.status ?? 0);
+        const isUnsupported = error.status === 501 || UNSUPPORTED.test(error.serviceCode ?? "");
+        if (isConflict && checked.denial !== undefined) await this.#reject(checked.denial);
+        if (!(isConflict || isUnsupported || error.isNoSuchKey) || attempt === ATTEMPTS_MAX) throw error;
+        const { IfMatch } = checked.condition;
+        checked = await this.check();
+        // Some services fail a condition that holds: they compare ETags without their quotes, or expect the key to exist.
+        const isUnchanged = checked.condition.IfMatch === IfMatch;
+        const isSpurious = IfMatch === undefined ? error.isNoSuchKey : error.status === 412;
+        if (!isUnchanged || !(isUnsupported || isSpurious)) continue;
+        if (isUnsupported && checked.denial !== undefined) this.#guard.skipped?.();
+        return send({});
+      }
+    }
+  }
+
+  /** HEAD needs no permission to decrypt, and a listing none to read. Undefined when both are denied. */
+  async #exists(): Promise<boolean | undefined> {
+    const [bucket, Key] = [this.#bucket, this.#key];
+    try {
+      await bucket.send(new HeadObjectCommand({ Bucket: bucket.name, Key }));
+      return true;
+    } catch (error) {
+      if ((error as BucketFailure).status === 404) return false;
+    }
+    try {
+      const { Contents } = await bucket.send(
+        new ListObjectsV2Command({ Bucket: bucket.name, Prefix: Key, MaxKeys: 1 }),
+      );
+      return Contents?.[0]?.Key === Key;
+    } catch (error) {
+      if (![401, 403, 405, 501].includes((error as BucketFailure).status ?? 0)) throw error;
+      return undefined;
+    }
+  }
+
+  /** Lets the guard phrase the error for an object that cannot be read. */
+  async #reject(failure: BucketFailure): Promise<never> {
+    const error = placeError(cannotRead(this.#bucket, this.#key), failure);
+    await this.#guard.check(() => Promise.reject(error));
+    throw error;
+  }
+}
