@@ -1,15 +1,22 @@
 import { invariant } from "./assert.ts";
+import { ReplyMeter } from "./reply-meter.ts";
 
 /**
  * How much work is left in the current slice. Work whose size the caller decides is a generator that yields when the
  * budget is spent; its driver refills the budget and resumes it.
  */
 export class Budget {
+  /** Counts the rows that the work returns, across all slices. */
+  reply: ReplyMeter;
   #left = 0;
 
+  constructor(reply = new ReplyMeter()) {
+    this.reply = reply;
+  }
+
   /** For work that is known to be short. */
-  static endless(): Budget {
-    const budget = new Budget();
+  static endless(reply?: ReplyMeter): Budget {
+    const budget = new Budget(reply);
     budget.fill(Infinity);
     return budget;
   }

@@ -294,6 +294,8 @@ export type Outcome =
       readonly reply: Reply;
       /** The command was applied at an earlier attempt: the revision is of then, and rows compacted since are left out. */
       readonly replayed?: true;
+      /** The command was applied, but its reply was too large and lacks rows. Clients never receive such a reply. */
+      readonly isIncomplete?: true;
     }
   | {
       readonly ok: false;

@@ -1,5 +1,6 @@
 import type { Budget, Sliced } from "./budget.ts";
 import type { HistoryOperation, HistoryReply, KeyValue } from "./commands.ts";
+import { rowBytes } from "./reply-meter.ts";
 import type { Store, View } from "./store.ts";
 import { findKey } from "./tables/tree-node.ts";
 
@@ -26,6 +27,7 @@ export function* readHistory(
     if (revision < operation.fromRevision || !shown) break;
     if (revision <= newest) {
       if (rows.length === limit) return { type: "history", rows, more: true };
+      if (!budget.reply.add(rowBytes(store, at, view.valueBytesMax))) break;
       rows.push(store.rowIn(view, at, false));
       if (budget.spendBytes(versions.valueLength(at))) yield;
     }

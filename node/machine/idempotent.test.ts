@@ -3,7 +3,8 @@ import fc from "fast-check";
 import { bytes, Fixture, load, named, pagesOf, put, range, remove, txn } from "../../test/model/machine-fixture.ts";
 import { plain } from "../../test/model/naive-machine.ts";
 import type { Operation, Outcome } from "./commands.ts";
-import { type Idempotency, Machine } from "./machine.ts";
+import { isReadOnly } from "./command-kind.ts";
+import type { Idempotency } from "./machine.ts";
 import { SEGMENT_RECORDS } from "./tables/write-records.ts";
 
 const HOUR_MS = 3_600_000;
@@ -145,7 +146,7 @@ describe("answers to retries", () => {
           const revision = at.machine.revision;
           for (const [number, each] of commands.entries()) {
             const first = firsts[number] as Outcome;
-            if (!first.ok || Machine.isReadOnly(each)) continue;
+            if (!first.ok || isReadOnly(each)) continue;
             expect(sayOf(at.once(each, nameOf(number)))).toEqual(sayOf(first));
             expect(at.machine.revision).toBe(revision);
           }

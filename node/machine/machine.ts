@@ -7,7 +7,7 @@ import { InvariantError, invariant, unreachable } from "./assert.ts";
 import { Budget, type Sliced } from "./budget.ts";
 import { ChangeHistory } from "./changes.ts";
 import { isReadOnly, versionOf } from "./command-kind.ts";
-import type { Command, Member, Operation, Outcome, RefusedReason, Reply, ReadOperation } from "./commands.ts";
+import type { Command, Member, Outcome, RefusedReason, Reply, ReadOperation } from "./commands.ts";
 import { type EndedRow, endedRows, expireRows } from "./expire-rows.ts";
 import { ALL_CLEAN, FrozenStore, laterEpochs, NOTHING_CLEAN } from "./pages/frozen.ts";
 import { hashTask } from "./hash.ts";
@@ -31,10 +31,12 @@ import { administer } from "./admin-commands.ts";
 import { type Alarm, type AwaitedMember, Members } from "./tables/members.ts";
 import { readSingle, singleKeyRange } from "./range.ts";
 import { readReason, readTask } from "./read-task.ts";
+import { meterOfWrite, type ReplyMeter } from "./reply-meter.ts";
 import { Rows } from "./scan.ts";
 import { statsOf } from "./stats.ts";
 import { Store } from "./store.ts";
 import { checkRevision, operate } from "./txn.ts";
+import { WriteCosts } from "./write-cost.ts";
 
 export type { ChangeHistory, Changes } from "./changes.ts";
 export type { Lease } from "./tables/leases.ts";
@@ -123,7 +125,7 @@ export class Machine {
       const step = current.work.next();
       if (step.done !== true) return undefined;
       this.#applied(current.context);
-      return step.value;
+      return step.value.ok && this.#budget.reply.isIncomplete ? { ...step.value, isIncomplete: true } : step.value;
     } catch (error) {
       this.#broken = true;
       throw error;
@@ -234,14 +236,19 @@ export class Machine {
   }
 
   /** Any range, a txn without writes, or the history of a key, in slices. For `valueBytesMax` see `View`. */
-  read(operation: ReadOperation, valueBytesMax?: number): ReadTask {
+  read(operation: ReadOperation, valueBytesMax?: number, meter?: ReplyMeter): ReadTask {
     invariant(operation.type === "history" || isReadOnly(operation), "Only reads may be read");
-    return readTask(this.#store, operation, checkRead(operation, this.#options.limits), valueBytesMax);
+    return readTask(this.#store, operation, checkRead(operation, this.#options.limits), valueBytesMax, meter);
   }
 
   /** Whether a command only reads. */
   static isReadOnly(command: Command): boolean {
     return isReadOnly(command);
+  }
+
+  /** What writes would cost, and may cost. */
+  get costs(): WriteCosts {
+    return new WriteCosts(this.#store);
   }
 
   /**
@@ -360,6 +367,7 @@ export class Machine {
 
   #begin(command: Command, context: EntryContext): Sliced<Outcome> {
     this.#store.nowMs = this.#timeOf(context);
+    this.#budget.reply = meterOfWrite(this.#store);
     // Before idempotency: a replayed outcome contains rows too.
     const denied = denial(this.#store, command, context);
     const work = this.#execute(command, context, denied);
@@ -377,8 +385,10 @@ export class Machine {
       case "range":
       case "delete":
       case "touch":
-      case "txn":
-        return yield* this.#operate(command);
+      case "txn": {
+        const done = yield* operate(this.#store, command, this.#budget);
+        return typeof done === "string" ? this.#refusal(done) : this.#ok(done);
+      }
       case "compact":
         return this.#compact(command.revision);
       case "found":
@@ -406,11 +416,6 @@ export class Machine {
       default:
         return unreachable(command);
     }
-  }
-
-  *#operate(operation: Operation): Sliced<Outcome> {
-    const done = yield* operate(this.#store, operation, this.#budget);
-    return typeof done === "string" ? this.#refusal(done) : this.#ok(done);
   }
 
   *#lease(command: LeaseCommand, nowMs: number): Sliced<Outcome> {

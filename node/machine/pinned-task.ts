@@ -5,12 +5,13 @@ import type { Pin } from "./tables/pins.ts";
 /** Work on the state of the moment it began, in slices. A caller that gives it up closes it. */
 export class PinnedTask<T> {
   readonly #pin: Pin;
-  readonly #budget = new Budget();
+  readonly #budget: Budget;
   #work: Sliced<T> | undefined;
 
   /** @param pin - released when the work is done or closed */
-  constructor(pin: Pin, begin: (budget: Budget) => Sliced<T>) {
+  constructor(pin: Pin, begin: (budget: Budget) => Sliced<T>, budget = new Budget()) {
     this.#pin = pin;
+    this.#budget = budget;
     this.#work = begin(this.#budget);
   }
 

@@ -1,6 +1,7 @@
 import type { Budget, Sliced } from "./budget.ts";
 import type { Bytes, KeyRange, KeyValue, RangeOperation, Reply } from "./commands.ts";
 import { EMPTY, isOpenEnd, isSingleKey } from "./key-range.ts";
+import { COLLECTED_BYTES, rowBytes } from "./reply-meter.ts";
 import { sortSlots } from "./tables/slot-sort.ts";
 import type { Store, View } from "./store.ts";
 import { countBetween, KeyCursor } from "./tables/tree-node.ts";
@@ -10,17 +11,18 @@ export type RangeReply = Extract<Reply, { type: "range" }>;
 
 /** Reads a range from a view. The view's root must not change meanwhile. */
 export function* readRange(store: Store, view: View, operation: RangeOperation, budget: Budget): Sliced<RangeReply> {
-  if (isSingleKey(operation)) return readSingle(store, view, operation);
+  if (isSingleKey(operation)) return readSingle(store, view, operation, budget);
   if (operation.countOnly) {
     const count = yield* countRange(store, view, operation, budget);
     return { type: "range", rows: [], count, more: false };
   }
-  const inKeyOrder = operation.sortTarget === "key" && operation.sortOrder !== "descend";
+  const inKeyOrder = isInKeyOrder(operation);
   const all = !inKeyOrder || hasFilters(operation);
   // Sorting and filters need all of the range; without them, one key beyond the limit tells that there are more.
   const wanted = all || operation.limit <= 0 ? Infinity : operation.limit + 1;
   const found = yield* collectRange(store, view, operation, wanted, budget);
   let { versions } = found;
+  if (budget.reply.isIncomplete) return { type: "range", rows: [], count: found.count, more: false };
   if (hasFilters(operation)) versions = versions.filter((version) => passes(store, version, operation));
   if (!inKeyOrder) {
     const isLong = operation.sortTarget === "value" && versions.some((version) => store.versions.isCompressed(version));
@@ -30,6 +32,7 @@ export function* readRange(store: Store, view: View, operation: RangeOperation, 
   if (more) versions.length = operation.limit;
   const rows: KeyValue[] = [];
   for (const version of versions) {
+    if (!mayReturn(store, view, version, operation, budget)) break;
     rows.push(store.rowIn(view, version, operation.keysOnly));
     if (budget.spendBytes(store.versions.valueLength(version))) yield;
   }
@@ -37,11 +40,18 @@ export function* readRange(store: Store, view: View, operation: RangeOperation, 
 }
 
 /** A range that is one key. */
-export function readSingle(store: Store, view: View, operation: RangeOperation): RangeReply {
+export function readSingle(store: Store, view: View, operation: RangeOperation, budget?: Budget): RangeReply {
   const version = store.find(view, operation.key);
   if (version === 0) return { type: "range", rows: [], count: 0, more: false };
-  const shown = !operation.countOnly && passes(store, version, operation);
+  const shown =
+    !operation.countOnly &&
+    passes(store, version, operation) &&
+    (budget === undefined || mayReturn(store, view, version, operation, budget));
   return { type: "range", rows: shown ? [store.rowIn(view, version, operation.keysOnly)] : [], count: 1, more: false };
+}
+
+function mayReturn(store: Store, view: View, version: number, { keysOnly }: RangeOperation, budget: Budget): boolean {
+  return budget.reply.add(rowBytes(store, version, keysOnly ? 0 : view.valueBytesMax));
 }
 
 /** Versions that the view shows in the range, in key order. */
@@ -70,8 +80,11 @@ function* collectRange(
     const version = store.versionOf(view, slot);
     if (version !== 0) {
       count += 1;
-      if (versions.length < wanted) versions.push(version);
-      else if (view.counted) return { versions, count: countLive(store, view, range) };
+      // A write needs all versions whatever the meter says, so here only the driver of a read acts on it.
+      if (versions.length < wanted) {
+        versions.push(version);
+        budget.reply.add(COLLECTED_BYTES);
+      } else if (view.counted) return { versions, count: countLive(store, view, range) };
     }
     if (budget.spend()) yield;
   }
@@ -92,6 +105,15 @@ function countLive(store: Store, view: View, range: KeyRange): number {
 
 function endOf(range: KeyRange): Bytes | undefined {
   return isOpenEnd(range.rangeEnd) ? undefined : range.rangeEnd;
+}
+
+/** Whether a range must pass all its keys even if it returns few. Only the newest state knows its counts. */
+export function passesAllKeys(operation: RangeOperation): boolean {
+  return operation.revision > 0 || (!operation.countOnly && (!isInKeyOrder(operation) || hasFilters(operation)));
+}
+
+function isInKeyOrder({ sortTarget, sortOrder }: RangeOperation): boolean {
+  return sortTarget === "key" && sortOrder !== "descend";
 }
 
 function hasFilters(operation: RangeOperation): boolean {

@@ -1,9 +1,10 @@
 import { invariant } from "./assert.ts";
-import type { Budget, Sliced } from "./budget.ts";
+import { Budget, type Sliced } from "./budget.ts";
 import type { Operation, ReadOperation, ReadReply, RefusedReason } from "./commands.ts";
 import { readHistory } from "./history.ts";
 import type { ReadResult, ReadTask } from "./machine-types.ts";
 import { PinnedTask } from "./pinned-task.ts";
+import type { ReplyMeter } from "./reply-meter.ts";
 import type { Store, View } from "./store.ts";
 import {
   applyOperation,
@@ -27,12 +28,15 @@ export function readTask(
   operation: ReadOperation,
   refused: RefusedReason | undefined,
   valueBytesMax?: number,
+  meter?: ReplyMeter,
 ): ReadTask {
   const view = valueBytesMax === undefined ? store.committed : { ...store.committed, valueBytesMax };
   const views = new FrozenViews(view, store.compactRevision);
   const pin = operation.type === "history" ? store.pinHistory() : store.pin(oldestToKeep(store, operation));
-  return new PinnedTask(pin, (budget) =>
-    refused === undefined ? read(store, views, operation, budget) : refuse(views, refused),
+  return new PinnedTask(
+    pin,
+    (budget) => (refused === undefined ? read(store, views, operation, budget) : refuse(views, refused)),
+    new Budget(meter),
   );
 }
 

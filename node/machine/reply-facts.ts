@@ -15,7 +15,7 @@ import { FieldReader, FieldWriter } from "./fields.ts";
 import { EMPTY } from "./key-range.ts";
 import { rangeVersions, readRange } from "./range.ts";
 import { ALL_CHANGES, type Store, type View } from "./store.ts";
-import { checkRevision } from "./txn.ts";
+import { checkRevision, previousRow } from "./txn.ts";
 
 /** Commands whose outcome is kept for retries. */
 export type KeyedCommand = Extract<
@@ -187,7 +187,7 @@ class Replay {
     const view = put.previous ? this.#view() : undefined;
     const before = view === undefined ? 0 : this.#store.find(view, put.key);
     this.#changes += 1;
-    return { type: "put", previous: before === 0 ? undefined : this.#store.row(before) };
+    return { type: "put", previous: previousRow(this.#store, before, this.#budget) };
   }
 
   *#range(range: RangeOperation): Sliced<Reply> {
@@ -202,7 +202,8 @@ class Replay {
     const view = operation.previous && deleted > 0 ? this.#view() : undefined;
     if (view !== undefined)
       for (const version of yield* rangeVersions(this.#store, view, operation, this.#budget)) {
-        previous.push(this.#store.row(version));
+        const row = previousRow(this.#store, version, this.#budget);
+        if (row !== undefined) previous.push(row);
         if (this.#budget.spendBytes(this.#store.versions.valueLength(version))) yield;
       }
     this.#changes += deleted;

@@ -16,6 +16,7 @@ import { contentTypeBytes } from "./content-type.ts";
 import { checkAdd, counterBytes, sumOf } from "./counter.ts";
 import { EMPTY, isSingleKey } from "./key-range.ts";
 import { readRange, rangeVersions } from "./range.ts";
+import { rowBytes } from "./reply-meter.ts";
 import { STAMP_GRAIN_MS, type Store, type View } from "./store.ts";
 
 /** Which revisions can be read. */
@@ -49,7 +50,7 @@ export function* operate(store: Store, operation: Operation, budget: Budget): Sl
     const short = isShort(plan);
     store.begin(short);
     const reply = short
-      ? atOnce(applyPlan(store, store, plan, Budget.endless()))
+      ? atOnce(applyPlan(store, store, plan, Budget.endless(budget.reply)))
       : yield* applyPlan(store, store, plan, budget);
     store.commit();
     return reply;
@@ -59,7 +60,7 @@ export function* operate(store: Store, operation: Operation, budget: Budget): Sl
   if (hasTenants && (yield* overfills(store, [operation], budget))) return "tenantFull";
   store.begin(operation.type === "put" || operation.type === "add");
   let reply: Reply;
-  if (operation.type === "put") reply = applyPut(store, operation);
+  if (operation.type === "put") reply = applyPut(store, operation, budget);
   else if (operation.type === "add") reply = applyAdd(store, operation);
   else reply = yield* applyOperation(store, store, operation, budget);
   store.commit();
@@ -165,7 +166,7 @@ export function* applyPlan(store: Store, views: Views, plan: Plan, budget: Budge
 export function* applyOperation(store: Store, views: Views, operation: SingleOperation, budget: Budget): Sliced<Reply> {
   switch (operation.type) {
     case "put": {
-      const reply = applyPut(store, operation);
+      const reply = applyPut(store, operation, budget);
       if (budget.spendBytes(operation.value.length)) yield;
       return reply;
     }
@@ -174,12 +175,16 @@ export function* applyOperation(store: Store, views: Views, operation: SingleOpe
       if (budget.spend()) yield;
       return reply;
     }
-    case "range":
-      return yield* readRange(store, views.viewAt(operation.revision), operation, budget);
+    case "range": {
+      const reply = yield* readRange(store, views.viewAt(operation.revision), operation, budget);
+      if (budget.spendBytes(reply.rows[0]?.value.length ?? 0)) yield;
+      return reply;
+    }
     case "delete":
       return yield* applyDelete(store, operation, budget);
     case "touch": {
       const touched = store.touch(operation.key, operation.ttlMs === 0 ? 0 : endAfter(store, operation.ttlMs));
+      if (budget.spend()) yield;
       return { type: "touch", touched };
     }
     default:
@@ -187,7 +192,7 @@ export function* applyOperation(store: Store, views: Views, operation: SingleOpe
   }
 }
 
-export function applyPut(store: Store, put: PutOperation): Reply {
+function applyPut(store: Store, put: PutOperation, budget: Budget): Reply {
   let { value, lease, compressed = false } = put;
   let contentType = contentTypeBytes(put.contentType);
   let endMs = put.ttlMs === undefined ? 0 : endAfter(store, put.ttlMs);
@@ -202,7 +207,12 @@ export function applyPut(store: Store, put: PutOperation): Reply {
     if (put.keepTtl) endMs = endOf(store, version);
   }
   const before = store.put(put.key, value, lease, endMs, contentType, compressed);
-  return { type: "put", previous: put.previous && before !== 0 ? store.row(before) : undefined };
+  return { type: "put", previous: put.previous ? previousRow(store, before, budget) : undefined };
+}
+
+/** The row that a write replaced, unless there was none or the reply is too large for it. */
+export function previousRow(store: Store, version: number, budget: Budget): KeyValue | undefined {
+  return version !== 0 && budget.reply.add(rowBytes(store, version)) ? store.row(version) : undefined;
 }
 
 function applyAdd(store: Store, add: AddOperation): Reply {
@@ -219,7 +229,8 @@ function* applyDelete(store: Store, operation: DeleteOperation, budget: Budget):
   const versions = yield* rangeVersions(store, store.working, operation, budget);
   const previous: KeyValue[] = [];
   for (const version of versions) {
-    if (operation.previous) previous.push(store.row(version));
+    const row = operation.previous ? previousRow(store, version, budget) : undefined;
+    if (row !== undefined) previous.push(row);
     store.remove(store.keys.read(store.versions.key(version)));
     if (budget.spendBytes(operation.previous ? store.versions.valueLength(version) : 0)) yield;
   }

@@ -33,7 +33,10 @@ export function grpcStatus(error: unknown): GrpcStatus {
   if (!ConcordError.is(error)) return { code: STATUS.internal, details: PREFIX + ERROR_TABLE.CONCORD_INTERNAL.message };
   const row = ERROR_TABLE[error.code];
   const own =
-    WITH_OWN_MESSAGE.has(error.code) || (row.outcome === "unknown" && UNKNOWN_OUTCOME_TEXTS.has(error.message));
+    WITH_OWN_MESSAGE.has(error.code) ||
+    // These limits are Concord's own, so etcd's text would not tell the user what to change.
+    error.details["isExplained"] === true ||
+    (row.outcome === "unknown" && UNKNOWN_OUTCOME_TEXTS.has(error.message));
   // Programs written for etcd's users compare this refusal with etcd's text.
   const isOfUser = error.code === "CONCORD_PERMISSION_DENIED" && error.details["user"] !== undefined;
   const text = own && !isOfUser ? error.message : row.message;

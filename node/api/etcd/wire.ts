@@ -21,7 +21,7 @@ type Definition = MethodDefinition;
  * their own: they do what the generic ones do, in a fraction of the time, and leave to those whatever is unusual in a
  * request.
  */
-export function codecOf(definition: Definition): Codec {
+export function codecOf(definition: Definition, _limits?: { readonly maxTxnOps: number }): Codec {
   switch (definition.path) {
     case "/etcdserverpb.KV/Put":
       return {

@@ -1,3 +1,4 @@
+import type { Client, Load } from "../../service/load/load.ts";
 import type { ConnectionFacts } from "../../service/principal.ts";
 import { REASON } from "../http2/frames.ts";
 import type { HeaderText } from "../http2/headers.ts";
@@ -14,6 +15,7 @@ import type { Traffic } from "./traffic.ts";
 export interface CallOptions {
   /** Largest message of a client, bytes. */
   readonly messageBytesMax: () => number;
+  readonly load?: Load;
   /** The status of anything a method throws. */
   readonly statusOf: (error: unknown) => GrpcStatus;
   /** Told of every call as it begins. Undefined: there is no such method. */
@@ -25,6 +27,7 @@ export interface IncomingCall {
   readonly stream: Stream;
   readonly headers: HeaderText;
   readonly connection: ConnectionFacts;
+  readonly client?: Client;
   /** Infinite when the client set no limit. */
   readonly timeoutMs: number;
   /** Of the method. */

@@ -1,4 +1,5 @@
 import type { RequestKind } from "../../observability/events.ts";
+import type { RequestLoad } from "../../service/load/load.ts";
 import type { ConnectionFacts } from "../../service/principal.ts";
 import type { HeaderText } from "../http2/headers.ts";
 import type { GrpcStatus } from "./status.ts";
@@ -12,6 +13,7 @@ export interface CallFacts {
   readonly deadlineAt: number;
   /** Aborts when either side ends the call. */
   readonly signal: AbortSignal;
+  readonly load?: RequestLoad;
 }
 
 /** How a method's messages are read and written. */

@@ -1,9 +1,11 @@
 import { isUtf8 } from "node:buffer";
 import type { Static, TSchema } from "typebox";
 import { ConcordError } from "../../contract/errors.ts";
+import { FIELDS_MAX, tooManyFields } from "../../contract/load-limits.ts";
 import { parseJson } from "../../text/json-text.ts";
 import { shown } from "../../client/store/checks.ts";
 import { decodeText } from "../../text/file-text.ts";
+import { measureJson } from "../json-size.ts";
 import { firstMismatch, fits, type Mismatch } from "./schema-check.ts";
 
 /** Brackets in brackets. A txn nested as deep as the state machine takes it has three a level. */
@@ -33,7 +35,10 @@ export function readSecretJson<T extends TSchema>(schema: T, body: Buffer): Stat
 
 function textOf(body: Buffer): string {
   const text = utf8Of(body);
-  if (!isNestedDeeper(text, JSON_NESTING_MAX)) return text;
+  // Validating or walking the value is recursive, so the depth is checked first.
+  const { values, depth } = measureJson(body, FIELDS_MAX);
+  if (values > FIELDS_MAX && depth <= JSON_NESTING_MAX) throw tooManyFields(FIELDS_MAX);
+  if (depth <= JSON_NESTING_MAX) return text;
   throw badRequest(`The body is nested too deep, at most ${JSON_NESTING_MAX} levels are allowed`);
 }
 
@@ -73,23 +78,6 @@ function sentenceOf(error: Mismatch, body: unknown, show: typeof shown): string 
     default:
       return `${is}, which ${message}`;
   }
-}
-
-/** Validating or walking the value is recursive, so the depth is checked first. */
-function isNestedDeeper(json: string, levels: number): boolean {
-  let depth = 0;
-  let inString = false;
-  for (let at = 0; at < json.length; at += 1) {
-    const character = json[at];
-    if (inString) {
-      if (character === "\\") at += 1;
-      else if (character === '"') inString = false;
-    } else if (character === '"') inString = true;
-    else if (character === "{" || character === "[") depth += 1;
-    else if (character === "}" || character === "]") depth -= 1;
-    if (depth > levels) return true;
-  }
-  return false;
 }
 
 function badRequest(message: string): ConcordError {

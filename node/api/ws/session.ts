@@ -1,3 +1,4 @@
+import type { Socket } from "node:net";
 import type { WebSocket } from "ws";
 import { PatientTimeout } from "../../client/patient-timeout.ts";
 import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
@@ -24,6 +25,7 @@ export type SessionLimit = (typeof SESSION_LIMITS)[number];
 
 export interface SessionOptions {
   readonly limits: SessionLimits & { readonly bufferBytesMax: number };
+  readonly connection?: Socket;
   /** Version of Concord. */
   readonly version: string;
   /** Between two marks of progress for an idle watch. */

@@ -52,8 +52,7 @@ export function writeServerMessage(writer: WireWriter, message: ServerMessage): 
       case "answer":
         fields.number(1, message.revision);
         writeReply(fields, message.reply);
-        if (message.freshness !== undefined) writeFreshness(fields, message.freshness);
-        fields.flag(35, message.replayed);
+        writeAnswerEnd(fields, message);
         return;
       case "error": {
         const { retryable, outcome } = ERROR_TABLE[message.code];
@@ -114,7 +113,13 @@ function writeFreshness(fields: WireWriter, { level, term, stalenessMs }: Freshn
   fields.present(32, READ_LEVELS.indexOf(level)).number(33, term).optional(34, stalenessMs);
 }
 
-function writeReply(fields: WireWriter, reply: SessionReply): void {
+/** The fields of an answer that follow its reply. */
+export function writeAnswerEnd(fields: WireWriter, answer: Extract<ServerMessage, { readonly type: "answer" }>): void {
+  if (answer.freshness !== undefined) writeFreshness(fields, answer.freshness);
+  fields.flag(35, answer.replayed);
+}
+
+export function writeReply(fields: WireWriter, reply: SessionReply): void {
   if (isContestReply(reply)) {
     writeContestReply(fields, reply);
     return;

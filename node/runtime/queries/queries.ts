@@ -8,10 +8,12 @@ import type {
   QueryReply,
 } from "../../contract/wire/query-types.ts";
 import type { Sliced } from "../../machine/budget.ts";
+import type { ReplyMeter } from "../../machine/reply-meter.ts";
 import { ByteArena } from "../../machine/tables/byte-arena.ts";
 import type { Environment } from "../environment.ts";
 import type { FolderOptions, QueryOptions } from "../node-api.ts";
 import { FIRST_UNITS } from "../read-turns.ts";
+import { MemoryDenied, type MemoryOptions, withMemory } from "../response-memory.ts";
 import { diff } from "./diff.ts";
 import { folderPage } from "./folder.ts";
 import { Indexes, type IndexHost } from "./indexes.ts";
@@ -29,7 +31,7 @@ export interface QueryHost extends IndexHost {
 }
 
 /** With the time that is left of the request's. */
-export type RunOptions = QueryOptions & { readonly timeoutMs: number };
+export type RunOptions = QueryOptions & MemoryOptions & { readonly timeoutMs: number };
 
 export interface Queried<R> {
   /** Of the store when the read began. */
@@ -79,8 +81,9 @@ export class Queries {
   }
 
   query(query: Query, options: RunOptions): Promise<Queried<QueryReply>> {
-    const access = { indexes: this.#indexes.live, mayRead: options.mayRead };
-    return this.#run((reading) => select(reading, query, access, this.#now), query.isPaged, options);
+    const begin = (reading: Reading): Sliced<QueryReply> =>
+      select(reading, query, { indexes: this.#indexes.live, mayRead: options.mayRead }, this.#now);
+    return this.#run(begin, query.isPaged, options);
   }
 
   diff(parsed: Parsed<DiffRequest>, options: RunOptions): Promise<Queried<DiffReply>> {
@@ -124,19 +127,29 @@ export class Queries {
     throw new ConcordError("CONCORD_FUTURE_REVISION", undefined, { details: { revision, compactRevision } });
   }
 
+  #run<R>(begin: (reading: Reading) => Sliced<R>, isPaged: boolean, options: RunOptions): Promise<Queried<R>> {
+    return withMemory(options.memory, (meter) => this.#attempt(begin, isPaged, options, meter));
+  }
+
   /** A page ends after half of its time, so that its answer arrives while the client still waits. */
-  async #run<R>(begin: (reading: Reading) => Sliced<R>, isPaged: boolean, options: RunOptions): Promise<Queried<R>> {
+  async #attempt<R>(
+    begin: (reading: Reading) => Sliced<R>,
+    isPaged: boolean,
+    options: RunOptions,
+    meter: ReplyMeter,
+  ): Promise<Queried<R> | MemoryDenied> {
     const { machine, turns } = this.#host;
     const revision = this.#revisionFor(options);
     const { timeoutMs, signal } = options;
     let lookedAt = this.#now();
     let leftMs = isPaged ? timeoutMs / 2 : timeoutMs;
-    const reading = new Reading(machine, this.#arena, options.valueBytesMax);
+    const reading = new Reading(machine, this.#arena, options.valueBytesMax, meter);
     const work = begin(reading);
-    const advance = (units: number): R | undefined => {
-      if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");
+    const advance = (units: number): R | MemoryDenied | undefined => {
+      if (signal?.aborted === true || options.memory?.isClosed === true) throw new ConcordError("CONCORD_CANCELLED");
       reading.budget.fill(units);
       const { value } = work.next();
+      if (meter.isIncomplete) return new MemoryDenied(meter, value !== undefined);
       if (value !== undefined) return value;
       const now = this.#now();
       leftMs -= Math.min(now - lookedAt, WAIT_MAX_MS);
@@ -146,7 +159,8 @@ export class Queries {
       return undefined;
     };
     try {
-      return { revision, reply: advance(FIRST_UNITS) ?? (await turns.finish(advance)) };
+      const reply = advance(FIRST_UNITS) ?? (await turns.finish(advance));
+      return reply instanceof MemoryDenied ? reply : { revision, reply };
     } finally {
       reading.close();
       this.#looked += reading.looked;

@@ -4,6 +4,7 @@ import type { Bytes, KeyValue } from "../../machine/commands.ts";
 import { plainLength } from "../../machine/compressed-value.ts";
 import { EMPTY } from "../../machine/key-range.ts";
 import type { Machine } from "../../machine/machine.ts";
+import { type ReplyMeter, ROW_BYTES as ROW_MEMORY_BYTES } from "../../machine/reply-meter.ts";
 import type { Rows } from "../../machine/scan.ts";
 import type { View } from "../../machine/store.ts";
 import type { ByteArena } from "../../machine/tables/byte-arena.ts";
@@ -34,7 +35,7 @@ export interface PageSource<T> {
 export class Reading {
   readonly machine: Machine;
   readonly rows: Rows;
-  readonly budget = new Budget();
+  readonly budget: Budget;
   readonly valueBytesMax: number;
   looked = 0;
   unread = 0;
@@ -44,7 +45,8 @@ export class Reading {
   readonly #arena: ByteArena;
 
   /** @param arena - for the rows of answers */
-  constructor(machine: Machine, arena: ByteArena, valueBytesMax = Infinity) {
+  constructor(machine: Machine, arena: ByteArena, valueBytesMax = Infinity, meter?: ReplyMeter) {
+    this.budget = new Budget(meter);
     this.valueBytesMax = valueBytesMax;
     this.#arena = arena;
     this.machine = machine;
@@ -103,6 +105,8 @@ export class Reading {
   kept(row: KeyValue, keysOnly = false): KeyValue {
     const valueBytes = row.compressed ? plainLength(row.value) : row.value.length;
     const wanted = valueBytes > this.valueBytesMax ? row.value.subarray(0, this.valueBytesMax) : row.value;
+    // The reading is abandoned at the end of this slice if the meter denies the row.
+    if (!this.budget.reply.add(ROW_MEMORY_BYTES + row.key.length + (keysOnly ? 0 : wanted.length))) return row;
     const kept = { ...row, key: this.#copy(row.key), value: keysOnly ? EMPTY : this.#copy(wanted) };
     if (kept.compressed) delete kept.compressed;
     return kept.value.length < valueBytes ? { ...kept, valueBytes } : kept;

@@ -129,8 +129,11 @@ export class Proposals {
   applied(index: number, term: number, outcome: Outcome | undefined): void {
     const waiting = this.#inLog.take(index);
     if (waiting === undefined) return;
-    if (waiting.term === term && outcome !== undefined) waiting.proposal.done(succeeded(outcome));
-    else waiting.proposal.done(failed("CONCORD_LEADER_CHANGED"));
+    const { done } = waiting.proposal;
+    if (waiting.term !== term || outcome === undefined) done(failed("CONCORD_LEADER_CHANGED"));
+    else if (outcome.ok && outcome.isIncomplete)
+      done(failed("CONCORD_OUTCOME_UNKNOWN", "The write was applied, but its response is too large to return"));
+    else done(succeeded(outcome));
   }
 
   /** The state jumped to `index` by a snapshot: nobody here saw what became of the entries before. */

@@ -1,0 +1,16 @@
+import type { Socket } from "node:net";
+import type { Client } from "../service/load/load.ts";
+import { acceptedSocket, outputOf } from "./socket-internals.ts";
+
+const clients = new WeakMap<Socket, Client>();
+
+/** Returns the same object for all requests of a connection, so that they take turns with those of other connections. */
+export function clientOf(socket: Socket): Client {
+  const accepted = acceptedSocket(socket);
+  let client = clients.get(accepted);
+  if (client === undefined) {
+    client = { sentBytes: () => outputOf(accepted).takenBytes, disconnect: () => accepted.destroy() };
+    clients.set(accepted, client);
+  }
+  return client;
+}

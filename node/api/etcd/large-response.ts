@@ -1,0 +1,79 @@
+import protobuf from "protobufjs/light.js";
+import { PREFIX_BYTES, writePrefix } from "../grpc/framing.ts";
+import { embeddedLength, keyValueLength, Output, writeKeyValue } from "./message-writer.ts";
+import type { KeyValueMessage } from "./messages.ts";
+
+/** A step ends after this many bytes or parts, whichever comes first. */
+const STEP_BYTES = 512 * 1024;
+const STEP_PARTS = 1000;
+/** Shorter pieces are joined, because each piece becomes at least one HTTP/2 frame. */
+const JOINED_BYTES_MAX = 16 * 1024;
+const SIZED = 2;
+
+type Steps<T> = Generator<undefined, T, undefined>;
+
+/** Encodes a response with many rows in short steps, and returns it with its prefix as pieces that are never joined. */
+export function* frameInSteps(type: protobuf.Type, message: object): Steps<Buffer[]> {
+  const pieces = yield* encode(type, message, { parts: 0 });
+  const prefix = Buffer.alloc(PREFIX_BYTES);
+  writePrefix(prefix, lengthOf(pieces));
+  return [prefix, ...pieces];
+}
+
+/** Protobuf lets fields come in any order, so the small ones are written first, by the generic encoder. */
+function* encode(type: protobuf.Type, message: object, step: { parts: number }): Steps<Buffer[]> {
+  const small: Record<string, unknown> = {};
+  const pieces: Buffer[] = [];
+  for (const [name, value] of Object.entries(message) as [string, unknown][]) {
+    const field = type.fields[name]?.resolve();
+    const inner = field?.resolvedType;
+    if (field === undefined || !(inner instanceof protobuf.Type) || name === "header" || value === undefined) {
+      small[name] = value;
+      continue;
+    }
+    const tag = (field.id << 3) | SIZED;
+    const items = (field.repeated ? value : [value]) as readonly object[];
+    if (inner.name === "KeyValue") {
+      yield* encodeRows(tag, items as readonly KeyValueMessage[], pieces, step);
+      continue;
+    }
+    for (const item of items) {
+      const content = yield* encode(inner, item, step);
+      pieces.push(protobuf.Writer.create().uint32(tag).uint32(lengthOf(content)).finish() as Buffer);
+      for (const piece of content) pieces.push(piece);
+    }
+  }
+  if (spend(step, 1)) yield;
+  pieces.unshift(type.encode(type.fromObject(small)).finish() as Buffer);
+  return lengthOf(pieces) <= JOINED_BYTES_MAX ? [Buffer.concat(pieces)] : pieces;
+}
+
+function* encodeRows(
+  tag: number,
+  rows: readonly KeyValueMessage[],
+  pieces: Buffer[],
+  step: { parts: number },
+): Steps<void> {
+  let [from, bytes] = [0, 0];
+  for (const [at, row] of rows.entries()) {
+    bytes += embeddedLength(keyValueLength(row));
+    if (bytes < STEP_BYTES && at + 1 - from < STEP_PARTS && at + 1 < rows.length) continue;
+    const output = new Output(bytes);
+    for (const each of rows.slice(from, at + 1)) writeKeyValue(output, tag, each);
+    pieces.push(output.finish().subarray(PREFIX_BYTES));
+    if (spend(step, at + 1 - from + (bytes / STEP_BYTES) * STEP_PARTS)) yield;
+    [from, bytes] = [at + 1, 0];
+  }
+}
+
+/** @returns whether the step is over. */
+function spend(step: { parts: number }, parts: number): boolean {
+  step.parts += parts;
+  if (step.parts < STEP_PARTS) return false;
+  step.parts = 0;
+  return true;
+}
+
+function lengthOf(pieces: readonly Buffer[]): number {
+  return pieces.reduce((sum, { length }) => sum + length, 0);
+}

@@ -1,0 +1,25 @@
+import { ConcordError } from "./errors.ts";
+
+const MIB = 1024 * 1024;
+
+/** Received bytes of all unfinished requests together. */
+export const UPLOAD_POOL_BYTES = 128 * MIB;
+/** Estimated memory of all requests that are being decoded and handled. */
+export const REQUEST_POOL_BYTES = 6 * MIB;
+/** Estimated memory of the rows in all responses that are being built or sent. */
+export const RESPONSE_POOL_BYTES = 64 * MIB;
+
+/** Fields of one protobuf message, or values of one JSON body. A transaction of 500 puts has about 2,000. */
+export const FIELDS_MAX = 32_768;
+/** Each level of `--max-txn-ops` allows a compare and two operations, with up to eight fields each. */
+const FIELDS_PER_OPERATION = 24;
+
+/** The limit on etcd's API, which a raised `--max-txn-ops` raises too. */
+export function etcdFieldsMax(maxTxnOps: number): number {
+  return Math.max(FIELDS_MAX, FIELDS_PER_OPERATION * maxTxnOps);
+}
+
+export function tooManyFields(fieldsMax: number): ConcordError {
+  const message = `The request has more than ${fieldsMax} fields and list items; split it into several requests`;
+  return new ConcordError("CONCORD_REQUEST_TOO_LARGE", message, { details: { isExplained: true } });
+}

@@ -1,0 +1,47 @@
+import type { Store } from "./store.ts";
+
+/** What the objects of one row take in memory on their way to a client, beside the key and the value. */
+export const ROW_BYTES = 256;
+/** What a key costs that a range collects, for example to sort it. */
+export const COLLECTED_BYTES = 8;
+/** What one request may return in addition to everything in the store, by reading keys more than once. */
+export const REPEATED_BYTES_MAX = 64 * 1024 * 1024;
+
+/**
+ * Counts the memory of a reply before its rows are made. Once the driver denies more, rows are left out. Rows never
+ * influence the state, so members may differ in what they leave out.
+ */
+export class ReplyMeter {
+  bytes = 0;
+  /** Rows were left out, so the reply must not reach a client. */
+  isIncomplete = false;
+  readonly #allows: (bytes: number) => boolean;
+
+  /** @param allows - decides whether the reply may grow to this size */
+  constructor(allows: (bytes: number) => boolean = () => true) {
+    this.#allows = allows;
+  }
+
+  /** @returns whether the caller may allocate the bytes. */
+  add(bytes: number): boolean {
+    this.bytes += bytes;
+    this.isIncomplete ||= !this.#allows(this.bytes);
+    return !this.isIncomplete;
+  }
+}
+
+/** A compressed value counts with its original length, because that is what the client receives. */
+export function rowBytes({ keys, versions }: Store, version: number, valueBytesMax = Infinity): number {
+  return ROW_BYTES + keys.length(versions.key(version)) + Math.min(versions.plainLength(version), valueBytesMax);
+}
+
+/** A reply that has each stored row once is always within this limit. */
+export function replyBytesMax({ bytes, versions }: Store): number {
+  return REPEATED_BYTES_MAX + bytes + versions.savedBytes + (ROW_BYTES + COLLECTED_BYTES) * versions.count;
+}
+
+/** The estimate before a write is proposed can be outdated when it is applied, so every member applies this limit too. */
+export function meterOfWrite(store: Store): ReplyMeter {
+  const bytesMax = replyBytesMax(store);
+  return new ReplyMeter((bytes) => bytes <= bytesMax);
+}

@@ -1,0 +1,167 @@
+import type { Budget, Sliced } from "./budget.ts";
+import type { Bytes, KeyRange, Operation, PutOperation } from "./commands.ts";
+import { plainLength } from "./compressed-value.ts";
+import { countWhile } from "./count-while.ts";
+import { compareBytes, EMPTY, isOpenEnd, isSingleKey } from "./key-range.ts";
+import { PinnedTask } from "./pinned-task.ts";
+import { passesAllKeys } from "./range.ts";
+import { replyBytesMax, ROW_BYTES, rowBytes } from "./reply-meter.ts";
+import type { Store, View } from "./store.ts";
+import { KeyCursor } from "./tables/tree-node.ts";
+
+/** Keys that a write may visit in addition to two passes over the whole store. */
+export const REPEATED_VISITS_MAX = 50_000;
+
+/** What applying a write is expected to take, along its most expensive branches. */
+export interface WriteCost {
+  /** Keys that its ranges pass. All later writes wait for that. */
+  readonly visits: number;
+  readonly replyBytes: number;
+}
+
+const FREE: WriteCost = { visits: 0, replyBytes: 0 };
+
+/** Estimates writes before they are proposed. Once a write is in the log, every member must apply it. */
+export class WriteCosts {
+  readonly #store: Store;
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  get max(): WriteCost {
+    return { visits: REPEATED_VISITS_MAX + 2 * this.#store.keys.count, replyBytes: replyBytesMax(this.#store) };
+  }
+
+  /** Works on the current state, and stops early once the cost exceeds `max`. */
+  estimate(operation: Operation): PinnedTask<WriteCost> {
+    const store = this.#store;
+    const begin = (budget: Budget): Sliced<WriteCost> => new Estimate(store, operation, this.max, budget).of(operation);
+    return new PinnedTask(store.pin(store.revision), begin);
+  }
+}
+
+/** Whether a write can cost more than its own size suggests, by returning rows or by passing over ranges repeatedly. */
+export function needsEstimate(operation: Operation, isNested = false): boolean {
+  switch (operation.type) {
+    case "range":
+      return true;
+    case "put":
+      return operation.previous;
+    case "delete":
+      return operation.previous || (isNested && !isSingleKey(operation));
+    case "txn":
+      return (
+        !operation.compares.every(isSingleKey) ||
+        operation.success.some((each) => needsEstimate(each, true)) ||
+        operation.failure.some((each) => needsEstimate(each, true))
+      );
+    default:
+      return false;
+  }
+}
+
+class Estimate {
+  readonly #store: Store;
+  readonly #view: View;
+  readonly #budget: Budget;
+  readonly #max: WriteCost;
+  /** The write's own puts by key, which its reads can return, each with the bytes of all rows up to it. */
+  readonly #puts: readonly { readonly key: Bytes; readonly bytesUpTo: number }[];
+
+  constructor(store: Store, operation: Operation, max: WriteCost, budget: Budget) {
+    this.#store = store;
+    this.#view = store.committed;
+    this.#budget = budget;
+    this.#max = max;
+    let bytesUpTo = 0;
+    this.#puts = putsOf(operation)
+      .sort((a, b) => compareBytes(a.key, b.key))
+      .map(({ key, value, compressed }) => {
+        bytesUpTo += ROW_BYTES + key.length + (compressed === true ? plainLength(value) : value.length);
+        return { key, bytesUpTo };
+      });
+  }
+
+  *of(operation: Operation): Sliced<WriteCost> {
+    if (this.#budget.spend()) yield;
+    switch (operation.type) {
+      case "put":
+        return operation.previous ? yield* this.#stored({ key: operation.key, rangeEnd: EMPTY }, Infinity) : FREE;
+      case "delete":
+        return yield* this.#stored(operation, operation.previous ? Infinity : 0);
+      case "range": {
+        const { countOnly, limit, keysOnly } = operation;
+        const rows = countOnly ? 0 : limit > 0 ? limit : Infinity;
+        const own = this.#own(operation);
+        const stored = yield* this.#stored(operation, rows, keysOnly ? 0 : Infinity, !passesAllKeys(operation));
+        return sum(stored, countOnly || keysOnly ? { visits: own.visits, replyBytes: 0 } : own);
+      }
+      case "txn": {
+        const compares = yield* this.#all(operation.compares, (compare) =>
+          this.#stored(compare, 0, 0, compare.target === "count"),
+        );
+        const success = yield* this.#all(operation.success, (each) => this.of(each));
+        const failure = yield* this.#all(operation.failure, (each) => this.of(each));
+        const visits = Math.max(success.visits, failure.visits);
+        return sum(compares, { visits, replyBytes: Math.max(success.replyBytes, failure.replyBytes) });
+      }
+      default:
+        return FREE;
+    }
+  }
+
+  *#all<T>(parts: readonly T[], costOf: (part: T) => Sliced<WriteCost>): Sliced<WriteCost> {
+    let cost = FREE;
+    for (const part of parts) {
+      cost = sum(cost, yield* costOf(part));
+      if (cost.visits > this.#max.visits || cost.replyBytes > this.#max.replyBytes) break;
+    }
+    return cost;
+  }
+
+  /** Takes the first `rowsMax` current rows in key order, which only approximates a sorted range or an old revision. */
+  *#stored(range: KeyRange, rowsMax: number, valueBytesMax = Infinity, stopsEarly = false): Sliced<WriteCost> {
+    const store = this.#store;
+    const view = this.#view;
+    const isSingle = isSingleKey(range);
+    const cursor = new KeyCursor(view.root, store.keys, range.key);
+    let [visits, rows, replyBytes] = [0, 0, 0];
+    for (let slot = cursor.next(); slot !== 0; slot = cursor.next()) {
+      if (isSingle ? store.keys.compare(slot, range.key) > 0 : this.#isAfter(slot, range)) break;
+      if (stopsEarly && rows >= rowsMax) break;
+      visits += 1;
+      const version = rows < rowsMax ? store.versionOf(view, slot) : 0;
+      if (version !== 0) {
+        rows += 1;
+        replyBytes += rowBytes(store, version, valueBytesMax);
+      }
+      if (this.#budget.spend()) yield;
+    }
+    return { visits, replyBytes };
+  }
+
+  #isAfter(slot: number, { rangeEnd }: KeyRange): boolean {
+    return !isOpenEnd(rangeEnd) && this.#store.keys.compare(slot, rangeEnd) >= 0;
+  }
+
+  #own(range: KeyRange): WriteCost {
+    const puts = this.#puts;
+    const before = (bound: Bytes, orEqual: boolean): number =>
+      countWhile(puts.length, (at) => compareBytes(puts[at]?.key ?? bound, bound) < Number(orEqual));
+    const from = before(range.key, false);
+    let to = puts.length;
+    if (isSingleKey(range)) to = before(range.key, true);
+    else if (!isOpenEnd(range.rangeEnd)) to = Math.max(from, before(range.rangeEnd, false));
+    return { visits: to - from, replyBytes: (puts[to - 1]?.bytesUpTo ?? 0) - (puts[from - 1]?.bytesUpTo ?? 0) };
+  }
+}
+
+function putsOf(operation: Operation): PutOperation[] {
+  if (operation.type === "txn") return [...operation.success, ...operation.failure].flatMap(putsOf);
+  return operation.type === "put" ? [operation] : [];
+}
+
+function sum(a: WriteCost, b: WriteCost): WriteCost {
+  return { visits: a.visits + b.visits, replyBytes: a.replyBytes + b.replyBytes };
+}

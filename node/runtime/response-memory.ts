@@ -1,0 +1,152 @@
+import { ConcordError } from "../contract/errors.ts";
+import type { Command, Operation, ReadOperation } from "../machine/commands.ts";
+import type { Machine, ReadResult } from "../machine/machine.ts";
+import { ReplyMeter, ROW_BYTES } from "../machine/reply-meter.ts";
+import { needsEstimate, type WriteCost } from "../machine/write-cost.ts";
+import { FIRST_UNITS, type ReadTurns } from "./read-turns.ts";
+
+/** The memory that a member grants one request of a network client for its response. */
+export interface ResponseMemory {
+  /** The size of the largest response. */
+  readonly bytesMax: number;
+  /** The client is gone. */
+  readonly isClosed: boolean;
+  /** Grows the reservation to `bytes` if that needs no wait. */
+  tryReserve(bytes: number): boolean;
+  /** Releases the reservation, and waits for one of `bytes`. @throws ConcordError `CONCORD_CANCELLED` */
+  reserve(bytes: number): Promise<void>;
+  /** Reports the size of the finished response, which stays reserved until it is sent. */
+  settle(bytes: number): void;
+  /** Runs `prepare` after that of the client's earlier writes, so that writes are proposed in the order they came. */
+  inOrder(prepare: () => Promise<void> | undefined): Promise<void> | undefined;
+}
+
+export interface MemoryOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** Absent for a program that embeds the store, whose responses are its own memory. */
+  readonly memory?: ResponseMemory | undefined;
+}
+
+interface Host {
+  readonly machine: Machine;
+  readonly turns: ReadTurns;
+}
+
+/** A read that was interrupted does not know its size, so it asks for this many times what it had reached. */
+const GROWTH = 4;
+/** The rows of a write are built by every member while later writes wait, so fewer such writes run at a time. */
+const WRITE_WEIGHT = 4;
+
+/** What an attempt returns when it was denied memory. It must be repeated once `bytes` are reserved. */
+export class MemoryDenied {
+  readonly bytes: number;
+
+  constructor(meter: ReplyMeter, isFinished: boolean) {
+    this.bytes = isFinished ? meter.bytes : GROWTH * meter.bytes;
+  }
+}
+
+/**
+ * Repeats `attempt` until its rows fit the memory that it is granted. A read holds nothing while it waits. It begins
+ * again on a newer state, which is as consistent as the first one.
+ */
+export async function withMemory<T>(
+  memory: ResponseMemory | undefined,
+  attempt: (meter: ReplyMeter) => T | MemoryDenied | Promise<T | MemoryDenied>,
+): Promise<T> {
+  for (;;) {
+    const meter = new ReplyMeter(memory && ((bytes) => bytes <= memory.bytesMax && memory.tryReserve(bytes)));
+    const begun = attempt(meter);
+    const result = begun instanceof Promise ? await begun : begun;
+    if (!(result instanceof MemoryDenied)) {
+      memory?.settle(meter.bytes);
+      return result;
+    }
+    if (memory !== undefined && meter.bytes > memory.bytesMax) throw responseTooLarge(memory.bytesMax);
+    await memory?.reserve(result.bytes);
+  }
+}
+
+/** Reads in slices. @throws ConcordError `CONCORD_REQUEST_TOO_LARGE`, `CONCORD_CANCELLED` */
+export function readWithinMemory(
+  host: Host,
+  operation: ReadOperation,
+  options: MemoryOptions & { readonly valueBytesMax?: number | undefined },
+): Promise<ReadResult> {
+  const { memory, valueBytesMax = Infinity } = options;
+  return withMemory(memory, (meter) => {
+    const { machine, turns } = host;
+    const task = machine.read(operation, valueBytesMax, meter);
+    return finish(turns, task, options, (result) => {
+      if (memory !== undefined && operation.type === "txn" && meter.bytes > machine.costs.max.replyBytes)
+        throw responseTooLarge(machine.costs.max.replyBytes);
+      return meter.isIncomplete ? new MemoryDenied(meter, result !== undefined) : result;
+    });
+  });
+}
+
+/**
+ * Rejects a write that would cost too much to apply, and reserves memory for its rows. Returns undefined if it can be
+ * proposed at once.
+ *
+ * @throws ConcordError `CONCORD_REQUEST_TOO_LARGE`, `CONCORD_CANCELLED`
+ */
+export function admitWrite(host: Host, command: Command, options: MemoryOptions): Promise<void> | undefined {
+  const { memory } = options;
+  return memory?.inOrder(() => {
+    if (!isOperation(command) || !needsEstimate(command)) return undefined;
+    const { machine, turns } = host;
+    const reserve = ({ visits, replyBytes }: WriteCost): Promise<void> | undefined => {
+      const max = machine.costs.max;
+      const bytesMax = Math.min(max.replyBytes, memory.bytesMax);
+      if (replyBytes > bytesMax) throw responseTooLarge(bytesMax);
+      if (visits > max.visits) throw tooManyVisits(max.visits);
+      const bytes = WRITE_WEIGHT * Math.max(replyBytes, ROW_BYTES * visits);
+      if (!memory.tryReserve(bytes)) return memory.reserve(bytes).then(() => memory.settle(bytes));
+      memory.settle(bytes);
+      return undefined;
+    };
+    const cost = finish(turns, machine.costs.estimate(command), options, (result) => result);
+    return cost instanceof Promise ? cost.then(reserve) : reserve(cost);
+  });
+}
+
+/** Advances a task until `check` returns something, and closes it. Most tasks need no promise. */
+function finish<T, R>(
+  turns: ReadTurns,
+  task: { advance(units: number): T | undefined; close(): void },
+  { signal, memory }: MemoryOptions,
+  check: (result: T | undefined) => R | undefined,
+): R | Promise<R> {
+  let isWaiting = false;
+  try {
+    const result = check(task.advance(FIRST_UNITS));
+    if (result !== undefined) return result;
+    isWaiting = true;
+  } finally {
+    if (!isWaiting) task.close();
+  }
+  const advance = (units: number): R | undefined => {
+    if (signal?.aborted === true || memory?.isClosed === true) throw new ConcordError("CONCORD_CANCELLED");
+    return check(task.advance(units));
+  };
+  return turns.finish(advance).finally(() => task.close());
+}
+
+function isOperation(command: Command): command is Command & Operation {
+  return command.type === "txn" || command.type === "put" || command.type === "delete";
+}
+
+function responseTooLarge(bytesMax: number): ConcordError {
+  return tooLarge(`The response would take more than ${bytesMax} bytes; read fewer keys at a time`);
+}
+
+function tooManyVisits(visitsMax: number): ConcordError {
+  return tooLarge(
+    `The ranges of the transaction cover more than ${visitsMax} keys together; use fewer or narrower ranges`,
+  );
+}
+
+function tooLarge(message: string): ConcordError {
+  return new ConcordError("CONCORD_REQUEST_TOO_LARGE", message, { details: { isExplained: true } });
+}

@@ -1,0 +1,261 @@
+import { availableMemory } from "../../config/memory.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import { RESPONSE_POOL_BYTES, REQUEST_POOL_BYTES, UPLOAD_POOL_BYTES } from "../../contract/load-limits.ts";
+import type { ResponseMemory } from "../../runtime/response-memory.ts";
+import { Pacer } from "./pacer.ts";
+import { Pool, type Reservation } from "./pool.ts";
+import { type Upload, Uploads } from "./uploads.ts";
+
+/** Requests and responses up to this size are not counted, which keeps ordinary ones on the fast path. */
+const FREE_BYTES = 4096;
+/** What the objects for one decoded field, or for one received chunk, take in memory. */
+const OBJECT_BYTES = 128;
+/** Work on fewer bytes than this takes about a millisecond, and does not wait for a turn. */
+const PACED_BYTES = 256 * 1024;
+/** A stream may hand over about 128 small messages, or one large one, before other clients get a turn. */
+const STREAM_SHARE_BYTES = 32 * 1024;
+const MESSAGE_BYTES = 256;
+/** A request that takes longer is waiting, for example for a lock, and no longer keeps others from being decoded. */
+const DECODED_MS_MAX = 1_000;
+/** While others wait for memory, a client must read `STALL_BYTES` of its responses in this time. */
+export const STALL_MS = 5_000;
+const STALL_BYTES = 256 * 1024;
+const STALL_CHECK_MS = 1_000;
+/** The rows of a response and their encoded form are in memory together, beside the store. */
+const RESPONSE_SHARE_OF_MEMORY = 1 / 4;
+
+/** A client's connection. */
+export interface Client {
+  /** Bytes that the client has accepted so far. */
+  sentBytes(): number;
+  disconnect(): void;
+}
+
+interface ResponseReservation extends Reservation {
+  readonly client: Client;
+  /** The response exists, and waits only for its client. */
+  isSending: boolean;
+}
+
+/** Bounds the memory and processor time that the requests of all clients take together, on every network API. */
+export class Load {
+  readonly uploads = new Uploads(UPLOAD_POOL_BYTES);
+  readonly requests = new Pool(REQUEST_POOL_BYTES);
+  readonly responses = new Pool<ResponseReservation>(RESPONSE_POOL_BYTES);
+  readonly pacer = new Pacer();
+  /** For each client with a write that waits to be proposed, the end of the wait of its latest write. */
+  readonly waitingWrites = new Map<Client, Promise<unknown>>();
+  readonly responseBytesMax: number;
+  #progress = new Map<Client, { readonly sentBytes: number; readonly stalledMs: number }>();
+  #stallCheck: NodeJS.Timeout | undefined;
+
+  /** @param memoryBytes - what the process may use */
+  constructor(memoryBytes = availableMemory()) {
+    this.responseBytesMax = Math.max(2 * RESPONSE_POOL_BYTES, Math.floor(memoryBytes * RESPONSE_SHARE_OF_MEMORY));
+  }
+
+  /** The caller closes the result when the response is sent or the client is gone. */
+  begin(client: Client): RequestLoad {
+    return new RequestLoad(this, client);
+  }
+
+  /** Checks for stalled readers for as long as a request waits for response memory. */
+  watchReaders(): void {
+    this.#stallCheck ??= setInterval(() => this.#disconnectStalled(), STALL_CHECK_MS).unref();
+  }
+
+  /** Time is counted in checks, so that a pause of the process counts only once. */
+  #disconnectStalled(): void {
+    const waiting = this.responses.waitingClients;
+    const before = this.#progress;
+    this.#progress = new Map();
+    if (waiting.length === 0) {
+      clearInterval(this.#stallCheck);
+      this.#stallCheck = undefined;
+    }
+    for (const { client, isSending } of [...this.responses.holders]) {
+      if (!isSending || this.#progress.has(client) || waiting.every((other) => other === client)) continue;
+      const sentBytes = client.sentBytes();
+      const last = before.get(client);
+      const isStalled = last !== undefined && sentBytes - last.sentBytes < STALL_BYTES;
+      const progress = isStalled
+        ? { ...last, stalledMs: last.stalledMs + STALL_CHECK_MS }
+        : { sentBytes, stalledMs: 0 };
+      this.#progress.set(client, progress);
+      if (progress.stalledMs >= STALL_MS) client.disconnect();
+    }
+  }
+}
+
+/** What one request holds of a member's `Load`. A small request allocates nothing more than this object. */
+export class RequestLoad implements ResponseMemory {
+  readonly #load: Load;
+  readonly #client: Client;
+  #upload: Upload | undefined;
+  #request: Reservation | undefined;
+  #response: ResponseReservation | undefined;
+  #decodedTimer: NodeJS.Timeout | undefined;
+  #streamedBytes = 0;
+  #isClosed = false;
+
+  constructor(load: Load, client: Client) {
+    this.#load = load;
+    this.#client = client;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  get bytesMax(): number {
+    return this.#load.responseBytesMax;
+  }
+
+  /** Whether the response is large enough to be encoded in steps, each after a `turn`. */
+  get isResponseLarge(): boolean {
+    return (this.#response?.bytes ?? 0) + (this.#request?.bytes ?? 0) > PACED_BYTES;
+  }
+
+  /**
+   * Counts a chunk of the request.
+   *
+   * @param abort - called with `CONCORD_TOO_MANY_REQUESTS`, now or before `arrived`, if the member is out of memory
+   */
+  received(bytes: number, abort: (error: ConcordError) => void): void {
+    if (this.#isClosed) return;
+    this.#load.uploads.add((this.#upload ??= { bytes: 0, abort }), bytes + OBJECT_BYTES);
+  }
+
+  arrived(): void {
+    if (this.#upload !== undefined) this.#load.uploads.complete(this.#upload);
+  }
+
+  /**
+   * Waits until a request of this size may be decoded, checked and handled. Returns undefined if it need not wait.
+   *
+   * @param countFields - counts the objects that decoding would create, and throws if they are too many
+   * @throws ConcordError `CONCORD_CANCELLED` if the client left meanwhile
+   */
+  admit(bytes: number, countFields: () => number = () => 0): Promise<void> | undefined {
+    if (bytes > PACED_BYTES) return this.#admitLarge(bytes, countFields);
+    const cost = bytes + OBJECT_BYTES * countFields();
+    if (cost <= FREE_BYTES) return undefined;
+    if (cost <= PACED_BYTES && this.#load.requests.tryReserve(this.#requestReservation(), cost)) {
+      this.#expireRequest();
+      return undefined;
+    }
+    return this.#admit(cost);
+  }
+
+  /** Releases the request's own memory, once nothing refers to it. A stream then counts its next message. */
+  handled(): void {
+    if (this.#upload !== undefined) this.#load.uploads.release(this.#upload);
+    this.releaseAdmission();
+  }
+
+  /** Lets other requests be decoded, and keeps the received bytes counted. */
+  releaseAdmission(): void {
+    if (this.#request === undefined) return;
+    clearTimeout(this.#decodedTimer);
+    this.#load.requests.release(this.#request);
+  }
+
+  /** Called after each message of a stream. Returns a turn to wait for once the stream has had its share. */
+  afterMessage(bytes: number): Promise<void> | undefined {
+    this.#streamedBytes += bytes + MESSAGE_BYTES;
+    if (this.#streamedBytes < STREAM_SHARE_BYTES) return undefined;
+    this.#streamedBytes = 0;
+    return this.turn();
+  }
+
+  turn(): Promise<void> {
+    return this.#load.pacer.turn(this.#client);
+  }
+
+  /** Runs `steps` to their end, one in each turn. @throws ConcordError `CONCORD_CANCELLED` if the client left */
+  async inTurns<T>(steps: Generator<undefined, T, undefined>): Promise<T> {
+    for (;;) {
+      await this.turn();
+      this.#checkOpen();
+      const step = steps.next();
+      if (step.done === true) return step.value;
+    }
+  }
+
+  tryReserve(bytes: number): boolean {
+    if (bytes <= FREE_BYTES) return true;
+    return !this.#isClosed && this.#load.responses.tryReserve(this.#responseReservation(), bytes);
+  }
+
+  async reserve(bytes: number): Promise<void> {
+    this.#checkOpen();
+    this.#load.watchReaders();
+    await this.#load.responses.reserve(this.#responseReservation(), bytes);
+    await this.turn();
+    this.#checkOpen();
+  }
+
+  settle(bytes: number): void {
+    if (this.#isClosed || (this.#response === undefined && bytes <= FREE_BYTES)) return;
+    const response = this.#responseReservation();
+    response.isSending = true;
+    this.#load.responses.resize(response, bytes);
+  }
+
+  inOrder(prepare: () => Promise<void> | undefined): Promise<void> | undefined {
+    const { waitingWrites } = this.#load;
+    const prepared = waitingWrites.get(this.#client)?.then(prepare) ?? prepare();
+    if (prepared === undefined) return undefined;
+    const forget = (): void => {
+      if (waitingWrites.get(this.#client) === last) waitingWrites.delete(this.#client);
+    };
+    // The caller's reaction is registered after this one, so the extra step lets it propose before the next write does.
+    const last: Promise<unknown> = prepared.catch(() => undefined).then(forget);
+    waitingWrites.set(this.#client, last);
+    return prepared;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.handled();
+    if (this.#response !== undefined) this.#load.responses.release(this.#response);
+  }
+
+  /** Counting the fields of a large request is a step of its own. */
+  async #admitLarge(bytes: number, countFields: () => number): Promise<void> {
+    await this.turn();
+    await this.#admit(bytes + OBJECT_BYTES * countFields());
+  }
+
+  async #admit(cost: number): Promise<void> {
+    this.#checkOpen();
+    await this.#load.requests.reserve(this.#requestReservation(), cost);
+    await this.turn();
+    this.#checkOpen();
+    this.#expireRequest();
+  }
+
+  #expireRequest(): void {
+    clearTimeout(this.#decodedTimer);
+    this.#decodedTimer = setTimeout(() => {
+      // The decoded request stays in memory while it waits, so it is counted with the received ones from now on.
+      const request = this.#requestReservation();
+      this.#load.uploads.keep((this.#upload ??= { bytes: 0, abort: () => undefined }), request.bytes);
+      this.releaseAdmission();
+    }, DECODED_MS_MAX).unref();
+  }
+
+  #requestReservation(): Reservation {
+    return (this.#request ??= { client: this.#client, bytes: 0 });
+  }
+
+  #responseReservation(): ResponseReservation {
+    this.#response ??= { client: this.#client, bytes: 0, isSending: false };
+    this.#response.isSending = false;
+    return this.#response;
+  }
+
+  #checkOpen(): void {
+    if (this.#isClosed) throw new ConcordError("CONCORD_CANCELLED");
+  }
+}
