@@ -48,7 +48,7 @@ export function reportUnread(io: CommandIo, { where }: RowFlags, unread: number)
   if (unread > 0)
     io.stderr(
       `Warning: ${unread === 1 ? "1 row was" : `${unread} rows were`} left out as unread: ` +
-        "a number, a text or the whole value is too large to be judged\n",
+        "a value or a string is too large for the filter or the sort\n",
     );
   return where === undefined && unread === 0 ? {} : { unread };
 }

@@ -2,7 +2,7 @@ import { isUtf8 } from "node:buffer";
 import { ConcordError } from "../contract/errors.ts";
 import { parseJson } from "../text/json-text.ts";
 import { BACKSLASH, END, NEXT, OPEN_ARRAY, OPEN_OBJECT, QUOTE, START, TOKEN, tokensOf } from "./json-tokens.ts";
-import { type Encoded, encodeScalar, encodeText, isComparable, type Scalar } from "./order.ts";
+import { type Encoded, encodeNumber, encodeScalar, encodeText, type Scalar } from "./order.ts";
 import type { Step } from "./pointer.ts";
 
 /** Larger JSON is not read: one value must not keep a member from its other work. */
@@ -26,7 +26,7 @@ export const ROOT: Token = 0;
 export class JsonDocument {
   readonly #bytes: Buffer;
   readonly #tokens: readonly number[];
-  #encoded: (Encoded | false | undefined)[] | undefined;
+  #encoded: (Encoded | undefined)[] | undefined;
   #names: Map<Token, Scalar> | undefined;
 
   private constructor(bytes: Buffer, tokens: readonly number[]) {
@@ -101,21 +101,21 @@ export class JsonDocument {
     return JSON.parse(this.source(token)) as Scalar;
   }
 
-  /** False for a number that cannot be compared. */
-  encoded(token: Token): Encoded | false {
+  /** A number is encoded from its digits, so a long one is not rounded. */
+  encoded(token: Token): Encoded {
     if (this.#bytes.length <= SHORT_BYTES) return this.#encode(token);
     this.#encoded ??= new Array<undefined>(this.size);
     return (this.#encoded[token / TOKEN] ??= this.#encode(token));
   }
 
-  #encode(token: Token): Encoded | false {
+  #encode(token: Token): Encoded {
     const start = this.#start(token);
     if (this.#bytes[start] === QUOTE) {
       const text = encodeText(this.#bytes, start + 1, this.#end(token) - 1);
       if (!text.includes("\\")) return text;
     }
-    const scalar = this.scalar(token);
-    return typeof scalar === "number" && !isComparable(scalar) ? false : encodeScalar(scalar);
+    const source = this.source(token);
+    return /^[-\d]/.test(source) ? encodeNumber(source) : encodeScalar(JSON.parse(source) as Scalar);
   }
 
   /** Compares the bytes as they are, unless the name is written with escapes. */

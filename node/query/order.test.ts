@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { encodeScalar } from "./order.ts";
+import { encodeNumber, encodeScalar } from "./order.ts";
 
 const order = <T>(a: T, b: T): number => Number(a > b) - Number(a < b);
 
@@ -19,4 +19,21 @@ test("numbers keep their order, and strings get that of their UTF-8 bytes", () =
     }),
     { seed: 1, numRuns: 500 },
   );
+});
+
+test("neighboring integers of any size keep their order", () => {
+  const edges = [2n ** 53n, 2n ** 63n, 2n ** 64n, 10n ** 19n, 10n ** 400n];
+  const base = fc.oneof(fc.constantFrom(...edges, ...edges.map((edge) => -edge)), fc.bigInt());
+  const offset = fc.bigInt({ min: -12n, max: 12n });
+  fc.assert(
+    fc.property(base, offset, offset, (near, x, y) => {
+      expect(order(encodeNumber(String(near + x)), encodeNumber(String(near + y)))).toBe(order(x, y));
+    }),
+    { seed: 1, numRuns: 500 },
+  );
+});
+
+test("the notation of a large number does not matter", () => {
+  const forms = ["10000000000000000000", "1e19", "0.001E+22", "10000000000000000000.00", "100000000000000000000e-1"];
+  expect(new Set(forms.map(encodeNumber)).size).toBe(1);
 });

@@ -18,13 +18,14 @@ const NULL = "\x01";
 const BOOLEAN = "\x02";
 const NUMBER = "\x03";
 const TEXT = "\x04";
+const DECIMAL = /^(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
 const SIGN_BIT = 0x80;
 const double = new DataView(new ArrayBuffer(8));
 
 export function encodeScalar(scalar: Scalar): Encoded {
   if (scalar === null) return NULL;
   if (typeof scalar === "boolean") return BOOLEAN + (scalar ? "\x01" : "\x00");
-  return typeof scalar === "number" ? encodeNumber(scalar) : encodeText(Buffer.from(scalar));
+  return typeof scalar === "number" ? encodeNumber(String(scalar)) : encodeText(Buffer.from(scalar));
 }
 
 /** Bytes as a string. They need not be UTF-8. */
@@ -37,19 +38,38 @@ export function textOf(encoded: Encoded): string | undefined {
   return encoded.startsWith(TEXT) ? encoded.slice(1) : undefined;
 }
 
+/**
+ * Encodes a JSON number as the nearest double. Beyond ±(2^53 − 1), many integers share one double, so the exact decimal
+ * value follows to order them.
+ */
+export function encodeNumber(text: string): Encoded {
+  const number = Number(text);
+  return NUMBER + encodeDouble(number) + (Math.abs(number) <= Number.MAX_SAFE_INTEGER ? "" : encodeDecimal(text));
+}
+
 /** The bits of a double sort as its value once the sign is flipped, and for a negative number all other bits too. */
-function encodeNumber(number: number): Encoded {
+function encodeDouble(number: number): string {
   // Adding 0 turns −0 into 0.
   double.setFloat64(0, number + 0);
   const flipped = number < 0 ? 0xff : 0;
   const byte = (at: number): number => double.getUint8(at) ^ flipped;
   const first = double.getUint8(0) ^ (flipped | SIGN_BIT);
-  return NUMBER + String.fromCharCode(first, byte(1), byte(2), byte(3), byte(4), byte(5), byte(6), byte(7));
+  return String.fromCharCode(first, byte(1), byte(2), byte(3), byte(4), byte(5), byte(6), byte(7));
 }
 
-/** Beyond it a double confuses neighbouring integers. */
-export function isComparable(number: number): boolean {
-  return Math.abs(number) <= Number.MAX_SAFE_INTEGER;
+/** Encodes the magnitude and then the significant digits, so that `1e19` equals `10000000000000000000.0`. */
+function encodeDecimal(text: string): string {
+  const [, sign, whole = "", fraction = "", exponent = "0"] = DECIMAL.exec(text) ?? [];
+  const digits = whole + fraction;
+  const start = digits.search(/[1-9]/);
+  let end = digits.length;
+  while (digits[end - 1] === "0") end -= 1;
+  const magnitude = whole.length - start + Number(exponent);
+  if (sign === "") return encodeDouble(magnitude) + digits.slice(start, end);
+  // Negative numbers sort in reverse. The final byte puts −12 after −12.3.
+  const inverted = Buffer.from(digits.slice(start, end), "latin1");
+  for (let at = 0; at < inverted.length; at += 1) inverted[at] = 0xff - (inverted[at] ?? 0);
+  return `${encodeDouble(-magnitude)}${inverted.toString("latin1")}\xff`;
 }
 
 export const EVERYTHING: Interval = { low: "", high: "\xff" };

@@ -28,7 +28,6 @@ const TOO_MANY: Found = { ...UNREAD, visits: VISITS_MAX };
 export function scanPath(document: JsonDocument, { steps }: Pointer): Found {
   const scalars: Encoded[] = [];
   let exists = false;
-  let isIncomplete = false;
   let visits = 0;
   const pending = [{ token: ROOT, depth: 0 }];
   for (let place = pending.pop(); place !== undefined; place = pending.pop()) {
@@ -54,10 +53,8 @@ export function scanPath(document: JsonDocument, { steps }: Pointer): Found {
       }
       if (value !== undefined) pending.push({ token: value, depth: depth + 1 });
     } else if (kind === "scalar" && step === undefined) {
-      const encoded = document.encoded(token);
-      if (encoded === false) isIncomplete = true;
-      else scalars.push(encoded);
+      scalars.push(document.encoded(token));
     }
   }
-  return { exists, scalars, isIncomplete, visits };
+  return { exists, scalars, isIncomplete: false, visits };
 }

@@ -8,7 +8,6 @@ import {
   EVERYTHING,
   intersection,
   type Interval,
-  isComparable,
   only,
   sameType,
   type Scalar,
@@ -106,12 +105,12 @@ class Parser {
   }
 
   #interval(place: Place, operator: string, part: Part): Interval {
-    if (operator === "eq") return only(encodeScalar(this.#scalar(place, part)));
+    if (operator === "eq") return only(this.#encoded(place, part));
     if (operator === "startsWith") return beginningWith(encodeScalar(this.#text(place, part)));
     if (!BOUNDS.includes(operator)) throw invalid(part, `is no operator, expected ${OPERATORS}${hintFor(operator)}`);
     const bound = this.#scalar(place, part);
     if (typeof bound !== "number" && typeof bound !== "string") throw this.#unexpected(part, "a number or a string");
-    const itself = only(encodeScalar(bound));
+    const itself = only(this.#json.encoded(part.token));
     const edge = operator === "gt" || operator === "lte" ? itself.high : itself.low;
     const { low, high } = sameType(itself.low);
     return operator.startsWith("g") ? { low: edge, high } : { low, high: edge };
@@ -121,7 +120,7 @@ class Parser {
     const values = this.#elements(part, "a list of scalars");
     if (values.length > IN_VALUES_MAX)
       throw invalid(part, `has ${values.length} values, at most ${IN_VALUES_MAX} are allowed`);
-    return new Set(values.map((each) => encodeScalar(this.#scalar(place, each))));
+    return new Set(values.map((each) => this.#encoded(place, each)));
   }
 
   #pattern(source: string, part: Part): Pattern {
@@ -143,13 +142,17 @@ class Parser {
     return text;
   }
 
+  /** Checks an operand and encodes it from its text, because the parsed value of a long number is rounded. */
+  #encoded(place: Place, part: Part): Encoded {
+    this.#scalar(place, part);
+    return this.#json.encoded(part.token);
+  }
+
   #scalar(place: Place, part: Part): Scalar {
     if (this.#json.kindOf(part.token) !== "scalar") throw this.#unexpected(part, "a string, number, boolean or null");
     const scalar = this.#json.scalar(part.token);
     const type = typeOf(place);
     if (type !== undefined && typeof scalar !== type) throw this.#unexpected(part, `a ${type}`);
-    if (typeof scalar === "number" && !isComparable(scalar))
-      throw this.#unexpected(part, "a number within ±(2^53 − 1): store and compare it as a string");
     return scalar;
   }
 

@@ -11,6 +11,7 @@ const subjectOf = (value: string, more?: Partial<KeyValue>): Subject =>
 const verdict = (where: object, value: string, more?: Partial<KeyValue>): boolean | undefined =>
   parseWhere(JSON.stringify(where)).test(subjectOf(value, more));
 const BIG = '{"id": 9007199254740993, "a": 1}';
+const LONG = JSON.stringify({ id: Array<number>(VISITS_MAX).fill(0), a: 1 });
 
 test.each<[object, string, boolean | undefined]>([
   [{}, "anything", true],
@@ -37,11 +38,23 @@ test.each<[object, string, boolean | undefined]>([
   [{ key: { matches: "-eu[0-9]+$", startsWith: "web" }, version: 3 }, "", true],
   [{ value: { contains: "ß", matches: "^stra.e$" } }, "straße", true],
   [{ contentType: { exists: false } }, "", true],
-  [{ "/id": { gt: 1 } }, BIG, undefined],
-  [{ not: { "/id": 1 } }, BIG, undefined],
-  [{ "/id": 1, "/a": 2 }, BIG, false],
-  [{ or: [{ "/id": 1 }, { "/a": 1 }] }, BIG, true],
-])("%j on %s is %s", (where, value, expected) => expect(verdict(where, value)).toBe(expected));
+  [{ "/id": { gt: 1 } }, BIG, true],
+  [{ "/id": 2 ** 53 }, BIG, false],
+  [{ not: { "/id": 1 } }, LONG, undefined],
+  [{ "/id": 1, "/a": 2 }, LONG, false],
+  [{ or: [{ "/id": 1 }, { "/a": 1 }] }, LONG, true],
+])("%j on value %# is as expected", (where, value, expected) => expect(verdict(where, value)).toBe(expected));
+
+test.each([
+  ['{"/id": 9007199254740993}', true],
+  ['{"/id": 9.007199254740993e15}', true],
+  ['{"/id": {"in": [9007199254740992, 9007199254740994]}}', false],
+  ['{"/id": {"gt": 9007199254740992, "lt": 9007199254740994}}', true],
+  ['{"/id": {"gt": 9007199254740993}}', false],
+  ['{"/id": {"lte": 9007199254740993}}', true],
+])("a long operand is exact: %s is %s", (where, expected) =>
+  expect(parseWhere(where).test(subjectOf(BIG))).toBe(expected),
+);
 
 describe("is unknown", () => {
   test("for JSON beyond its limit, and for a value that could not be decompressed", () => {
@@ -98,7 +111,6 @@ test.each([
   ["to negate a test", '{"/a": {"ne": 1}}'],
   ['where["/a"] has no operator', '{"/a": {}}'],
   ['where["/a"] occurs twice', '{"/a": {"gt": 1}, "/a": {"lt": 5}}'],
-  ['where["/a"] is 9007199254740993, expected a number within', '{"/a": 9007199254740993}'],
   ['where["/a"].lt is "z", expected a number like gt', '{"/a": {"gt": 1, "lt": "z"}}'],
   ['where.not["/a"].gte is 1, expected a string like lte', '{"not": {"/a": {"lte": "9", "gte": 1}}}'],
   ['where.version is "1", expected a number', '{"version": "1"}'],

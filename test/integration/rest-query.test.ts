@@ -61,10 +61,10 @@ describe("queries over REST", () => {
   });
 
   test("say when a row cannot be judged", async () => {
-    await put("huge", '{"port": 9007199254740993}');
+    await put("huge", { port: Array<number>(10_001).fill(3) });
     const filter = where({ "/port": { gt: 2 } });
     expect(await list(filter)).toMatchObject({ count: 1, unread: 1 });
-    await expect(get(`huge?${filter}`)).rejects.toThrow("cannot judge");
+    await expect(get(`huge?${filter}`)).rejects.toThrow("Cannot evaluate the filter");
   });
 
   test("read a plus sign as a space in a where, and as itself in a key", async () => {

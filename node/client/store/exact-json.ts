@@ -3,17 +3,21 @@ import { unexpected } from "./checks.ts";
 
 /** More than members accept. It ends the walk through an object that contains itself. */
 const DEPTH_MAX = 128;
-const EXPECTED = "a string, a finite number, a boolean, null, an array or a plain object";
+const EXPECTED = "a string, a finite number, a bigint, a boolean, null, an array or a plain object";
 
 /**
  * Like `JSON.stringify`, but refuses what that would leave out or turn into something else: with `{ "/owner": undefined }`
  * sent as `{}`, a delete would take every row.
  *
  * @param name - of the argument, for the message
+ * @param options.safeNumbersOnly - rejects a number beyond ±(2^53 − 1), which JavaScript may already have rounded
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` with the place
  */
-export function exactJson(name: string, whole: unknown): string {
+export function exactJson(name: string, whole: unknown, { safeNumbersOnly = false } = {}): string {
   const write = (value: unknown, place: string, depth: number): string => {
+    if (typeof value === "bigint") return String(value);
+    if (safeNumbersOnly && Number.isFinite(value) && Math.abs(value as number) > Number.MAX_SAFE_INTEGER)
+      throw unexpected(place, value, "a number within ±(2^53 − 1), or a bigint such as 9007199254740993n");
     if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value))
       return JSON.stringify(value);
     if (typeof value !== "object") throw unexpected(place, value, EXPECTED);

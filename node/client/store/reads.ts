@@ -7,6 +7,7 @@ import { getOf, keyRange, RANGE_OPTIONS, type RangeOptions, type Selection } fro
 import { FIRST_PAGE } from "./pages.ts";
 import { Row } from "./row.ts";
 import { type CutOption, READ_MODE, type ReadMode, readOptions } from "./settings.ts";
+import { warnOfUnread } from "./unread.ts";
 import { type Path, type WhereOption, whereText } from "./where.ts";
 import { fromBase64, toBase64Url } from "./base64.ts";
 
@@ -79,6 +80,7 @@ export async function readAll(backend: StoreBackend, selection: Selection, optio
   const limit = options.limit ?? 0;
   let page = await readPage(backend, selection, options);
   const rows = [...page.rows];
+  let { unread } = page;
   while (page.more && (limit === 0 || rows.length < limit)) {
     const { cursor, count } = page;
     if (cursor === undefined) {
@@ -87,8 +89,16 @@ export async function readAll(backend: StoreBackend, selection: Selection, optio
     }
     page = await query(backend, selection, { ...options, cursor, limit: limit === 0 ? 0 : limit - rows.length });
     for (const row of page.rows) rows.push(row);
+    unread += page.unread;
   }
+  warnOfUnread("list", unread);
   return rows;
+}
+
+export async function countRows(backend: StoreBackend, selection: Selection, options: CountOptions): Promise<number> {
+  const { count, unread } = await readPage(backend, selection, { ...options, countOnly: true });
+  warnOfUnread("count", unread);
+  return count;
 }
 
 /** Undefined if a range cannot do what the options ask for. */

@@ -6,6 +6,7 @@ import { type Where, whereText } from "./where.ts";
 test("JSON is written as JSON.stringify writes it (200 runs)", () => {
   fc.assert(
     fc.property(fc.dictionary(fc.string(), fc.jsonValue()), (where) => {
+      fc.pre(!/\d{16}|e\+/.test(JSON.stringify(where)));
       expect(whereText(where)).toBe(JSON.stringify(where));
     }),
     { numRuns: 200, seed: 1 },
@@ -17,6 +18,10 @@ test("text stays as it is, and objects of another realm are plain", () => {
   expect(whereText(runInNewContext('({ "/n": { in: [1] } })'))).toBe('{"/n":{"in":[1]}}');
 });
 
+test("a bigint keeps all its digits", () => {
+  expect(whereText({ "/id": { gt: 2n ** 63n - 1n } } satisfies Where)).toBe('{"/id":{"gt":9223372036854775807}}');
+});
+
 const circle = { and: [] as unknown[] };
 circle.and.push(circle);
 
@@ -24,7 +29,7 @@ test.each<[string, unknown]>([
   ['where["/owner"] is undefined', { "/owner": undefined }],
   ['where["or"][0]["/n"]["gt"] is NaN', { or: [{ "/n": { gt: NaN } }] }],
   ['where["/n"] is Infinity', { "/n": Infinity }],
-  ['where["/n"] is 5n', { "/n": 5n }],
+  ["or a bigint such as", { "/n": 2 ** 53 }],
   ['where["/n"]["in"][0] is undefined', { "/n": { in: Array(1) } }],
   ['where["key"] is an instance of RegExp', { key: /a/ }],
   ['where["/at"] is an instance of Date', { "/at": new Date(0) }],

@@ -4,17 +4,18 @@ import { exactJson } from "./exact-json.ts";
 /** A place in the JSON of a value, as a JSON Pointer (RFC 6901): `/spec/image`. The empty path is the whole value. */
 export type Path = "" | `/${string}`;
 
-export type Scalar = string | number | boolean | null;
+/** Pass an integer beyond ±(2^53 − 1) as a bigint. */
+export type Scalar = string | number | bigint | boolean | null;
 
 /** All that are given must hold. Types are not converted: the string `"8080"` is not greater than 80. */
 export interface Operators<T extends Scalar = Scalar> {
   readonly eq?: T;
   /** Equal to one of at most 100 values. */
   readonly in?: readonly T[];
-  readonly gt?: Extract<T, string | number>;
-  readonly gte?: Extract<T, string | number>;
-  readonly lt?: Extract<T, string | number>;
-  readonly lte?: Extract<T, string | number>;
+  readonly gt?: Extract<T, string | number | bigint>;
+  readonly gte?: Extract<T, string | number | bigint>;
+  readonly lt?: Extract<T, string | number | bigint>;
+  readonly lte?: Extract<T, string | number | bigint>;
   readonly startsWith?: Extract<T, string>;
   readonly contains?: Extract<T, string>;
   /** A regular expression in RE2 syntax. */
@@ -56,7 +57,8 @@ export interface WhereOption {
 export function whereText(where: unknown): string {
   if (where === undefined) return "";
   if (typeof where === "string" && where !== "") return unicodeOf("where", where);
-  if (typeof where === "object" && where !== null && !Array.isArray(where)) return exactJson("where", where);
+  if (typeof where === "object" && where !== null && !Array.isArray(where))
+    return exactJson("where", where, { safeNumbersOnly: true });
   throw unexpected("where", where, 'an object such as { "/state": "ready" }');
 }
 

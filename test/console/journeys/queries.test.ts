@@ -25,7 +25,7 @@ const fill = (page: Page, label: string, text: string): Promise<void> =>
 const refunded = `#/queries?prefix=orders/&where=${encodeURIComponent('{"/status": "refunded"}')}`;
 
 test("a query runs from a link, goes on page by page, and says what it has searched", async () => {
-  await cluster.client.put("large/1", '{"id": 9007199254740993}');
+  await cluster.client.put("large/1", JSON.stringify({ id: Array<number>(10_001).fill(1) }));
   await cluster.addUser("reader", {
     permissions: [
       { verbs: ["read"], keyText: "orders/", prefix: true },
@@ -43,8 +43,8 @@ test("a query runs from a link, goes on page by page, and says what it has searc
   await sees(rows, /200 rows fit so far[^]*orders\/10000[^]*orders\/10199/);
   expect(await rows.innerText()).not.toContain("paid");
 
-  await run('{"/total": 9007199254740993}');
-  await sees(page.getByRole("alert"), 'where["/total"] is 9007199254740993, expected a number within');
+  await run('{"/total": {"above": 1}}');
+  await sees(page.getByRole("alert"), 'where["/total"].above is no operator');
   await run('{"/status": "lost"}');
   await sees(rows, /Searched all of 1,200 keys[^]*No row fits/);
 

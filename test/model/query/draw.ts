@@ -1,10 +1,10 @@
 import type { Prng } from "../../support/prng.ts";
-import type { Filter, Operators, Scalar } from "./plain-filter.ts";
+import { type Filter, type Operators, type Scalar, TOO_LONG } from "./plain-filter.ts";
 
 /** Around the lengths at which an index and a sort cut a scalar. */
 const LONG = [254, 255, 1023].flatMap((length) => ["", "a", "b"].map((end) => "z".repeat(length) + end));
 const TEXTS = ["", "1", "a", "a\0", "a\0\0k", "a\x01", "ab", "é", "\uffff", "😀", ...LONG];
-const NUMBERS = [-(2 ** 53 - 1), -2, -0.5, 0, 1, 2, 256, 2 ** 53 - 1];
+const NUMBERS = [-(2 ** 63), -(2 ** 53 - 1), -2, -0.5, 0, 1, 2, 256, 2 ** 53 - 1, 2 ** 60];
 const SCALARS = [null, false, true, ...NUMBERS, ...TEXTS];
 export const PATHS = ["/a", "/a", "/a", "/a", "/b/c", "/a/0", ""];
 
@@ -26,7 +26,7 @@ export function drawRange(prng: Prng): readonly [string, string] {
 }
 
 export function drawValue(prng: Prng): string {
-  if (prng.chance(0.02)) return prng.pick(["", "plain text", '{"a":1']);
+  if (prng.chance(0.02)) return prng.pick(["", "plain text", '{"a":1', TOO_LONG]);
   const part = (): unknown => {
     if (prng.chance(0.2)) return Array.from({ length: prng.below(4) }, part);
     return prng.chance(0.05) ? prng.pick([2 ** 60, {}, undefined]) : prng.pick(SCALARS);

@@ -15,6 +15,9 @@ export interface PlainRow {
   readonly version: number;
 }
 
+/** An array with more elements than any path may visit. */
+export const TOO_LONG = JSON.stringify(Array<number>(10_001).fill(0));
+
 /** With unknown between false and true, "and" is the minimum and "or" the maximum. */
 export const [NO, UNKNOWN, YES] = [0, 0.5, 1];
 
@@ -24,9 +27,10 @@ export function judge(filter: Filter, row: PlainRow): number {
     if (name === "and") return Math.min(YES, ...(test as Filter[]).map((each) => judge(each, row)));
     if (name === "or") return Math.max(NO, ...(test as Filter[]).map((each) => judge(each, row)));
     const { exists, ...operators }: Operators = isScalar(test) ? { eq: test } : (test as Operators);
+    if (isUnread(row, name)) return UNKNOWN;
     if (exists !== undefined) return Number(valuesAt(row, name).length > 0 === exists);
     const passesAll = (value: Scalar): boolean => Object.entries(operators).every((each) => passes(value, ...each));
-    return Math.max(NO, ...scalarsAt(row, name).map((value) => (isHuge(value) ? UNKNOWN : Number(passesAll(value)))));
+    return Math.max(NO, ...scalarsAt(row, name).map((value) => Number(passesAll(value))));
   });
   return Math.min(YES, ...verdicts);
 }
@@ -35,8 +39,8 @@ export function scalarsAt(row: PlainRow, place: string): Scalar[] {
   return valuesAt(row, place).flat(Infinity).filter(isScalar);
 }
 
-export function isHuge(value: Scalar): boolean {
-  return typeof value === "number" && Math.abs(value) >= 2 ** 53;
+export function isUnread(row: PlainRow, place: string): boolean {
+  return !(place in row) && row.value === TOO_LONG;
 }
 
 export function compare(a: Scalar, b: Scalar): number {
@@ -56,6 +60,7 @@ function passes(value: Scalar, operator: string, operand: Scalar | readonly Scal
 
 function valuesAt(row: PlainRow, place: string): unknown[] {
   if (place in row) return [row[place as keyof PlainRow]].filter((value) => value !== undefined);
+  if (isUnread(row, place)) return [];
   try {
     return descend(JSON.parse(row.value), place.split("/").slice(1));
   } catch {

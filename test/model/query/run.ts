@@ -6,7 +6,7 @@ import { Prng } from "../../support/prng.ts";
 import { bytes, put, remove, txn } from "../machine-fixture.ts";
 import { drawFilter, drawKey, drawRange, drawValue, PATHS } from "./draw.ts";
 import { compressed, define, diffOf, QueryFixture, queryOf } from "./fixture.ts";
-import { compare, type Filter, isHuge, judge, type PlainRow, scalarsAt, UNKNOWN, YES } from "./plain-filter.ts";
+import { compare, type Filter, isUnread, judge, type PlainRow, scalarsAt, UNKNOWN, YES } from "./plain-filter.ts";
 
 const STEPS = 200;
 const SORTED_FIELDS: Record<string, string> = { mod: "modRevision", create: "createRevision" };
@@ -214,7 +214,7 @@ function answerOf(request: QueryRequest, filter: Filter, state: State): Page<Pla
   const place = countOnly ? "key" : (SORTED_FIELDS[sortBy] ?? sortBy);
   const rows = keysOf(request, [...state.keys()], isPaged && descending).map((key) => state.get(key)!);
   const page = pageOf(rows, isPaged ? limit : 0, (row) =>
-    Math.min(judge(filter, row), scalarsAt(row, place).some(isHuge) ? UNKNOWN : YES),
+    Math.min(judge(filter, row), isUnread(row, place) ? UNKNOWN : YES),
   );
   const sign = descending ? -1 : 1;
   const items = page.items

@@ -105,7 +105,7 @@ export async function fittingRow(
   throw new ConcordError(
     "CONCORD_KEY_NOT_FOUND",
     reply.unread > 0
-      ? "The where cannot judge the row: its value, or a number in it, is too large. Read it without a where"
+      ? "Cannot evaluate the filter: the value, or a string in it, is too large. Read the key without where"
       : "The key has no row that fits the where",
   );
 }

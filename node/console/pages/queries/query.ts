@@ -26,6 +26,29 @@ export function oneLine(json: string): string {
   return visible(json.replace(/("(?:[^"\\]|\\.)*")|\s+/g, (_, text?: string) => text ?? " ").trim());
 }
 
+/** The filter as JavaScript. The library takes a number beyond ±(2^53 − 1) only as a bigint. */
+export function whereCode(json: string): string {
+  return oneLine(
+    json.replace(/"(?:[^"\\]|\\.)*"|(-?\d[\d.eE+-]*)/g, (token, number?: string) => {
+      const value = number === undefined ? undefined : libraryNumber(number);
+      return typeof value === "bigint" ? `${value}n` : token;
+    }),
+  );
+}
+
+/** The filter as the value of `whereCode`. */
+export function whereValue(json: string): unknown {
+  return JSON.parse(json, (_, value: unknown, context?: { readonly source?: string }) =>
+    typeof value === "number" ? libraryNumber(context?.source ?? String(value)) : value,
+  );
+}
+
+function libraryNumber(text: string): number | bigint {
+  const number = Number(text);
+  if (Math.abs(number) <= Number.MAX_SAFE_INTEGER || !Number.isFinite(number)) return number;
+  return BigInt(/^-?\d+$/.test(text) ? text : number);
+}
+
 /** What follows `concord`. Undefined for a prefix that is not text, which no argument can hold. */
 export function commandOf(query: Query, values: boolean): string | undefined {
   const prefix = textOf(typedKey(query.prefix));
@@ -48,7 +71,7 @@ export function selectionCode(prefix: Uint8Array): string {
 /** For a query that a member has accepted, whose `where` is therefore an object of JavaScript too. */
 export function codeOf(query: Query, values: boolean): string {
   const options = [
-    ...(query.where === "" ? [] : [`where: ${oneLine(query.where)}`]),
+    ...(query.where === "" ? [] : [`where: ${whereCode(query.where)}`]),
     ...(isSorted(query) ? [`sortBy: ${visible(JSON.stringify(query.sort))}`, "limit: 100"] : []),
     ...(query.descending ? ['sortOrder: "descend"'] : []),
     ...(values ? [] : ["keysOnly: true"]),

@@ -72,7 +72,7 @@ export function Results(props: { query: Query; values: boolean; search: Search; 
           <Note tone="warn">
             <span>
               <b>{counted(unread, "row is", "rows are")} unread, and may fit too.</b> A member does not judge very large
-              values, very long strings, or numbers beyond ±(2^53 − 1).
+              values or very long strings.
             </span>
           </Note>
         )}

@@ -14,7 +14,7 @@ import { Field } from "../../parts/form.tsx";
 import { notify } from "../../parts/notices.tsx";
 import { ChangeDialog } from "../../shared/saving.tsx";
 import { typedKey, utf8, visible } from "../../text/bytes.ts";
-import { oneLine, selectionCode } from "../queries/query.ts";
+import { selectionCode, whereCode, whereValue } from "../queries/query.ts";
 import { WhereField } from "../queries/where-field.tsx";
 import { NOW, revisionOf, TargetField } from "./target.tsx";
 import { type History, queueOf } from "./watch.ts";
@@ -31,7 +31,7 @@ export const BLANK: NewWatch = { name: "", prefix: "", where: "", target: NOW };
 export const EXAMPLE: NewWatch = { ...BLANK, name: "billing", prefix: "orders/" };
 
 export function consumerCode({ name, prefix, where }: NewWatch): string {
-  const options = where.trim() === "" ? "" : `, { where: ${oneLine(where)} }`;
+  const options = where.trim() === "" ? "" : `, { where: ${whereCode(where)} }`;
   return [
     `for await (const batch of store.consume(${visible(JSON.stringify(name))}, ${selectionCode(typedKey(prefix))}${options})) {`,
     "  console.log(batch.resync, batch.changes);",
@@ -47,7 +47,7 @@ async function create({ name, prefix, where }: NewWatch, revision: number, idemp
   // Only a member can judge a filter, and a query of one key is the cheapest way to ask.
   if (hasFilter) await store().page({ key }, { ...LOCAL, where, keysOnly: true });
   // Programs pass an object, so the digest is of the text that the library makes of it.
-  const filter = hasFilter ? { where: whereText(JSON.parse(where)) } : {};
+  const filter = hasFilter ? { where: whereText(whereValue(where)) } : {};
   const of = await digestOf({ ...keyRange({ prefix: typedKey(prefix) }), ...filter });
   await changeIf(
     [when.missing(key), when.count(queueOf(utf8(name)), "equal", 0)],

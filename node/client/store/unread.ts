@@ -1,0 +1,21 @@
+/**
+ * Emits a process warning for a result that has no field for the number of rows that a `where` skipped.
+ */
+export function warnOfUnread(method: "list" | "count" | "watch", unread: number): void {
+  if (unread === 0) return;
+  const message =
+    `${method} skipped ${unread === 1 ? "1 unread row" : `${unread} unread rows`}: a value or a string is too large for ` +
+    "the filter, so the result may be incomplete. Read such rows without where";
+  // Browsers have no `process`.
+  const { process } = globalThis as { process?: { emitWarning(message: string, options: object): void } };
+  process?.emitWarning(message, { type: "ConcordWarning", code: "CONCORD_ROWS_UNREAD" });
+}
+
+/** Returns a function that warns only once, because a watch may skip rows for as long as it runs. */
+export function watchWarning(): (unread: number | undefined) => void {
+  let hasWarned = false;
+  return (unread = 0) => {
+    if (!hasWarned) warnOfUnread("watch", unread);
+    hasWarned ||= unread > 0;
+  };
+}
