@@ -11,6 +11,10 @@ test.each([
   ['{"env":"dev","port":80}', '{"env":"prod","port":null,"tls":true}', '{"env":"prod","tls":true}'],
   ['{"spec":{"a":1,"b":null}}', '{"spec":{"a":[null]}}', '{"spec":{"a":[null],"b":null}}'],
   [undefined, '{"spec":{"gone":null}}', '{"spec":{}}'],
+  ['{"a":1}', "[]", "[]"],
+  ["[1]", '[{"op":"add"},{"path":"/a"}]', '[{"op":"add"},{"path":"/a"}]'],
+  ["[1]", '[{"op":"read","path":"/etc"}]', '[{"op":"read","path":"/etc"}]'],
+  ["{}", '{"log":[{"op":"add","path":"/a"}]}', '{"log":[{"op":"add","path":"/a"}]}'],
   ["[1]", '{"a":1}', '{"a":1}'],
   ['{"a":1}', '"null"', '"null"'],
   ['{"id":9007199254740993,"2":1.10}', '{"1":1e999}', '{"id":9007199254740993,"2":1.10,"1":1e999}'],
@@ -23,5 +27,7 @@ test.each([
   ["The patch has more than 10000 members", "{}", WIDE],
   ["The patch is not JSON in line 1, column 8", "{}", '{"a":1,}'],
   ['The patch has the member "a" twice', "{}", '{"a":1,"a":2}'],
+  ['The patch is a JSON Patch ("op": "replace")', "{}", '\ufeff [{"op":"replace","path":"/a","value":2}]'],
+  ['The patch is a JSON Patch ("op": "remove")', "[1]", '[{"op":"set","path":"a"},{"\\u006fp":"remove","path":"/0"}]'],
   ["The patch is nested more than 64 levels", "{}", `${'{"a":'.repeat(65)}1${"}".repeat(65)}`],
 ])("refuses: %s", (message, value, patch) => expect(() => merged(value, patch)).toThrow(message));

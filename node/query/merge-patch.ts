@@ -1,4 +1,5 @@
 import { ConcordError } from "../contract/errors.ts";
+import { rejectJsonPatch } from "../contract/json-patch.ts";
 import { JSON_BYTES_MAX, JsonDocument, ROOT, type Token, TOO_LARGE } from "./json-document.ts";
 
 export const LEVELS_MAX = 64;
@@ -11,6 +12,7 @@ export type Patch = ReadonlyMap<string, Patch> | string;
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` */
 export function parsePatch(bytes: Uint8Array): Patch {
   const document = JsonDocument.ofArgument(bytes, "The patch", JSON_BYTES_MAX);
+  if (document.kindOf(ROOT) === "array") rejectJsonPatch(bytes);
   const invalid = (problem: string): ConcordError =>
     new ConcordError("CONCORD_INVALID_ARGUMENT", `The patch ${problem}`);
   const membersOf = memberReader(document, () => invalid(`has more than ${MEMBERS_MAX} members`));

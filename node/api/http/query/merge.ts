@@ -1,4 +1,5 @@
 import { Type } from "typebox";
+import { ConcordError } from "../../../contract/errors.ts";
 import { Written } from "../../../contract/rest.ts";
 import { requestTooLarge } from "../../../contract/rest-limits.ts";
 import { type BodyForm, endpoint, json, PROBLEMS_OF_WRITES } from "../endpoint.ts";
@@ -10,11 +11,18 @@ import { refuseConditionHeaders, whereParameter } from "./where.ts";
 const PATCH_BODY: BodyForm<Buffer> = {
   contentType: "application/json",
   schema: Type.Unknown({ description: "A JSON merge patch; may also be sent as `application/merge-patch+json`" }),
-  read: (exchange, { configuration: { maxRequestBytes } }) =>
-    exchange.jsonBytes(maxRequestBytes, () => requestTooLarge("The patch", maxRequestBytes), [
+  async read(exchange, { configuration: { maxRequestBytes } }) {
+    if (/^application\/json-patch\+json/i.test(exchange.request.headers["content-type"] ?? ""))
+      throw new ConcordError(
+        "CONCORD_UNSUPPORTED_MEDIA_TYPE",
+        'JSON Patch (application/json-patch+json) is not supported. Send the fields to change, such as {"port": 2}, as ' +
+          "application/merge-patch+json",
+      );
+    return exchange.jsonBytes(maxRequestBytes, () => requestTooLarge("The patch", maxRequestBytes), [
       "application/json",
       "application/merge-patch+json",
-    ]),
+    ]);
+  },
 };
 
 /** Not a PATCH of the key: older members would take that for a touch, and ignore its body. */
@@ -26,7 +34,7 @@ export const merge = endpoint({
   summary: "Changes parts of a JSON value with a merge patch (RFC 7396)",
   description:
     "`null` removes a member. The row keeps its lease and content type. A missing row is created, unless there is a " +
-    "`where`.",
+    "`where`. A JSON Patch (RFC 6902) is rejected.",
   query: {
     where: whereParameter("Merges only if the row fits"),
     ttlSeconds: seconds("A new TTL; default: the row keeps the one it has", { minimum: 0.001 }),
