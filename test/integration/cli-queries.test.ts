@@ -99,7 +99,7 @@ test("all pages are printed, and a sort that is cut short says so", async () => 
 
 test("every command warns of unread rows, and leaves them alone", async () => {
   const revision = await putAll({ "u/small": { id: 0 } });
-  await out(`put u/big '{"id": 9007199254740993}'`);
+  await putAll({ "u/big": { id: Array<number>(10_001).fill(2) } });
   const commands = [
     "list u/",
     "list u/ --count",
@@ -111,6 +111,31 @@ test("every command warns of unread rows, and leaves them alone", async () => {
   for (const command of commands)
     expect((await run(`${command} --where '{"/id": {"gt": 1}}'`)).err, command).toMatch(/^Warning: 1 row was left out/);
   expect(JSON.parse((await run(`list u/ --count --where '{"/id": 0}' -o json`)).out)).toEqual({ count: 1, unread: 1 });
+});
+
+test("64-bit integers are filtered, sorted and deleted exactly", async () => {
+  for (const last of [3, 1, 2]) await out(`put big/${4 - last} '{"at": 176673240012345678${last}}'`);
+  expect(await out("get big/ --prefix --keys-only --sort /at")).toBe("big/3\nbig/2\nbig/1\n");
+  expect(await out(`del big/ --prefix --where '{"/at": 1766732400123456782}'`)).toMatch(/^OK, 1 deleted/);
+  expect(await out(`get big/ --prefix --keys-only --where '{"/at": {"gt": 1766732400123456781}}'`)).toBe("big/1\n");
+});
+
+test("a flag without effect gets a warning, and a cut result says so", async () => {
+  await putAll({ "i/a": 1, "i/b": 2 });
+  expect(await run("list i/ --count --limit 1")).toMatchObject({
+    status: 0,
+    out: "2\n",
+    err: "Warning: --limit is ignored with --count, which counts all matching keys\n",
+  });
+  expect((await run("get i/a --sort mod")).err).toContain("--sort is ignored for a single key");
+  expect(await json("list i/ --limit 1")).toMatchObject({ more: true });
+  const txn = JSON.stringify({ success: [{ get: { keyText: "i/", prefix: true, limit: 1 } }] });
+  expect(await out("txn", txn)).toContain("get: 2 found, showing the first 1");
+});
+
+test("txn recognizes a dump from etcdctl", async () => {
+  const { status, err } = await run("txn", '{"header":{"revision":2},"kvs":[{"key":"YS9i","value":"MQ=="}],"count":1}');
+  expect([status, err]).toEqual([64, expect.stringContaining("like the output of etcdctl get")]);
 });
 
 test("put, merge and del change only rows that fit", async () => {
@@ -192,7 +217,7 @@ test.each([
   [`del x/ --prefix --where '{"/a": 1,}'`, "--where is not JSON in line 1, column 10"],
   ["del x/ --prefix --where null", "where is null"],
   [`del x/ --prefix --where '{"/a": 2, "/a": 1}'`, 'where["/a"] occurs twice'],
-  [`del x/ --prefix --where '{"/a": 9007199254740993}'`, 'where["/a"] is 9007199254740993'],
+  [`merge x/a '[{"op": "remove", "path": "/a"}]'`, "The patch is a JSON Patch"],
   [`del x/ --prefix ${PROD} --where {}`, "--where is given twice"],
   ["del x/ --prefix --where {} --idempotency-key k", "--idempotency-key"],
   ["del x/ --prefix --to y", "exclude each other"],

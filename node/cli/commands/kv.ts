@@ -181,6 +181,7 @@ async function readValue(io: CommandIo, file: string | undefined): Promise<Uint8
 
 async function txn(file: string | undefined, options: WriteFlags, io: CommandIo): Promise<void> {
   const json = (await readJson(io, file)) as TxnRequest;
+  rejectKeyDump(json);
   const { idempotencyKey: key } = options;
   const headers = key === undefined ? {} : idempotencyHeader(bytesOf(key));
   // As it is: the member says what is wrong with it.
@@ -195,6 +196,16 @@ async function txn(file: string | undefined, options: WriteFlags, io: CommandIo)
   });
 }
 
+/** `txn` is the only command that reads many keys from a file, so people try it with a dump from etcdctl. */
+function rejectKeyDump(json: unknown): void {
+  if (!Object.hasOwn(json ?? {}, "kvs")) return;
+  throw new ConcordError(
+    "CONCORD_INVALID_ARGUMENT",
+    'The input has "kvs", like the output of etcdctl get, but txn takes a transaction. Write each key as ' +
+      '{"success": [{"put": {"key": …, "value": …}}]}, or copy a running etcd with concord migrate',
+  );
+}
+
 /** One line for what each operation did, with the rows that it gave. */
 function resultLines(results: readonly TxnResult[], indent: string): string {
   return results
@@ -206,7 +217,9 @@ function resultLines(results: readonly TxnResult[], indent: string): string {
       if (nested !== undefined)
         return `${indent}txn: "${nested.succeeded ? "success" : "failure"}"\n${resultLines(nested.results, `${indent}  `)}`;
       const rows = get?.items.map((row) => `${indent}  ${shown(row, "key")}\n${indent}  ${shown(row, "value")}\n`);
-      return `${indent}get: ${get?.count ?? 0} found\n${rows?.join("") ?? ""}`;
+      const cut =
+        get?.more === true && rows?.length !== 0 ? `, showing the first ${rows?.length}; set "limit" for more` : "";
+      return `${indent}get: ${get?.count ?? 0} found${cut}\n${rows?.join("") ?? ""}`;
     })
     .join("");
 }

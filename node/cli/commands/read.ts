@@ -33,6 +33,8 @@ interface Listing {
   readonly items: readonly Row[];
   readonly revision: number;
   readonly notes: readonly Notes[];
+  /** Whether the listing stopped before the end of the selection. */
+  readonly more: boolean;
 }
 
 /** The rows that are still to be read. */
@@ -67,6 +69,7 @@ export function registerRead(program: Command, io: CommandIo): void {
           "--raw prints one value: it takes neither --prefix, --to, --keys-only nor --count",
         );
       const selection = selectionOf(key, "key", options);
+      warnOfIgnored(io, options, "key" in selection);
       if (options.count === true) await count(selection, options, io);
       else if ("key" in selection) await getOne(selection, options, io);
       else await getMany(selection, options, io, options.keysOnly === true ? keyLines : rowLines);
@@ -92,6 +95,7 @@ export function registerRead(program: Command, io: CommandIo): void {
     .action(async (prefix: string | undefined, options: ReadFlags) => {
       const selection = selectionOf(prefix ?? "", "prefix", options);
       const { separator } = options;
+      warnOfIgnored(io, options, false);
       if (separator !== undefined && "prefix" in selection)
         await listFolder(selection.prefix, { ...options, separator }, io);
       else if (options.count === true) await count(selection, options, io);
@@ -117,6 +121,19 @@ function addReadOptions(command: Command): Command {
         .choices(["strong", "leader", "eventual"])
         .default("strong"),
     );
+}
+
+/** These flags cannot change the output in this combination. Scripts pass them anyway, so they are not rejected. */
+function warnOfIgnored(io: CommandIo, options: ReadFlags, isOneKey: boolean): void {
+  const { sort, descending, limit, keysOnly, count, raw, output } = options;
+  const warn = (flags: Readonly<Record<string, unknown>>, reason: string): void => {
+    for (const [flag, value] of Object.entries(flags))
+      if (value !== undefined) io.stderr(`Warning: ${flag} is ignored ${reason}\n`);
+  };
+  const listFlags = { "--sort": sort, "--descending": descending, "--limit": limit };
+  if (count === true) warn({ ...listFlags, "--keys-only": keysOnly }, "with --count, which counts all matching keys");
+  else if (isOneKey) warn(listFlags, "for a single key. Add --prefix or --to to read many keys");
+  if (raw === true && output === "json") warn({ "--output": output }, "with --raw");
 }
 
 async function getOne(selection: Selection, options: ReadFlags, io: CommandIo): Promise<void> {
@@ -154,8 +171,12 @@ async function getMany(
   const { keysOnly = false } = options;
   const wanted = optionalNumber("--limit", options.limit, 1) ?? Infinity;
   const read = { ...readOptions(options), ...orderOptions(options), keysOnly };
-  const { items, revision, notes } = await withStore(options, (store) => listing(store, selection, read, wanted, io));
-  print(io, options.output, { items, revision, ...report(io, options, notes) }, () => text(items));
+  const { items, revision, notes, more } = await withStore(options, (store) =>
+    listing(store, selection, read, wanted, io),
+  );
+  print(io, options.output, { items, revision, ...(more && { more }), ...report(io, options, notes) }, () =>
+    text(items),
+  );
 }
 
 /** Page after page, all at the revision of the first. */
@@ -176,14 +197,14 @@ async function listing(
     if (revision === 0) ({ revision } = page);
     items.push(...page.rows.map((row) => rowJson(row, read.keysOnly)));
     notes.push({ unread: page.unread, explanation: page.explanation });
-    if (!page.more || items.length >= wanted) break;
+    const { more } = page;
+    if (!more || items.length >= wanted) return { items, revision, notes, more };
     if (page.cursor === undefined) {
       io.stderr(`Warning: --sort prints only the first ${items.length} of ${page.count} rows\n`);
-      break;
+      return { items, revision, notes, more };
     }
     rest = restAfter(page, selection, read);
   }
-  return { items, revision, notes };
 }
 
 /** Older members know no cursors, so a plain listing goes on with a narrower range. */
