@@ -8,8 +8,12 @@ export interface WatchWriter {
   changes(batches: readonly WatchBatch[], partial: boolean): void;
   /** These changes will come with others of the same revision: what takes long about them can be done now. */
   prepare?(batch: WatchBatch): void;
-  /** Everything up to the revision was written. Comes once for each time it was asked for. */
-  progress(revision: number): void;
+  /**
+   * Everything up to the revision was written. Comes once for each time it was asked for.
+   *
+   * @param unread - changes that a `where` could not evaluate. These are reported without a request.
+   */
+  progress(revision: number, unread?: number): void;
   /** The watch is over, by itself or because the member stops. */
   ended(end: NonNullable<Watch["end"]>): void;
   /** The changes cannot be read. Nothing more comes. */

@@ -324,7 +324,12 @@ export const WatchChanges = Type.Object(
 );
 export type WatchChanges = Static<typeof WatchChanges>;
 export const WatchProgress = Type.Object(
-  { revision: Revision },
+  {
+    revision: Revision,
+    unread: Type.Optional(
+      Type.Integer({ minimum: 1, description: "Changes since the last message that `where` could not evaluate" }),
+    ),
+  },
   {
     description:
       "The `progress` message: no other changes up to this revision. The first one reports where the watch starts",

@@ -38,7 +38,8 @@ export class SessionWatch {
           outbox.pushChanges({ id, revision, fragment }, batches.map(encodedOnce));
         },
         prepare: encodedOnce,
-        progress: (revision) => outbox.push({ type: "progress", id, revision }),
+        progress: (revision, unread) =>
+          outbox.push({ type: "progress", id, revision, ...(unread !== undefined && { unread }) }),
         ended: ({ reason, compactRevision }) =>
           this.#end(reason, reason === "compacted" ? compactRevision : this.#nextRevision),
         failed: (error) => {

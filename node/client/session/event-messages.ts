@@ -6,7 +6,7 @@ import type { Change } from "../../contract/wire/types.ts";
 /** What a watch over Server-Sent Events tells. */
 export type EventMessage =
   | { readonly type: "changes"; readonly revision: number; readonly changes: readonly Change[] }
-  | { readonly type: "progress"; readonly revision: number }
+  | { readonly type: "progress"; readonly revision: number; readonly unread?: number }
   | { readonly type: "compacted"; readonly compactRevision: number };
 
 /** Longest message: all changes of one txn, with the rows before them. */
@@ -54,7 +54,7 @@ function messageOf(event: string, data: unknown): EventMessage {
       return { type: "changes", revision, changes: events.map((change) => changeOf(change, revision)) };
     }
     case "progress":
-      return { type: "progress", revision: (data as WatchProgress).revision };
+      return { type: "progress", ...(data as WatchProgress) };
     case "compacted":
       return { type: "compacted", compactRevision: (data as WatchCompacted).compactRevision };
     default:

@@ -1,6 +1,7 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { isRefusal } from "../refusals.ts";
 import type { BackendWatch } from "../store/backend.ts";
+import { watchWarning } from "../store/unread.ts";
 import type { Change, WatchRequest } from "../../contract/wire/types.ts";
 import { Deadline } from "./deadline.ts";
 import type { SessionLink } from "./link.ts";
@@ -36,6 +37,7 @@ export class RemoteWatch implements BackendWatch {
   #connection: MemberConnection | undefined;
   #suspended = false;
   #hasStarted = false;
+  readonly #warnOfUnread = watchWarning();
   #over = false;
   #error: Error | undefined;
   #wake: (() => void) | undefined;
@@ -129,6 +131,7 @@ export class RemoteWatch implements BackendWatch {
         this.#begun(this.#next);
         return;
       case "progress":
+        this.#warnOfUnread(message.unread);
         this.#next = Math.max(this.#next, message.revision + 1);
         return;
       case "changes":

@@ -358,8 +358,8 @@ export type ServerMessage =
       readonly fragment: boolean;
       readonly changes: readonly Change[];
     }
-  /** Everything up to `revision` was delivered. */
-  | { readonly type: "progress"; readonly id: number; readonly revision: number }
+  /** Everything up to `revision` was delivered, except for `unread` changes that the `where` could not evaluate. */
+  | { readonly type: "progress"; readonly id: number; readonly revision: number; readonly unread?: number }
   | {
       readonly type: "ended";
       readonly id: number;
