@@ -29,6 +29,7 @@ import { IssuerInfo, IssuerList, type IssuerRequest } from "../contract/issuers.
 import { LIST_LIMIT_MAX } from "../contract/rest-limits.ts";
 import { change, type JsonCaller, post, put } from "./admin-call.ts";
 import type { Call, CallOptions } from "./http-connection.ts";
+import { escapeBytes, namedPath } from "./named-path.ts";
 
 export interface ChangeOptions extends CallOptions {
   /** Fails with `CONCORD_CONDITION_FAILED` unless the object has this `epoch`; 0: unless it does not exist. */
@@ -92,7 +93,7 @@ export class AccessClient {
 
   /** Ends all of its logins. Its API tokens stay valid. */
   logOutUser(name: string, options?: CallOptions): Promise<UserInfo> {
-    return this.#json(UserInfo, post(`${named(USERS, name)}/logout`), change(options));
+    return this.#json(UserInfo, post(namedPath(`${USERS}/{name}/logout`, name)), change(options));
   }
 
   roles(options?: CallOptions): Promise<RoleInfo[]> {
@@ -216,19 +217,13 @@ type Query = Readonly<Record<string, string | Uint8Array | undefined>>;
 
 function get(path: string, query: Query = {}): Call {
   const pairs = Object.entries(query).flatMap(([name, value]) =>
-    value === undefined ? [] : `${name}=${escaped(value)}`,
+    value === undefined ? [] : `${name}=${escapeBytes(value)}`,
   );
   return { method: "GET", path: pairs.length === 0 ? path : `${path}?${pairs.join("&")}` };
 }
 
 function named(path: string, name: string): string {
-  return `${path}/${escaped(name)}`;
-}
-
-function escaped(value: string | Uint8Array): string {
-  return Buffer.from(value)
-    .toString("latin1")
-    .replace(/[^\w-]/g, (byte) => `%${Buffer.from(byte, "latin1").toString("hex")}`);
+  return namedPath(`${path}/{name}`, name);
 }
 
 function conditional(call: Call, { ifEpoch }: ChangeOptions = {}): Call {

@@ -91,13 +91,12 @@ export class AdminClient {
   }
 
   /** `CONCORD_LEARNER_NOT_READY` (retryable) until the learner has caught up. */
-  promote(id: string, options?: CallOptions): Promise<MembersAnswer> {
-    return this.#json(MembersAnswer, post(`/admin/v1/members/${encodeURIComponent(id)}/promote`), change(options));
+  async promote(id: string, options?: CallOptions): Promise<MembersAnswer> {
+    return this.#json(MembersAnswer, post(`${memberPath(id)}/promote`), change(options));
   }
 
-  remove(id: string, options?: CallOptions): Promise<MembersAnswer> {
-    const path = `/admin/v1/members/${encodeURIComponent(id)}`;
-    return this.#json(MembersAnswer, { method: "DELETE", path }, change(options));
+  async remove(id: string, options?: CallOptions): Promise<MembersAnswer> {
+    return this.#json(MembersAnswer, { method: "DELETE", path: memberPath(id) }, change(options));
   }
 
   /** Hands leadership over. @param to - Raft id; empty: the voter that is furthest. */
@@ -186,4 +185,13 @@ export class AdminClient {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
+}
+
+/** The member checks the id. Anything but a word is rejected here, because a proxy could resolve it to another route. */
+function memberPath(id: string): string {
+  if (/^\w+$/.test(id)) return `/admin/v1/members/${id}`;
+  throw new ConcordError(
+    "CONCORD_INVALID_ARGUMENT",
+    `The member id is ${JSON.stringify(id)}, expected 16 hex digits, as in the members of status()`,
+  );
 }

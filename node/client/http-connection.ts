@@ -5,6 +5,7 @@ import { type ClientTls, clientMaterial, connectionFailure, hasTls } from "./cli
 import { bearerHeader, type Credentials, type LogIn, type TokenSource, tokenSourceOf } from "./credentials.ts";
 import { baseUrl, socketPathOf } from "./endpoint.ts";
 import { ConcordError, type ErrorCode } from "../contract/errors.ts";
+import { hasNameInQuery, sendNamed } from "./named-path.ts";
 import { PatientTimeout } from "./patient-timeout.ts";
 import { isRefusal, problemError } from "./refusals.ts";
 import { restCall } from "./rest-call.ts";
@@ -52,6 +53,8 @@ const CONNECTIONS_MAX = 4;
 const LOGIN_PATH = "/api/v1/login";
 /** Tokens that one request tries: the second may be revoked on its way, too. */
 const TOKENS_MAX = 3;
+/** A body of this size reaches the member together with its headers. */
+const SMALL_BODY_BYTES_MAX = 16 * 1024;
 /** Largest answer that is read into memory. Snapshots are streamed and have no limit here. */
 const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -139,9 +142,23 @@ export class HttpConnection {
 
   /**
    * An answer as it comes. Rejects with whatever the connection fails with. A connection with credentials rejects with a
-   * ConcordError for 401 and 403; every other status is an answer.
+   * ConcordError for 401 and 403, and a request with a name in its query for 400; every other status is an answer.
    */
   send(call: Call, signal: AbortSignal): Promise<Answer> {
+    if (!hasNameInQuery(call.path)) return this.#sendWithToken(call, signal);
+    const send = async (path: string): Promise<Answer> => {
+      const answer = await this.#sendWithToken({ ...call, path }, signal);
+      if (answer.statusCode !== 400 || !hasNameInQuery(path)) return answer;
+      throw errorOf(answer.statusCode, await collect(answer.body), call, this.url);
+    };
+    return sendNamed(call.path, {
+      send,
+      get: (path) => this.call({ method: "GET", path }, { signal }),
+      hasLargeBody: !isStream(call.body) && (call.body?.length ?? 0) > SMALL_BODY_BYTES_MAX,
+    });
+  }
+
+  #sendWithToken(call: Call, signal: AbortSignal): Promise<Answer> {
     if (this.#tokens === undefined || call.path === LOGIN_PATH) return this.#send(call, signal);
     const attempt = async (token: string | undefined): Promise<Answer> => {
       const answer = await this.#send({ ...call, headers: { ...call.headers, ...bearerHeader(token) } }, signal);

@@ -27,16 +27,6 @@ export async function restCall<T>(
   return JSON.parse(answer.body.toString("utf8")) as T;
 }
 
-/** Escapes everything except letters, digits and `-._~` as `%XX`, so that the bytes survive any proxy. */
-export function escapeBytes(bytes: Uint8Array | string): string {
-  let escaped = "";
-  for (const byte of Buffer.from(bytes as Uint8Array)) {
-    const character = String.fromCharCode(byte);
-    escaped += /[A-Za-z0-9._~-]/.test(character) ? character : `%${byte.toString(16).padStart(2, "0").toUpperCase()}`;
-  }
-  return escaped;
-}
-
 /** A query of the parameters that are given; their values are escaped already. */
 export function queryOf(parameters: Readonly<Record<string, string | number | undefined>>): string {
   const pairs = Object.entries(parameters).filter((pair) => pair[1] !== undefined);

@@ -1,6 +1,7 @@
 import type { Deleted, RowPage, RowRead, Written } from "../../node/contract/rest.ts";
 import { type ConnectionOptions, HttpConnection } from "../../node/client/http-connection.ts";
-import { escapeBytes, queryOf, restCall } from "../../node/client/rest-call.ts";
+import { escapeBytes } from "../../node/client/named-path.ts";
+import { queryOf, restCall } from "../../node/client/rest-call.ts";
 
 type Query = Parameters<typeof queryOf>[0];
 

@@ -12,8 +12,9 @@ type What = "lock" | "election";
 
 export function nameParameter(what: What): PathParameter {
   return {
-    description: `Name of the ${what}, UTF-8, 1 to ${CONTEST_NAME_BYTES_MAX} bytes; write a slash as %2F`,
+    description: `Name of the ${what}, UTF-8, 1 to ${CONTEST_NAME_BYTES_MAX} bytes, percent-encoded`,
     schema: Type.String({ minLength: 1, maxLength: CONTEST_NAME_BYTES_MAX }),
+    allowedInQuery: true,
   };
 }
 

@@ -74,6 +74,8 @@ export interface PathParameter {
   readonly schema: TSchema;
   /** Everything behind the last slash of the path in front of it, slashes too. */
   readonly slashes?: boolean;
+  /** The value may be any text, so it can be sent as a query parameter of the same name, with `-` in the path. */
+  readonly allowedInQuery?: boolean;
 }
 
 export interface QueryParameter<T> {

@@ -17,6 +17,12 @@ export const HEADER_BYTES_MAX = 16 * 1024;
 export const HEADERS_MAX = 100;
 const JSON_BODY_BYTES_MAX = 64 * 1024;
 
+/** How a query parameter treats `+`. By default it is a plus sign. */
+export interface QuerySyntax {
+  readonly plusIsSpace?: boolean;
+  readonly rejectsPlus?: boolean;
+}
+
 /** One request and its answer. The target is taken as it came: nothing is decoded twice and no path is normalised. */
 export class Exchange {
   readonly request: IncomingMessage;
@@ -104,6 +110,15 @@ export class Exchange {
     if (freshness.stalenessMs !== undefined) this.response.setHeader("concord-staleness-ms", freshness.stalenessMs);
   }
 
+  /**
+   * Adds a `Warning` header to the response, in the form that the Kubernetes API uses.
+   *
+   * @param text - ASCII without quotation marks
+   */
+  warn(text: string): void {
+    this.response.appendHeader("warning", `299 - "${text}"`);
+  }
+
   /** For a method that this path does not have; to be thrown. */
   methodNotAllowed(methods: readonly string[]): ConcordError {
     this.response.setHeader("allow", methods.join(", "));
@@ -123,7 +138,7 @@ export class Exchange {
    *
    * @throws ConcordError for one that is unknown or given twice.
    */
-  query(known: Readonly<Record<string, { readonly plusIsSpace?: boolean }>> = {}): Partial<Record<string, Buffer>> {
+  query(known: Readonly<Record<string, QuerySyntax>> = {}): Partial<Record<string, Buffer>> {
     const names = Object.keys(known);
     const found = new Map<string, Buffer>();
     for (const pair of this.#query.split("&")) {
@@ -136,6 +151,10 @@ export class Exchange {
       }
       if (found.has(name)) throw badRequest(`The query parameter "${name}" is given twice`);
       const text = equalsAt < 0 ? "" : pair.slice(equalsAt + 1);
+      if (known[name]?.rejectsPlus === true && text.includes("+"))
+        throw badRequest(
+          `${name} is "${printable(text)}", in which "+" is ambiguous. Write a plus sign as %2B and a space as %20`,
+        );
       found.set(name, percentDecode(known[name]?.plusIsSpace === true ? text.replaceAll("+", " ") : text, "query"));
     }
     return Object.fromEntries(found);
@@ -159,6 +178,10 @@ export class Exchange {
   refuseEncoding(): void {
     const encoding = this.request.headers["content-encoding"] ?? "identity";
     if (encoding !== "identity") throw unsupported(`The content encoding "${printable(encoding)}" is not supported`);
+    // Node.js removes the chunks of `gzip, chunked` and passes on the compressed bytes.
+    const transfer = this.request.headers["transfer-encoding"] ?? "chunked";
+    if (!/^(identity\s*,\s*)?chunked$/i.test(transfer))
+      throw unsupported(`The transfer encoding "${printable(transfer)}" is not supported. Send the body uncompressed`);
   }
 
   /**

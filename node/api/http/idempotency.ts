@@ -17,6 +17,7 @@ const show = endpoint({
       description: "The key, percent-encoded",
       schema: Type.String({ minLength: 1, maxLength: IDEMPOTENCY_KEY_BYTES_MAX }),
       slashes: true,
+      allowedInQuery: true,
     },
   },
   answers: [json("The revision at which the write was applied", Written, ["Concord-Revision"])],

@@ -108,6 +108,8 @@ const put = endpoint({
   async handle(exchange, { path, query, body }) {
     const key = pathKey(path.key);
     const compare = condition(exchange, key);
+    if (/^application\/(json|merge)-patch\+json/i.test(exchange.request.headers["content-type"] ?? ""))
+      exchange.warn("PUT stores the patch as the value. To apply a merge patch, use POST /api/v1/merge/{key}");
     const { lease = 0n, ttlSeconds: ttlMs, where, compress } = query;
     const command = putOf({
       key,
@@ -135,7 +137,7 @@ const touch = endpoint({
   method: "PATCH",
   ...KEY_PATH,
   summary: "Sets a row's TTL, counted from now",
-  description: "Creates no revision and no watch event.",
+  description: "Creates no revision and no watch event. Takes no body: to change fields of the value, use a merge.",
   query: { ttlSeconds: { ...seconds("The new TTL; 0: never expires", { minimum: 0 }), required: true } },
   headers: WRITE_HEADERS,
   answers: [json("Touched", Touched, WRITTEN_HEADERS)],

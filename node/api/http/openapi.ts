@@ -25,6 +25,10 @@ const DESCRIPTION = [
   "Keys and values are bytes. In JSON they are base64, and also text (`keyText`, `valueText`) if they are valid",
   "UTF-8. In a request, give one of the two. Revisions are JSON numbers. A lease id is 16 hex digits, as in `etcdctl`.",
   "Unknown query parameters and unknown body fields are rejected. Every GET endpoint also accepts HEAD.",
+  "A body or a header that is ignored gets a `Warning` header in the response.",
+  "",
+  "Proxies and browsers rewrite paths, which can turn one key or name into another. To be safe, write `-` in the path",
+  "and send the key or name in the query: `/api/v1/kv/-?key=%2Fconfig%2Fa`, `/api/v1/locks/-?name=jobs%2Fnightly`.",
   "",
   "Errors are `application/problem+json` with a `code`: branch on it, never on the text. With `outcome: unknown`, a",
   "write may have been applied; retry it with the same Idempotency-Key.",
@@ -68,13 +72,15 @@ export function openApiDocument(groups: readonly EndpointGroup[], version: strin
 }
 
 function pathItem({ parameters }: Endpoint, components: Components): Record<string, Json> {
-  const list = Object.entries(parameters).map(([name, { description, schema }]) => ({
-    name,
-    in: "path",
-    required: true,
-    description,
-    schema: components.refer(schema),
-  }));
+  const list = Object.entries(parameters).flatMap(([name, { description, schema, allowedInQuery }]) => {
+    const inPath = { name, in: "path", required: true, description, schema: components.refer(schema) };
+    if (allowedInQuery !== true) return [inPath];
+    const inQuery = `The ${name}, if the path has \`-\` in its place. Write a space as %20 and a plus sign as %2B`;
+    return [
+      { ...inPath, description: `${description}. Behind a proxy, write \`-\` here and send the ${name} in the query` },
+      { name, in: "query", description: inQuery, schema: inPath.schema },
+    ];
+  });
   return list.length === 0 ? {} : { parameters: list as unknown as Json };
 }
 

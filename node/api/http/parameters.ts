@@ -150,10 +150,11 @@ export function readMode(query: QueryValues<typeof READ_QUERY & typeof CUT_QUERY
 
 export const KEY_PARAMETER: PathParameter = {
   description:
-    `The key, 1 to ${KEY_BYTES_MAX} bytes. It is percent-decoded once and never normalised. Slashes, literal or ` +
+    `The key, 1 to ${KEY_BYTES_MAX} bytes. It is percent-decoded once and never normalized. Slashes, literal or ` +
     "escaped, are part of the key",
   schema: Type.String({ minLength: 1, maxLength: KEY_BYTES_MAX }),
   slashes: true,
+  allowedInQuery: true,
 };
 
 export const LEASE_PARAMETER: PathParameter = { description: "Id of the lease", schema: LeaseId };

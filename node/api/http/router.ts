@@ -1,6 +1,6 @@
-import { percentDecode, type Exchange } from "./exchange.ts";
+import { badRequest, percentDecode, printable, type Exchange, type QuerySyntax } from "./exchange.ts";
 import type { DoorContext, Endpoint, EndpointGroup, Query } from "./endpoint.ts";
-import { hasStrayBody, refuseFiltersInBody } from "./query/where.ts";
+import { checkUnusedBody, checkUnusedHeaders, hasUnusedBody, type UrlParameters } from "./ignored-input.ts";
 
 /** Endpoints at one path. */
 interface Place {
@@ -52,15 +52,42 @@ export class Router {
 export async function carryOut({ place, segments }: Route, exchange: Exchange, context: DoorContext): Promise<void> {
   const endpoint = place.endpoints.get(exchange.method);
   if (endpoint === undefined) throw exchange.methodNotAllowed([...place.endpoints.keys()]);
-  const path = Object.fromEntries(Object.entries(segments).map(([name, text]) => [name, percentDecode(text, "path")]));
-  const query = readQuery(endpoint.query, exchange);
-  if (hasStrayBody(endpoint, exchange)) await refuseFiltersInBody(endpoint, exchange);
+  const given = exchange.query(querySyntaxOf(endpoint));
+  const path = readPath(segments, given);
+  const query = readQuery(endpoint.query, given);
+  checkUnusedHeaders(endpoint, exchange);
+  if (hasUnusedBody(endpoint, exchange)) await checkUnusedBody(endpoint, exchange, { ...given, ...path });
   const body = async (): Promise<unknown> => endpoint.body?.read(exchange, context);
   await endpoint.handle(exchange, { path, query, body }, context);
 }
 
-function readQuery(parameters: Query, exchange: Exchange): Readonly<Record<string, unknown>> {
-  const given = exchange.query(parameters);
+const querySyntaxes = new WeakMap<Endpoint, Readonly<Record<string, QuerySyntax>>>();
+
+/** Returns the query parameters of an endpoint, and the path parameters that it also takes in the query. */
+function querySyntaxOf(endpoint: Endpoint): Readonly<Record<string, QuerySyntax>> {
+  let syntax = querySyntaxes.get(endpoint);
+  if (syntax !== undefined) return syntax;
+  const names = Object.entries(endpoint.parameters).filter(([, { allowedInQuery }]) => allowedInQuery === true);
+  // Form encoders write a space as "+", and people mean a plus sign. Either guess could address the wrong key.
+  syntax = { ...endpoint.query, ...Object.fromEntries(names.map(([name]) => [name, { rejectsPlus: true }])) };
+  querySyntaxes.set(endpoint, syntax);
+  return syntax;
+}
+
+function readPath(segments: Route["segments"], given: UrlParameters): Readonly<Record<string, Buffer>> {
+  const values: Record<string, Buffer> = {};
+  for (const [name, text] of Object.entries(segments)) {
+    const inQuery = given[name];
+    if (inQuery !== undefined && text !== "-")
+      throw badRequest(
+        `The ${name} is in both the path ("${printable(text)}") and the query. To send it in the query, write "-" in the path`,
+      );
+    values[name] = inQuery ?? percentDecode(text, "path");
+  }
+  return values;
+}
+
+function readQuery(parameters: Query, given: UrlParameters): Readonly<Record<string, unknown>> {
   const values: Record<string, unknown> = {};
   for (const [name, parameter] of Object.entries(parameters)) {
     const bytes = given[name];

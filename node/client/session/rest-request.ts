@@ -1,5 +1,6 @@
 import type { Call } from "../http-connection.ts";
-import { base64, escapeBytes, idempotencyHeader, isHeaderText, queryOf, writeSessionHeader } from "../rest-call.ts";
+import { escapeBytes, hasNameInQuery, namedPath } from "../named-path.ts";
+import { base64, idempotencyHeader, isHeaderText, queryOf, writeSessionHeader } from "../rest-call.ts";
 import { folderCursorText } from "../../contract/folder-cursor.ts";
 import { encodeCursor, type RequestWithPages } from "../../contract/rest-cursor.ts";
 import { leaseText } from "../../contract/text.ts";
@@ -50,17 +51,16 @@ function plainCallOf(request: SessionRequest, settings: RequestSettings): Call {
       return isPlain(request) ? putCall(request, settings) : txnCall({ success: [operationJson(request)] }, settings);
     case "delete":
       if (request.previous) return txnCall({ success: [operationJson(request)] }, settings);
-      if (request.rangeEnd.length === 0) return { method: "DELETE", path: keyPath(request.key) };
-      return { method: "DELETE", path: `/api/v1/kv${queryOf(rangeQuery(request))}` };
+      return { method: "DELETE", path: deletePath(request) };
     case "touch":
-      return { method: "PATCH", path: `${keyPath(request.key)}${queryOf({ ttlSeconds: request.ttlMs / 1000 })}` };
+      return { method: "PATCH", path: keyPath(request.key, queryOf({ ttlSeconds: request.ttlMs / 1000 })) };
     case "putWhere":
       return putCall(request.put, settings, { where: escapeBytes(request.where) });
     case "merge": {
       const { key, where, ttlMs, patch: body } = request;
       const ttlSeconds = ttlMs === 0 ? undefined : ttlMs / 1000;
       const query = queryOf({ ...whereQuery(where), ttlSeconds, ...writeQuery(settings) });
-      return { ...post(`/api/v1/merge/${escapeBytes(key)}${query}`), body };
+      return { ...post(namedPath("/api/v1/merge/{key}", key, query)), body };
     }
     case "query":
     case "deleteWhere":
@@ -89,12 +89,12 @@ function plainCallOf(request: SessionRequest, settings: RequestSettings): Call {
     case "history": {
       const { fromRevision: from, toRevision: to, limit } = request;
       const query = queryOf({ ...readQuery(settings), from, to, limit });
-      return { method: "GET", path: `/api/v1/history/${escapeBytes(request.key)}${query}` };
+      return { method: "GET", path: namedPath("/api/v1/history/{key}", request.key, query) };
     }
     case "compact":
       return post("/api/v1/compact", { revision: request.revision });
     case "writeRevision":
-      return { method: "GET", path: `/api/v1/idempotency/${escapeBytes(request.key)}` };
+      return { method: "GET", path: namedPath("/api/v1/idempotency/{key}", request.key) };
     case "status":
       return { method: "GET", path: "/api/v1/status" };
     case "leaseGrant": {
@@ -160,26 +160,26 @@ type ContestRequest = Extract<
 >;
 
 function contestCallOf(request: ContestRequest): Call {
-  const name = escapeBytes(request.name);
+  const pathOf = (route: string, query?: string): string => namedPath(`/api/v1/${route}`, request.name, query);
   const lease = "lease" in request ? leaseText(request.lease) : "";
   switch (request.type) {
     case "lock":
     case "campaign": {
       const { waitMs, keepPlace, ttlSeconds } = request;
       const holder = request.lease === 0n ? { ttlSeconds } : { leaseId: lease };
-      if (request.type === "lock") return post(`/api/v1/locks/${name}`, { ...holder, waitMs, keepPlace });
-      return post(`/api/v1/elections/${name}`, { ...holder, waitMs, keepPlace, value: base64(request.value) });
+      if (request.type === "lock") return post(pathOf("locks/{name}"), { ...holder, waitMs, keepPlace });
+      return post(pathOf("elections/{name}"), { ...holder, waitMs, keepPlace, value: base64(request.value) });
     }
     case "unlock":
-      return { method: "DELETE", path: `/api/v1/locks/${name}/${lease}` };
+      return { method: "DELETE", path: pathOf(`locks/{name}/${lease}`) };
     case "proclaim": {
       const body = { fencingToken: request.fencingToken, value: base64(request.value) };
-      return { ...post(`/api/v1/elections/${name}/${lease}`, body), method: "PUT" };
+      return { ...post(pathOf(`elections/{name}/${lease}`), body), method: "PUT" };
     }
     case "resign":
-      return { method: "DELETE", path: `/api/v1/elections/${name}/${lease}?fencingToken=${request.fencingToken}` };
+      return { method: "DELETE", path: pathOf(`elections/{name}/${lease}`, `?fencingToken=${request.fencingToken}`) };
     case "leader":
-      return { method: "GET", path: `/api/v1/elections/${name}` };
+      return { method: "GET", path: pathOf("elections/{name}") };
   }
 }
 
@@ -191,10 +191,17 @@ function txnCall(request: TxnRequest, settings: RequestSettings): Call {
   return post(`/api/v1/txn${queryOf({ ...readQuery(settings), ...writeQuery(settings) })}`, request);
 }
 
-const keyPath = (key: Uint8Array): string => `/api/v1/kv/${escapeBytes(key)}`;
+const keyPath = (key: Uint8Array, query?: string): string => namedPath("/api/v1/kv/{key}", key, query);
 const leasePath = (id: bigint): string => `/api/v1/leases/${leaseText(id)}`;
 const flag = (isSet: boolean | undefined): string | undefined => (isSet === true ? "true" : undefined);
 const whereQuery = (where: string): Query => (where === "" ? {} : { where: escapeBytes(where) });
+
+/** The route for ranges also deletes a single key, and every release takes that key in the query. */
+function deletePath(range: KeyRange): string {
+  const path = keyPath(range.key);
+  const isSingle = range.rangeEnd.length === 0 && (range.key.length === 0 || !hasNameInQuery(path));
+  return isSingle ? path : `/api/v1/kv${queryOf(rangeQuery(range))}`;
+}
 
 function rangeQuery({ key, rangeEnd }: KeyRange): Query {
   return { key: escapeBytes(key), rangeEnd: rangeEnd.length === 0 ? undefined : escapeBytes(rangeEnd) };
@@ -234,7 +241,7 @@ function putCall(put: PutOperation, settings: RequestSettings, condition: Query 
     contentType: inHeader || contentType === undefined ? undefined : escapeBytes(contentType),
   });
   const headers = inHeader ? { "content-type": contentType } : {};
-  return { method: "PUT", path: keyPath(key) + query, headers, body: value };
+  return { method: "PUT", path: keyPath(key, query), headers, body: value };
 }
 
 type Txn = Extract<Operation, { readonly type: "txn" }>;

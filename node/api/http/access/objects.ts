@@ -26,7 +26,11 @@ export const PROBLEMS_OF_CHANGES = [
 
 const Name = Type.String({ minLength: 1, maxLength: ACCESS_LIMITS.textLength });
 
-export const NAME_PARAMETER: PathParameter = { description: "The name, percent-encoded", schema: Name };
+export const NAME_PARAMETER: PathParameter = {
+  description: "The name, percent-encoded",
+  schema: Name,
+  allowedInQuery: true,
+};
 
 export function nameOf(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString("utf8");

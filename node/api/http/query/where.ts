@@ -1,13 +1,8 @@
 import { isUtf8 } from "node:buffer";
 import { Type } from "typebox";
 import type { ConcordError } from "../../../contract/errors.ts";
-import type { Endpoint, QueryParameter } from "../endpoint.ts";
+import type { QueryParameter } from "../endpoint.ts";
 import { badRequest, type Exchange } from "../exchange.ts";
-
-/** Of a body that is only read to see whether it holds a filter. */
-const STRAY_BODY_BYTES_MAX = 64 * 1024;
-/** Without one of these parameters, a request reaches more rows than it was meant to. */
-const FILTERS = ["where", "until"];
 
 /** @param effect - what the filter does at this endpoint */
 export function whereParameter(effect: string): QueryParameter<string> {
@@ -26,19 +21,6 @@ export function whereParameter(effect: string): QueryParameter<string> {
 export function utf8Of(name: string, bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString("utf8");
   throw badRequest(`${name} is not valid UTF-8`);
-}
-
-/** Whether the request has a body at an endpoint that takes a `where` and would not look into it. */
-export function hasStrayBody({ query, body }: Endpoint, { request: { headers } }: Exchange): boolean {
-  if (body !== undefined || !("where" in query)) return false;
-  return (headers["content-length"] ?? "0") !== "0" || headers["transfer-encoding"] !== undefined;
-}
-
-/** curl puts `--data-urlencode where=…` into the body unless it is given `-G`. */
-export async function refuseFiltersInBody({ query }: Endpoint, exchange: Exchange): Promise<void> {
-  const body = await exchange.body(STRAY_BODY_BYTES_MAX);
-  const name = FILTERS.find((each) => each in query && body.includes(each));
-  if (name !== undefined) throw badRequest(`The body contains "${name}", expected it in the address: ?${name}=…`);
 }
 
 /** Like etcd, the gateway ignores the query of an address and unknown fields, but a filter is never ignored. */

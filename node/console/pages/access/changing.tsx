@@ -4,7 +4,7 @@ import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import { ConcordError } from "../../../contract/errors.ts";
 import { askWhoIAm } from "../../cluster/account.ts";
-import { call, failureOf } from "../../cluster/api.ts";
+import { failureOf } from "../../cluster/api.ts";
 import { type Saving, useSave } from "../../cluster/save.ts";
 import { draft } from "../../drafts.ts";
 import { Field } from "../../parts/form.tsx";
@@ -13,7 +13,7 @@ import { Note } from "../../parts/state.tsx";
 import { ChangeDialog, type ChangeDialogProps, ConfirmDialog } from "../../shared/saving.tsx";
 import { visible } from "../../text/bytes.ts";
 import { explained } from "../../text/failures.ts";
-import { type Kind, type Named, ONCE, pathOf, unchanged } from "./objects.ts";
+import { callNamed, type Kind, type Named, ONCE, pathOf, unchanged } from "./objects.ts";
 
 /** Counts this tab's attempts to change something. What shows objects loads them again after each. */
 export const attempts = signal(0);
@@ -82,7 +82,7 @@ export function EditDialog<T extends Named, Form>(props: EditProps<T, Form>): VN
       base === undefined
         ? `A ${kind} with this name exists already`
         : `Someone has changed or deleted this ${kind} since you opened it`;
-    const request = (): Promise<T> => call("PUT", path, { body: props.body(), headers: unchanged(base) });
+    const request = (): Promise<T> => callNamed("PUT", path, { body: props.body(), headers: unchanged(base) });
     const own = saving.state === "unknown" ? ". That may be your attempt whose answer was lost" : "";
     const saved = await change(saving, request, clash + own);
     if (saved === undefined) return;
@@ -97,7 +97,7 @@ export function EditDialog<T extends Named, Form>(props: EditProps<T, Form>): VN
     else open(current);
   };
   const readAgain = (): void =>
-    void call<T>("GET", path).then(catchUp, (error: unknown) => setUnread(explained(failureOf(error))));
+    void callNamed<T>("GET", path).then(catchUp, (error: unknown) => setUnread(explained(failureOf(error))));
   const isBehind =
     saving.state === "unknown" || (base !== undefined && saving.error?.code === "CONCORD_CONDITION_FAILED");
   return (
@@ -145,7 +145,8 @@ export interface Destruction {
 
 export function deletion(kind: Kind, object: Named, consequence: string): Destruction {
   const name = visible(object.name);
-  const request = (): Promise<unknown> => call("DELETE", pathOf(kind, object.name), { headers: unchanged(object) });
+  const request = (): Promise<unknown> =>
+    callNamed("DELETE", pathOf(kind, object.name), { headers: unchanged(object) });
   return { action: `Delete ${kind}`, name, consequence, result: `Deleted the ${kind} ${name}.`, request };
 }
 

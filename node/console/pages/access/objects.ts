@@ -1,9 +1,10 @@
 /** Users, roles and tenants over REST. */
+import { namedPath, sendNamed } from "../../../client/named-path.ts";
 import type { RoleInfo } from "../../../contract/access.ts";
 import { LIST_LIMIT_MAX } from "../../../contract/rest-limits.ts";
-import { call } from "../../cluster/api.ts";
+import { call, type CallOptions } from "../../cluster/api.ts";
 import { VERBS } from "../../cluster/rights.ts";
-import { link, type Parameters } from "../../text/address.ts";
+import { link, type Parameters as Query } from "../../text/address.ts";
 import { CAPABILITIES } from "./permissions.ts";
 
 export type Kind = "user" | "role" | "tenant";
@@ -13,7 +14,13 @@ export interface Named {
   readonly epoch: number;
 }
 
-export const pathOf = (kind: Kind, name: string): string => `admin/v1/${kind}s/${encodeURIComponent(name)}`;
+export const pathOf = (kind: Kind, name: string, action = ""): string =>
+  namedPath(`admin/v1/${kind}s/{name}${action}`, name);
+
+/** Like `call`, for a path from `pathOf`. */
+export function callNamed<T>(method: Parameters<typeof call>[0], path: string, options?: CallOptions): Promise<T> {
+  return sendNamed(path, { send: (to) => call<T>(method, to, options), get: (to) => call("GET", to) });
+}
 
 export const linkTo = (kind: Kind, name: string): string => link("access", `${kind}s`, { name });
 
@@ -30,12 +37,7 @@ export interface Listed<T> {
   readonly cursor?: string | undefined;
 }
 
-export async function readList<T>(
-  path: string,
-  pages: number,
-  signal: AbortSignal,
-  query?: Parameters,
-): Promise<Listed<T>> {
+export async function readList<T>(path: string, pages: number, signal: AbortSignal, query?: Query): Promise<Listed<T>> {
   let all: Listed<T> = { items: [] };
   for (let read = 0; read < pages && (read === 0 || all.cursor !== undefined); read += 1) {
     const page = { ...query, limit: String(LIST_LIMIT_MAX), cursor: all.cursor };
@@ -54,7 +56,7 @@ const ROOT_ROLE: RoleInfo = {
 };
 
 export async function readOne<T>(kind: Kind, name: string, signal: AbortSignal): Promise<T> {
-  return kind === "role" && name === "root" ? (ROOT_ROLE as T) : call<T>("GET", pathOf(kind, name), { signal });
+  return kind === "role" && name === "root" ? (ROOT_ROLE as T) : callNamed<T>("GET", pathOf(kind, name), { signal });
 }
 
 export const readRoles = (names: readonly string[], signal: AbortSignal): Promise<RoleInfo[]> =>

@@ -2,7 +2,6 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { RoleInfo, UserInfo, UserRequest } from "../../../contract/access.ts";
 import { me } from "../../cluster/account.ts";
-import { call } from "../../cluster/api.ts";
 import { concord } from "../../cluster/commands.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
@@ -18,7 +17,7 @@ import { deletion, type Destruction, EditDialog, type Editing, editor, useDestru
 import { GrantsByRole, Name, RoleNames } from "./grants.tsx";
 import { isLimit, LimitField, limitText } from "./limit-field.tsx";
 import { Listing, OutOfReach, RowButton } from "./listing.tsx";
-import { pathOf, readList } from "./objects.ts";
+import { callNamed, pathOf, readList } from "./objects.ts";
 import { reachesRole, useUserReach } from "./reach.ts";
 import { RoleChoice } from "./role-choice.tsx";
 
@@ -42,7 +41,7 @@ export const logout = (name: string): Destruction => ({
   name: visible(name),
   consequence: "Wherever this user has signed in with the password, it has to sign in again. Its tokens stay valid.",
   result: `Ended the logins of ${visible(name)}.`,
-  request: () => call("POST", `${pathOf("user", name)}/logout`),
+  request: () => callNamed("POST", pathOf("user", name, "/logout")),
 });
 
 export function Users(): VNode {

@@ -1,9 +1,10 @@
 import type { VNode } from "preact";
+import { namedPath } from "../../../client/named-path.ts";
 import { toBase64 } from "../../../client/store/base64.ts";
 import { me } from "../../cluster/account.ts";
 import { concord, endpoint, endpointFlag } from "../../cluster/commands.ts";
 import { Command } from "../../parts/command.tsx";
-import { percentEncoded, textOf, visible } from "../../text/bytes.ts";
+import { textOf, visible } from "../../text/bytes.ts";
 import { shellWord } from "../../text/shell.ts";
 
 /** How to read a key from a shell and in code. */
@@ -11,8 +12,7 @@ export function Usage({ path }: { path: Uint8Array }): VNode {
   const text = textOf(path);
   const user = me.value?.withoutAuth === undefined ? me.value?.user : undefined;
   const word = `${text?.startsWith("-") === true ? "-- " : ""}${shellWord(path)}`;
-  // Clients would take `..` between slashes for a step up.
-  const url = shellWord(`${endpoint.value}/api/v1/kv/${percentEncoded(path).replace(/\/(?=\.)|(?<=\.)\//g, "%2F")}`);
+  const url = shellWord(endpoint.value + namedPath("/api/v1/kv/{key}", path));
   const literal = text === undefined ? `Buffer.from("${toBase64(path)}", "base64")` : visible(JSON.stringify(text));
   const ways = [
     ["curl", `curl ${user === undefined ? "" : '-H "Authorization: Bearer $CONCORD_TOKEN" '}${url}`],

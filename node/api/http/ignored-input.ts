@@ -1,0 +1,107 @@
+/**
+ * Handles bodies and headers that an endpoint has no use for. A request is rejected if ignoring them would change other
+ * data than its sender meant. Otherwise it succeeds with a `Warning` header, because existing programs send them.
+ */
+import type { Endpoint } from "./endpoint.ts";
+import { badRequest, type Exchange, printable } from "./exchange.ts";
+
+const INSPECTED_BYTES_MAX = 64 * 1024;
+/** HTTP libraries send these when their caller passes no body. */
+const BLANK_BODY = /^\s*(\{\s*\}|null|""|)\s*$/;
+/** Without one of these parameters, a request reaches more keys than it was meant to. */
+const FILTERS = ["where", "until"];
+/** Fields with which a body tries to select keys or to set a condition: list items, JSON Pointers and common names. */
+const SELECTING_FIELD =
+  /^(\d+|\/.*|keys|keyText|items|value|valueText|version|(mod|create)?Revision|compare|filter|and|or|not|(if|prev)[A-Z].*)$/i;
+const READING_POSTS = ["/api/v1/bulk/get", "/api/v1/changes/lookup", "/api/v1/login"];
+
+/** The text of each path and query parameter of a request. */
+export type UrlParameters = Readonly<Partial<Record<string, Buffer>>>;
+
+/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a condition that a write would not check. */
+export function checkUnusedHeaders(endpoint: Endpoint, exchange: Exchange): void {
+  const { headers } = exchange.request;
+  const isWrite = endpoint.method !== "GET" && !READING_POSTS.includes(endpoint.path);
+  const takesETags = endpoint.headers.includes("If-Match");
+  // If-Match overrides If-Unmodified-Since (RFC 9110, section 13.1.4). A full response satisfies If-None-Match of a read.
+  const conditions = [
+    ...(takesETags ? [] : ["If-Match"]),
+    ...(takesETags || !isWrite ? [] : ["If-None-Match"]),
+    ...(headers["if-match"] === undefined ? ["If-Unmodified-Since"] : []),
+  ];
+  for (const name of conditions) {
+    const value = headers[name.toLowerCase()]?.toString();
+    if (value === undefined) continue;
+    // Some clients send `If-Match: *` with every write to mean that it is unconditional.
+    if (!isWrite || (name === "If-Match" && value === "*")) exchange.warn(`The ${name} header was ignored`);
+    else throw badRequest(`${nameOf(endpoint)} cannot check ${name}: ${printable(value)}. ${adviceFor(endpoint)}`);
+  }
+  if (isWrite && headers["content-range"] !== undefined && !coversBody(headers["content-range"]))
+    throw badRequest(
+      `Content-Range is "${printable(headers["content-range"])}", but partial writes are not supported. Send the complete value`,
+    );
+  if (isWrite && headers["idempotency-key"] !== undefined && !endpoint.headers.includes("Idempotency-Key"))
+    exchange.warn("The Idempotency-Key header was ignored: a retry runs this request again");
+  if (headers["x-http-method-override"] !== undefined) exchange.warn("The X-HTTP-Method-Override header was ignored");
+}
+
+export function hasUnusedBody({ body }: Endpoint, { request: { headers } }: Exchange): boolean {
+  if (body !== undefined) return false;
+  return (headers["content-length"] ?? "0") !== "0" || headers["transfer-encoding"] !== undefined;
+}
+
+/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a body that asks for something that the URL does not. */
+export async function checkUnusedBody(endpoint: Endpoint, exchange: Exchange, url: UrlParameters): Promise<void> {
+  const { method, query } = endpoint;
+  if (method === "PATCH" || method === "DELETE" || "where" in query) {
+    const text = (await exchange.body(INSPECTED_BYTES_MAX)).toString("utf8");
+    if (BLANK_BODY.test(text)) return;
+    const added = fieldsOf(text).flatMap(([name, value]) => (String(url[name]) === value ? [] : name));
+    if (method === "PATCH" && added.length > 0)
+      throw badRequest(
+        "PATCH only sets the TTL of a key and cannot apply a body. To change fields and the TTL, send a merge patch to " +
+          "POST /api/v1/merge/{key}?ttlSeconds=…",
+      );
+    // curl puts `--data-urlencode where=…` into the body unless it is given `-G`.
+    const parameter =
+      FILTERS.find((name) => name in query && text.includes(name)) ??
+      added.find((name) => method !== "GET" && Object.hasOwn(query, name));
+    if (parameter !== undefined)
+      throw badRequest(`The body contains "${parameter}", expected it in the address: ?${parameter}=…`);
+    const selectsKeys = method !== "GET" && "where" in query;
+    const field = added.find((name) => /^dry_?run$/i.test(name) || (selectsKeys && SELECTING_FIELD.test(name)));
+    if (field !== undefined)
+      throw badRequest(
+        `${nameOf(endpoint)} takes no body and would ignore "${printable(field)}". ${adviceFor(endpoint)}`,
+      );
+  }
+  // Other bodies are not read, so only their length can show that they are more than `{}`.
+  else if (Number(exchange.request.headers["content-length"] ?? 0) <= "{}".length) return;
+  exchange.warn("The request body was ignored: this endpoint takes none");
+}
+
+/** Reads a JSON object, a JSON array or a form. Any other text becomes one field without a value. */
+function fieldsOf(body: string): (readonly [name: string, value: string])[] {
+  let json: unknown;
+  try {
+    json = JSON.parse(body);
+  } catch {
+    return [...new URLSearchParams(body)];
+  }
+  if (typeof json !== "object" || json === null) return [["", ""]];
+  return Object.entries(json).map(([name, value]) => [name, typeof value === "object" ? "" : String(value)]);
+}
+
+/** Upload tools also send Content-Range with a complete file. */
+function coversBody(range: string): boolean {
+  const [, last, length] = /^bytes 0-(\d+)\/(\d+)$/.exec(range) ?? [];
+  return Number(last) + 1 === Number(length);
+}
+
+const nameOf = ({ method, path }: Endpoint): string => `${method} ${path}`;
+
+function adviceFor({ headers, query }: Endpoint): string {
+  if ("where" in query) return "Put the condition in ?where=…, or use POST /api/v1/txn";
+  if (headers.includes("If-Match")) return "Use If-Match with the ETag";
+  return "Leave it out; for a conditional write of keys, use compare in POST /api/v1/txn";
+}

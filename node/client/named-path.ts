@@ -1,0 +1,106 @@
+/**
+ * Keys and names in URLs. Proxies and browsers decode paths, merge their slashes and resolve their dot segments, which
+ * can turn one name into another. They leave the query alone, so a name that they could change is sent there, with `-`
+ * in its place in the path (adr/0035). This file also runs in browsers.
+ */
+import { ConcordError, type ErrorCode } from "../contract/errors.ts";
+
+const PLAIN_SEGMENT = /^[\w~-]+(\.[\w~-]+)*$/;
+/** Matches what `namedPath` returns for a name that is not plain. */
+const NAME_IN_QUERY = /^([^?]*\/)-(\/[^?]*)?\?(key|name)=([^&]*)(?:&(.*))?$/;
+/** No release has this route. Its escaped slash shows whether a proxy decodes paths. */
+const PROBE = "v1/path-probe/00%2F00/";
+/** Every release repeats the path in its 404 response, up to this length. */
+const ECHO = /^There is nothing at GET (.*)$/s;
+const ECHO_LENGTH_MAX = 128;
+/** The second is the client's code for a proxy that rejects the path. */
+const PROBE_RESPONSES: readonly ErrorCode[] = ["CONCORD_NOT_FOUND", "CONCORD_INVALID_ARGUMENT"];
+
+const bytesOf = (name: Uint8Array | string): Uint8Array =>
+  typeof name === "string" ? new TextEncoder().encode(name) : name;
+
+/** Percent-encodes every byte except letters, digits and `-._~`. */
+export function escapeBytes(bytes: Uint8Array | string): string {
+  let escaped = "";
+  for (const byte of bytesOf(bytes)) {
+    const character = String.fromCharCode(byte);
+    escaped += /[\w.~-]/.test(character) ? character : `%${byte.toString(16).padStart(2, "0").toUpperCase()}`;
+  }
+  return escaped;
+}
+
+/**
+ * Returns a path and query that mean the same name after a proxy has normalized the path.
+ *
+ * @param route - contains `{key}`, which may span several segments, or `{name}`, which is one segment
+ * @param query - the other parameters, from the `?` on
+ */
+export function namedPath(route: string, name: Uint8Array | string, query = ""): string {
+  const parameter = route.includes("{key}") ? "key" : "name";
+  const escaped = escapeBytes(name);
+  const segments = parameter === "key" ? escaped.split("%2F") : [escaped];
+  if (segments.every((segment) => PLAIN_SEGMENT.test(segment)))
+    return route.replace(`{${parameter}}`, segments.join("/")) + query;
+  return `${route.replace(`{${parameter}}`, "-")}?${parameter}=${escaped}${query.replace("?", "&")}`;
+}
+
+export const hasNameInQuery = (path: string): boolean => NAME_IN_QUERY.test(path);
+
+/** The two requests that `sendNamed` needs. Both reject with the member's ConcordError. */
+export interface NamedRequest<T> {
+  readonly send: (path: string) => Promise<T>;
+  readonly get: (path: string) => Promise<unknown>;
+  /** A member that rejects a request before it has read a large body may reset the connection, and its error is lost. */
+  readonly hasLargeBody?: boolean;
+}
+
+/**
+ * Sends a request to a path from `namedPath`. Members before 0.2.0 reject a name in the query. They get it in the path
+ * instead, but only after a probe has shown that it arrives unchanged.
+ *
+ * @throws ConcordError `CONCORD_UNIMPLEMENTED` if the member needs the name in the path and a proxy would change it.
+ */
+export async function sendNamed<T>(path: string, { send, get, hasLargeBody = false }: NamedRequest<T>): Promise<T> {
+  const [, before, after = "", parameter, name = "", query] = NAME_IN_QUERY.exec(path) ?? [];
+  if (before === undefined) return send(path);
+  const inPath = `${before}${name}${after}${query === undefined ? "" : `?${query}`}`;
+  const isSafeInPath = (): Promise<boolean> => arrivesUnchanged(before, name, parameter === "key", get);
+  if (hasLargeBody && (await isSafeInPath())) return send(inPath);
+  try {
+    return await send(path);
+  } catch (error) {
+    if (!ConcordError.is(error) || !error.message.startsWith(`Unknown query parameter "${parameter}"`)) throw error;
+  }
+  if (await isSafeInPath()) return send(inPath);
+  throw new ConcordError(
+    "CONCORD_UNIMPLEMENTED",
+    `Cannot send the ${parameter} "${name.slice(0, 100)}": the member is older than 0.2.0 and needs it in the URL path, ` +
+      "which is rewritten on the way. Upgrade the member, or connect to it directly",
+  );
+}
+
+/** Requests a path with the same special characters as the name, and compares it with the path that the member saw. */
+async function arrivesUnchanged(
+  route: string,
+  escapedName: string,
+  allowsSlashes: boolean,
+  get: NamedRequest<unknown>["get"],
+): Promise<boolean> {
+  // Without its letters, the name is shorter and cannot lead to a real route. `%2500` also exposes double decoding.
+  const shape = escapedName.replace(/%..|[a-z\d]+/gi, (part) => (part.startsWith("%") ? part : "00"));
+  const path = route.slice(0, route.indexOf("v1/")) + PROBE + shape;
+  const sent = path.startsWith("/") ? path : `/${path}`;
+  const seen = await get(path).then(
+    () => undefined,
+    (error: unknown) => {
+      if (!ConcordError.is(error) || !PROBE_RESPONSES.includes(error.code)) throw error;
+      return ECHO.exec(error.message)?.[1];
+    },
+  );
+  if (seen === sent.slice(0, ECHO_LENGTH_MAX)) return true;
+  return seen !== undefined && decoded(seen) === decoded(sent) && (allowsSlashes || !shape.includes("%2F"));
+}
+
+function decoded(path: string): string {
+  return path.replace(/%([\da-f]{2})/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)));
+}

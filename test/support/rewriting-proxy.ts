@@ -1,0 +1,58 @@
+import { once } from "node:events";
+import { createServer, request } from "node:http";
+import type { AddressInfo } from "node:net";
+import { posix } from "node:path";
+import { percentDecode } from "../../node/api/http/exchange.ts";
+
+/** What proxies do to the path of a request. */
+export const PATH_REWRITES = {
+  none: (path: string): string => path,
+  /** Decodes the path, merges slashes and resolves dot segments, as nginx does when `proxy_pass` has a path. */
+  nginx: (path: string): string => escaped(posix.normalize(decoded(path))),
+  /** Also converts backslashes, drops `;` parameters and a trailing slash, and does not escape again. */
+  lossy: (path: string): string =>
+    escaped(
+      posix.normalize(
+        decoded(path)
+          .replaceAll("\\", "/")
+          .replace(/;[^/]*/g, ""),
+      ),
+    )
+      .replaceAll("%25", "%")
+      .replace(/(?<=.)\/$/, ""),
+};
+
+const decoded = (path: string): string => percentDecode(path, "path").toString("latin1");
+const escaped = (path: string): string =>
+  path.replace(/[^!-~]|[%?#]/g, (byte) => `%${Buffer.from(byte, "latin1").toString("hex").toUpperCase()}`);
+
+export interface RewritingProxy extends AsyncDisposable {
+  readonly url: string;
+}
+
+/**
+ * A reverse proxy on loopback, without WebSockets.
+ *
+ * @param rewrite - returns the target to forward, from the path and the query (with its `?`)
+ */
+export async function rewritingProxy(
+  port: number,
+  rewrite: (path: string, query: string) => string,
+): Promise<RewritingProxy> {
+  const server = createServer((incoming, outgoing) => {
+    const { method, headers, url = "" } = incoming;
+    const [, path = "", query = ""] = /^([^?]*)(.*)$/.exec(url) ?? [];
+    const forwarded = request({ host: "127.0.0.1", port, method, headers, path: rewrite(path, query) });
+    forwarded.on("response", (response) => response.pipe(outgoing.writeHead(response.statusCode!, response.headers)));
+    forwarded.on("error", () => outgoing.destroy());
+    incoming.pipe(forwarded);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return {
+    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    [Symbol.asyncDispose]() {
+      server.closeAllConnections();
+      return server[Symbol.asyncDispose]();
+    },
+  };
+}
