@@ -5,8 +5,11 @@ import { existsSync } from "node:fs";
 const run = (command) => execSync(command, { stdio: "inherit", env: { ...process.env, CONCORD_PREPARING: "yes" } });
 const isComplete = existsSync("node_modules/typescript-7") && existsSync("node_modules/rolldown");
 
+// `npx concord` in a checkout runs this script too. A build would delay it, and replace the files of running members.
+const isBuiltForNpx = process.env["npm_command"] === "exec" && existsSync("dist/program/node.js");
+
 // The installation of the tools comes here, too.
-if (process.env["CONCORD_PREPARING"] === undefined) {
+if (process.env["CONCORD_PREPARING"] === undefined && !isBuiltForNpx) {
   if (!isComplete) run("npm install --include=dev --no-save --no-audit --no-fund");
   run("npm run build");
   if (!isComplete) run("npm prune --omit=dev --ignore-scripts --no-audit --no-fund");
