@@ -140,6 +140,12 @@ export class NodeServer {
     await new Promise<never>(() => undefined);
   }
 
+  /** Reads the configuration file and the certificates now, without waiting for the file system to report a change. */
+  reload(): void {
+    this.#source.check();
+    for (const source of this.#sources) void source.check();
+  }
+
   /**
    * Makes itself dispensable, so that no client misses it: hands leadership over, serves on until load balancers had the time
    * to forget it, then sends the clients elsewhere. `stop` is to follow; it may come earlier.

@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
+import { surviveSignals } from "../node/cli/signals.ts";
 import { cleanEnvironment } from "../node/text/file-text.ts";
 import { wantsTraces } from "../node/observability/otlp-endpoint.ts";
 import { VERSION } from "../node/package.ts";
@@ -45,8 +46,10 @@ export async function runOperator(argv: readonly string[], env: NodeJS.ProcessEn
     log.info({ signal }, "Stopping");
     stop.abort();
   };
-  process.once("SIGTERM", onSignal);
-  process.once("SIGINT", onSignal);
+  // A signal may arrive twice, from a terminal and from a parent process, and must not prevent releasing the lease.
+  process.on("SIGTERM", onSignal);
+  process.on("SIGINT", onSignal);
+  using _signals = surviveSignals(process.stdout.fd);
   const connection = Connection.fromDefault();
   try {
     const outcome = await start(connection, log, flags, env, stop.signal);

@@ -6,14 +6,18 @@ const NODE_MAJOR = 24;
 const OF_OPERATOR = ["operator", "report"];
 const builtin = (name) => process.getBuiltinModule(name);
 
-/** Sent to the process that takes over. */
-const TAKE_OVER = "concord: end with the launcher";
+/** Holds the process id of the launcher in the environment of its child. `service-manager.ts` has a copy of this name. */
+const LAUNCHER_VARIABLE = "_CONCORD_LAUNCHER_PID";
+/** The signals that people and service managers send. systemd's watchdog sends SIGABRT. */
+const FORWARDED_SIGNALS = ["SIGHUP", "SIGINT", "SIGQUIT", "SIGABRT", "SIGUSR1", "SIGUSR2", "SIGTERM"];
+const PARENT_CHECK_MS = 250;
 
+if (process.env.npm_lifecycle_event === "npx" && /^\W?concord\W?$/.test(process.env.npm_lifecycle_script)) endWithNpx();
 if (Number(process.versions.node.split(".")[0]) < NODE_MAJOR) await handOver();
 else await run();
 
 async function run() {
-  if (process.channel) endWithLauncher();
+  if (process.send && process.env[LAUNCHER_VARIABLE]) endWithLauncher();
   builtin("node:module").enableCompileCache();
   const { existsSync } = builtin("node:fs");
   const program = isAboutKubernetes(process.argv.slice(2)) ? "operator" : "node";
@@ -37,18 +41,37 @@ function isAboutKubernetes([command, ...words]) {
   return OF_OPERATOR.includes(command);
 }
 
-/** Who kills the process that they see means this one, too: the member would keep its ports and its data directory. */
+/** Whoever kills the launcher means its child too, which would otherwise keep its ports and its data directory. */
 function endWithLauncher() {
-  process.once("message", (message) => {
-    if (message === TAKE_OVER) process.once("disconnect", () => process.kill(process.pid, "SIGTERM"));
-  });
-  process.channel.unref();
+  const stop = () => process.kill(process.pid, "SIGTERM");
+  if (process.connected) process.once("disconnect", stop).channel.unref();
+  else stop();
 }
 
+/** `npx` forwards SIGTERM to a shell that it puts in between, and some shells then exit without forwarding it. */
+function endWithNpx() {
+  // This does not apply to the programs that this process starts.
+  delete process.env.npm_lifecycle_script;
+  const parent = process.ppid;
+  const timer = setInterval(() => {
+    if (process.ppid === parent) return;
+    clearInterval(timer);
+    process.kill(process.pid, "SIGTERM");
+  }, PARENT_CHECK_MS).unref();
+  // SIGHUP for the whole process group ends the shell too, but a server should keep running.
+  process.once("SIGHUP", () => {
+    clearInterval(timer);
+    if (process.listenerCount("SIGHUP") === 0) process.kill(process.pid, "SIGHUP");
+  });
+}
+
+/** Runs the command in a child process, and stands in for it towards the parent: see adr/0039. */
 async function handOver() {
-  const [{ spawn }, { existsSync }, { fileURLToPath }] = await Promise.all([
+  const [{ spawn }, { existsSync }, { createRequire }, { constants }, { fileURLToPath }] = await Promise.all([
     import("node:child_process"),
     import("node:fs"),
+    import("node:module"),
+    import("node:os"),
     import("node:url"),
   ]);
   const file = (path) => fileURLToPath(new URL(path, import.meta.url));
@@ -60,14 +83,48 @@ async function handOver() {
     process.exitCode = 69;
     return;
   }
-  const child = spawn(node, ["--max-semi-space-size=16", file("./concord.js"), ...process.argv.slice(2)], {
-    stdio: ["inherit", "inherit", "inherit", "ipc"],
-    env: { UV_THREADPOOL_SIZE: "16", MALLOC_ARENA_MAX: "2", ...process.env },
+  const heapFlags = process.execArgv.filter((flag) => /^--max[-_](old|semi)[-_]space[-_]size=/.test(flag));
+  const argv = ["--max-semi-space-size=16", ...heapFlags, file("./concord.js"), ...process.argv.slice(2)];
+  // The listeners come first, so that no signal can end the launcher alone.
+  const forward = (signal) => child.kill(signal);
+  for (const signal of FORWARDED_SIGNALS) process.on(signal, forward);
+  const child = spawn(node, argv, {
+    stdio: [...inheritedDescriptors(existsSync), "ipc"],
+    env: { UV_THREADPOOL_SIZE: "16", MALLOC_ARENA_MAX: "2", ...process.env, [LAUNCHER_VARIABLE]: String(process.pid) },
   });
-  child.send(TAKE_OVER, () => undefined);
-  const signals = ["SIGINT", "SIGTERM", "SIGHUP"];
-  // A terminal sends SIGINT to both processes; what is passed on twice does no harm.
-  for (const signal of signals) process.on(signal, () => child.kill(signal));
-  const [code, signal] = await new Promise((resolve) => child.on("exit", (...ended) => resolve(ended)));
-  process.exitCode = code ?? 128 + (signal === "SIGKILL" ? 9 : 15);
+  child.on("message", ({ notify }) => notifyServiceManager(notify, createRequire(import.meta.url)));
+  child.on("error", (error) => {
+    process.stderr.write(`Cannot run "${node}" (${error.code}): run npm install, or use Node.js ${NODE_MAJOR}\n`);
+    process.exitCode = 69;
+  });
+  child.on("exit", (code, signal) => {
+    process.exitCode = code ?? 128 + constants.signals[signal];
+    for (const each of FORWARDED_SIGNALS) process.off(each, forward);
+    // Service managers and shells distinguish a signal from an exit status. Process 1 survives this, and exits.
+    if (signal !== null) process.kill(process.pid, signal);
+  });
+}
+
+/** The standard streams, and the descriptors that arguments or variables name, as in `--token-file /dev/fd/3`. */
+function inheritedDescriptors(existsSync) {
+  const words = [...process.argv, ...Object.values(process.env)].join(" ");
+  const named = [...words.matchAll(/\/(?:dev|proc\/self)\/fd\/(\d+)/g)].filter(([path]) => existsSync(path));
+  const descriptors = [0, 1, 2, ...named.map(([, number]) => Number(number))];
+  return Array.from({ length: Math.max(...descriptors) + 1 }, (_, fd) => (descriptors.includes(fd) ? fd : "ignore"));
+}
+
+/** Sends a message of the child's `ServiceManager`, which systemd by default accepts only from this process. */
+function notifyServiceManager(state, load) {
+  let socket;
+  const done = (error) => {
+    socket?.close();
+    if (error) process.stderr.write(`Cannot notify the service manager: ${error.message}\n`);
+  };
+  try {
+    const bytes = Buffer.from(state);
+    socket = new (load("node-unix-socket").DgramSocket)();
+    socket.sendTo(bytes, 0, bytes.length, process.env.NOTIFY_SOCKET, done);
+  } catch (error) {
+    done(error);
+  }
 }

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { DEV_CLUSTER_TOKEN } from "../config/cluster-name.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { packagePath } from "../package.ts";
+import { LAUNCHER_VARIABLE } from "./service-manager.ts";
 
 export interface LocalMember {
   readonly name: string;
@@ -69,8 +70,15 @@ export function startMember(member: LocalMember, all: readonly LocalMember[]): C
   const log = openSync(member.logFile, "a");
   const launcher = packagePath("node/cli/concord.js");
   const child = spawn(process.execPath, ["--max-semi-space-size=16", launcher, ...memberArguments(member, all)], {
-    stdio: ["ignore", log, log],
-    env: { UV_THREADPOOL_SIZE: "16", MALLOC_ARENA_MAX: "2", ...process.env },
+    stdio: ["ignore", log, log, "ipc"],
+    env: {
+      UV_THREADPOOL_SIZE: "16",
+      MALLOC_ARENA_MAX: "2",
+      ...process.env,
+      // The member ends with this process, which alone reports to a service manager.
+      [LAUNCHER_VARIABLE]: String(process.pid),
+      NOTIFY_SOCKET: "",
+    },
   });
   closeSync(log);
   return child;

@@ -4,6 +4,7 @@ import { Command, CommanderError } from "commander";
 import { adviceFor } from "../contract/advice.ts";
 import { ConcordError, exitStatus } from "../contract/errors.ts";
 import type { CommandIo } from "./context.ts";
+import { stopSignals } from "./signals.ts";
 
 /** Adds commands to the program. `setStatus` sets the exit status of a command that does not fail with an error. */
 export type Registration = (program: Command, io: CommandIo, setStatus: (status: number) => void) => void;
@@ -196,10 +197,6 @@ export function processIo(env: CommandIo["env"]): CommandIo {
       return Buffer.concat(chunks, length);
     },
     terminal: () => (process.stdin.isTTY ? process.stdin : undefined),
-    interrupted() {
-      const controller = new AbortController();
-      for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => controller.abort(name));
-      return controller.signal;
-    },
+    interrupted: stopSignals(),
   };
 }

@@ -1,71 +1,101 @@
 import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 
-/** How long the service manager waits for the next message while a member starts. */
+/** How long the service manager waits for the next message while a service starts. */
 const START_EXTENSION_MS = 30_000;
 const START_PERIOD_MS = 10_000;
+
+/** The process id of the parent, if this process should end with it. `concord.js` has a copy of this name. */
+export const LAUNCHER_VARIABLE = "_CONCORD_LAUNCHER_PID";
 
 interface NotifyLogger {
   warn(message: string, fields: Readonly<Record<string, unknown>>): void;
 }
 
 /**
- * Tells systemd how this process is, where it asks for that (`Type=notify`, `WatchdogSec=`): sd_notify(3). A member that
- * waits for the others of its cluster starts for as long as that takes, and is not ended because of it.
+ * Reports the state of this process to systemd, if its unit asks for that with `Type=notify`, `Type=notify-reload` or
+ * `WatchdogSec=`. See sd_notify(3) and adr/0039. The start timeout is extended until `ready`, because a member may wait
+ * for the rest of its cluster indefinitely.
  */
-export class ServiceManager {
+export class ServiceManager implements Disposable {
   readonly #socket: string;
+  readonly #hasLauncher: boolean;
   readonly #logger: NotifyLogger;
   readonly #watchdog: NodeJS.Timeout | undefined;
-  #starting: NodeJS.Timeout | undefined;
+  readonly #starting: NodeJS.Timeout | undefined;
+  #isReady = false;
 
   constructor(env: Readonly<Record<string, string | undefined>>, logger: NotifyLogger) {
     this.#socket = env["NOTIFY_SOCKET"] ?? "";
+    this.#hasLauncher = env[LAUNCHER_VARIABLE] === String(process.ppid);
     this.#logger = logger;
     if (this.#socket === "") return;
+    const { WATCHDOG_USEC: period = "", WATCHDOG_PID: pid = "" } = env;
     const extend = (): void => this.#send(`EXTEND_TIMEOUT_USEC=${START_EXTENSION_MS * 1000}`);
     this.#starting = setInterval(extend, START_PERIOD_MS).unref();
-    const { WATCHDOG_USEC: period = "", WATCHDOG_PID: pid = "" } = env;
     const watchdogMs = Number(period) / 1000;
-    // A process that this one was started by may be meant.
-    if (watchdogMs > 0 && (pid === "" || Number(pid) === process.pid))
+    if (watchdogMs > 0 && (pid === "" || lineage().includes(Number(pid))))
       this.#watchdog = setInterval(() => this.#send("WATCHDOG=1"), watchdogMs / 2).unref();
   }
 
-  /** The member serves. */
-  ready(): void {
-    this.#endStart();
-    this.#send("READY=1\nSTATUS=Serves clients");
+  /** @param status - shown by `systemctl status` */
+  ready(status: string): void {
+    clearInterval(this.#starting);
+    this.#isReady = true;
+    this.#send(`READY=1\nSTATUS=${status}`);
+  }
+
+  /** Runs `reload` between the two messages that `systemctl reload` waits for with `Type=notify-reload`. */
+  reloading(reload?: () => void): void {
+    if (this.#isReady) this.#send(`RELOADING=1\nMONOTONIC_USEC=${process.hrtime.bigint() / 1000n}`);
+    reload?.();
+    if (this.#isReady) this.#send("READY=1");
   }
 
   stopping(): void {
-    this.#endStart();
-    this.#send("STOPPING=1\nSTATUS=Stops");
-  }
-
-  /** Sends nothing more. */
-  close(): void {
-    this.#endStart();
-    clearInterval(this.#watchdog);
-  }
-
-  #endStart(): void {
     clearInterval(this.#starting);
-    this.#starting = undefined;
+    this.#isReady = false;
+    this.#send("STOPPING=1\nSTATUS=Stopping");
+  }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#starting);
+    clearInterval(this.#watchdog);
   }
 
   #send(state: string): void {
     if (this.#socket === "") return;
     try {
-      if (this.#socket.startsWith("/")) sendTo(this.#socket, Buffer.from(state));
+      if (this.#socket.startsWith("/")) this.#sendDatagram(state);
       else this.#sendByProgram(state);
     } catch {
-      // No build of the package for this machine.
+      // The package has no build for this platform.
       this.#sendByProgram(state);
     }
   }
 
-  /** For sockets without a file. Only a manager that takes messages of other processes hears it (`NotifyAccess=all`). */
+  /** By default systemd accepts messages only from the process that it started, so a launcher sends them for its child. */
+  #sendDatagram(state: string): void {
+    // Node.js has no Unix datagram sockets. If the package loads here, it also loads in the launcher.
+    const load = createRequire(import.meta.url);
+    const { DgramSocket } = load("node-unix-socket") as { readonly DgramSocket: new () => DatagramSocket };
+    if (this.#hasLauncher && process.send !== undefined) {
+      // This fails only if the launcher is gone, and then this process is stopping.
+      process.send({ notify: state }, () => undefined);
+      return;
+    }
+    const bytes = Buffer.from(state);
+    const socket = new DgramSocket();
+    try {
+      socket.sendTo(bytes, 0, bytes.length, this.#socket, () => socket.close());
+    } catch (error) {
+      socket.close();
+      throw error;
+    }
+  }
+
+  /** Reaches abstract sockets too, but needs `NotifyAccess=all`. */
   #sendByProgram(state: string): void {
     const env = { ...process.env, NOTIFY_SOCKET: this.#socket };
     execFile("systemd-notify", state.split("\n"), { env }, (error) => {
@@ -79,15 +109,19 @@ interface DatagramSocket {
   close(): void;
 }
 
-/** Node.js has no datagrams for sockets in the file system, and systemd listens to the main process alone. */
-function sendTo(path: string, bytes: Buffer): void {
-  const load = createRequire(import.meta.url);
-  const { DgramSocket } = load("node-unix-socket") as { readonly DgramSocket: new () => DatagramSocket };
-  const socket = new DgramSocket();
+/** This process and its ancestors: systemd supervises the outermost of a script, `npx` and the launcher. */
+function lineage(): number[] {
+  const pids = [process.pid, process.ppid];
+  // Process 1 is left out unless it is the parent, because every process descends from it.
+  for (let pid = parentOf(process.ppid); pid > 1; pid = parentOf(pid)) pids.push(pid);
+  return pids;
+}
+
+/** Returns 0 if the process is gone or hidden. */
+function parentOf(pid: number): number {
   try {
-    socket.sendTo(bytes, 0, bytes.length, path, () => socket.close());
-  } catch (error) {
-    socket.close();
-    throw error;
+    return Number(/^PPid:\s*(\d+)$/m.exec(readFileSync(`/proc/${pid}/status`, "latin1"))?.[1] ?? 0);
+  } catch {
+    return 0;
   }
 }

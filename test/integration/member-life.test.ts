@@ -1,4 +1,4 @@
-import { type ChildProcess, fork, spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
   mkdirSync,
@@ -111,16 +111,6 @@ describe("a member alone", () => {
     expect(last?.reason).toContain(member.dataDir);
     expect(last?.reason).toContain(String(first.pid));
     expect(await put()).toBe(true);
-  });
-
-  test("ends when the launcher on an older Node.js is killed, which a person takes for the member", async () => {
-    const child = fork(LAUNCHER, memberArguments(member, [member]), { silent: true });
-    running.push(child);
-    child.send("concord: end with the launcher");
-    await until("the member takes a write", put);
-    const exit = once(child, "exit");
-    child.disconnect();
-    expect(await exit).toEqual([0, null]);
   });
 
   test("an address that is taken is named, with the status of a bad configuration", async () => {

@@ -32,9 +32,11 @@ function start(flags: readonly string[], options?: readonly string[]): OperatorP
 test("trace-per-reconcile: one span for each pass, and below it what was done for it", async () => {
   const receiver = await SpanReceiver.open();
   try {
-    start([`--otlp-endpoint=${receiver.url}`]);
+    const operator = start([`--otlp-endpoint=${receiver.url}`]);
     fake.createCluster("demo");
     await fake.until("the cluster to be Ready", () => fake.isReady("demo"));
+    // The spans are sent seconds later, so the operator has to survive this.
+    process.kill(operator.pid, "SIGHUP");
     const founding = (): ReceivedSpan | undefined => receiver.spans.find(({ name }) => name === "grantFounding");
     const pass = (): ReceivedSpan | undefined =>
       receiver.spans.find(({ spanId }) => spanId === founding()?.parentSpanId);

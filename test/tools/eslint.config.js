@@ -23,6 +23,7 @@ const EVERYWHERE = [
   { selector: "TSEnumDeclaration", message: "Use an `as const` object." },
   { selector: "TSParameterProperty", message: "Declare the field." },
 ];
+const SCRIPT_GLOBALS = ["process", "URL", "console", "Buffer", "setInterval", "clearInterval"];
 
 export default tseslint.config(
   { ignores: ["dist/**", "node_modules/**", "coverage/**"] },
@@ -43,6 +44,7 @@ export default tseslint.config(
       // An import of nothing but inline types stays an import when the types are gone, and loads what nobody needs.
       "@typescript-eslint/no-import-type-side-effects": "error",
       "@typescript-eslint/unbound-method": ["error", { ignoreStatic: true }],
+      "@typescript-eslint/no-unused-vars": ["error", { ignoreUsingDeclarations: true }],
       "no-restricted-syntax": ["error", ...EVERYWHERE],
       eqeqeq: "error",
     },
@@ -50,7 +52,7 @@ export default tseslint.config(
   {
     files: ["**/*.js"],
     extends: [tseslint.configs.disableTypeChecked],
-    languageOptions: { globals: { process: "readonly", URL: "readonly", console: "readonly" } },
+    languageOptions: { globals: Object.fromEntries(SCRIPT_GLOBALS.map((name) => [name, "readonly"])) },
   },
   {
     files: PURE,

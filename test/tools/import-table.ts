@@ -65,7 +65,12 @@ export const ROOMS: readonly Room[] = [
     folder: "node/query/",
     what: "What is asked of a value: `where`, JSON paths, the order of scalars, merge patches.",
     pure: true,
-    imports: ["node/machine/commands.ts", "node/contract/errors.ts", "node/text/json-text.ts"],
+    imports: [
+      "node/machine/commands.ts",
+      "node/contract/errors.ts",
+      "node/contract/json-patch.ts",
+      "node/text/json-text.ts",
+    ],
     packages: ["node:buffer", "node:module", "re2js"],
   },
   {
@@ -270,6 +275,7 @@ export const ROOMS: readonly Room[] = [
       "node/text/",
       "node/package.ts",
       "node/security/jwt-keys.ts",
+      "node/cli/signals.ts",
       "node/observability/otlp-endpoint.ts",
       "node/observability/span-sender.ts",
       ...(name === "console" ? ["node/cli/"] : []),

@@ -6,12 +6,13 @@ import { HttpConnection } from "../../client/http-connection.ts";
 import type { CommandIo } from "../context.ts";
 import { type LocalMember, localMembers, requireFreePorts, requireSameMembers } from "../local-cluster.ts";
 import { LocalSupervisor } from "../local-supervisor.ts";
+import { ServiceManager } from "../service-manager.ts";
 
 const READY_TIMEOUT_MS = 60_000;
 const LOOK_PERIOD_MS = 100;
 
 /** `concord dev`: a cluster of processes on this machine, with its data on disk. */
-export function registerDev(program: Command, _io: CommandIo, setStatus: (status: number) => void): void {
+export function registerDev(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   program
     .command("dev")
     .description("run a cluster of three members on this machine, with its data on disk, until Ctrl-C")
@@ -19,19 +20,23 @@ export function registerDev(program: Command, _io: CommandIo, setStatus: (status
     .option("--members <number>", "number of members", "3")
     .option("--port <port>", "client port of the first member; each further one is 10000 higher", "2379")
     .action(async (options: { directory: string; members: string; port: string }) => {
-      setStatus(await runDev(options));
+      setStatus(await runDev(options, io));
     });
 }
 
-async function runDev(options: { directory: string; members: string; port: string }): Promise<number> {
+async function runDev(options: { directory: string; members: string; port: string }, io: CommandIo): Promise<number> {
   const directory = resolve(options.directory);
   const members = localMembers({ directory, members: Number(options.members), port: Number(options.port) });
   requireSameMembers(directory, members);
   await requireFreePorts(members);
   mkdirSync(directory, { recursive: true });
   const supervisor = new LocalSupervisor(members, (line) => process.stdout.write(`${line}\n`));
-  const stop = (): void => supervisor.stop();
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, stop);
+  using manager = new ServiceManager(io.env, { warn: (message) => io.stderr(`${message}\n`) });
+  const stop = (): void => {
+    manager.stopping();
+    supervisor.stop();
+  };
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, stop);
   supervisor.start();
   const waiting = new AbortController();
   void supervisor.ended.then(() => waiting.abort());
@@ -39,6 +44,7 @@ async function runDev(options: { directory: string; members: string; port: strin
     if (await ready(members, waiting.signal)) {
       supervisor.begin();
       announce(members, directory);
+      manager.ready("Serving clients");
     }
   } catch (error) {
     supervisor.stop();

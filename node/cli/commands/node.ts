@@ -12,12 +12,15 @@ import { jsonLogger, type Logger } from "../../observability/log.ts";
 import type { CommandIo } from "../context.ts";
 import type { Registration } from "../program.ts";
 import { ServiceManager } from "../service-manager.ts";
+import { surviveSignals } from "../signals.ts";
 
 /** A member that runs: see `node/server.ts`. */
 export interface RunningNode {
   readonly failed: Promise<Error>;
   start(): Promise<void>;
   ready(): Promise<void>;
+  /** Reads the configuration file and the certificates again. */
+  reload(): void;
   /** Sends its clients to other members. */
   drain(): Promise<void>;
   stop(): Promise<void>;
@@ -28,6 +31,7 @@ export type MakeNode = (source: ConfigurationSource, logger: Logger) => Promise<
 /** A shutdown that takes longer is cut short, just before its requester times out. */
 const STOP_CUT_MS = STOP_MAX_MS - 200;
 const EXIT_INTERNAL = 70;
+const STDERR = 2;
 /**
  * How much the heap may grow between two full collections, in percent. V8's own measure is up to four times on a large
  * machine, which is memory for requests that are long over: see adr/0017.
@@ -72,14 +76,12 @@ async function runNode(source: ConfigurationSource, make: MakeNode, env: Command
   const logger = jsonLogger({ level: configuration.logLevel, fields: { member: configuration.name } });
   for (const warning of configuration.warnings) logger.warn("A setting needs attention", { reason: warning });
   source.on("changed", () => logger.setLevel(configuration.logLevel));
-  // Without a file the signal does what it always does: a terminal that closes ends what runs in it.
-  if (configuration.configFile !== undefined) process.on("SIGHUP", () => source.check());
-  const manager = new ServiceManager(env, logger);
-  try {
-    return await runUntilSignal(await make(source, logger), source.configuration, logger, manager);
-  } finally {
-    manager.close();
-  }
+  using manager = new ServiceManager(env, logger);
+  const making = make(source, logger);
+  const reload = (node: RunningNode): void => manager.reloading(() => node.reload());
+  // A failure of `making` is reported below.
+  using _signals = surviveSignals(STDERR, () => void making.then(reload, () => undefined));
+  return await runUntilSignal(await making, source.configuration, logger, manager);
 }
 
 async function runUntilSignal(
@@ -100,7 +102,7 @@ async function runUntilSignal(
   // Scripts that start etcd wait for this sentence.
   void node.ready().then(() => {
     logger.info("ready to serve client requests", { urls: configuration.advertiseClientUrls });
-    manager.ready();
+    manager.ready("Serving clients");
   });
   const ended = await Promise.race([signal, node.failed]);
   manager.stopping();

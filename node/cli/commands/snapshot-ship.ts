@@ -4,6 +4,8 @@ import { ConcordError } from "../../contract/errors.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, connectionOptions } from "../context.ts";
 import { followersFirst, loadAdminClient } from "../followers-first.ts";
 import { SEAL_OPTION, type SealFlags, sealOf } from "../seal-options.ts";
+import { ServiceManager } from "../service-manager.ts";
+import { surviveSignals } from "../signals.ts";
 
 interface ShipFlags extends ClientOptions, SealFlags {
   readonly wholeEvery: string;
@@ -39,6 +41,8 @@ async function ship(prefix: string, flags: ShipFlags, io: CommandIo): Promise<vo
     loadAdminClient(),
   ]);
   const logger = jsonLogger({ level: "info", stream: { write: (line) => io.stdout(line) } });
+  using manager = new ServiceManager(io.env, logger);
+  using _signals = surviveSignals(process.stdout.fd, () => manager.reloading());
   // Said now, where something is wrong with it, and read again for every connection: certificates are renewed.
   connectionOptions(flags, []);
   const seal = await sealOf(flags);
@@ -54,8 +58,11 @@ async function ship(prefix: string, flags: ShipFlags, io: CommandIo): Promise<vo
   const shipped = (): Shipped | undefined => shipper.shipped();
   const metrics = await serveMetrics(flags.metricsAddress, shipper);
   const report = setInterval(() => logger.info("Shipped", { ...shipped() }), REPORT_MS);
+  const interrupted = io.interrupted();
+  interrupted.addEventListener("abort", () => manager.stopping());
+  manager.ready("Shipping backups");
   try {
-    await shipper.run(io.interrupted());
+    await shipper.run(interrupted);
     logger.info("Stopped", { ...shipped() });
   } finally {
     clearInterval(report);

@@ -1,0 +1,47 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { forwardSignals, stopSignals } from "./signals.ts";
+
+const STOP_SIGNALS = ["SIGINT", "SIGTERM"] as const;
+let listeners: Set<unknown>;
+
+beforeEach(() => {
+  listeners = new Set(STOP_SIGNALS.flatMap((name) => process.listeners(name)));
+});
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  for (const name of STOP_SIGNALS) for (const listener of added(name)) process.off(name, listener);
+});
+
+const added = (name: NodeJS.Signals): NodeJS.SignalsListener[] =>
+  process.listeners(name).filter((listener) => !listeners.has(listener));
+
+test("one Ctrl-C that arrives twice is not taken for a second one", () => {
+  const now = vi.spyOn(performance, "now");
+  const interruptAt = (ms: number): void => {
+    now.mockReturnValue(ms);
+    for (const listener of added("SIGINT")) listener("SIGINT");
+  };
+  const nextSignal = stopSignals();
+  const first = nextSignal();
+  interruptAt(1_000);
+  expect(first.reason).toBe("SIGINT");
+  const second = nextSignal();
+  interruptAt(1_010);
+  expect(second.aborted).toBe(false);
+  interruptAt(2_000);
+  expect(second.reason).toBe("SIGINT");
+});
+
+test("SIGHUP goes to the child process, and no listener remains", async () => {
+  const before = process.listenerCount("SIGHUP");
+  {
+    const child = spawn("cat");
+    using _signals = forwardSignals(child);
+    process.kill(process.pid, "SIGHUP");
+    expect(await once(child, "exit")).toEqual([null, "SIGHUP"]);
+  }
+  expect(process.listenerCount("SIGHUP")).toBe(before);
+});
