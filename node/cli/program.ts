@@ -4,6 +4,7 @@ import { Command, CommanderError } from "commander";
 import { adviceFor } from "../contract/advice.ts";
 import { ConcordError, exitStatus } from "../contract/errors.ts";
 import type { CommandIo } from "./context.ts";
+import { warnOfRepeatedFlags } from "./repeated-flags.ts";
 import { stopSignals } from "./signals.ts";
 
 /** Adds commands to the program. `setStatus` sets the exit status of a command that does not fail with an error. */
@@ -92,6 +93,7 @@ export async function buildProgram(
   const asked = all.filter(({ names }) => first !== undefined && names.includes(first));
   const registrations = await Promise.all((asked.length > 0 ? asked : all).map(({ load }) => load()));
   for (const register of registrations) register(program, io, setStatus);
+  warnOfRepeatedFlags(program, io);
   return program;
 }
 
