@@ -53,8 +53,8 @@ export class Gateway {
   async handle(exchange: Exchange): Promise<void> {
     const route = gatewayRoute(exchange.path);
     const method = route === undefined ? undefined : this.#methods.get(route.method);
-    const { traceparent } = exchange.request.headers;
-    const request = this.#options.events.begin("gateway", method?.name ?? "other", { ...method, traceparent });
+    const { headers } = exchange.request;
+    const request = this.#options.events.begin("gateway", method?.name ?? "other", { ...method, headers });
     try {
       if (route === undefined || method === undefined) throw exchange.noSuchRoute();
       request.end(await request.run(() => this.#dispatch(exchange, route, method)));

@@ -71,6 +71,7 @@ export function writeServerMessage(writer: WireWriter, message: ServerMessage): 
       case "watching":
       case "progress":
         fields.number(1, message.revision);
+        if (message.type === "progress") fields.number(2, message.unread ?? 0);
         return;
       case "leaving":
         return;
@@ -181,11 +182,13 @@ export function readServerMessage({ kind, id, fields }: WireRecord): ServerMessa
       return readChanges(fields, id);
     case ANSWER_KIND.watching:
     case ANSWER_KIND.progress: {
-      let revision = 0;
+      let [revision, unread] = [0, 0];
       while (fields.next())
         if (fields.tag === 1) revision = fields.number();
+        else if (fields.tag === 2) unread = fields.number();
         else fields.unknown();
-      return { type: kind === ANSWER_KIND.watching ? "watching" : "progress", id, revision };
+      if (kind === ANSWER_KIND.watching) return { type: "watching", id, revision };
+      return { type: "progress", id, revision, ...(unread > 0 && { unread }) };
     }
     case ANSWER_KIND.leaving:
       while (fields.next()) fields.unknown();
