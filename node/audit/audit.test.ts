@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { SILENT_LOGGER } from "../observability/log.ts";
-import { auditLines, textLines } from "./copies.ts";
+import { CopyReader, textLines } from "./copies.ts";
 import { auditFiles, FileSink, type FileSizes } from "./file-sink.ts";
 import { type AuditEvent, type AuditLine, chained, type Link, newChain, readLine } from "./line.ts";
 import { AuditLog } from "./log.ts";
@@ -14,7 +14,8 @@ const ROOMY: FileSizes = { bytesMax: 1 << 30, reserveBytes: 0 };
 const PUT: AuditEvent = { event: "write", operation: "put", outcome: "ok" };
 const REFUSAL: AuditEvent = { event: "refusal", operation: "read", outcome: "denied" };
 
-const check = (copy: string | Buffer): Promise<Verification> => verify(auditLines("f", textLines([Buffer.from(copy)])));
+const check = (copy: string | Buffer): Promise<Verification> =>
+  verify(new CopyReader(() => undefined).read("f", textLines([Buffer.from(copy)])));
 const times = (length: number, event: AuditEvent): AuditEvent[] => Array.from({ length }, () => event);
 
 describe("the audit log in files", () => {

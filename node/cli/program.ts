@@ -1,4 +1,5 @@
 import { isUtf8 } from "node:buffer";
+import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { Command, CommanderError } from "commander";
 import { adviceFor } from "../contract/advice.ts";
@@ -7,8 +8,15 @@ import type { CommandIo } from "./context.ts";
 import { warnOfRepeatedFlags } from "./repeated-flags.ts";
 import { stopSignals } from "./signals.ts";
 
+/** Standard streams for commands whose input or output may not fit into memory. */
+export interface StreamingIo extends CommandIo {
+  readonly stdin: () => AsyncIterable<Uint8Array>;
+  /** Resolves when standard output has room for more. */
+  readonly drained: () => Promise<unknown>;
+}
+
 /** Adds commands to the program. `setStatus` sets the exit status of a command that does not fail with an error. */
-export type Registration = (program: Command, io: CommandIo, setStatus: (status: number) => void) => void;
+export type Registration = (program: Command, io: StreamingIo, setStatus: (status: number) => void) => void;
 
 /** Commands that are loaded together, when one of them is asked for: a command line starts sooner without the others. */
 export interface CommandGroup {
@@ -19,7 +27,7 @@ export interface CommandGroup {
 
 export interface ProgramOptions {
   readonly version: string;
-  readonly io: CommandIo;
+  readonly io: StreamingIo;
   /** Commands that need more than a client: `node`, `dev`, `operator`. */
   readonly groups: readonly CommandGroup[];
 }
@@ -179,7 +187,7 @@ export function endWithoutReader(): void {
 }
 
 /** Standard streams and signals of this process. */
-export function processIo(env: CommandIo["env"]): CommandIo {
+export function processIo(env: CommandIo["env"]): StreamingIo {
   return {
     env,
     stdout: (text) => void process.stdout.write(text),
@@ -187,6 +195,8 @@ export function processIo(env: CommandIo["env"]): CommandIo {
     progress(text) {
       if (process.stderr.isTTY) process.stderr.write(`\r\u001b[2K${text}`);
     },
+    stdin: () => process.stdin,
+    drained: async () => process.stdout.writableNeedDrain && once(process.stdout, "drain"),
     async readStdin() {
       const chunks: Buffer[] = [];
       let length = 0;

@@ -1,10 +1,10 @@
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import type { AuditLine } from "../../node/audit/line.ts";
+import { type AuditLine, chained, newChain } from "../../node/audit/line.ts";
 import { type Client, connect } from "../../node/client/connect.ts";
 import { packagePath } from "../../node/package.ts";
 import { runCommand } from "../support/command.ts";
@@ -90,6 +90,27 @@ describe("the audit log of a process", () => {
     writeFileSync(file, lines.with(99, lines[99]!.replace("127.0.0.1", "127.0.0.2")).join("\n"));
     const changed = { status: 1, out: `${file}:100: this line was changed\n` };
     expect(await runCommand(["audit", "verify", folder])).toMatchObject(changed);
+  });
+
+  it("says when a member no longer has the beginning of the period", async () => {
+    const first = chained(newChain(), '"time":"2020-01-01T00:00:00.000Z","member":"default"');
+    const second = chained(first, '"time":"2020-01-02T00:00:00.000Z","member":"default"');
+    const [oldest, newest] = [join(dataDir, "audit/0000000001.jsonl"), join(dataDir, "audit/0000000002.jsonl")];
+    await start();
+    mkdirSync(join(dataDir, "audit"), { recursive: true });
+    writeFileSync(oldest, `${first.text}\n`);
+    utimesSync(oldest, new Date("2020-01-01"), new Date("2020-01-01"));
+    writeFileSync(newest, `${second.text}\n`);
+    const query = (...flags: string[]): Promise<unknown> =>
+      runCommand(["audit", "query", "--timeout=60000", ...flags], { endpoints: url });
+    expect(await query("--since=2020-01-01T12:00:00Z")).toMatchObject({ status: 0, err: "" });
+
+    rmSync(oldest);
+    const err =
+      'Member "default" no longer has its lines from before 2020-01-02T00:00:00.000Z: search an earlier export\n';
+    expect(await query("--since=2020-01-01T00:00:00Z")).toMatchObject({ status: 1, err });
+    expect(await query()).toMatchObject({ status: 0, err });
+    expect(await query("--since=1h")).toMatchObject({ status: 0, err: "" });
   });
 
   it("goes to standard output, where a reader that pauses or leaves holds up no write", async () => {

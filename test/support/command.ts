@@ -1,3 +1,4 @@
+import { Readable } from "node:stream";
 import { processIo, runProgram } from "../../node/cli/program.ts";
 
 export interface CommandOptions {
@@ -33,6 +34,7 @@ export async function runCommand(argv: readonly string[], options: CommandOption
       stderr: (text) => void (err += text),
       progress: () => undefined,
       terminal: () => undefined,
+      stdin: () => Readable.from([stdin]),
       readStdin: () => Promise.resolve(stdin),
       interrupted: () => interrupted,
     },

@@ -1,15 +1,20 @@
 import { type Command, Option } from "commander";
 import type { Found } from "../../audit/copies.ts";
+import { Coverage, memberOf, type Warnings } from "../../audit/coverage.ts";
 import { asciiJson, type AuditLine, EVENTS, OUTCOMES, shownKey } from "../../audit/line.ts";
 import { type Verification, verify } from "../../audit/verify.ts";
 import { durationMs } from "../../config/values.ts";
 import { ConcordError } from "../../contract/errors.ts";
-import { addClientOptions, type ClientOptions, type CommandIo, completeTimeMs, wholeNumber } from "../context.ts";
+import { addClientOptions, type ClientOptions, completeTimeMs, wholeNumber } from "../context.ts";
 import { print, table } from "../output.ts";
+import type { StreamingIo } from "../program.ts";
 
-/** A line is damaged, or a member's lines are missing. */
+/** Lines are damaged or missing, or a file cannot be read. */
 const INCOMPLETE = 1;
-const PATHS = "files, audit directories, or - for standard input; default: ask all members";
+const WARNINGS_MAX = 20;
+const MORE_WARNINGS = "Further warnings are not shown";
+const PATHS =
+  "files (also gzip, zstd and container logs), directories, or - for standard input; default: ask all members";
 const SINCE = "from this time on: 2026-12-17T09:30:00Z, or 2h for two hours ago";
 const DETAILS = ["code", "count", "token", "subject", "door", "keys", "target", "revision"] as const;
 
@@ -23,19 +28,71 @@ interface QueryOptions extends ClientOptions {
   readonly limit: string;
 }
 
+interface Period {
+  readonly sinceMs: number;
+  readonly untilMs: number;
+}
+
+/** Writes to standard error why a result may be incomplete, and keeps the messages for JSON output. */
+class CommandWarnings implements Warnings {
+  readonly messages: string[] = [];
+  #linesAreMissing = false;
+  readonly #io: StreamingIo;
+
+  constructor(io: StreamingIo) {
+    this.#io = io;
+  }
+
+  get linesAreMissing(): boolean {
+    return this.#linesAreMissing;
+  }
+
+  missing(message: string): void {
+    // The first reason for a failure is always shown.
+    if (!this.#linesAreMissing || this.messages.length < WARNINGS_MAX) this.#show(message);
+    else this.note(message);
+    this.#linesAreMissing = true;
+  }
+
+  note(message: string): void {
+    if (this.messages.length < WARNINGS_MAX) this.#show(message);
+    else if (!this.messages.includes(MORE_WARNINGS)) this.#show(MORE_WARNINGS);
+  }
+
+  #show(message: string): void {
+    this.messages.push(message);
+    this.#io.stderr(`${message}\n`);
+  }
+}
+
 /** `concord audit query`, `export`, `verify`. */
-export function registerAudit(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
+export function registerAudit(program: Command, io: StreamingIo, setStatus: (status: number) => void): void {
   const audit = program.command("audit").description("read and check the audit log: who did what");
   const command = (name: string): Command => addClientOptions(audit.command(name).argument("[paths...]", PATHS), io);
-  const warn = (text: string): void => {
-    io.stderr(`${text}\n`);
-    setStatus(INCOMPLETE);
-  };
-  const open = async (paths: string[], options: ClientOptions, sinceMs = 0): Promise<AsyncIterable<Found>> => {
-    const { linesOfFiles, linesOfMembers } = await import("../audit-sources.ts");
-    if (paths.length > 0) return linesOfFiles(paths, io);
-    return linesOfMembers(options, sinceMs, (name) => warn(`${name} does not answer, so its lines are missing`));
-  };
+  const warnings = new CommandWarnings(io);
+  audit.hook("postAction", () => {
+    if (warnings.linesAreMissing) setStatus(INCOMPLETE);
+  });
+
+  async function* open(paths: string[], options: ClientOptions, sinceMs = 0): AsyncGenerator<Found> {
+    if (paths.length > 0) yield* (await import("../audit-files.ts")).linesOfFiles(paths, io.stdin, warnings);
+    else yield* (await import("../audit-members.ts")).linesOfMembers(options, sinceMs, warnings);
+  }
+
+  /** Like `open`, and reports damaged lines and the gaps in the period. */
+  async function* openChecked(paths: string[], options: ClientOptions, period: Period): AsyncGenerator<Found> {
+    const coverage = new Coverage(period, warnings);
+    for await (const found of open(paths, options, period.sinceMs)) {
+      if (found.line === "changed") warnings.missing(`${found.place}: this line was changed`);
+      else if (found.line === "torn") warnings.note(tornText(found.place));
+      else coverage.add(found.line);
+      yield found;
+    }
+    const beginnings = coverage.finish();
+    // For members, `linesOfMembers` can tell whether the earlier lines are gone.
+    for (const line of paths.length > 0 ? beginnings : [])
+      warnings.note(`${memberOf(line)}: the input lacks its lines from before ${line.time}`);
+  }
 
   command("query")
     .description("show the last lines that match")
@@ -48,38 +105,45 @@ export function registerAudit(program: Command, io: CommandIo, setStatus: (statu
     .option("--limit <count>", "most lines to show", "100")
     .action(async (paths: string[], options: QueryOptions) => {
       const limit = wholeNumber("--limit", options.limit, 1);
-      const matches = filterOf(options);
-      let kept: AuditLine[] = [];
+      const period = periodOf(options);
+      const matches = filterOf(options, period);
+      /** By hash, because copies may overlap. */
+      let kept = new Map<string, AuditLine>();
       let matched = 0;
-      for await (const { line, place } of await open(paths, options, timeOf("--since", options.since))) {
-        if (line === "changed") warn(`${place}: this line was changed, and is left out`);
-        if (typeof line === "string" || !matches(line)) continue;
+      for await (const { line } of openChecked(paths, options, period)) {
+        if (typeof line === "string" || !matches(line) || kept.has(line.hash)) continue;
         matched += 1;
-        if (kept.push(line) > 2 * limit) kept = newest(kept, limit);
+        if (kept.set(line.hash, line).size > 2 * limit)
+          kept = new Map(newest(kept, limit).map((each) => [each.hash, each]));
       }
       const lines = newest(kept, limit);
-      print(io, options.output, { matched, lines }, () => queryText(lines, matched));
+      const complete = warnings.messages.length === 0;
+      const result = { matched, lines, complete, warnings: warnings.messages };
+      print(io, options.output, result, () => queryText(lines, matched, complete));
     });
 
   command("export")
     .description("print the lines exactly as they were written, so that the copy can be verified")
     .option("--since <time>", SINCE)
     .action(async (paths: string[], options: ClientOptions & { readonly since?: string }) => {
-      const sinceMs = timeOf("--since", options.since) ?? 0;
+      const period = periodOf(options);
       // A clock that was set back must not leave a gap in a chain.
       const begun = new Set<string>();
-      for await (const { line, text } of await open(paths, options, sinceMs)) {
-        if (typeof line !== "string" && Date.parse(line.time) >= sinceMs) begun.add(line.chain);
+      for await (const { line, text } of openChecked(paths, options, period)) {
+        if (typeof line !== "string" && Date.parse(line.time) >= period.sinceMs) begun.add(line.chain);
         if (typeof line === "string" || begun.has(line.chain)) io.stdout(`${text}\n`);
+        await io.drained();
       }
     });
 
   command("verify")
     .description("name the first line that was changed, moved or removed; fails if there is one, or no line at all")
     .action(async (paths: string[], options: ClientOptions) => {
-      const found = await verify(await open(paths, options));
-      const intact = found.flaw === undefined && found.chains.length > 0;
-      print(io, options.output, { intact, ...found }, () => verificationText(found));
+      const found = await verify(open(paths, options));
+      const intact = found.flaw === undefined && found.chains.length > 0 && !warnings.linesAreMissing;
+      print(io, options.output, { intact, ...found, warnings: warnings.messages }, () =>
+        verificationText(found, intact),
+      );
       if (!intact) setStatus(INCOMPLETE);
     });
 }
@@ -91,8 +155,14 @@ function timeOf(flag: string, text: string | undefined): number | undefined {
   throw new ConcordError("CONCORD_USAGE", `${flag} is "${text}", expected a time like 2026-12-17T09:30:00Z, or 2h`);
 }
 
-function filterOf({ since, until, by, event, outcome, forKey }: QueryOptions): (line: AuditLine) => boolean {
-  const [sinceMs = 0, untilMs = Infinity] = [timeOf("--since", since), timeOf("--until", until)];
+function periodOf({ since, until }: Pick<QueryOptions, "since" | "until">): Period {
+  return { sinceMs: timeOf("--since", since) ?? 0, untilMs: timeOf("--until", until) ?? Infinity };
+}
+
+function filterOf(
+  { by, event, outcome, forKey }: QueryOptions,
+  { sinceMs, untilMs }: Period,
+): (line: AuditLine) => boolean {
   const forms = [forKey, shownKey(Buffer.from(forKey ?? ""), "hashed")];
   const namesKey = ({ keys = [], keysRead = [] }: AuditLine): boolean =>
     [...keys, ...keysRead].some((each) => forms.includes(typeof each === "string" ? each : each[0]));
@@ -105,8 +175,8 @@ function filterOf({ since, until, by, event, outcome, forKey }: QueryOptions): (
     Date.parse(line.time) < untilMs;
 }
 
-function newest(lines: readonly AuditLine[], count: number): AuditLine[] {
-  return lines.toSorted((a, b) => Number(a.time > b.time) - Number(a.time < b.time)).slice(-count);
+function newest(lines: ReadonlyMap<string, AuditLine>, count: number): AuditLine[] {
+  return [...lines.values()].sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time)).slice(-count);
 }
 
 /** Clients choose names, and must not be able to drive a terminal with them. */
@@ -114,7 +184,8 @@ function cell(text = "-"): string {
   return asciiJson(text).slice(1, -1);
 }
 
-function queryText(lines: readonly AuditLine[], matched: number): string {
+function queryText(lines: readonly AuditLine[], matched: number, complete: boolean): string {
+  if (matched === 0 && !complete) return "No line matches among those that were read: see the warnings\n";
   if (matched === 0) return "No line matches. What a member records depends on its --audit\n";
   const rows = lines.map((line) => {
     const { time, member, user = line.certificate, from, event, operation, outcome } = line;
@@ -125,9 +196,11 @@ function queryText(lines: readonly AuditLine[], matched: number): string {
   return table([["TIME", "MEMBER", "WHO", "FROM", "EVENT", "OPERATION", "OUTCOME", "DETAILS"], ...rows]) + note;
 }
 
-function verificationText({ chains, torn, crashes, flaw }: Verification): string {
+const tornText = (place: string): string => `${place}: this line has no end, as when a member is killed`;
+
+function verificationText({ chains, torn, crashes, flaw }: Verification, intact: boolean): string {
   const notes = [
-    ...torn.map((place) => `${place}: this line has no end, as when a member is killed\n`),
+    ...torn.map((place) => `${tornText(place)}\n`),
     ...crashes.map((place) => `${place}: the member started without having stopped; its last lines may be missing\n`),
   ].join("");
   if (flaw !== undefined) return `${notes}${flaw.place}: ${flaw.message}\n`;
@@ -135,6 +208,8 @@ function verificationText({ chains, torn, crashes, flaw }: Verification): string
   const rows = chains.map(({ member, chain, firstSeq, lastSeq, dropped, lastHash }) =>
     [member, chain, `${firstSeq}-${lastSeq}`, String(dropped), lastHash].map(cell),
   );
-  const verdict = "OK, each chain is intact from its first line here to its last\n";
+  const verdict = intact
+    ? "OK, each chain is intact from its first line here to its last\n"
+    : "Incomplete: these chains are intact, but not all lines could be read\n";
   return table([["MEMBER", "CHAIN", "SEQ", "DROPPED", "LAST HASH"], ...rows]) + notes + verdict;
 }

@@ -1,41 +1,16 @@
-/** Where `concord audit` gets its lines: from files, or from all members of a cluster. */
-import { createReadStream } from "node:fs";
-import { stat } from "node:fs/promises";
-import { auditLines, type Found, textLines } from "../audit/copies.ts";
-import { auditFiles } from "../audit/file-sink.ts";
+/** Reads audit lines from all members of a cluster. */
+import { CopyReader, type Found } from "../audit/copies.ts";
+import { memberOf, type Warnings } from "../audit/coverage.ts";
+import { readLine } from "../audit/line.ts";
 import { AdminClient } from "../client/admin-client.ts";
 import { ConcordError } from "../contract/errors.ts";
-import { atAnyEndpoint, type ClientOptions, type CommandIo, connectionOptions, endpointsOf } from "./context.ts";
+import { atAnyEndpoint, type ClientOptions, connectionOptions, endpointsOf } from "./context.ts";
 
-/** In the order given. @param paths - files, audit directories, or `-` */
-export async function* linesOfFiles(paths: readonly string[], io: CommandIo): AsyncGenerator<Found> {
-  for (const given of paths) {
-    if (given === "-") {
-      yield* auditLines("stdin", textLines([await io.readStdin()]));
-      continue;
-    }
-    try {
-      const files = (await stat(given)).isDirectory() ? await auditFiles(given) : [{ path: given }];
-      if (files.length === 0)
-        throw new ConcordError("CONCORD_USAGE", `"${given}" has no audit files: they are in <data-dir>/audit`);
-      for (const { path } of files) yield* auditLines(path, textLines(createReadStream(path)));
-    } catch (cause) {
-      throw ConcordError.is(cause)
-        ? cause
-        : new ConcordError("CONCORD_FILE_FAILED", `Cannot read "${given}"`, { cause });
-    }
-  }
-}
-
-/**
- * Merged by time; the lines of each member keep their order.
- *
- * @param onMissing - a member does not answer, and the others are read without it
- */
+/** Merged by time; the lines of each member keep their order. A member that does not respond is reported and skipped. */
 export async function* linesOfMembers(
   options: ClientOptions,
   sinceMs: number,
-  onMissing: (member: string) => void,
+  warnings: Warnings,
 ): AsyncGenerator<Found> {
   const load = (): Promise<typeof AdminClient> => Promise.resolve(AdminClient);
   // The status that every user may see: an auditor needs no other capability.
@@ -49,8 +24,11 @@ export async function* linesOfMembers(
   const sources: AsyncGenerator<Found>[] = [];
   for (const { id, name } of members) {
     const url = urls.get(id) ?? others.get(id);
-    if (url === undefined) onMissing(name);
-    else sources.push(auditLines(name, pages(url, options, sinceMs)));
+    if (url === undefined) warnings.missing(`${name} does not answer, so its lines are missing`);
+    else {
+      const reader = new CopyReader((message) => warnings.missing(message));
+      sources.push(reader.read(name, pages(url, options, sinceMs, warnings)));
+    }
   }
   try {
     yield* merged(sources);
@@ -68,9 +46,22 @@ async function urlsById(urls: readonly string[], options: ClientOptions): Promis
   return new Map((await Promise.allSettled(asked)).flatMap((each) => ("value" in each ? [each.value] : [])));
 }
 
-async function* pages(url: string, options: ClientOptions, sinceMs: number): AsyncGenerator<string> {
+async function* pages(
+  url: string,
+  options: ClientOptions,
+  sinceMs: number,
+  warnings: Warnings,
+): AsyncGenerator<string> {
   await using admin = new AdminClient(url, connectionOptions(options, [url]));
-  for (let page = await admin.audit({ sinceMs }); ; page = await admin.audit({ cursor: page.next })) {
+  let page = await admin.audit({ sinceMs });
+  const first = readLine(page.lines[0] ?? "");
+  if (first !== undefined && first.seq > 1 && Date.parse(first.time) > sinceMs) {
+    const message = `${memberOf(first)} no longer has its lines from before ${first.time}: search an earlier export`;
+    if (sinceMs === 0) warnings.note(message);
+    // The member may only have skipped files that end before the period.
+    else if ((await admin.audit({})).lines[0] === page.lines[0]) warnings.missing(message);
+  }
+  for (; ; page = await admin.audit({ cursor: page.next })) {
     yield* page.lines;
     if (!page.more) return;
   }

@@ -1,0 +1,96 @@
+import { asciiJson, type AuditLine } from "./line.ts";
+
+/** Receives the reasons why a result may be incomplete. */
+export interface Warnings {
+  /** The input should have had lines that could not be read. */
+  missing(message: string): void;
+  /** Ordinary operation explains it, such as a log that is full or a member that was killed. */
+  note(message: string): void;
+}
+
+/** Lines of one chain with consecutive numbers. */
+interface Run {
+  first: AuditLine;
+  last: AuditLine;
+}
+
+/** Finds the gaps that affect a period. Lines may come in any order, and only the ends of each run stay in memory. */
+export class Coverage {
+  readonly #sinceMs: number;
+  readonly #untilMs: number;
+  readonly #warnings: Warnings;
+  readonly #runs = new Map<string, Run[]>();
+
+  constructor(period: { readonly sinceMs: number; readonly untilMs: number }, warnings: Warnings) {
+    this.#sinceMs = period.sinceMs;
+    this.#untilMs = period.untilMs;
+    this.#warnings = warnings;
+  }
+
+  add(line: AuditLine): void {
+    const runs = this.#runs.get(line.chain) ?? [];
+    this.#runs.set(line.chain, runs);
+    const run = runs.at(-1);
+    const previous = run?.last.seq === line.seq - 1 ? run.last : undefined;
+    if (previous !== undefined && isOwn(line, "start")) this.#checkStop(previous, line);
+    if (isOwn(line, "dropped") && this.#overlaps(previous ?? line, line))
+      this.#warnings.note(`${memberOf(line)} could not record ${line.count ?? 0} requests before ${line.time}`);
+    if (run !== undefined && previous !== undefined) run.last = line;
+    else if (run?.first.seq === line.seq + 1) run.first = line;
+    else runs.push({ first: line, last: line });
+  }
+
+  /**
+   * Reports the gaps after the last line was added.
+   *
+   * @returns the first line of each chain whose earlier lines may belong to the period
+   */
+  finish(): AuditLine[] {
+    const chains = [...this.#runs.values()].flatMap((runs) => this.#join(runs) ?? []);
+    chains.sort((a, b) => Date.parse(a.first.time) - Date.parse(b.first.time));
+    // On standard output, each process of a member writes its own chain.
+    const lastOfMember = new Map<string, AuditLine>();
+    for (const { first, last } of chains) {
+      const previous = lastOfMember.get(first.member);
+      if (previous !== undefined) this.#checkStop(previous, first);
+      lastOfMember.set(first.member, last);
+    }
+    return chains.map(({ first }) => first).filter(({ seq, time }) => seq > 1 && Date.parse(time) > this.#sinceMs);
+  }
+
+  #join(runs: readonly Run[]): Run | undefined {
+    const [joined, ...others] = runs.toSorted((a, b) => a.first.seq - b.first.seq);
+    if (joined === undefined) return undefined;
+    let repeated = 0;
+    for (const { first, last } of others) {
+      const gap = first.seq - joined.last.seq - 1;
+      if (gap < 0) repeated += Math.min(last.seq, joined.last.seq) - first.seq + 1;
+      if (gap > 0 && this.#overlaps(joined.last, first)) {
+        const lines = gap === 1 ? "1 line is" : `${gap} lines are`;
+        this.#warnings.missing(`${memberOf(first)}: ${lines} missing between ${joined.last.time} and ${first.time}`);
+      }
+      if (last.seq > joined.last.seq) joined.last = last;
+    }
+    if (repeated > 0)
+      this.#warnings.note(
+        `${memberOf(joined.first)}: the input repeats ${repeated} of its lines, so counts may be too high`,
+      );
+    return joined;
+  }
+
+  #checkStop(previous: AuditLine, next: AuditLine): void {
+    if (isOwn(previous, "stop") || !this.#overlaps(previous, next)) return;
+    this.#warnings.note(
+      `${memberOf(previous)} recorded no stop after ${previous.time}, so its last lines may be missing`,
+    );
+  }
+
+  #overlaps(from: AuditLine, to: AuditLine): boolean {
+    const times = [Date.parse(from.time), Date.parse(to.time)];
+    return Math.max(...times) >= this.#sinceMs && Math.min(...times) < this.#untilMs;
+  }
+}
+
+export const memberOf = ({ member }: AuditLine): string => `Member ${asciiJson(member)}`;
+
+const isOwn = (line: AuditLine, operation: string): boolean => line.event === "log" && line.operation === operation;
