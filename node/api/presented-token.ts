@@ -5,6 +5,8 @@ type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;
 const TOKEN_LENGTH_MAX = 16 * 1024;
 /** etcd's JSON gateway takes a token without the scheme too. Other schemes, such as Basic, are for a proxy in front. */
 const BEARER = /^(?:bearer +)?(\S+)$/i;
+/** etcd also accepts the scheme in the `token` metadata. */
+const SCHEME = /^bearer +/i;
 
 /**
  * The token among the headers of a request or the metadata of a call. A URL never counts: it ends up in logs.
@@ -14,7 +16,7 @@ const BEARER = /^(?:bearer +)?(\S+)$/i;
 export function presentedToken(headers: Headers): string | undefined {
   const { authorization, "x-api-key": apiKey } = headers;
   // Sent twice, as by a client whose caller has put one into the context too, it comes as a list. The first counts, as with etcd.
-  const token = headers["token"]?.toString().split(",", 1)[0];
+  const token = headers["token"]?.toString().split(",", 1)[0]?.replace(SCHEME, "");
   const found = token ?? (authorization === undefined ? apiKey : (BEARER.exec(String(authorization))?.[1] ?? apiKey));
   if (found === undefined || found === "") return undefined;
   if (found.length > TOKEN_LENGTH_MAX)

@@ -41,7 +41,8 @@ export async function call<T>(
       method,
       cache: "no-store",
       headers: {
-        ...(secret === "" ? {} : { authorization: `Bearer ${secret}` }),
+        // A proxy in front may use Authorization for its own credentials. Members read `token` first.
+        ...(secret === "" ? {} : { token: secret }),
         ...(body === undefined ? {} : { "content-type": "application/json" }),
         ...options.headers,
       },

@@ -26,28 +26,41 @@ async function listening(server: Server): Promise<number> {
 }
 
 /** Serves the member below a prefix, and nothing beside it, as a reverse proxy would. */
-function proxyBelow(prefix: string): Server {
+function proxyBelow(prefix: string, { url: member } = cluster, authorization?: string): Server {
   const server = createServer((request, response) => {
     const { method, headers, url = "" } = request;
     if (!url.startsWith(`${prefix}/`)) return void response.writeHead(404).end();
+    if (authorization !== undefined && headers.authorization !== authorization)
+      return void response.writeHead(401, { "www-authenticate": 'Basic realm="proxy"' }).end();
     const options = { method, path: url.slice(prefix.length), headers: { ...headers, "x-forwarded-for": "192.0.2.7" } };
-    const passed = httpRequest(cluster.url, options, (answer) => {
+    const passed = httpRequest(member, options, (answer) => {
       answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
     });
     request.pipe(passed.on("error", () => response.destroy()));
   });
   return server.on("upgrade", ({ url = "", headers }, browser) => {
-    const passed = httpRequest(cluster.url, { path: url.slice(prefix.length), headers }).end();
+    const passed = httpRequest(member, { path: url.slice(prefix.length), headers }).end();
     passed.on("error", () => browser.destroy());
-    passed.on("upgrade", (answer, member) => {
+    passed.on("upgrade", (answer, socket) => {
       const lines = Object.entries(answer.headers).map(([name, value]) => `${name}: ${String(value)}\r\n`);
       browser.write(`HTTP/1.1 101 Switching Protocols\r\n${lines.join("")}\r\n`);
-      pipeline(browser, member, browser, () => undefined);
+      pipeline(browser, socket, browser, () => undefined);
     });
   });
 }
 
 const main = (page: Page) => page.getByRole("main");
+
+test("behind a proxy that asks for its own password by basic authentication", async () => {
+  await using guarded = await ConsoleCluster.start({ auth: true, names: ["a"] });
+  await guarded.client.put("greeting", "hello");
+  const port = await listening(proxyBelow("", guarded, `Basic ${btoa("gate:secret")}`));
+  const profile = await openProfile({ httpCredentials: { username: "gate", password: "secret" } });
+  const page = await profile.context.newPage();
+  await page.goto(`http://127.0.0.1:${port}/console/#/keys/greeting`);
+  await signIn(page, "root", PASSWORD);
+  await sees(main(page), /hello/);
+});
 
 test("13. behind a proxy with a path prefix, and through concord console", async () => {
   const proxied = `http://127.0.0.1:${await listening(proxyBelow("/tools/kv"))}/tools/kv`;
