@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { Credentials } from "../client/credentials.ts";
+import { type Credentials, FALLBACK_LOGIN, type PasswordCredentials } from "../client/credentials.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { variable } from "../text/file-text.ts";
 
@@ -32,13 +32,23 @@ export async function credentialsOf(
   const { user = "", tokenFile = "" } = [flags, own, ofEtcdctl(env)].find(isGiven) ?? {};
   if (user === "") return tokenFile === "" ? undefined : { tokenFile };
   if (tokenFile !== "") throw new ConcordError("CONCORD_USAGE", "Give either a user or a token file, not both");
-  const [name = "", ...rest] = user.split(":");
-  const password =
-    rest.length > 0
-      ? rest.join(":")
-      : (variable(env, "CONCORD_PASSWORD", "ETCDCTL_PASSWORD") ?? (await ask(`Password of ${name}: `)));
-  if (name !== "" && password !== "") return { user: name, password };
-  throw new ConcordError("CONCORD_USAGE", "--user has an empty name or password, expected name or name:password");
+  const separate = variable(env, "CONCORD_PASSWORD", "ETCDCTL_PASSWORD");
+  if (!user.includes(":")) {
+    const password = separate ?? (await ask(`Password of ${user}: `));
+    if (password !== "") return { user, password };
+  }
+  // With a separate password, `system:backup` is either a name or name:password. A flag wins over a variable.
+  const readings = [splitAtColon(user), separate === undefined ? undefined : { user, password: separate }];
+  const [first, fallback] = (isGiven(flags) ? readings : readings.toReversed()).filter((each) => each !== undefined);
+  if (first === undefined)
+    throw new ConcordError("CONCORD_USAGE", "--user has an empty name or password, expected name or name:password");
+  const credentials: PasswordCredentials = { ...first, [FALLBACK_LOGIN]: fallback };
+  return credentials;
+}
+
+function splitAtColon(text: string): PasswordCredentials | undefined {
+  const [, user, password] = /^([^:]+):(.+)$/s.exec(text) ?? [];
+  return user === undefined || password === undefined ? undefined : { user, password };
 }
 
 function isGiven({ user = "", tokenFile = "" }: CredentialFlags): boolean {

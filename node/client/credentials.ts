@@ -9,6 +9,29 @@ export type Credentials =
   | { readonly tokenFile: string }
   | { readonly user: string; readonly password: string };
 
+/** The key of a second name and password to try. The command line uses it when `a:b` can be read in two ways. */
+export const FALLBACK_LOGIN = Symbol.for("concord.fallbackLogin");
+
+export interface PasswordCredentials {
+  readonly user: string;
+  readonly password: string;
+  readonly [FALLBACK_LOGIN]?: PasswordCredentials | undefined;
+}
+
+/** Logs in with the credentials or, if the member rejects them, with their fallback. */
+export async function logInWith<T>(
+  { user, password, [FALLBACK_LOGIN]: fallback }: PasswordCredentials,
+  logIn: (name: string, password: string) => Promise<T>,
+): Promise<T> {
+  try {
+    return await logIn(user, password);
+  } catch (error) {
+    const code = ConcordError.is(error) ? error.code : undefined;
+    if (fallback === undefined || (code !== "CONCORD_LOGIN_FAILED" && code !== "CONCORD_TOO_MANY_LOGINS")) throw error;
+    return logInWith(fallback, logIn);
+  }
+}
+
 /** Logs in at one member. Resolves with undefined if the member asks for no token. */
 export type LogIn = (name: string, password: string) => Promise<string | undefined>;
 
@@ -33,7 +56,7 @@ export function tokenSourceOf(credentials: Credentials | undefined): TokenSource
   const given: Readonly<Record<string, unknown>> = { ...credentials };
   const count = Object.values(given).filter((value) => value !== undefined).length;
   const { token, tokenFile, user, password } = given;
-  if (count === 2 && isText(user) && isText(password)) return new PasswordLogin(user, password);
+  if (count === 2 && isText(user) && isText(password)) return new PasswordLogin({ ...given, user, password });
   if (count === 1 && isText(tokenFile)) return new TokenFile(tokenFile);
   if (count === 1 && isText(token)) {
     const fixed = Promise.resolve(tokenIn(token, "credentials.token", "CONCORD_INVALID_ARGUMENT"));
@@ -104,16 +127,14 @@ class TokenFile implements TokenSource {
 }
 
 class PasswordLogin implements TokenSource {
-  readonly #user: string;
-  readonly #password: string;
+  readonly #credentials: PasswordCredentials;
   /** The requests of a connection share a login. Other connections do not wait for it: its member may hang. */
   readonly #pending = new Map<LogIn, Promise<string | undefined>>();
   #login: { readonly token: string | undefined } | undefined;
   #failure: { readonly error: ConcordError; readonly at: number; readonly pauseMs: number } | undefined;
 
-  constructor(user: string, password: string) {
-    this.#user = user;
-    this.#password = password;
+  constructor(credentials: PasswordCredentials) {
+    this.#credentials = credentials;
   }
 
   async token(logIn: LogIn): Promise<string | undefined> {
@@ -131,7 +152,7 @@ class PasswordLogin implements TokenSource {
 
   async #logIn(logIn: LogIn): Promise<string | undefined> {
     try {
-      this.#login = { token: await logIn(this.#user, this.#password) };
+      this.#login = { token: await logInWith(this.#credentials, logIn) };
       this.#failure = undefined;
       return this.#login.token;
     } catch (cause) {

@@ -249,6 +249,20 @@ describe("commands", () => {
     expect((await runCommand(["put", "--help"], { env: { CONCORD_USER: "web:s3cret" } })).out).not.toContain("s3cret");
   });
 
+  test("accept a name with a colon beside a separate password, and name:password as before", async () => {
+    const run = (line: string, env: Record<string, string>) =>
+      runCommand([...line.split(" "), "--timeout=60000"], { endpoints: url, env });
+    const asRoot = { CONCORD_USER: "root", CONCORD_PASSWORD: PASSWORD };
+    expect((await run("user add system:backup --no-password", asRoot)).status).toBe(0);
+    await root.access.putUser("system:backup", { roles: ["app"], password: "secret" });
+    for (const [flags, env] of [
+      ["", { ETCDCTL_USER: "system:backup", ETCDCTL_PASSWORD: "secret" }],
+      [" --user=system:backup", { CONCORD_PASSWORD: "secret" }],
+      ["", { CONCORD_USER: `web:${PASSWORD}`, CONCORD_PASSWORD: "stale" }],
+    ] as const)
+      expect(await run(`put app/cli 1${flags}`, env)).toMatchObject({ status: 0, err: "" });
+  });
+
   test("login stores a token for its endpoints only, until logout", async () => {
     const options = { endpoints: url, env: { XDG_CONFIG_HOME: directory }, stdin: utf8(`${PASSWORD}\r\n`) };
     const run = (...argv: string[]) => runCommand([...argv, "--timeout=60000"], options);

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { bearerHeader, type Credentials, readTokenFile } from "../../client/credentials.ts";
+import { bearerHeader, type Credentials, logInWith, readTokenFile } from "../../client/credentials.ts";
 import { HttpConnection } from "../../client/http-connection.ts";
 import { restCall } from "../../client/rest-call.ts";
 import type { Caller, LoginAnswer } from "../../contract/access.ts";
@@ -52,10 +52,11 @@ async function verified(
   member: HttpConnection,
   given: Exclude<Credentials, { readonly tokenFile: string }>,
 ): Promise<LoginAnswer & { readonly user: string }> {
-  if ("password" in given) {
-    const json = { name: given.user, password: given.password };
-    return { ...(await restCall<LoginAnswer>(member, "POST", "/api/v1/login", { json })), user: given.user };
-  }
+  if ("password" in given)
+    return logInWith(given, async (name, password) => {
+      const json = { name, password };
+      return { ...(await restCall<LoginAnswer>(member, "POST", "/api/v1/login", { json })), user: name };
+    });
   const { token } = given;
   const { user } = await restCall<Caller>(member, "GET", "/api/v1/me", { headers: bearerHeader(token) });
   if (user !== undefined) return { token, user };

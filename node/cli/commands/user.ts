@@ -122,10 +122,11 @@ function registerUpdates(user: Command, io: CommandIo): void {
 
 async function add(io: CommandIo, options: AddOptions, name: string): Promise<void> {
   // etcdctl takes name:password here, and a password must not end up in a name.
-  if (name.includes(":"))
+  if (name.includes(":") && options.password)
     throw new ConcordError(
       "CONCORD_USAGE",
-      "The name has a colon: give the password at the prompt or on standard input",
+      "The name has a colon. Enter a password at the prompt or on standard input. " +
+        "If the colon is part of the name, add the user with --no-password, then run concord user passwd",
     );
   const user = {
     roles: commaList(options.roles ?? (name === ROOT ? ROOT : "")),
