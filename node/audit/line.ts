@@ -16,6 +16,8 @@ export interface AuditEvent {
   readonly outcome?: (typeof OUTCOMES)[number] | undefined;
   readonly code?: string | undefined;
   readonly user?: string | undefined;
+  /** The other users that a JWT matched. The request had their permissions too. */
+  readonly otherUsers?: readonly string[] | undefined;
   /** The id of an API token, which is no secret. */
   readonly token?: string | undefined;
   /** The subject by which a JWT has proved the user. */

@@ -13,6 +13,7 @@ export const JwtAlgorithm = Type.Enum([
   "ES384",
   "ES512",
   "EdDSA",
+  "Ed25519",
 ]);
 export type JwtAlgorithm = Static<typeof JwtAlgorithm>;
 
@@ -29,13 +30,44 @@ export const Jwk = Type.Object(
 );
 export type Jwk = Static<typeof Jwk>;
 
+export const RefreshStatus = Type.Object(
+  {
+    refreshedAt: Type.Optional(Type.String({ description: "Time of the last successful download, in RFC 3339" })),
+    failures: Type.Integer({ minimum: 0, description: "Failed attempts since then" }),
+    error: Type.Optional(Type.String({ description: "Why the last attempt failed" })),
+  },
+  { readOnly: true, description: "The automatic refresh at the member that responds. A PUT does not change it" },
+);
+export type RefreshStatus = Static<typeof RefreshStatus>;
+
+export const REFRESH_SECONDS_MAX = 86_400;
+const CLAIM = "A name, a path with dots, or a JSON Pointer";
+
 export const IssuerRequest = Type.Object(
   {
-    url: text("What its tokens have in `iss`. Members never call it"),
+    url: text("What its tokens have in `iss`"),
+    otherUrls: Type.Optional(Type.Array(text("Another value of `iss` that is accepted"), { maxItems: 8 })),
     audiences: Type.Array(text("A token needs one of these in `aud`"), { minItems: 1, maxItems: 16 }),
+    audienceClaim: Type.Optional(text(`The claim with the audience. ${CLAIM}; default: aud`)),
     algorithms: Type.Optional(Type.Array(JwtAlgorithm, { minItems: 1, description: "Default: all that fit a key" })),
-    subjectClaim: Type.Optional(text("The claim with the subject, or with a list of subjects; default: sub")),
-    keys: Type.Array(Jwk, { minItems: 1, maxItems: 64, description: "Keys that cannot verify a token are left out" }),
+    subjectClaim: Type.Optional(text(`The claim with the subject, or with a list of subjects. ${CLAIM}; default: sub`)),
+    allowBoundTokens: Type.Optional(
+      Type.Boolean({ description: "Accept tokens with `cnf` without checking the binding, because a gateway does" }),
+    ),
+    keys: Type.Array(Type.Unsafe<Jwk>({ description: "A public key as a JSON Web Key (RFC 7517)" }), {
+      minItems: 1,
+      maxItems: 64,
+      description: "Entries that cannot verify a token are skipped",
+    }),
+    keysUrl: Type.Optional(text("The address of its key set; default: found by OpenID discovery at `url`")),
+    refreshSeconds: Type.Optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: REFRESH_SECONDS_MAX,
+        description: "Members download the keys this often, and when a token has an unknown key; default: never",
+      }),
+    ),
+    refreshStatus: Type.Optional(RefreshStatus),
   },
   { additionalProperties: false },
 );
@@ -44,6 +76,7 @@ export type IssuerRequest = Static<typeof IssuerRequest>;
 export const IssuerInfo = Type.Object({
   name: Type.String(),
   ...IssuerRequest.properties,
+  keys: Type.Array(Jwk),
   epoch: Type.Integer({ minimum: 0, description: "Number of its last change, and its ETag" }),
 });
 export type IssuerInfo = Static<typeof IssuerInfo>;

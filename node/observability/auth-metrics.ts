@@ -9,6 +9,8 @@ export interface AuthSnapshot {
   readonly mode: (typeof MODES)[number] | undefined;
   readonly denied: number;
   readonly wouldDeny: number;
+  /** By the name of each issuer that refreshes its keys. */
+  readonly keyRefresh?: ReadonlyMap<string, { readonly refreshedAt?: string; readonly failures: number }>;
 }
 
 export function addAuthMetrics(registers: readonly Registry[], now: () => AuthSnapshot): void {
@@ -33,5 +35,29 @@ export function addAuthMetrics(registers: readonly Registry[], now: () => AuthSn
       type: "counter",
     },
     () => [{ value: now().wouldDeny }],
+  );
+  addSeries(
+    registers,
+    {
+      name: "concord_issuer_refresh_failures",
+      help: "Consecutive failures of this member to refresh the keys of an issuer",
+      type: "gauge",
+      labelNames: ["issuer"],
+    },
+    () => [...(now().keyRefresh ?? [])].map(([issuer, { failures }]) => ({ labels: { issuer }, value: failures })),
+  );
+  addSeries(
+    registers,
+    {
+      name: "concord_issuer_refresh_timestamp_seconds",
+      help: "When this member last refreshed the keys of an issuer; 0 if it has not since its start",
+      type: "gauge",
+      labelNames: ["issuer"],
+    },
+    () =>
+      [...(now().keyRefresh ?? [])].map(([issuer, { refreshedAt }]) => ({
+        labels: { issuer },
+        value: refreshedAt === undefined ? 0 : Date.parse(refreshedAt) / 1000,
+      })),
   );
 }

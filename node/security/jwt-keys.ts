@@ -1,7 +1,9 @@
 /** The public keys of an issuer of JWTs, and their signatures (RFC 7518 section 3, RFC 8037). */
-import { constants, createPublicKey, type KeyObject, type SigningOptions, verify } from "node:crypto";
+import { constants, createPublicKey, type JsonWebKey, type KeyObject, type SigningOptions, verify } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import { ConcordError } from "../contract/errors.ts";
 import type { Jwk, JwtAlgorithm } from "../contract/issuers.ts";
+import { isObject } from "./jwt-claims.ts";
 
 /** Shorter keys are weak. With longer ones every wrong token would hold up the member. */
 const RSA_BITS = { min: 2048, max: 8192 };
@@ -21,6 +23,7 @@ const SCHEMES: Readonly<Record<JwtAlgorithm, { family: string; hash?: string; op
   ES384: { family: "secp384r1", hash: "sha384", options: ECDSA },
   ES512: { family: "secp521r1", hash: "sha512", options: ECDSA },
   EdDSA: { family: "ed25519" },
+  Ed25519: { family: "ed25519" },
 };
 const ALL = Object.keys(SCHEMES) as readonly JwtAlgorithm[];
 
@@ -32,23 +35,29 @@ export interface VerifyingKey {
   readonly algorithms: readonly JwtAlgorithm[];
 }
 
-/** Leaves out keys for encryption and keys that it does not understand, as RFC 7517 section 5 asks. */
-export function verifyingKeys(jwks: readonly Jwk[], allowed = ALL): VerifyingKey[] {
-  return jwks.flatMap((given) => {
-    const { kty, kid, alg, use = "sig" } = given;
+/** Skips keys for encryption and entries that it does not understand, as RFC 7517 section 5 recommends. */
+export function verifyingKeys(jwks: readonly unknown[], allowed = ALL): VerifyingKey[] {
+  const allowedNames = algorithmsToStore(allowed);
+  return jwks.filter(isObject).flatMap((entry) => {
+    // Some providers write null or "" for the members that a key does not have.
+    const given = Object.fromEntries(Object.entries(entry).filter(([, value]) => value !== null && value !== ""));
+    const { kid, use = "sig" } = given;
     const key = use === "sig" ? imported(given) : undefined;
     if (key === undefined) return [];
-    const algorithms = allowed.filter((each) => (alg ?? each) === each && SCHEMES[each].family === familyOf(key));
-    const labels = { ...(kid === undefined ? {} : { kid }), ...(alg === undefined ? {} : { alg }) };
-    return algorithms.length === 0
-      ? []
-      : { jwk: { ...key.export({ format: "jwk" }), kty, ...labels }, key, algorithms };
+    const alg = storedName(given["alg"]);
+    const algorithms = ALL.filter((each) => {
+      const name = storedName(each);
+      return allowedNames.includes(name) && (alg ?? name) === name && SCHEMES[each].family === familyOf(key);
+    });
+    const labels = { ...(typeof kid === "string" && { kid }), ...(typeof alg === "string" && { alg }) };
+    const jwk = { ...key.export({ format: "jwk" }), ...labels } as Jwk;
+    return algorithms.length === 0 ? [] : { jwk, key, algorithms };
   });
 }
 
-/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` if one of the keys is secret, or none is of use. */
-export function keysToStore(jwks: readonly Jwk[], allowed = ALL): Jwk[] {
-  const secret = jwks.findIndex((jwk) => "d" in jwk || "k" in jwk);
+/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` if one of the keys is private, or none is usable. */
+export function keysToStore(jwks: readonly unknown[], allowed = ALL): Jwk[] {
+  const secret = jwks.findIndex(isPrivateKey);
   if (secret >= 0)
     throw new ConcordError("CONCORD_INVALID_ARGUMENT", `/keys/${secret} is a secret key, expected only public ones`);
   const keys = verifyingKeys(jwks, allowed);
@@ -59,6 +68,19 @@ export function keysToStore(jwks: readonly Jwk[], allowed = ALL): Jwk[] {
   );
 }
 
+export function algorithmsToStore(algorithms: readonly JwtAlgorithm[]): JwtAlgorithm[] {
+  return [...new Set(algorithms.map(storedName))];
+}
+
+export function isPrivateKey(jwk: unknown): boolean {
+  return isObject(jwk) && Boolean(jwk["d"]);
+}
+
+/** Compares two results of `keysToStore`, in any order. */
+export function areSameKeys(a: readonly Jwk[], b: readonly Jwk[]): boolean {
+  return isDeepStrictEqual(new Set(a), new Set(b));
+}
+
 export function hasSigned({ key, algorithms }: VerifyingKey, alg: unknown, data: Buffer, signature: Buffer): boolean {
   const algorithm = algorithms.find((each) => each === alg);
   if (algorithm === undefined) return false;
@@ -66,7 +88,12 @@ export function hasSigned({ key, algorithms }: VerifyingKey, alg: unknown, data:
   return verify(hash, data, { key, ...options }, signature);
 }
 
-function imported(key: Jwk): KeyObject | undefined {
+/** `Ed25519` (RFC 9864) and `EdDSA` mean the same here. Members of version 0.1.0 can read only the older name. */
+function storedName<T>(algorithm: T): T | "EdDSA" {
+  return algorithm === "Ed25519" ? "EdDSA" : algorithm;
+}
+
+function imported(key: JsonWebKey): KeyObject | undefined {
   try {
     return createPublicKey({ format: "jwk", key });
   } catch {

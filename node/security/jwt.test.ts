@@ -5,7 +5,7 @@ import { CompactSign, jwtVerify } from "jose";
 import { expect, test } from "vitest";
 import { type IssuerRequest, type Jwk, JwtAlgorithm } from "../contract/issuers.ts";
 import { JwtVerifier, parseJwt } from "./jwt.ts";
-import { keysToStore } from "./jwt-keys.ts";
+import { algorithmsToStore, keysToStore } from "./jwt-keys.ts";
 
 const rsa = generateKeyPairSync("rsa", { modulusLength: 2048 });
 const curve = (namedCurve: string) => generateKeyPairSync("ec", { namedCurve });
@@ -15,7 +15,7 @@ const OTHERS: Record<string, typeof rsa> = {
   ES512: curve("P-521"),
   EdDSA: generateKeyPairSync("ed25519"),
 };
-const pairOf = (alg: string) => OTHERS[alg] ?? rsa;
+const pairOf = (alg: string) => OTHERS[alg.replace("Ed25519", "EdDSA")] ?? rsa;
 const jwkOf = (key: KeyObject, more = {}) => ({ ...key.export({ format: "jwk" }), ...more }) as Jwk;
 const encoded = (value: unknown) => Buffer.from(JSON.stringify(value)).toString("base64url");
 
@@ -107,4 +107,91 @@ test("only public keys that are fit for signatures are stored", () => {
   expect(keysToStore([...useless, jwkOf(rsa.publicKey, { x5c: ["…"] })])).toEqual([jwkOf(rsa.publicKey)]);
   expect(() => keysToStore(useless)).toThrow("No key is for signatures");
   expect(() => keysToStore([jwkOf(rsa.privateKey)])).toThrow("/keys/0 is a secret key");
+});
+
+test.each<[string, string, object]>([
+  ["Keycloak", "realm_access.roles", { realm_access: { roles: ["ops"] } }],
+  ["Keycloak, by pointer", "/realm_access/roles", { realm_access: { roles: ["ops"] } }],
+  [
+    "a Keycloak client",
+    "resource_access.kv.prod.roles",
+    { resource_access: { kv: {}, "kv.prod": { roles: ["ops"] } } },
+  ],
+  ["Auth0", "https://example.com/roles", { "https://example.com/roles": ["ops"] }],
+  ["Auth0, nested", "https://example.com/app.roles", { "https://example.com/app": { roles: ["ops"] } }],
+  ["Auth0, by pointer", "/https:~1~1example.com~1app/roles", { "https://example.com/app": { roles: ["ops"] } }],
+  ["Cognito", "cognito:groups", { "cognito:groups": ["ops"] }],
+  ["Kubernetes", "kubernetes.io.namespace", { "kubernetes.io": { namespace: "ops" } }],
+  ["a flat name before a path", "a.b", { "a.b": "ops", a: { b: "other" } }],
+  ["a flat name before a pointer", "/a", { "/a": "ops", a: "other" }],
+])("the subject claim is found: %s", async (_provider, subjectClaim, claims) => {
+  expect(verified(await signed(claims), { subjectClaim })).toMatchObject({ subjects: ["ops"] });
+});
+
+test.each([
+  [true, true],
+  ["true", true],
+  ["True", true],
+  [undefined, true],
+  ["false", false],
+  [null, false],
+  [["true"], false],
+])("email_verified %j is accepted: %s", async (flag, isAccepted) => {
+  const token = await signed({ email: "a@b", email_verified: flag });
+  for (const subjectClaim of ["email", "/email"])
+    expect(verified(token, { subjectClaim })).toMatchObject(
+      isAccepted ? { subjects: ["a@b"] } : { flaw: expect.stringContaining("email_verified") },
+    );
+});
+
+test("an issuer can have other URLs and another audience claim", async () => {
+  const token = await signed({ iss: "https://sts.example/", aud: undefined, client_id: "concord" });
+  const otherUrls = ["https://sts.example/"];
+  expect(verified(token)).toBeUndefined();
+  expect(verified(token, { otherUrls })).toEqual({ flaw: expect.stringContaining("aud claim is missing") });
+  expect(verified(token, { otherUrls, audienceClaim: "client_id" })).toMatchObject({ subjects: ["ann"] });
+});
+
+test("groups that Entra ID left out of a token are reported as such", async () => {
+  const token = await signed({ _claim_names: { groups: "src1" } });
+  expect(verified(token, { subjectClaim: "groups" })).toEqual({ flaw: expect.stringContaining("too large") });
+});
+
+test.each<[object, Record<string, unknown>, string]>([
+  [{}, { typ: "logout+jwt" }, "not a credential"],
+  [{}, { typ: "application/SecEvent+JWT" }, "not a credential"],
+  [{ events: { "http://schemas.openid.net/event/backchannel-logout": {} } }, { typ: "JWT" }, "not a credential"],
+  [{ cnf: { jkt: "x" } }, {}, "bound to a key"],
+])("[C14] a token with %j and the header %j is not a bearer token", async (claims, header, why) => {
+  expect(verified(await signed(claims, header))).toEqual({ flaw: expect.stringContaining(why) });
+});
+
+test("unusual types and claims stay accepted, and so do bound tokens behind a gateway", async () => {
+  for (const token of [
+    ...(await Promise.all(["at+jwt", "JWS", "vnd.okta-internal-at+jwt"].map((typ) => signed({}, { typ })))),
+    await signed({ events: { push: true }, cnf: null }),
+  ])
+    expect(verified(token)).toMatchObject({ subjects: ["ann"] });
+  expect(verified(await signed({ cnf: { jkt: "x" } }), { allowBoundTokens: true })).toHaveProperty("subjects");
+});
+
+test("every key without an id is tried, and so is every key with the token's id", async () => {
+  const [first, second] = [curve("P-256"), curve("P-256")];
+  for (const [stored, sent] of [[], [undefined, "k"], ["k"], ["k", "k"]]) {
+    const keys = [first, second].map(({ publicKey }) => jwkOf(publicKey, { kid: stored }));
+    expect(verified(await signed({}, { kid: sent }, second.privateKey), { keys })).toHaveProperty("subjects");
+  }
+});
+
+test("nulls and odd entries in a key set do not hide its usable keys", () => {
+  const odd = [null, 7, "key", [], {}, { kty: null }, { kty: "oct", k: "c2VjcmV0" }, { kty: "RSA", n: 1 }];
+  const withNulls = jwkOf(rsa.publicKey, { d: null, p: null, use: null, alg: "", kid: null });
+  expect(keysToStore([...odd, withNulls])).toEqual([jwkOf(rsa.publicKey)]);
+});
+
+test("Ed25519 is stored as EdDSA, which older members know, and both names verify", async () => {
+  const keys = keysToStore([jwkOf(pairOf("EdDSA").publicKey, { alg: "Ed25519" })], ["Ed25519"]);
+  expect([keys[0]?.alg, algorithmsToStore(["Ed25519", "EdDSA"])]).toEqual(["EdDSA", ["EdDSA"]]);
+  for (const alg of ["EdDSA", "Ed25519"])
+    expect(verified(await signed({}, { alg }), { keys, algorithms: ["EdDSA"] })).toHaveProperty("subjects");
 });

@@ -1,13 +1,10 @@
 /** Signed JSON Web Tokens (RFC 7519), by the rules of RFC 8725. Why no library does this: adr/0026. */
 import { isUtf8 } from "node:buffer";
-import type { IssuerRequest } from "../contract/issuers.ts";
+import { type IssuerRequest, JwtAlgorithm } from "../contract/issuers.ts";
+import { isObject, type JsonObject, type JwtClaims, type JwtFlaw, quoted, readClaims } from "./jwt-claims.ts";
 import { hasSigned, type VerifyingKey, verifyingKeys } from "./jwt-keys.ts";
 
 const COMPACT = /^([\w-]+)\.([\w-]+)\.([\w-]+)$/;
-/** A new token must work at a member whose clock is a little behind the issuer's. Its end gets no such allowance. */
-const CLOCK_SKEW_MS = 60_000;
-
-type JsonObject = Readonly<Record<string, unknown>>;
 
 /** Taken apart, but not verified. */
 export interface Jwt {
@@ -15,18 +12,6 @@ export interface Jwt {
   readonly claims: JsonObject;
   readonly signed: Buffer;
   readonly signature: Buffer;
-}
-
-/** What an issuer vouches for. Times are unix ms. */
-export interface JwtClaims {
-  readonly subjects: readonly string[];
-  readonly validFromMs: number;
-  readonly expiresMs: number;
-}
-
-/** Why a token with a valid signature proves nobody, in a sentence for its owner. */
-export interface JwtFlaw {
-  readonly flaw: string;
 }
 
 export function parseJwt(text: string): Jwt | undefined {
@@ -50,52 +35,55 @@ export class JwtVerifier {
     this.#keys = verifyingKeys(issuer.keys, issuer.algorithms);
   }
 
-  /** Undefined unless this issuer has signed the token. The times are for the caller to judge. */
-  verify({ header, claims, signed, signature }: Jwt): JwtClaims | JwtFlaw | undefined {
-    if (claims["iss"] !== this.#issuer.url || "crit" in header) return undefined;
-    const key = this.#keyFor(header);
-    return key !== undefined && hasSigned(key, header["alg"], signed, signature) ? this.#read(claims) : undefined;
+  isIssuerOf({ claims: { iss } }: Jwt): boolean {
+    const { url, otherUrls = [] } = this.#issuer;
+    return typeof iss === "string" && (iss === url || otherUrls.includes(iss));
   }
 
-  /** One key is tried, so a wrong token costs one check. Issuers with several keys name them (OpenID Connect Core 10.1). */
-  #keyFor({ alg, kid }: JsonObject): VerifyingKey | undefined {
-    const fitting = this.#keys.filter(({ algorithms }) => algorithms.some((each) => each === alg));
-    return (
-      fitting.find(({ jwk }) => jwk.kid === kid) ??
-      fitting.find(({ jwk }) => jwk.kid === undefined || kid === undefined)
-    );
+  /** Returns undefined unless this issuer has signed the token. The caller checks the times and the thumbprint. */
+  verify(jwt: Jwt): JwtClaims | JwtFlaw | undefined {
+    const { header, claims, signed, signature } = jwt;
+    if (!this.isIssuerOf(jwt) || "crit" in header) return undefined;
+    const isSigned = this.#keysFor(header).some((key) => hasSigned(key, header["alg"], signed, signature));
+    return isSigned ? readClaims(this.#issuer, header, claims) : undefined;
   }
 
-  #read(claims: JsonObject): JwtClaims | JwtFlaw {
-    const { audiences, subjectClaim = "sub" } = this.#issuer;
-    const { aud, exp, nbf = 0, email_verified: isVerified = true } = claims;
-    if (!textsIn(aud).some((each) => audiences.includes(each)))
-      return { flaw: `The JWT is for another audience than ${audiences.join(" or ")}` };
-    if (!isTime(exp) || !isTime(nbf))
-      return { flaw: "The JWT does not say in seconds how long it is valid (exp, nbf)" };
-    // Many providers let people enter any address.
-    if (subjectClaim === "email" && isVerified !== true)
-      return { flaw: "The email address in the JWT is not verified" };
-    const subjects = textsIn(claims[subjectClaim]);
-    if (subjects.length === 0) return { flaw: `The JWT has no text in the claim ${subjectClaim}` };
-    return { subjects, validFromMs: nbf * 1000 - CLOCK_SKEW_MS, expiresMs: Math.floor(exp * 1000) };
+  /** Explains why `verify` returned undefined for a token with this issuer's `iss`. It quotes only the token. */
+  whyUnverified({ header }: Jwt): string {
+    const { alg, kid } = header;
+    const refresh = "If the provider has new keys, run concord issuer refresh, or set --refresh-every on the issuer";
+    if ("crit" in header)
+      return "The JWT requires extensions (crit header) that are not supported. Request a plain one";
+    if (!JwtAlgorithm.enum.some((each) => each === alg))
+      return `The JWT's algorithm is ${quoted(alg)}, which is not supported. Have the provider sign with RS256 or ES256`;
+    if (this.#keysFor(header).length > 0) return `The JWT's signature does not match the issuer's keys. ${refresh}`;
+    const id = kid === undefined ? "" : ` with the id ${quoted(kid)}`;
+    return `The JWT's issuer has no key${id} for the algorithm ${quoted(alg)}. ${refresh}`;
   }
+
+  /** `kid` is optional in keys and in tokens, and need not be unique (RFC 7517, section 4.5). */
+  #keysFor({ alg, kid }: JsonObject): VerifyingKey[] {
+    const usable = this.#keys.filter(({ algorithms }) => algorithms.some((each) => each === alg));
+    if (typeof kid !== "string" || kid === "") return usable;
+    const named = usable.filter(({ jwk }) => jwk.kid === kid);
+    return named.length > 0 ? named : usable.filter(({ jwk }) => jwk.kid === undefined);
+  }
+}
+
+/** Explains the rejection of a token whose `iss` belongs to no issuer. */
+export function unknownIssuer({ claims: { iss } }: Jwt): string {
+  return (
+    `The JWT's iss claim is ${quoted(iss)}, which matches no issuer. ` +
+    "Run concord issuer set with exactly this value in --url or --other-urls"
+  );
 }
 
 function objectIn(part: string): JsonObject | undefined {
   const bytes = Buffer.from(part, "base64url");
   try {
     const value: unknown = isUtf8(bytes) ? JSON.parse(bytes.toString()) : undefined;
-    return typeof value === "object" && value !== null ? (value as JsonObject) : undefined;
+    return isObject(value) ? value : undefined;
   } catch {
     return undefined;
   }
-}
-
-function textsIn(claim: unknown): string[] {
-  return [claim].flat().filter((each): each is string => typeof each === "string" && each !== "");
-}
-
-function isTime(seconds: unknown): seconds is number {
-  return typeof seconds === "number" && !Number.isNaN(new Date(seconds * 1000).getTime());
 }

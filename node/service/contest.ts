@@ -38,6 +38,8 @@ interface Entry {
 }
 
 const NO_BYTES = new Uint8Array(0);
+/** Resuming a wait is exempt from rate limits but rewrites the value, so the exemption covers small values only. */
+const EXEMPT_VALUE_BYTES_MAX = 4096;
 
 /**
  * The queue behind locks and elections, as etcd's concurrency package makes it, so that its clients and ours exclude each
@@ -85,7 +87,8 @@ export class Contest {
 
   async #contend(caller: Principal, request: ContestRequest, leaseId: bigint, signal: AbortSignal): Promise<Place> {
     const key = contenderKey(request.name, leaseId);
-    const { createRevision, firstRevision, isNew } = await this.#enter(caller, request, key, leaseId);
+    const entering = request.value.length <= EXEMPT_VALUE_BYTES_MAX ? { ...caller, queueKey: key } : caller;
+    const { createRevision, firstRevision, isNew } = await this.#enter(entering, request, key, leaseId);
     // A rate limit must not keep a request that fails from giving its place back.
     const principal: Principal = { ...caller, isCounted: true };
     try {

@@ -8,6 +8,9 @@ export type Principal = Connected &
     readonly place?: ConnectionFacts["place"];
     /** For the later steps of one request: its first one has counted against the rate of its user. */
     readonly isCounted?: true;
+    /** Set while the request enters the queue of a lock or election under this key. */
+    readonly queueKey?: Uint8Array;
+    readonly thumbprint?: CertificateFacts["thumbprint"];
   };
 
 /** What a request brings besides its connection. */
@@ -52,6 +55,8 @@ export interface CertificateFacts {
   readonly subject: string;
   /** Whom its `concord:` URI names, if it has one. */
   readonly identity: CertificateIdentity | undefined;
+  /** Its SHA-256 hash in base64url, by which a JWT can be bound to it. */
+  readonly thumbprint?: string | undefined;
 }
 
 /**
@@ -65,10 +70,10 @@ export function principalOf(
 ): Principal {
   if (certificate === undefined)
     return { kind: "anonymous", local, secure, clusterUid, address, door, place, token, sinceMs };
-  const { identity, subject: name } = certificate;
+  const { identity, subject: name, thumbprint } = certificate;
   const isAdmin =
     identity?.type === "role" && identity.role === "admin" && clusterUid !== "" && identity.clusterUid === clusterUid;
   return isAdmin
-    ? { kind: "admin", name, address, door, place, token, sinceMs }
-    : { kind: "client", name, identity, clusterUid, address, door, place, token, sinceMs };
+    ? { kind: "admin", name, thumbprint, address, door, place, token, sinceMs }
+    : { kind: "client", name, identity, thumbprint, clusterUid, address, door, place, token, sinceMs };
 }

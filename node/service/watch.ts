@@ -3,6 +3,12 @@ import type { Authority } from "./access/authority.ts";
 import type { Guard, Guards } from "./access/guards.ts";
 import type { Principal } from "./principal.ts";
 
+/**
+ * etcd's clients never retry a rejected watch, and they wait for locks with watches. So one that starts at a revision,
+ * as after a reconnect, waits for its user's rate limit.
+ */
+const RESUME_DELAY_MS_MAX = 10_000;
+
 export class WatchService {
   readonly #node: NodeApi;
   readonly #authority: Authority;
@@ -17,10 +23,13 @@ export class WatchService {
   /**
    * For doors, before `open`, which cannot wait and so might refuse by outdated rights.
    *
-   * @returns a promise only if this member has to catch up first. @throws ConcordError as `Authority.authorize`
+   * @returns a promise only if this member has to catch up, or the rate limit delays the watch.
+   * @throws ConcordError as `Authority.authorize`
    */
   admit(principal: Principal, request: WatchRequest): Promise<unknown> | undefined {
-    const admitted = this.#authority.authorize(principal, [{ type: "read", range: request }]);
+    const isResumedByEtcdClient = principal.door === "etcd" && request.startRevision > 0;
+    const rate = { delayMsMax: isResumedByEtcdClient ? RESUME_DELAY_MS_MAX : 0 };
+    const admitted = this.#authority.authorize(principal, [{ type: "read", range: request }], rate);
     return admitted instanceof Promise ? admitted : undefined;
   }
 

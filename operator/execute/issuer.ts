@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { IssuerRequest } from "../../node/client/index.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
 import { keysToStore } from "../../node/security/jwt-keys.ts";
 import type { ServiceAccountIssuer, SigningKeys } from "../observe/service-account-issuer.ts";
 import { ifFound, type OpenCluster } from "../observe/user.ts";
@@ -7,6 +8,8 @@ import { type Outcome, outcome } from "../plan/outcome.ts";
 import { ISSUER_TAKEN } from "../plan/user.ts";
 import { ISSUER_NAME, serviceUrl } from "../resources/names.ts";
 import { isForbidden, isNotFound } from "../runtime/api-error.ts";
+
+const FORMER_URLS_MAX = 4;
 
 /**
  * Makes the cluster trust the keys that the API server has now. If they cannot be read, it keeps those that it has.
@@ -31,9 +34,29 @@ export async function copyIssuer(
   // In the form in which members store it, so that the two can be compared.
   const wanted = { url: signing.url, audiences, keys: keysToStore(signing.keys) };
   if (stored !== undefined && !isCopy(stored, wanted)) return ISSUER_TAKEN;
-  if (!isDeepStrictEqual(stored, { ...wanted, name: ISSUER_NAME, epoch: stored?.epoch }))
-    await access.putIssuer(ISSUER_NAME, wanted, { signal, ifEpoch: stored?.epoch ?? 0 });
+  const put = async (issuer: IssuerRequest): Promise<void> => {
+    if (!isDeepStrictEqual(stored, { ...issuer, name: ISSUER_NAME, epoch: stored?.epoch }))
+      await access.putIssuer(ISSUER_NAME, issuer, { signal, ifEpoch: stored?.epoch ?? 0 });
+  };
+  const otherUrls = formerUrls(stored, signing.url);
+  try {
+    await put(otherUrls.length === 0 ? wanted : { ...wanted, otherUrls });
+  } catch (error) {
+    // Members of version 0.1.0 do not know `otherUrls`. They still need the new URL and keys.
+    if (stored?.otherUrls !== undefined || !ConcordError.is(error) || error.code !== "CONCORD_INVALID_ARGUMENT")
+      throw error;
+    await put(wanted);
+  }
   return undefined;
+}
+
+/**
+ * An API server can have several `--service-account-issuer` values while that setting changes, but discovery shows only
+ * the first. Pods keep their tokens until the kubelet renews them. Those still need a signature by a current key.
+ */
+function formerUrls(stored: IssuerRequest | undefined, url: string): string[] {
+  const known = stored === undefined ? [] : [stored.url, ...(stored.otherUrls ?? [])];
+  return known.filter((each) => each !== url).slice(0, FORMER_URLS_MAX);
 }
 
 /**

@@ -206,6 +206,13 @@ test("a ServiceAccount proves its user, with the keys that the API server has no
   const second = newSigningKey("second");
   await soon(() => whoIs(second("a:one"))).toBe("shop/a/web");
   await expect(whoIs(first("a:one"))).rejects.toMatchObject(INVALID);
+
+  // Pods keep tokens of the former issuer URL until the kubelet renews them.
+  for (const issuer of ["https://oidc.example", ISSUER]) {
+    fake.server.texts.set("/.well-known/openid-configuration", JSON.stringify({ issuer }));
+    await soon(async () => (await admin.access.issuer("kubernetes")).url).toBe(issuer);
+    expect(await whoIs(second("a:one"))).toBe("shop/a/web");
+  }
 });
 
 test("a ServiceAccount belongs to one user, and two users can swap theirs", async () => {

@@ -1,55 +1,14 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { encodeCommand } from "../../node/codec/command.ts";
 import type { AccessObject, AuthMode, Role, Token, Verb } from "../../node/machine/access/objects.ts";
-import type { Command, Outcome } from "../../node/machine/commands.ts";
 import { putOf, rangeOf } from "../../node/machine/operations.ts";
-import type { ProposeOptions } from "../../node/runtime/node-api.ts";
 import { LoginSigner } from "../../node/security/login-token.ts";
 import { hashPassword } from "../../node/security/password.ts";
 import { authSetting, deleting, existing, newToken, newUser, putting } from "../../node/service/access/changes.ts";
 import type { Principal } from "../../node/service/principal.ts";
-import { Services } from "../../node/service/services.ts";
+import type { Services } from "../../node/service/services.ts";
 import { LocalNode } from "../support/local-node.ts";
-
-// The services in front of a leader, and of a follower that lags as far as Raft allows.
-
-class Leader extends LocalNode {
-  readonly entries: [Command, ProposeOptions | undefined][] = [];
-
-  override async propose(command: Command, options?: ProposeOptions): Promise<Outcome> {
-    const outcome = await super.propose(command, options);
-    this.entries.push([command, options]);
-    return outcome;
-  }
-}
-
-/** Applies the leader's log only when a linearizable read demands it. */
-class Follower extends LocalNode {
-  readonly #leader: Leader;
-  #applied = 0;
-  rounds = 0;
-
-  constructor(leader: Leader) {
-    super();
-    this.#leader = leader;
-    void this.raiseVersion();
-  }
-
-  override async propose(command: Command, options?: ProposeOptions): Promise<Outcome> {
-    await super.barrier();
-    return this.#leader.propose(command, options);
-  }
-
-  override async barrier(): Promise<void> {
-    await super.barrier();
-    this.rounds += 1;
-    for (const [command, options] of this.#leader.entries.slice(this.#applied)) {
-      const index = this.machine.appliedIndex + 1;
-      this.machine.apply({ index, clusterTimeMs: index, wallTimeMs: index, actor: options?.actor }, command);
-      this.#applied += 1;
-    }
-  }
-}
+import { codeOf, Follower, Leader, servicesOf } from "./lagging-member.ts";
 
 const ADMIN: Principal = { kind: "admin", name: "operator" };
 const NOBODY: Principal = { kind: "anonymous", local: false, secure: false, clusterUid: "test-uid", address: "::1" };
@@ -68,18 +27,6 @@ const role = (...verbs: Verb[]): Role => ({
   capabilities: ["operate", "backup"],
   permissions: [{ key: Buffer.from("a/"), rangeEnd: Buffer.from("a0"), verbs }],
 });
-const codeOf = async (request: Promise<unknown>): Promise<string> =>
-  request.then(
-    () => "ok",
-    (error: unknown) => (error as { code: string }).code,
-  );
-const servicesOf = (node: LocalNode): Services =>
-  new Services(node, {
-    name: "a",
-    clusterUid: "",
-    idempotency: { ttlMs: HOUR_MS, budgetBytes: 1 << 20 },
-    maxRequestBytes: 1 << 20,
-  });
 
 async function cluster(mode: AuthMode = "on") {
   const leader = new Leader();

@@ -17,6 +17,8 @@ type Kid = keyof typeof PAIRS;
 const HOUR_MS = 3_600_000;
 const directory = mkdtempSync(join(tmpdir(), "concord-jwt-"));
 let published: Kid[];
+let isDown: boolean;
+let downloads: number;
 let doors: OpenDoors;
 let etcd: EtcdTestClient;
 let env: Record<string, string>;
@@ -24,10 +26,15 @@ let env: Record<string, string>;
 const provider = createServer(({ url: path = "" }, response) => {
   const keys = published.map((kid) => ({ ...PAIRS[kid].publicKey.export({ format: "jwk" }), kid }));
   response.setHeader("connection", "close");
-  if (path.startsWith("/moved")) response.writeHead(302, { location: url }).end();
+  if (path === "/keys") downloads += 1;
+  if (isDown) response.writeHead(503).end();
+  else if (path.startsWith("/moved")) response.writeHead(302, { location: url }).end();
   else if (path.startsWith("/huge")) response.end(" ".repeat(2 ** 21));
   else if (path.startsWith("/page")) response.end("<html>");
-  else response.end(JSON.stringify(path === "/keys" ? { keys } : { issuer: url, jwks_uri: `${url}/keys` }));
+  else
+    response.end(
+      JSON.stringify(path === "/keys" ? { keys: [null, ...keys] } : { issuer: url, jwks_uri: `${url}/keys` }),
+    );
 }).listen(0, "127.0.0.1");
 await once(provider, "listening");
 const url = `http://127.0.0.1:${(provider.address() as AddressInfo).port}`;
@@ -58,6 +65,8 @@ function later(ms: number): void {
 
 beforeEach(async () => {
   published = ["old"];
+  isDown = false;
+  downloads = 0;
   doors = await openDoors();
   etcd = etcdClient(`127.0.0.1:${doors.port}`);
   env = {};
@@ -89,12 +98,17 @@ test("a JWT has the rights of its user, also as the password of a client of etcd
   expect(await etcd.call("Auth", "Authenticate", { name: "ci", password: token })).toMatchObject({ token });
   await expect(etcd.call("Auth", "Authenticate", { name: "root", password: token })).rejects.toThrow("failed");
   await etcd.call("KV", "Put", { key: Buffer.from("ci/b") }, { token });
+  await etcd.call("KV", "Put", { key: Buffer.from("ci/b") }, { token: `Bearer ${token}` });
+  const headers = { "grpc-metadata-token": `bEARER ${token}`, authorization: "Bearer of-a-proxy" };
+  expect((await fetch(`${doors.url}/v3/kv/put`, { method: "POST", body: '{"key":"Y2kvYg=="}', headers })).ok).toBe(
+    true,
+  );
   await expect(etcd.call("KV", "Put", { key: Buffer.from("b") }, { token })).rejects.toThrow("permission denied");
   // That token would outlive the JWT.
   expect((await concord(`token create ci --token-file ${saved("jwt", token)}`)).err).toContain("permission denied");
 });
 
-test("[C14] the owner of a signed JWT is told why it is refused, and nobody else", async () => {
+test("[C14] the rejection of a JWT names its cause", async () => {
   await ok(`issuer set team --url ${url} --audiences concord --subject-claim groups`);
   await ok("user add-subject root team:admins");
   expect((await put(await jwt({ sub: "ann", groups: ["x", "admins"] }), "other")).status).toBe(200);
@@ -103,12 +117,17 @@ test("[C14] the owner of a signed JWT is told why it is refused, and nobody else
     [await jwt({ nbf: (Date.now() + HOUR_MS) / 1000 }), "not valid yet"],
     [await jwt({ aud: "other" }), "another audience than concord"],
     [await jwt({ sub: "admins" }), "No user has the subject"],
-    [await jwt({ groups: ["admins"] }), "belong to different users"],
-    [await jwt({ aud: "other" }, "next"), "unknown, expired or revoked"],
+    [await jwt({ aud: undefined }), "aud claim is missing"],
+    [await jwt({ iss: "https://sts.example/" }), "which matches no issuer"],
+    [await jwt({ cnf: { "x5t#S256": "x" } }), "bound to a client certificate"],
+    [await jwt({ aud: "other" }, "next"), 'no key with the id \\"next\\"'],
+    [(await jwt({ sub: "x" })).replace(/[^.]+$/, (await jwt()).split(".")[2]!), "signature does not match"],
+    [await new SignJWT({ iss: url }).setProtectedHeader({ alg: "HS256" }).sign(Buffer.alloc(32)), "not supported"],
   ] as const) {
     const answer = await put(token);
     expect([answer.status, await answer.text()]).toEqual([401, expect.stringContaining(why)]);
   }
+  expect((await concord(`get ci/a --user ci:${await jwt({ exp: 1 })}`)).err).toContain("expired at 1970");
   expect((await put(await jwt({ padding: "x".repeat(13_000) }))).status).toBe(431);
 });
 
@@ -152,6 +171,30 @@ test.each(["session", "rest"] as const)("a %s client goes on through new keys an
   await passes("ci/c");
 });
 
+test("a member downloads an unknown key at once, but not for every unknown key", async () => {
+  await ok(`issuer set id --url ${url} --audiences concord --refresh-every 1h`);
+  published = ["next"];
+  expect((await put(await jwt({}, "next"))).status).toBe(200);
+  // The clock stands still, so the pause between downloads cannot end.
+  vi.spyOn(performance, "now").mockReturnValue(performance.now());
+  await put(await jwt());
+  const before = downloads;
+  for (const sub of ["a", "b", "c"]) expect((await put(await jwt({ sub }))).status).toBe(401);
+  expect(downloads).toBe(before);
+});
+
+test("a member refreshes keys periodically, and keeps them and reports it while the provider is down", async () => {
+  const soon = (line: string) => expect.poll(() => ok(line), { timeout: 60_000, interval: 100 });
+  await ok(`issuer set id --url ${url} --audiences concord --refresh-every 1s --keys-url ${url}/keys`);
+  isDown = true;
+  await soon("issuer list").toMatch(/Cannot refresh the keys of id: .* status 503/);
+  expect(await (await fetch(`${doors.metricsUrl}/metrics`)).text()).toMatch(/refresh_failures\{issuer="id"\} [1-9]/);
+  expect((await put(await jwt())).status).toBe(200);
+  [isDown, published] = [false, ["next"]];
+  await soon("issuer list --output json").toMatch(/"kid":"next".*"failures":0/);
+  expect((await put(await jwt())).status).toBe(401);
+});
+
 test("mistakes are refused with their cause, and change nothing", async () => {
   const before = await ok("issuer list --output json");
   await ok("role grant-capability ci access");
@@ -166,6 +209,8 @@ test("mistakes are refused with their cause, and change nothing", async () => {
     [`id --url ${url} --algorithms RS256`, "No key is for signatures"],
     [`id --url ${url} --keys-file ${secret}`, "secret key"],
     [`id --url ${url} --keys-file ${saved("empty", "{}")}`, "no JSON Web Key Set"],
+    [`id --url ${url} --refresh-every often`, "expected a duration"],
+    [`id --url ${url} --keys-url http://id.example/keys`, "only over https://"],
     [`a:b --url ${url}`, "only letters"],
     [`id --url ${url} --token-file ${saved("jwt", await jwt())}`, "permission denied"],
   ] as const)

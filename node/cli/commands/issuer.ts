@@ -1,10 +1,10 @@
-import { isDeepStrictEqual } from "node:util";
 import type { Command } from "commander";
-import { type IssuerInfo, type Jwk, JwtAlgorithm } from "../../contract/issuers.ts";
-import { keysToStore } from "../../security/jwt-keys.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import { type IssuerInfo, JwtAlgorithm, REFRESH_SECONDS_MAX } from "../../contract/issuers.ts";
+import { downloadKeys, keysIn } from "../../security/jwks-download.ts";
+import { areSameKeys, keysToStore } from "../../security/jwt-keys.ts";
 import { changeAccess, commaList, listCell, oneOf, withAdmin } from "../access.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, readJson, wholeNumber } from "../context.ts";
-import { discoverKeys, keysIn } from "../issuer-keys.ts";
 import { print, table } from "../output.ts";
 
 interface KeyOptions extends ClientOptions {
@@ -16,6 +16,11 @@ interface SetOptions extends KeyOptions {
   readonly audiences: string;
   readonly algorithms?: string;
   readonly subjectClaim: string;
+  readonly otherUrls?: string;
+  readonly audienceClaim?: string;
+  readonly allowBoundTokens?: true;
+  readonly keysUrl?: string;
+  readonly refreshEvery?: string;
 }
 
 const KEYS_FILE = ["--keys-file <path>", "its JSON Web Key Set; -: standard input; default: ask the provider"] as const;
@@ -28,13 +33,18 @@ export function registerIssuer(program: Command, io: CommandIo): void {
     .description("add or replace an issuer, with the keys that it has now")
     .requiredOption("--url <url>", "what its tokens have in iss")
     .requiredOption("--audiences <audience,...>", "a token needs one of these in aud")
-    .option("--subject-claim <claim>", "the claim with the subject, or with a list such as groups", "sub")
+    .option("--other-urls <url,...>", "other values of iss to accept")
+    .option("--subject-claim <claim>", "the claim with the subject or a list, such as realm_access.roles", "sub")
+    .option("--audience-claim <claim>", "the claim with the audience, such as client_id; default: aud")
+    .option("--refresh-every <duration>", "members download its keys this often, like 1h, and for an unknown key")
+    .option("--keys-url <url>", "the address of its key set; default: found by OpenID discovery")
+    .option("--allow-bound-tokens", "accept tokens with cnf unchecked, because a gateway checks the binding")
     .option("--algorithms <algorithm,...>", "accept only these, such as RS256; default: all that fit its keys")
     .option(...KEYS_FILE)
     .action((name: string, options: SetOptions) => set(io, options, name));
 
   addClientOptions(issuer.command("refresh <name>"), io)
-    .description("replace the keys of an issuer if they have changed; run it regularly")
+    .description("replace the keys of an issuer now, if they have changed")
     .option(...KEYS_FILE)
     .action((name: string, options: KeyOptions) => refresh(io, options, name));
 
@@ -55,53 +65,76 @@ export function registerIssuer(program: Command, io: CommandIo): void {
 }
 
 async function set(io: CommandIo, options: SetOptions, name: string): Promise<void> {
-  const { url, subjectClaim } = options;
+  const { url, subjectClaim, otherUrls, audienceClaim, allowBoundTokens, keysUrl, refreshEvery } = options;
   const algorithms = commaList(options.algorithms ?? "").map((each) => oneOf("algorithm", each, JwtAlgorithm.enum));
+  // Unused settings are not sent, because older members would reject them.
   const rules = {
     url,
     audiences: commaList(options.audiences),
     subjectClaim,
     ...(algorithms.length > 0 && { algorithms }),
+    ...(otherUrls !== undefined && { otherUrls: commaList(otherUrls) }),
+    ...(audienceClaim !== undefined && { audienceClaim }),
+    ...(allowBoundTokens && { allowBoundTokens }),
+    ...(keysUrl !== undefined && { keysUrl }),
+    ...(refreshEvery !== undefined && { refreshSeconds: await refreshSecondsOf(refreshEvery) }),
   };
-  const keys = await currentKeys(io, options, rules);
+  const offered = await currentKeys(io, options, rules);
+  // The keys are checked here too, so that a private key never leaves this machine.
+  const keys = keysToStore(offered, rules.algorithms);
   await changeAccess(io, options, async (access) => {
     const stored = await access.putIssuer(name, { ...rules, keys });
+    const skipped = offered.length - keys.length;
+    const note = skipped === 0 ? "" : `Skipped ${skipped} of ${offered.length} keys, which cannot verify tokens\n`;
     const next = `Next: concord user add-subject <user> ${name}:<${subjectClaim}>`;
-    print(io, options.output, stored, () => `OK\n${issuersText([stored])}${next}\n`);
+    print(io, options.output, stored, () => `OK\n${issuersText([stored])}${note}${next}\n`);
   });
+}
+
+async function refreshSecondsOf(text: string): Promise<number> {
+  const { durationMs } = await import("../../config/values.ts");
+  const seconds = Math.round((durationMs(text) ?? 0) / 1000);
+  if (seconds >= 1 && seconds <= REFRESH_SECONDS_MAX) return seconds;
+  throw new ConcordError("CONCORD_USAGE", `--refresh-every is "${text}", expected a duration from 1s to 24h, like 15m`);
 }
 
 function refresh(io: CommandIo, options: KeyOptions, wanted: string): Promise<void> {
   return changeAccess(io, options, async (access) => {
     const old = await access.issuer(wanted);
     const { name, epoch, ...rules } = old;
-    const keys = await currentKeys(io, options, rules);
-    const isSame = isDeepStrictEqual(new Set(keys), new Set(rules.keys));
+    const keys = keysToStore(await currentKeys(io, options, rules), rules.algorithms);
+    const isSame = areSameKeys(keys, rules.keys);
     const stored = isSame ? old : await access.putIssuer(name, { ...rules, keys }, { ifEpoch: epoch });
     print(io, options.output, stored, () => `OK, the keys of ${name} ${isSame ? "are the same" : "were replaced"}\n`);
   });
 }
 
-/** They are checked here too, so that a private key never leaves this machine. */
 async function currentKeys(
   io: CommandIo,
   { keysFile, timeout }: KeyOptions,
-  { url, algorithms }: Pick<IssuerInfo, "url" | "algorithms">,
-): Promise<Jwk[]> {
-  const keys =
-    keysFile === undefined
-      ? await discoverKeys(url, wholeNumber("--timeout", timeout, 1))
-      : keysIn(await readJson(io, keysFile), "--keys-file");
-  return keysToStore(keys, algorithms);
+  source: Pick<IssuerInfo, "url" | "keysUrl">,
+): Promise<readonly unknown[]> {
+  if (keysFile !== undefined) return keysIn(await readJson(io, keysFile), "--keys-file");
+  return downloadKeys(source, { env: io.env, timeoutMs: wholeNumber("--timeout", timeout, 1) });
 }
 
 function issuersText(issuers: readonly IssuerInfo[]): string {
-  const rows = issuers.map(({ name, url, audiences, subjectClaim = "sub", keys }) => [
+  const rows = issuers.map(({ name, url, otherUrls = [], audiences, subjectClaim = "sub", keys, ...rest }) => [
     name,
-    url,
+    listCell([url, ...otherUrls]),
     listCell(audiences),
     subjectClaim,
     String(keys.length),
+    refreshCell(rest),
   ]);
-  return table([["NAME", "URL", "AUDIENCES", "CLAIM", "KEYS"], ...rows]);
+  const failures = issuers.map(({ name, refreshStatus }) =>
+    refreshStatus?.error === undefined ? "" : `Cannot refresh the keys of ${name}: ${refreshStatus.error}\n`,
+  );
+  return table([["NAME", "URL", "AUDIENCES", "CLAIM", "KEYS", "REFRESH"], ...rows]) + failures.join("");
+}
+
+function refreshCell({ refreshSeconds, refreshStatus }: Pick<IssuerInfo, "refreshSeconds" | "refreshStatus">): string {
+  if (refreshSeconds === undefined) return "manual";
+  const last = refreshStatus?.refreshedAt === undefined ? "" : `, last at ${refreshStatus.refreshedAt}`;
+  return `every ${refreshSeconds}s${last}`;
 }

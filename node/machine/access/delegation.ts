@@ -1,21 +1,21 @@
 /** Who may change which users, roles and tokens. */
 import { type AccessChange, type AccessObject, type Actor, CERTIFICATE_USER_SETTING, type User } from "./objects.ts";
 import { Rights, rightsOfRole, type RoleRights, ROOT_RIGHTS } from "./rights.ts";
-import type { AccessTable } from "./table.ts";
+import type { AccessView } from "./table.ts";
 import { isTenantsName, roleOfTenant, tenantOfName, tenantOfObject } from "./tenants.ts";
 
 /**
  * Nobody can give away rights that they do not have, nor change anybody who has more: setting root's password would be
  * as good as being root. So the actor's rights must include those of every object, before and after the change.
  */
-export function mayChange(table: AccessTable, actor: Actor, rights: Rights, { puts, deletes }: AccessChange): boolean {
+export function mayChange(table: AccessView, actor: Actor, rights: Rights, { puts, deletes }: AccessChange): boolean {
   if (rights.isRoot) return true;
   const isIncluded = inclusionIn(rights);
   const isWithin = (object: AccessObject | undefined): boolean =>
     object === undefined || rolesBehind(table, object).every(isIncluded);
   const isOfOwnTenant = membershipIn(table, rights);
   const administers = (old: AccessObject | undefined, next: AccessObject | undefined): boolean => {
-    // A JWT that fits two users is refused, so a new subject could lock out anybody.
+    // Only root decides whom the tokens of a provider authenticate.
     if (next?.kind === "user" && !areSame(old?.kind === "user" ? old.subjects : [], next.subjects)) return false;
     if (rights.manages()) return true;
     const both = [old, next].filter((object) => object !== undefined);
@@ -43,7 +43,7 @@ function inclusionIn(rights: Rights): (role: RoleRights) => boolean {
 }
 
 /** Whether an object has the name of a tenant that the rights manage, only its roles, and no right that reaches beyond it. */
-function membershipIn(table: AccessTable, rights: Rights): (object: AccessObject) => boolean {
+function membershipIn(table: AccessView, rights: Rights): (object: AccessObject) => boolean {
   const bounds = new Map<string, (role: RoleRights) => boolean>();
   return (object) => {
     const tenant = table.get("tenant", tenantOfObject(object) ?? "");
@@ -60,7 +60,7 @@ function membershipIn(table: AccessTable, rights: Rights): (object: AccessObject
 }
 
 /** Roles and users that the same change puts are judged as objects of their own. */
-function rolesBehind(table: AccessTable, object: AccessObject): readonly RoleRights[] {
+function rolesBehind(table: AccessView, object: AccessObject): readonly RoleRights[] {
   switch (object.kind) {
     case "role":
       return [rightsOfRole(object)];

@@ -48,6 +48,8 @@ export type AccessView = Readonly<
     | "usageOf"
     | "userOf"
     | "rightsOf"
+    | "rightsOfRoles"
+    | "objectsOf"
   >
 >;
 

@@ -1,33 +1,37 @@
+import { setTimeout } from "node:timers/promises";
 import { ConcordError } from "../../contract/errors.ts";
 import { type Access, accessesOf } from "../../machine/access/accesses.ts";
-import type { Actor, AuthMode, StoredOf } from "../../machine/access/objects.ts";
-import type { Rights } from "../../machine/access/rights.ts";
+import { type AuthMode, MEMBER } from "../../machine/access/objects.ts";
 import { AccessTable, type AccessView } from "../../machine/access/table.ts";
-import { tenantOfUser } from "../../machine/access/tenants.ts";
 import type { Command, KeyRange, Outcome } from "../../machine/commands.ts";
 import type { AccessState, NodeApi, RequestOptions } from "../../runtime/node-api.ts";
 import { type AuditOptions, Auditor } from "../audit/auditor.ts";
 import type { Principal } from "../principal.ts";
+import { type Allowance, allowancesOf } from "./allowances.ts";
 import { areCertificatesOptional } from "./certificates.ts";
 import { Confirmations } from "./confirmations.ts";
 import { Credentials } from "./credentials.ts";
 import { lacking, unproven } from "./denials.ts";
+import { type Identity, identityOf } from "./identity.ts";
+import { KeyRefresh } from "./key-refresh.ts";
 import { Observations } from "./observations.ts";
-import { RequestRates, TokenUses } from "./usage.ts";
+import { limitedOwners, RequestRates, TokenUses } from "./usage.ts";
 import { isOfCluster, limitedRoleOf, refusalWithoutUsers } from "./without-users.ts";
 
-/** Whom a principal proves. Administrators' certificates have an actor and no user. */
-export interface Identity {
-  readonly actor: Actor | undefined;
-  readonly user: StoredOf<"user"> | undefined;
+export type { Identity } from "./identity.ts";
+
+/** How a request counts against rate limits. */
+export interface RateOptions {
+  /** Exempts the request while these have room. It is called only for a user that has a limit. */
+  readonly allowances?: (state: AccessState) => readonly Allowance[];
+  /** Delays the request by up to this time instead of rejecting it. */
+  readonly delayMsMax?: number;
 }
 
 interface Verdict extends Identity {
   readonly refusal: ConcordError | undefined;
   /** The first access that was refused. */
   readonly missing?: Access | undefined;
-  /** Those by which it was decided, if it was by a user's. */
-  readonly rights?: Rights;
 }
 
 const NO_USERS: AccessView = new AccessTable();
@@ -39,6 +43,7 @@ export class Authority {
   readonly confirmations: Confirmations;
   readonly observations = new Observations();
   readonly audit: Auditor;
+  readonly keyRefresh: KeyRefresh;
   readonly #node: NodeApi;
   readonly #rates = new RequestRates();
   readonly #uses: TokenUses;
@@ -51,6 +56,7 @@ export class Authority {
     this.credentials = new Credentials(node);
     this.confirmations = new Confirmations(node);
     this.audit = new Auditor(this, audit);
+    this.keyRefresh = new KeyRefresh(node, this.audit);
     this.#uses = new TokenUses(node);
   }
 
@@ -74,11 +80,26 @@ export class Authority {
    *
    * @throws ConcordError a refusal, `CONCORD_TOO_MANY_REQUESTS`, or `CONCORD_NO_LEADER` if it cannot catch up
    */
-  authorize(principal: Principal, accesses: readonly Access[]): Identity | Promise<Identity> {
+  authorize(principal: Principal, accesses: readonly Access[], rate?: RateOptions): Identity | Promise<Identity> {
     const verdict = this.#judge(principal, accesses);
     const mayBeOutdated = this.mode === "on" || (principal.token !== undefined && this.access !== NO_USERS);
-    if (verdict.refusal === undefined || !mayBeOutdated) return this.#admit(principal, verdict);
-    return this.confirmations.confirm().then(() => this.#admit(principal, this.#judge(principal, accesses)));
+    if (verdict.refusal === undefined || !mayBeOutdated) return this.#admit(principal, accesses, verdict, rate);
+    return this.confirmations
+      .confirm()
+      .then(() => this.refreshKeysFor(principal))
+      .then(() => this.#admit(principal, accesses, this.#judge(principal, accesses), rate));
+  }
+
+  /** If the token is a JWT with an unknown key, gives its issuer the chance to download that key. */
+  async refreshKeysFor(principal: Principal): Promise<void> {
+    await this.keyRefresh.onUnknownKey(this.credentials.jwtOf(principal, this.access).mayHaveNewKeys ?? []);
+  }
+
+  /** Returns whom a request acts as, without deciding whether it is allowed. */
+  identify(principal: Principal, accesses: readonly Access[]): Identity | undefined {
+    const state = this.#node.accessState();
+    const nowMs = Date.now();
+    return state && identityOf(state, this.credentials.actorsOf(principal, state.access, nowMs), accesses, nowMs);
   }
 
   /** For what `apply` cannot check again, such as membership changes: decides by the cluster's current state. */
@@ -125,12 +146,30 @@ export class Authority {
     stepOf?: string,
   ): Promise<Outcome> {
     const accesses = accessesOf(command);
-    const admitted = this.authorize(principal, accesses);
-    const identity = admitted instanceof Promise ? await admitted : admitted;
+    const admitted = this.authorize(principal, accesses, {
+      allowances: (state) => allowancesOf(state, command, principal.queueKey),
+    });
+    let identity = admitted instanceof Promise ? await admitted : admitted;
+    // A renewal has no actor in the log.
+    if (identity.otherUsers !== undefined && this.mode === "on" && command.type !== "leaseKeepAlive") {
+      const needsRound = identity.isCombined === true;
+      const turn = this.confirmations.inOrder(principal.token ?? "", needsRound);
+      if (turn !== undefined) await turn;
+      if (needsRound) identity = this.#confirmed(principal, accesses);
+    }
     const outcome = await this.audit.command(principal, command, propose(identity), stepOf);
     if (outcome.ok || (outcome.reason !== "unauthenticated" && outcome.reason !== "permissionDenied")) return outcome;
     await this.confirmations.confirm();
-    return this.audit.command(principal, command, propose(this.recheck(principal, accesses)), stepOf);
+    return this.audit.command(principal, command, propose(this.#confirmed(principal, accesses)), stepOf);
+  }
+
+  /**
+   * Checks a write right after a quorum round. An entry names one user, so a write that needs the permissions of
+   * several is decided here and proposed in the member's name (adr/0037).
+   */
+  #confirmed(principal: Principal, accesses: readonly Access[]): Identity {
+    const identity = this.recheck(principal, accesses);
+    return identity.isCombined === true ? { ...identity, actor: MEMBER } : identity;
   }
 
   /** Counts a refusal, records it, and throws it. */
@@ -166,20 +205,19 @@ export class Authority {
       return { ...ALLOWED, refusal, missing: refusal && accesses[0] };
     }
     const { access } = state;
-    const nowMs = Date.now();
-    const actor = this.credentials.actorOf(principal, access, nowMs);
-    const rights = actor === undefined ? undefined : access.rightsOf(actor, nowMs);
+    const identity = this.identify(principal, accesses);
+    const rights = identity?.rights;
     const refuses = access.mode === "on";
-    if (actor === undefined || rights === undefined)
+    if (identity === undefined || rights === undefined)
       return {
         ...ALLOWED,
-        refusal: refuses ? unproven(principal, this.credentials.flawOf(principal, access)) : undefined,
+        refusal: refuses ? unproven(principal, this.credentials.jwtOf(principal, access).flaw) : undefined,
         missing: accesses[0],
       };
-    const user = access.userOf(actor, nowMs);
+    const { actor, user, otherUsers, isCombined } = identity;
     const missing = accesses.find((each) => !state.permits(rights, each));
-    const refusal = refuses && missing !== undefined ? lacking(user?.name ?? "", missing) : undefined;
-    return { actor, user, refusal, missing, rights };
+    const refusal = refuses && missing !== undefined ? lacking(user?.name ?? "", missing, otherUsers) : undefined;
+    return { actor, user, rights, otherUsers, isCombined, refusal, missing };
   }
 
   #require(principal: Principal, verdict: Verdict): Identity {
@@ -187,15 +225,30 @@ export class Authority {
     return this.refuse(principal, verdict.user, verdict.missing, verdict.refusal);
   }
 
-  #admit(principal: Principal, verdict: Verdict): Identity {
-    const { actor, user } = this.#require(principal, verdict);
+  #admit(
+    principal: Principal,
+    accesses: readonly Access[],
+    verdict: Verdict,
+    rate: RateOptions | undefined,
+  ): Identity | Promise<Identity> {
+    const { actor } = this.#require(principal, verdict);
     if (actor !== undefined && principal.place !== undefined) principal.place.isProven = true;
-    if (user === undefined) return verdict;
-    const tenant = tenantOfUser(this.access, user.name);
-    if ((user.requestsPerSecond > 0 || tenant !== undefined) && this.mode === "on" && !principal.isCounted)
-      this.#rates.count(user, performance.now(), tenant);
+    // A request without accesses only authenticates, as when a session connects.
+    const isCounted = this.mode === "on" && accesses.length > 0 && !principal.isCounted;
+    const delayMs = isCounted ? this.#count(verdict, rate) : 0;
     const token = actor?.kind === "token" ? this.access.get("token", actor.id) : undefined;
     if (token !== undefined) this.#uses.note(token, Date.now());
-    return verdict;
+    return delayMs === 0 ? verdict : setTimeout(delayMs, verdict, { ref: false });
+  }
+
+  /** @returns how many ms the request must wait */
+  #count({ user, otherUsers = [], isCombined }: Identity, { allowances, delayMsMax }: RateOptions = {}): number {
+    const state = this.#node.accessState();
+    if (user === undefined || state === undefined) return 0;
+    const owners = limitedOwners(state.access, isCombined === true ? [user, ...otherUsers] : [user]);
+    if (owners.length === 0) return 0;
+    const nowMs = performance.now();
+    if (this.#rates.exempts(user, allowances?.(state) ?? [], nowMs)) return 0;
+    return this.#rates.count(owners, nowMs, delayMsMax);
   }
 }

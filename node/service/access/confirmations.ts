@@ -9,6 +9,8 @@ export class Confirmations {
   /** A round that has not begun. One that has may not see what was changed just before the request came. */
   #next: Promise<void> | undefined;
   #lastBeganAt = -Infinity;
+  /** The last write that waits, for each token. */
+  readonly #waiting = new Map<string, Promise<void>>();
 
   constructor(node: NodeApi) {
     this.#node = node;
@@ -17,6 +19,22 @@ export class Confirmations {
   /** Resolves when this member has applied every change that was acknowledged before the call. */
   async confirm(): Promise<void> {
     return (this.#next ??= this.#round());
+  }
+
+  /**
+   * Keeps the writes of a token in order when only some of them need a round.
+   *
+   * @returns undefined if the write can be proposed now
+   */
+  inOrder(token: string, needsRound: boolean): Promise<void> | undefined {
+    const earlier = this.#waiting.get(token);
+    if (earlier === undefined && !needsRound) return undefined;
+    const turn = Promise.allSettled([needsRound ? this.confirm() : undefined, earlier]).then(([round]) => {
+      if (this.#waiting.get(token) === turn) this.#waiting.delete(token);
+      if (round.status === "rejected") throw round.reason;
+    });
+    this.#waiting.set(token, turn);
+    return turn;
   }
 
   async #round(): Promise<void> {

@@ -6,7 +6,7 @@ import { type LoginClaims, LoginSigner, readLoginToken } from "../../security/lo
 import type { Principal } from "../principal.ts";
 import { BoundedMap } from "./bounded-map.ts";
 import { userOfCertificate } from "./certificates.ts";
-import { Issuers } from "./issuers.ts";
+import { Issuers, type JwtProof } from "./issuers.ts";
 import { limitedRoleOf } from "./without-users.ts";
 
 const LOGIN_MS = 12 * 3_600_000;
@@ -26,59 +26,63 @@ export class Credentials {
     this.#node = node;
   }
 
-  /** A token takes precedence over a certificate, also when it is invalid. */
-  actorOf(principal: Principal, access: AccessView, nowMs: number): Actor | undefined {
-    if (principal.token !== undefined) return this.actorOfToken(principal.token, access, principal.sinceMs ?? nowMs);
-    if (principal.kind === "admin") return MEMBER;
-    if (principal.kind === "anonymous" || limitedRoleOf(principal) !== undefined) return undefined;
-    return { kind: "certificate", user: userOfCertificate(access, principal.name) };
+  /**
+   * Returns several actors only for a JWT that matches several users. A token takes precedence over a certificate, also
+   * when it is invalid.
+   */
+  actorsOf(principal: Principal, access: AccessView, nowMs: number): readonly Actor[] {
+    if (principal.token !== undefined) return this.#actorsOfToken(principal, principal.token, access, nowMs);
+    if (principal.kind === "admin") return [MEMBER];
+    if (principal.kind === "anonymous" || limitedRoleOf(principal) !== undefined) return [];
+    return [{ kind: "certificate", user: userOfCertificate(access, principal.name) }];
   }
 
-  /** @param sinceMs - when the request began: a long one outlives its login */
-  actorOfToken(text: string, access: AccessView, sinceMs: number): Actor | undefined {
+  actorOf(principal: Principal, access: AccessView, nowMs: number): Actor | undefined {
+    return this.actorsOf(principal, access, nowMs)[0];
+  }
+
+  #actorsOfToken(principal: Principal, text: string, access: AccessView, nowMs: number): readonly Actor[] {
     const known = this.#verified.get(text);
     const proof = known ?? digestOf(text) ?? readLoginToken(text, (signer) => this.#trusts(signer, access));
-    if (proof === undefined) return this.#byJwt(text, access).actor;
+    if (proof === undefined) return this.jwtOf(principal, access).actors;
+    // A long request outlives its login.
+    const sinceMs = principal.sinceMs ?? nowMs;
     // Comparing hashes needs no constant time: a part of the hash tells nothing about the secret.
     const holds =
       "hash" in proof
         ? access.get("token", proof.id)?.hash === proof.hash
         : proof.expiresMs > sinceMs && this.#trusts(proof, access);
-    if (!holds) return undefined;
+    if (!holds) return [];
     if (known === undefined) this.#verified.set(text, proof);
-    return "hash" in proof
-      ? { kind: "token", id: proof.id }
-      : { kind: "login", user: proof.user, loginId: proof.loginId };
+    return [
+      "hash" in proof ? { kind: "token", id: proof.id } : { kind: "login", user: proof.user, loginId: proof.loginId },
+    ];
   }
 
   /** When requests that are open end with their token, unix ms; 0 = never. */
-  expiryOf(actor: Actor | undefined, token: string, access: AccessView): number {
-    if (actor?.kind === "subject") return this.#byJwt(token, access).expiresMs ?? Date.now();
+  expiryOf(actor: Actor | undefined, principal: Principal, access: AccessView): number {
+    if (actor?.kind === "subject") return this.jwtOf(principal, access).expiresMs ?? Date.now();
     return actor?.kind === "token" ? (access.get("token", actor.id)?.expiresMs ?? 0) : 0;
   }
 
-  /** Why a JWT proves nobody. Only the owner of a valid signature is told. */
-  flawOf({ token }: Principal, access: AccessView): string | undefined {
-    return token === undefined ? undefined : this.#byJwt(token, access).flaw;
+  /** Checks the principal's token as a JWT. */
+  jwtOf({ token = "", thumbprint }: Principal, access: AccessView): JwtProof {
+    return this.#issuers.prove(token, access, Date.now(), thumbprint);
   }
 
   /** Signing in needs no majority. Without one the token is valid at this member only, until a later login publishes the key. */
   async issue({ name: user, loginId }: User, options?: RequestOptions): Promise<{ token: string; expiresMs: number }> {
     const signer = (this.#signer ??= new LoginSigner());
     const { publicKey } = signer;
-    const { memberId: member, leaderId } = this.#node.header();
+    const { memberId: member, isCutOff } = this.#node.header();
     if (this.#node.accessState()?.access.get("loginKeys", member)?.keys[0] !== publicKey) {
       this.#publishing ??= Promise.allSettled([
         this.#node.propose({ type: "loginKey", member, publicKey }, { timeoutMs: options?.timeoutMs, actor: MEMBER }),
       ]).finally(() => (this.#publishing = undefined));
-      if (leaderId !== "") await this.#publishing;
+      if (!isCutOff) await this.#publishing;
     }
     const expiresMs = Date.now() + LOGIN_MS;
     return { token: signer.sign({ member, user, loginId, expiresMs }), expiresMs };
-  }
-
-  #byJwt(text: string, access: AccessView): { actor?: Actor; expiresMs?: number; flaw?: string } {
-    return this.#issuers.prove(text, access, Date.now()) ?? {};
   }
 
   #trusts({ member, publicKey }: Pick<LoginClaims, "member" | "publicKey">, access: AccessView): boolean {

@@ -1,6 +1,7 @@
 /** What a refusal says while auth is on. It names only what the client has sent, never what is stored. */
 import { ConcordError } from "../../contract/errors.ts";
 import type { Access } from "../../machine/access/accesses.ts";
+import type { User } from "../../machine/access/objects.ts";
 import { isSingleKey } from "../../machine/key-range.ts";
 import type { Principal } from "../principal.ts";
 
@@ -16,20 +17,26 @@ export function unproven(principal: Principal, flaw = "The token is unknown, exp
   return denied(principal.name, "is the name in the client certificate, but no user that is enabled");
 }
 
-export function lacking(user: string, access: Access): ConcordError {
+/** @param otherUsers - those that a JWT matches besides `user` */
+export function lacking(user: string, access: Access, otherUsers: readonly User[] = []): ConcordError {
+  const others = otherUsers.map(({ name }) => JSON.stringify(name)).join(", ");
+  return denied(user, missingOf(access) + (others === "" ? "" : `, even together with ${others}`));
+}
+
+function missingOf(access: Access): string {
   switch (access.type) {
     case "read":
     case "write":
     case "delete":
     case "browse": {
       const key = JSON.stringify(Buffer.from(access.range.key.subarray(0, KEY_BYTES_SHOWN)).toString());
-      if (access.type === "browse") return denied(user, `may not read any of the range from ${key}`);
-      return denied(user, `may not ${access.type} ${isSingleKey(access.range) ? key : `all of the range from ${key}`}`);
+      if (access.type === "browse") return `may not read any of the range from ${key}`;
+      return `may not ${access.type} ${isSingleKey(access.range) ? key : `all of the range from ${key}`}`;
     }
     case "leaseKeys":
-      return denied(user, `may not ${access.verb} all keys of ${access.id === "all" ? "all leases" : "the lease"}`);
+      return `may not ${access.verb} all keys of ${access.id === "all" ? "all leases" : "the lease"}`;
     default:
-      return denied(user, `lacks the ${access.type === "root" ? "role" : "capability"} ${access.type}`);
+      return `lacks the ${access.type === "root" ? "role" : "capability"} ${access.type}`;
   }
 }
 

@@ -71,7 +71,7 @@ function checker(authority: Authority, principal: Principal, accesses: readonly 
     if (access === seen && access.writes === writes && (expiresMs === 0 || Date.now() < expiresMs)) return;
     try {
       const { actor } = authority.recheck(principal, accesses);
-      expiresMs = authority.credentials.expiryOf(actor, principal.token ?? "", access);
+      expiresMs = authority.credentials.expiryOf(actor, principal, access);
     } catch (error) {
       if (isAuthRefusal(error)) refusal = error;
       throw error;

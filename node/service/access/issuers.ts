@@ -1,80 +1,132 @@
 import type { IssuerRequest } from "../../contract/issuers.ts";
-import { type Actor, type Issuer, issuerOf } from "../../machine/access/objects.ts";
+import type { Actor, Issuer, StoredOf } from "../../machine/access/objects.ts";
 import type { AccessView } from "../../machine/access/table.ts";
-import { type JwtClaims, type JwtFlaw, JwtVerifier, parseJwt } from "../../security/jwt.ts";
-import { keysToStore } from "../../security/jwt-keys.ts";
+import { downloadUrlOf } from "../../security/jwks-download.ts";
+import { JwtVerifier, parseJwt, unknownIssuer } from "../../security/jwt.ts";
+import { type JwtClaims, type JwtFlaw, quoted } from "../../security/jwt-claims.ts";
+import { algorithmsToStore, keysToStore } from "../../security/jwt-keys.ts";
 import { BoundedMap } from "./bounded-map.ts";
 
 const VERIFIED_MAX = 10_000;
-const FORGED_MAX = 1_000;
+const UNVERIFIED_MAX = 1_000;
+
+type SubjectActor = Extract<Actor, { kind: "subject" }>;
+
+/** The users that a JWT authenticates, or why there is none. */
+export interface JwtProof extends Partial<JwtFlaw> {
+  /** One for each enabled user that has one of the token's subjects, ordered by name. */
+  readonly actors: readonly Actor[];
+  readonly expiresMs?: number;
+  /** Names of the issuers that have the token's `iss` but no key that verifies it. */
+  readonly mayHaveNewKeys?: readonly string[];
+}
+
+/** What one issuer says about a token that it has signed. */
+interface Verified {
+  readonly issuer: StoredOf<"issuer">;
+  readonly claims: JwtClaims | JwtFlaw;
+}
+
+const NO_JWT: JwtProof = { actors: [] };
 
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` */
 export function newIssuer(name: string, request: IssuerRequest): Issuer {
-  const keys = keysToStore(request.keys, request.algorithms);
-  return { kind: "issuer", name, definition: JSON.stringify({ ...request, keys }) };
+  if (request.refreshSeconds !== undefined || request.keysUrl !== undefined) downloadUrlOf(request);
+  const algorithms = request.algorithms && algorithmsToStore(request.algorithms);
+  const definition = { ...request, algorithms, keys: keysToStore(request.keys, algorithms), refreshStatus: undefined };
+  return { kind: "issuer", name, definition: JSON.stringify(definition) };
 }
 
 export function definitionOf({ definition }: Issuer): IssuerRequest {
   return JSON.parse(definition) as IssuerRequest;
 }
 
-/** Finds the user of a JWT. */
+/** Finds the users of a JWT. */
 export class Issuers {
   /** Saves the signature check until an issuer changes. Times and users are looked up for every request. */
-  readonly #verified = new BoundedMap<string, JwtClaims | JwtFlaw>(VERIFIED_MAX);
-  /** A request is judged several times before it is refused. Apart, so that strangers push no valid token out. */
-  readonly #forged = new BoundedMap<string, true>(FORGED_MAX);
-  #verifiers = new Map<Issuer, JwtVerifier>();
+  readonly #verified = new BoundedMap<string, readonly Verified[]>(VERIFIED_MAX);
+  /** A request is checked several times before it is rejected. This map is separate so that it evicts no valid token. */
+  readonly #unverified = new BoundedMap<string, JwtProof>(UNVERIFIED_MAX);
+  #verifiers = new Map<StoredOf<"issuer">, JwtVerifier>();
   #seen: { readonly access: AccessView; readonly epoch: number } | undefined;
 
-  /** Undefined unless the text is a JWT that one of the issuers has signed. */
-  prove(text: string, access: AccessView, nowMs: number): { actor: Actor; expiresMs: number } | JwtFlaw | undefined {
+  /** @param thumbprint - of the connection's client certificate */
+  prove(text: string, access: AccessView, nowMs: number, thumbprint?: string): JwtProof {
     this.#follow(access);
-    const claims = this.#verified.get(text) ?? this.#verify(text);
-    if (claims === undefined || "flaw" in claims) return claims;
-    const { subjects, validFromMs, expiresMs } = claims;
-    if (nowMs >= expiresMs) return { flaw: `The JWT expired at ${new Date(expiresMs).toISOString()}` };
-    if (nowMs < validFromMs) return { flaw: "The JWT is not valid yet, by the clock of this member" };
-    let actor: Extract<Actor, { kind: "subject" }> | undefined;
-    for (const subject of subjects) {
-      const user = access.holderOf(subject);
-      if (user === undefined) continue;
-      actor ??= { kind: "subject", user, subject, issuerEpoch: access.get("issuer", issuerOf(subject))?.epoch ?? 0 };
-      if (actor.user !== user)
-        return { flaw: `The subjects ${actor.subject} and ${subject} belong to different users` };
-    }
-    if (actor !== undefined) return { actor, expiresMs };
-    return {
-      flaw: `No user has the subject ${JSON.stringify(subjects[0])}${subjects.length > 1 ? " or the others" : ""}`,
-    };
+    const found = this.#verified.get(text) ?? this.#unverified.get(text) ?? this.#verify(text);
+    return "actors" in found ? found : proofOf(found, access, nowMs, thumbprint);
   }
 
   #follow(access: AccessView): void {
     if (this.#seen?.access === access && this.#seen.epoch === access.epoch) return;
     this.#seen = { access, epoch: access.epoch };
-    const issuers = access.all("issuer");
+    const issuers = access.all("issuer").sort((a, b) => (a.name < b.name ? -1 : 1));
     const known = this.#verifiers;
     if (issuers.length === known.size && issuers.every((issuer) => known.has(issuer))) return;
     this.#verifiers = new Map(issuers.map((each) => [each, known.get(each) ?? new JwtVerifier(definitionOf(each))]));
     this.#verified.clear();
-    this.#forged.clear();
+    this.#unverified.clear();
   }
 
   /** Several issuers may have one URL, to read different claims. The token then has the subjects of all of them. */
-  #verify(text: string): JwtClaims | JwtFlaw | undefined {
-    const jwt = this.#verifiers.size === 0 || this.#forged.has(text) ? undefined : parseJwt(text);
-    if (jwt === undefined) return undefined;
-    let found: JwtClaims | JwtFlaw | undefined;
-    const subjects: string[] = [];
-    for (const [{ name }, verifier] of this.#verifiers) {
+  #verify(text: string): readonly Verified[] | JwtProof {
+    const jwt = parseJwt(text);
+    if (jwt === undefined) return NO_JWT;
+    const candidates = [...this.#verifiers].filter(([, verifier]) => verifier.isIssuerOf(jwt));
+    const verified = candidates.flatMap(([issuer, verifier]) => {
       const claims = verifier.verify(jwt);
-      found ??= claims;
-      if (claims === undefined || "flaw" in claims) continue;
-      subjects.push(...claims.subjects.map((subject) => `${name}:${subject}`));
-      found = { ...claims, subjects };
+      return claims === undefined ? [] : { issuer, claims };
+    });
+    if (verified.length > 0) {
+      this.#verified.set(text, verified);
+      return verified;
     }
-    if (found === undefined) this.#forged.set(text, true);
-    else this.#verified.set(text, found);
-    return found;
+    const flaw = candidates[0]?.[1].whyUnverified(jwt) ?? unknownIssuer(jwt);
+    const proof = { actors: [], flaw, mayHaveNewKeys: candidates.map(([{ name }]) => name) };
+    this.#unverified.set(text, proof);
+    return proof;
   }
+}
+
+function proofOf(verified: readonly Verified[], access: AccessView, nowMs: number, thumbprint?: string): JwtProof {
+  const actors = new Map<string, SubjectActor>();
+  const unmatched: string[] = [];
+  let flaw = "";
+  let expiresMs = 0;
+  for (const { issuer, claims: signed } of verified) {
+    const claims = "flaw" in signed ? signed : validNow(signed, nowMs, thumbprint);
+    if ("flaw" in claims) {
+      flaw ||= claims.flaw;
+      continue;
+    }
+    expiresMs = claims.expiresMs;
+    for (const subject of claims.subjects.map((each) => `${issuer.name}:${each}`)) {
+      const user = access.holderOf(subject);
+      if (user === undefined || access.get("user", user)?.disabled !== false) unmatched.push(subject);
+      else if (!actors.has(user)) actors.set(user, { kind: "subject", user, subject, issuerEpoch: issuer.epoch });
+    }
+  }
+  if (actors.size > 0) return { actors: [...actors.values()].sort((a, b) => (a.user < b.user ? -1 : 1)), expiresMs };
+  return { actors: [], flaw: unmatched.length === 0 ? flaw : noUser(unmatched, access) };
+}
+
+function validNow(claims: JwtClaims, nowMs: number, thumbprint: string | undefined): JwtClaims | JwtFlaw {
+  if (nowMs >= claims.expiresMs)
+    return { flaw: `The JWT expired at ${new Date(claims.expiresMs).toISOString()}. Request a new one` };
+  if (nowMs < claims.validFromMs)
+    return { flaw: `The JWT is not valid yet at ${new Date(nowMs).toISOString()}. Check the clock of this member` };
+  if (claims.thumbprint === undefined || claims.thumbprint === thumbprint) return claims;
+  return {
+    flaw:
+      "The JWT is bound to a client certificate (cnf claim) that this connection does not have. " +
+      "Connect with that certificate, or set --allow-bound-tokens on the issuer if a gateway checks the binding",
+  };
+}
+
+function noUser(subjects: readonly string[], access: AccessView): string {
+  const ofDisabled = subjects.find((subject) => access.holderOf(subject) !== undefined);
+  if (ofDisabled !== undefined)
+    return `The user with the subject ${quoted(ofDisabled)} is disabled. Run concord user enable`;
+  const others = subjects.length > 1 ? " or any other subject of the JWT" : "";
+  return `No user has the subject ${quoted(subjects[0])}${others}. Run concord user add-subject`;
 }

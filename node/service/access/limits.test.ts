@@ -74,8 +74,8 @@ test("a user's requests are limited to its rate, and idle time saves up one seco
     [300, 3],
     [60_000, 10],
   ] as const) {
-    for (let sent = 0; sent < allowed; sent += 1) rates.count(user, nowMs);
-    expect(() => rates.count(user, nowMs)).toThrow("limited to 10 requests a second");
+    for (let sent = 0; sent < allowed; sent += 1) rates.count([user], nowMs);
+    expect(() => rates.count([user], nowMs)).toThrow("limited to 10 requests a second");
   }
 });
 
@@ -83,8 +83,17 @@ test("the users of a tenant share its rate, and what a user's own limit refuses 
   const rates = new RequestRates();
   const shop = tenant("shop", "s/", { requestsPerSecond: 2 });
   const ann = { ...newUser("shop/ann"), requestsPerSecond: 1 };
-  rates.count(ann, 0, shop);
-  expect(() => rates.count(ann, 0, shop)).toThrow('The user "shop/ann" is limited');
-  rates.count(newUser("shop/bob"), 0, shop);
-  expect(() => rates.count(newUser("shop/new"), 0, shop)).toThrow('The tenant "shop" is limited');
+  rates.count([ann, shop], 0);
+  expect(() => rates.count([ann, shop], 0)).toThrow('The user "shop/ann" is limited');
+  rates.count([shop], 0);
+  expect(() => rates.count([shop], 0)).toThrow('The tenant "shop" is limited');
+});
+
+test("a request that may be delayed reserves its turn, but only so far ahead", () => {
+  const rates = new RequestRates();
+  const shop = [tenant("shop", "s/", { requestsPerSecond: 2 })];
+  expect([1, 2, 3, 4].map(() => rates.count(shop, 0, 1000))).toEqual([0, 0, 500, 1000]);
+  expect(() => rates.count(shop, 0, 1000)).toThrow("is limited");
+  expect(() => rates.count(shop, 1499)).toThrow("is limited");
+  expect(rates.count(shop, 1500)).toBe(0);
 });

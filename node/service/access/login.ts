@@ -33,18 +33,16 @@ export class LoginService {
     return this.#authority.audit.login(principal, "login", name, () => this.#login(principal, name, password, options));
   }
 
-  async #login(
-    { address = "", place }: Principal,
-    name: string,
-    password: string,
-    options?: RequestOptions,
-  ): Promise<Login> {
+  async #login(principal: Principal, name: string, password: string, options?: RequestOptions): Promise<Login> {
+    const { address = "", place } = principal;
+    const withToken = { ...principal, token: password, sinceMs: undefined };
     const authority = this.#authority;
     const isCurrent = await this.#catchUp();
     const { mode, observations } = authority;
     if (mode === "off") throw new ConcordError("CONCORD_AUTH_NOT_ENABLED");
+    await authority.refreshKeysFor(withToken);
     try {
-      const login = this.#byToken(name, password) ?? (await this.#byPassword(name, password, address, options));
+      const login = this.#byToken(name, withToken) ?? (await this.#byPassword(name, password, address, options));
       if (login !== undefined) {
         if (place !== undefined) place.isProven = true;
         return login;
@@ -60,22 +58,25 @@ export class LoginService {
     }
     if (!isCurrent) throw new ConcordError("CONCORD_NO_LEADER");
     observations.counts.denied += 1;
-    throw new ConcordError("CONCORD_LOGIN_FAILED");
+    // If the password is a JWT, this says what is wrong with it. It does not depend on the name.
+    throw new ConcordError("CONCORD_LOGIN_FAILED", authority.credentials.jwtOf(withToken, authority.access).flaw);
   }
 
   /** Without a majority, a password that this member knows is still accepted. */
   async #catchUp(): Promise<boolean> {
-    if (this.#node.header().leaderId === "") return false;
+    if (this.#node.header().isCutOff) return false;
     const [{ status }] = await Promise.allSettled([this.#authority.confirmations.confirm()]);
     return status === "fulfilled";
   }
 
-  #byToken(name: string, token: string): Login | undefined {
+  #byToken(name: string, principal: Principal & { readonly token: string }): Login | undefined {
     const { access, credentials } = this.#authority;
-    const actor = credentials.actorOfToken(token, access, Date.now());
-    if (actor === undefined || actor.kind === "login" || access.userOf(actor, Date.now())?.name !== name)
-      return undefined;
-    return { token, expiresMs: credentials.expiryOf(actor, token, access) };
+    const nowMs = Date.now();
+    const actor = credentials
+      .actorsOf(principal, access, nowMs)
+      .find((each) => access.userOf(each, nowMs)?.name === name);
+    if (actor === undefined || actor.kind === "login") return undefined;
+    return { token: principal.token, expiresMs: credentials.expiryOf(actor, principal, access) };
   }
 
   async #byPassword(

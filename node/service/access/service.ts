@@ -1,8 +1,8 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { Access } from "../../machine/access/accesses.ts";
 import { applyChange } from "../../machine/access/apply.ts";
-import { ACCESS_VERSION, type AccessChange, type StoredOf } from "../../machine/access/objects.ts";
-import { BEFORE_ANY_EXPIRY } from "../../machine/access/permits.ts";
+import { mayChange } from "../../machine/access/delegation.ts";
+import { ACCESS_VERSION, type AccessChange, type Actor, MEMBER, type StoredOf } from "../../machine/access/objects.ts";
 import type { Rights } from "../../machine/access/rights.ts";
 import { flawOf } from "../../machine/access/shape.ts";
 import { AccessTable, type AccessView } from "../../machine/access/table.ts";
@@ -51,7 +51,7 @@ export class AccessService {
 
   /** Needs no credentials: a client asks it to learn whether it needs any. */
   async status(): Promise<Pick<AccessView, "mode" | "authRevision">> {
-    if (this.#node.header().leaderId !== "") await this.#authority.confirmations.confirm();
+    if (!this.#node.header().isCutOff) await this.#authority.confirmations.confirm();
     const { mode, authRevision } = this.#authority.access;
     return { mode, authRevision };
   }
@@ -59,10 +59,11 @@ export class AccessService {
   /** Whom the principal proves, and the rights that this gives while auth is on. */
   async self(principal: Principal): Promise<Identity & { readonly rights: Rights | undefined }> {
     // The console asks this first. Without a leader its sign-in must not wait for a quorum round that cannot succeed.
-    const isStranger = principal.token === undefined && this.#node.header().leaderId === "";
+    const isStranger = principal.token === undefined && this.#node.header().isCutOff;
     if (isStranger) this.#authority.recheck(principal, ANY_USER);
-    const { actor, user } = await this.#authority.authorize(principal, ANY_USER);
-    return { actor, user, rights: actor && this.#authority.access.rightsOf(actor, Date.now()) };
+    const { actor, user, rights } = await this.#authority.authorize(principal, ANY_USER);
+    // Unless auth is on, a request is admitted without its permissions.
+    return { actor, user, rights: rights ?? (actor && this.#authority.identify(principal, ANY_USER)?.rights) };
   }
 
   /** A linearizable read. The state contains hashes, which `look` must not pass on. */
@@ -145,10 +146,8 @@ export class AccessService {
   }
 
   /** Undefined unless the caller has the capability `access` for some tenants only. */
-  #limitedRightsOf({ actor }: Identity): Rights | undefined {
-    const { access } = this.#authority;
-    // A token that expires right after it was admitted must not lose its limits by that.
-    const rights = access.mode === "on" && actor !== undefined ? access.rightsOf(actor, BEFORE_ANY_EXPIRY) : undefined;
+  #limitedRightsOf(identity: Identity): Rights | undefined {
+    const rights = this.#authority.mode === "on" ? identity.rights : undefined;
     return rights?.has("access") === true && !rights.manages() ? rights : undefined;
   }
 
@@ -173,13 +172,15 @@ export class AccessService {
   ): Promise<boolean> {
     await this.#node.barrier(options);
     const { access } = this.#authority;
-    const { actor, user } = this.#identify(principal, access.mode === "on" ? isOwn : undefined);
-    const planned = plan(this.#viewOf(principal, { actor, user }), user);
+    const identity = this.#identify(principal, access.mode === "on" ? isOwn : undefined);
+    const { user } = identity;
+    const planned = plan(this.#viewOf(principal, identity), user);
     if (planned === undefined) return true;
     const command = { type: "access", epoch: access.epoch, ...withConsequences(access, planned) } as const;
     const flaw = flawOf(command);
     if (flaw !== undefined) throw new ConcordError("CONCORD_INVALID_ARGUMENT", flaw);
     onPlanned(command);
+    const actor = actorOfChange(access, identity, command);
     if ((this.#node.accessState()?.version ?? 0) < ACCESS_VERSION) {
       // Raising the version cannot be undone, so a change that would be refused must not do it.
       const reason = applyChange(new AccessTable(), command);
@@ -196,6 +197,17 @@ export class AccessService {
     await Promise.allSettled([this.#node.barrier(options)]);
     return true;
   }
+}
+
+/**
+ * An entry names one user, so the change of a JWT with several users is checked here and proposed in the member's name.
+ * That is exact: the change is applied only to the epoch for which it was checked.
+ */
+function actorOfChange(access: AccessView, identity: Identity, change: AccessChange): Actor | undefined {
+  const { actor, user, rights, otherUsers } = identity;
+  if (access.mode !== "on" || actor === undefined || rights === undefined || otherUsers === undefined) return actor;
+  if (mayChange(access, actor, rights, change)) return MEMBER;
+  throw denied(user?.name ?? "", BEYOND_OWN_RIGHTS);
 }
 
 const BEYOND_OWN_RIGHTS =

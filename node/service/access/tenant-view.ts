@@ -36,6 +36,8 @@ export function tenantView(access: AccessView, self: User, rights: Rights, refus
     tokensOf: (user) => access.tokensOf(user).filter(sees),
     usageOf: (tenant) => (mayKnow("tenant", tenant) ? access.usageOf(tenant) : refuse()),
     holderOf: refuse,
+    objectsOf: refuse,
+    rightsOfRoles: refuse,
     userOf: (actor, nowMs) => access.userOf(actor, nowMs),
     rightsOf: (actor, nowMs) => access.rightsOf(actor, nowMs),
   };

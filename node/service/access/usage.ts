@@ -2,38 +2,75 @@ import { ConcordError } from "../../contract/errors.ts";
 import { dayOf } from "../../machine/access/apply.ts";
 import { MEMBER, type Tenant, type Token, type User } from "../../machine/access/objects.ts";
 import { ACCESS_LIMITS } from "../../machine/access/shape.ts";
+import type { AccessView } from "../../machine/access/table.ts";
+import { tenantOfUser } from "../../machine/access/tenants.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
+import type { Allowance } from "./allowances.ts";
+import { BoundedMap } from "./bounded-map.ts";
+
+const ALLOWANCES_MAX = 100_000;
+
+interface Bucket {
+  readonly left: number;
+  readonly atMs: number;
+}
 
 /** Limits the requests of users and tenants that have a limit: a token bucket that holds one second's worth. */
 export class RequestRates {
-  readonly #buckets = new WeakMap<User | Tenant, { left: number; atMs: number }>();
+  readonly #buckets = new WeakMap<User | Tenant, Bucket>();
+  readonly #allowances = new BoundedMap<string, Bucket>(ALLOWANCES_MAX);
 
   /**
-   * A request that one of the two limits refuses does not count for the other.
+   * Counts a request against several limits. If one of them rejects it, it counts against none.
    *
    * @param nowMs - monotonic
+   * @param delayMsMax - how far ahead the request may reserve its turn
+   * @returns how many ms the request must wait
    * @throws ConcordError `CONCORD_TOO_MANY_REQUESTS`
    */
-  count(user: User, nowMs: number, tenant?: Tenant): void {
-    const own = this.#bucketWithRoom(user, user.requestsPerSecond, nowMs);
-    const shared = tenant && this.#bucketWithRoom(tenant, tenant.limits.requestsPerSecond, nowMs);
-    if (own !== undefined) own.left -= 1;
-    if (shared !== undefined) shared.left -= 1;
+  count(owners: readonly (User | Tenant)[], nowMs: number, delayMsMax = 0): number {
+    let delayMs = 0;
+    const buckets = owners.map((owner) => {
+      const rate = rateOf(owner);
+      const bucket = refilled(this.#buckets.get(owner), rate, rate, nowMs);
+      delayMs = Math.max(delayMs, ((1 - bucket.left) * 1000) / rate);
+      if (delayMs > delayMsMax) throw overLimit(owner);
+      return [owner, bucket] as const;
+    });
+    for (const [owner, { left }] of buckets) this.#buckets.set(owner, { left: left - 1, atMs: nowMs });
+    return delayMs;
   }
 
-  /** Undefined without a limit. */
-  #bucketWithRoom(owner: User | Tenant, rate: number, nowMs: number): { left: number } | undefined {
-    if (rate === 0) return undefined;
-    const { left, atMs } = this.#buckets.get(owner) ?? { left: rate, atMs: nowMs };
-    const bucket = { left: Math.min(rate, left + ((nowMs - atMs) * rate) / 1000), atMs: nowMs };
-    if (bucket.left < 1)
-      throw new ConcordError(
-        "CONCORD_TOO_MANY_REQUESTS",
-        `The ${owner.kind} "${owner.name}" is limited to ${rate} requests a second`,
-      );
-    this.#buckets.set(owner, bucket);
-    return bucket;
+  /** Takes one request from each of a user's allowances, if there are any and all have room. */
+  exempts(user: User, allowances: readonly Allowance[], nowMs: number): boolean {
+    const buckets = allowances.map(({ name, perSecond, burst }) => {
+      const key = `${name} ${user.name}`;
+      return [key, refilled(this.#allowances.get(key), perSecond, burst, nowMs)] as const;
+    });
+    if (buckets.length === 0 || buckets.some(([, { left }]) => left < 1)) return false;
+    for (const [key, { left }] of buckets) this.#allowances.set(key, { left: left - 1, atMs: nowMs });
+    return true;
   }
+}
+
+/** Returns those of the users and their tenants that have a rate limit. */
+export function limitedOwners(access: AccessView, users: readonly User[]): (User | Tenant)[] {
+  const owners = users.flatMap((user) => [user, tenantOfUser(access, user.name) ?? []].flat());
+  return [...new Set(owners)].filter((owner) => rateOf(owner) > 0);
+}
+
+function rateOf(owner: User | Tenant): number {
+  return (owner.kind === "user" ? owner : owner.limits).requestsPerSecond;
+}
+
+function refilled(bucket: Bucket | undefined, perSecond: number, burst: number, nowMs: number): Bucket {
+  const left = bucket === undefined ? burst : bucket.left + ((nowMs - bucket.atMs) * perSecond) / 1000;
+  return { left: Math.min(burst, left), atMs: nowMs };
+}
+
+function overLimit(owner: User | Tenant): ConcordError {
+  const limit = `The ${owner.kind} "${owner.name}" is limited to ${rateOf(owner)} requests a second`;
+  return new ConcordError("CONCORD_TOO_MANY_REQUESTS", `${limit}. Retry later, or raise the limit`);
 }
 
 /** Records the day on which an API token was last used, so that people dare to revoke it. No request waits for that. */

@@ -110,9 +110,10 @@ export class Auditor {
   command(principal: Principal, command: Command, proposed: Promise<Outcome>, stepOf?: string): Promise<Outcome> {
     const event = eventOf(command);
     if (event === undefined || !this.#wants(LEVEL_OF_EVENT[event])) return proposed;
-    const keys = keysOf(accessesOf(command), this.#form);
+    const accesses = accessesOf(command);
+    const keys = keysOf(accesses, this.#form);
     const operation = stepOf ?? (command.type === "publish" ? "updateMember" : command.type);
-    const line = { event, operation, ...this.#who(principal), ...keys, target: targetOf(command) };
+    const line = { event, operation, ...this.#who(principal, accesses), ...keys, target: targetOf(command) };
     const record = (result: Result): void => {
       // That is how a conditional write learns that it must read the row again. Its client never sees it.
       if (stepOf === undefined || result.code !== "CONCORD_FUTURE_REVISION")
@@ -138,7 +139,7 @@ export class Auditor {
     this.#log?.record({
       event: "read",
       operation,
-      ...this.#who(principal),
+      ...this.#who(principal, accesses),
       ...keysOf(accesses, this.#form),
       ...result,
     });
@@ -164,13 +165,14 @@ export class Auditor {
 
   #who(
     principal: Principal,
-  ): Pick<AuditEvent, "user" | "token" | "subject" | "certificate" | "door" | "from" | "trace"> {
+    accesses: readonly Access[] = [],
+  ): Pick<AuditEvent, "user" | "otherUsers" | "token" | "subject" | "certificate" | "door" | "from" | "trace"> {
     const { access, credentials } = this.#authority;
-    const nowMs = Date.now();
-    const actor = credentials.actorOf(principal, access, nowMs);
-    const user = actor && access.userOf(actor, nowMs)?.name;
+    const identity = this.#authority.identify(principal, accesses);
+    const actor = identity?.actor ?? credentials.actorOf(principal, access, Date.now());
     return {
-      user,
+      user: identity?.user?.name,
+      otherUsers: identity?.otherUsers?.map(({ name }) => name),
       token: actor?.kind === "token" ? actor.id : undefined,
       subject: actor?.kind === "subject" ? actor.subject : undefined,
       ...connectionOf(principal),

@@ -3,6 +3,7 @@ import type { StoredOf } from "../../../machine/access/objects.ts";
 import { deleting, existing, putting } from "../../../service/access/changes.ts";
 import { definitionOf, newIssuer } from "../../../service/access/issuers.ts";
 import { type Endpoint, endpoint, json, PROBLEMS_OF_CLUSTER, secretBody } from "../endpoint.ts";
+import type { Exchange } from "../exchange.ts";
 import {
   asStored,
   changed,
@@ -24,7 +25,9 @@ const list = endpoint({
   problems: PROBLEMS_OF_CLUSTER,
   async handle(exchange) {
     const issuers = await exchange.services.access.read(exchange.principal(), (access) => access.all("issuer"));
-    exchange.send({ items: issuers.sort((a, b) => (a.name < b.name ? -1 : 1)).map(issuerInfo) });
+    exchange.send({
+      items: issuers.sort((a, b) => (a.name < b.name ? -1 : 1)).map((each) => issuerInfo(exchange, each)),
+    });
   },
 });
 
@@ -40,7 +43,7 @@ const get = endpoint({
     const issuer = await exchange.services.access.read(exchange.principal(), (access) =>
       existing(access, "issuer", name),
     );
-    sendObject(exchange, issuerInfo(issuer));
+    sendObject(exchange, issuerInfo(exchange, issuer));
   },
 });
 
@@ -63,7 +66,7 @@ const put = endpoint({
       const issuer = newIssuer(name, request);
       return { change: putting(issuer), answer: asStored(access, issuer) };
     });
-    sendObject(exchange, issuerInfo(stored));
+    sendObject(exchange, issuerInfo(exchange, stored));
   },
 });
 
@@ -81,12 +84,13 @@ const remove = endpoint({
       checkConditions(exchange, "issuer", issuer);
       return { change: deleting(issuer), answer: issuer };
     });
-    exchange.send(issuerInfo(deleted));
+    exchange.send(issuerInfo(exchange, deleted));
   },
 });
 
 export const ISSUER_ENDPOINTS: readonly Endpoint[] = [list, get, put, remove];
 
-function issuerInfo(issuer: StoredOf<"issuer">): IssuerInfo {
-  return { name: issuer.name, ...definitionOf(issuer), epoch: issuer.epoch };
+function issuerInfo({ services }: Exchange, issuer: StoredOf<"issuer">): IssuerInfo {
+  const refreshStatus = services.authority.keyRefresh.statuses().get(issuer.name);
+  return { name: issuer.name, ...definitionOf(issuer), ...(refreshStatus && { refreshStatus }), epoch: issuer.epoch };
 }
