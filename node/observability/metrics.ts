@@ -64,6 +64,8 @@ export interface NodeSnapshot {
   /** Requests of sessions without an answer. */
   readonly sessionRequests: number;
   readonly sessionBufferedBytes: number;
+  /** Absent in a program that serves no network clients. */
+  readonly requestMemoryBytes?: number;
   /** By the name of the limit, a fixed set. */
   readonly sessionLimitHits: Readonly<Record<string, number>>;
   /** The newest configuration file makes no sense, or needs a restart. */
@@ -128,6 +130,11 @@ const GAUGES: readonly [name: string, help: string, value: (now: NodeSnapshot) =
     "concord_session_buffered_bytes",
     "Bytes that wait for clients of sessions to read them",
     (now) => now.sessionBufferedBytes,
+  ],
+  [
+    "concord_request_memory_bytes",
+    "Estimated memory of large requests and responses in progress",
+    (now) => now.requestMemoryBytes ?? 0,
   ],
   [
     "concord_config_rejected",

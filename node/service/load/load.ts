@@ -54,6 +54,10 @@ export class Load {
     this.responseBytesMax = Math.max(2 * RESPONSE_POOL_BYTES, Math.floor(memoryBytes * RESPONSE_SHARE_OF_MEMORY));
   }
 
+  get usedBytes(): number {
+    return this.uploads.used + this.requests.used + this.responses.used;
+  }
+
   /** The caller closes the result when the response is sent or the client is gone. */
   begin(client: Client): RequestLoad {
     return new RequestLoad(this, client);
