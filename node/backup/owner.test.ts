@@ -201,6 +201,13 @@ test.each([
   expect(await ownerOf(OBJECT)).toBe(EAST);
 });
 
+test("flags that select from a continuous backup are not silently ignored for other sources", async () => {
+  const verified = await runCommand(["snapshot", "verify", RELEASED, "--shipped-by=uid"]);
+  expect([verified.status, verified.err]).toEqual([0, expect.stringContaining("--shipped-by is ignored")]);
+  const found = await runCommand(["snapshot", "found", bucket.url, "--to-revision=2"], { endpoints: bucket.url });
+  expect([found.status, found.err, bucket.requests]).toEqual([64, expect.stringContaining("is a member"), []]);
+});
+
 test("a delete checks the key that an earlier release used, too", async () => {
   const formerKey = vi.spyOn(Bucket.prototype, "formerKey").mockReturnValue("former/b");
   onTestFinished(() => formerKey.mockRestore());

@@ -201,6 +201,11 @@ async function folderAt(
   return clusterUid === "" ? folder : (await import("../../backup/owner.ts")).shippedBy(folder, clusterUid);
 }
 
+function warnOfShippedBy(name: string, { shippedBy }: TargetFlags, io: CommandIo): void {
+  if (shippedBy !== undefined)
+    io.stderr(`Warning: --shipped-by is ignored, because "${name}" is not a continuous backup\n`);
+}
+
 const isMember = (name: string): boolean => /^https?:\/\//.test(name);
 
 /** A member of a cluster that lost its majority; reached as the new one is. */
@@ -224,8 +229,10 @@ async function sourceOf(name: string, flags: TargetFlags, io: CommandIo): Promis
   const target = targetOf(flags);
   const seal = await sealOf(flags);
   const member = target === undefined ? await stoppedMemberAt(name, seal) : undefined;
-  if (member !== undefined) return member;
-  if (target === undefined && !(await isFolder(name))) return placeOf(name, io, seal);
+  if (member !== undefined || (target === undefined && !(await isFolder(name)))) {
+    warnOfShippedBy(name, flags, io);
+    return member ?? placeOf(name, io, seal);
+  }
   const { pointInTime } = await import("../../backup/point-in-time.ts");
   return pointInTime(await folderAt(name, flags, io, seal), target ?? {});
 }
@@ -240,6 +247,7 @@ async function verify(name: string, flags: TargetFlags, io: CommandIo, seal: Sea
     const { verifyFolder } = await import("../../backup/verify.ts");
     return verifyFolder(await folderAt(name, flags, io, seal), target);
   }
+  warnOfShippedBy(name, flags, io);
   const { verifySnapshotFile } = await import("../../backup/snapshot-file.ts");
   return verifySnapshotFile(member ?? (await placeOf(name, io, seal)));
 }
@@ -271,6 +279,12 @@ async function found(
   options: ClientOptions & TargetFlags & FoundFlags,
   io: CommandIo,
 ): Promise<RestoreAnswer> {
+  if (isMember(file) && targetOf(options) !== undefined)
+    throw new ConcordError(
+      "CONCORD_USAGE",
+      `--to-revision and --to-time need a continuous backup, but "${file}" is a member. Omit them to copy its newest state`,
+    );
+  if (isMember(file)) warnOfShippedBy(file, options, io);
   const source = await (isMember(file) ? survivorAt(file, options) : sourceOf(file, options, io));
   const { unpacked } = await import("../../backup/packing.ts");
   const request = {
