@@ -19,7 +19,7 @@ export async function runUserCommand(stderr: (text: string) => unknown, run: () 
 /** @throws ConcordError `CONCORD_USAGE` */
 export function connectAsUser(choice: KubeconfigChoice): Connection {
   try {
-    return Connection.fromDefault(choice);
+    return Connection.fromDefault(choice, true);
   } catch (cause) {
     throw new ConcordError("CONCORD_USAGE", `Cannot use the kubeconfig: ${messageOf(cause)}`, { cause });
   }

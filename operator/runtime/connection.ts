@@ -1,7 +1,9 @@
 import { createHash } from "node:crypto";
 import http from "node:http";
 import https from "node:https";
+import { checkServerIdentity } from "node:tls";
 import { KubeConfig } from "@kubernetes/client-node";
+import { proxyFor } from "./proxy.ts";
 
 /** Everything a request needs to reach and satisfy the API server. */
 export interface Credentials {
@@ -22,6 +24,8 @@ export interface KubeconfigChoice {
 const CREDENTIALS_AGE_MS_MAX = 10_000;
 const TCP_KEEPALIVE_MS = 30_000;
 const IDLE_SOCKETS_MAX = 16;
+/** The library's name for the context that it builds from the service account of a pod. */
+const POD_CONTEXT = "inClusterContext";
 
 /**
  * The way to the API server: authentication from a KubeConfig, connections from one keep-alive agent per set of
@@ -29,20 +33,36 @@ const IDLE_SOCKETS_MAX = 16;
  */
 export class Connection {
   readonly #kubeConfig: KubeConfig;
+  readonly #proxy: string | undefined;
   #agent: { readonly hash: string; readonly agent: http.Agent | https.Agent } | undefined;
   #credentials: { readonly value: Credentials; readonly atMs: number } | undefined;
   #pending: Promise<Credentials> | undefined;
 
-  constructor(kubeConfig: KubeConfig) {
+  /**
+   * @param proxyEnv - with it, the connection uses the proxy that kubectl would use in this environment
+   * @throws TypeError for a proxy that cannot be used
+   */
+  constructor(kubeConfig: KubeConfig, proxyEnv?: NodeJS.ProcessEnv) {
     this.#kubeConfig = kubeConfig;
+    const cluster = kubeConfig.getCurrentCluster();
+    if (proxyEnv === undefined || cluster === null) return;
+    const proxyUrl = proxyFor(cluster, proxyEnv);
+    this.#proxy = proxyUrl;
+    kubeConfig.clusters = kubeConfig.clusters.map((each) =>
+      each === cluster ? Object.assign({}, each, { proxyUrl }) : each,
+    );
   }
 
   /**
    * KUBECONFIG, then ~/.kube/config, then the service account of the pod.
    *
-   * @throws Error for a file that cannot be read, and TypeError for a context that is not in it
+   * @param usesProxy - false by default in a pod, where platforms inject proxies that are meant for outbound traffic
+   * @throws Error for a file that cannot be read, and TypeError for a context that is not in it or an invalid proxy
    */
-  static fromDefault(choice: KubeconfigChoice = {}): Connection {
+  static fromDefault(
+    choice: KubeconfigChoice = {},
+    usesProxy = process.env["KUBERNETES_SERVICE_HOST"] === undefined,
+  ): Connection {
     const kubeConfig = new KubeConfig();
     if (choice.kubeconfig === undefined) kubeConfig.loadFromDefault();
     else kubeConfig.loadFromFile(choice.kubeconfig);
@@ -51,7 +71,8 @@ export class Connection {
         throw new TypeError(`The kubeconfig has no context "${choice.context}"`);
       kubeConfig.setCurrentContext(choice.context);
     }
-    return new Connection(kubeConfig);
+    const isDirect = !usesProxy || kubeConfig.getCurrentContext() === POD_CONTEXT;
+    return new Connection(kubeConfig, isDirect ? undefined : process.env);
   }
 
   /** @param text YAML or JSON of a kubeconfig file */
@@ -110,6 +131,7 @@ export class Connection {
   }
 
   #agentFor(server: URL, options: https.RequestOptions): http.Agent | https.Agent {
+    if (this.#proxy?.startsWith("socks") === true) return socksAgent(server, options);
     const tls: https.AgentOptions = {
       ca: options.ca,
       cert: options.cert,
@@ -125,9 +147,19 @@ export class Connection {
     if (this.#agent?.hash === digest) return this.#agent.agent;
     // Requests in flight keep the sockets of the old agent; only its idle ones are closed.
     this.#agent?.agent.destroy();
-    const pool = { keepAlive: true, keepAliveMsecs: TCP_KEEPALIVE_MS, maxFreeSockets: IDLE_SOCKETS_MAX };
+    const proxyEnv = this.#proxy === undefined ? undefined : { HTTP_PROXY: this.#proxy, HTTPS_PROXY: this.#proxy };
+    const pool = { keepAlive: true, keepAliveMsecs: TCP_KEEPALIVE_MS, maxFreeSockets: IDLE_SOCKETS_MAX, proxyEnv };
     const agent = server.protocol === "https:" ? new https.Agent({ ...pool, ...tls }) : new http.Agent(pool);
     this.#agent = { hash: digest, agent };
     return agent;
   }
+}
+
+/** Node.js has no SOCKS support, so this uses the agent that the library has built for the cluster's proxy. */
+function socksAgent(server: URL, options: https.RequestOptions): https.Agent {
+  const agent = options.agent as https.Agent;
+  const name = options.servername ?? server.hostname.replace(/^\[|\]$/g, "");
+  // For a server with an IP address, that agent would compare the certificate with "localhost".
+  agent.options.checkServerIdentity = (_, certificate) => checkServerIdentity(name, certificate);
+  return agent;
 }
