@@ -58,6 +58,7 @@ export function buildSnapshotJob(job: SnapshotJob): KubernetesObject {
 }
 
 function podSpec({
+  namespace,
   image,
   assignsUserIds,
   destination,
@@ -71,7 +72,7 @@ function podSpec({
     restartPolicy: "Never",
     automountServiceAccountToken: false,
     enableServiceLinks: false,
-    securityContext: podSecurity(assignsUserIds),
+    securityContext: podSecurity(assignsUserIds, namespace),
     containers: [
       {
         name: "snapshot",

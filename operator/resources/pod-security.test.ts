@@ -5,7 +5,6 @@ import { buildSnapshotJob } from "./jobs.ts";
 import { buildShipper } from "./shipper.ts";
 import { buildStatefulSet } from "./statefulset.ts";
 
-const cluster = { name: "demo", namespace: "prod", uid: "0a1b2c3d-demo" };
 const destination = { volume: { claimName: "backups" } };
 const owner = { apiVersion: "v1", kind: "ConfigMap", name: "a", uid: "u", controller: true, blockOwnerDeletion: true };
 
@@ -19,14 +18,15 @@ const podSpecOf = (workload: object): PodSpec =>
   (workload as { readonly spec: { readonly template: { readonly spec: PodSpec } } }).spec.template.spec;
 
 /** Every pod that the operator makes. */
-const made = (assignsUserIds: boolean): readonly (readonly [name: string, pod: PodSpec])[] => {
+const made = (assignsUserIds: boolean, namespace = "prod"): readonly (readonly [name: string, pod: PodSpec])[] => {
+  const cluster = { name: "demo", namespace, uid: "0a1b2c3d-demo" };
   const shared = { image: "concord:1", assignsUserIds };
   const member = buildStatefulSet(
     cluster,
     {},
     { ...shared, serial: 1, stopped: false, serving: true, restartedAt: "" },
   );
-  const job = buildSnapshotJob({ ...shared, name: "b", namespace: "prod", owner, destination, command: ["save"] });
+  const job = buildSnapshotJob({ ...shared, name: "b", namespace, owner, destination, command: ["save"] });
   const schedule = { wholePeriodSeconds: 3600, retentionSeconds: undefined, stopped: false };
   const shipper = buildShipper(cluster, {
     ...shared,
@@ -76,6 +76,10 @@ describe("pods", () => {
   });
 
   it.each(made(false))("of the %s may write to their volumes elsewhere", (_, pod) => {
+    expect(pod.securityContext).toMatchObject({ runAsUser: 1000, fsGroup: 1000 });
+  });
+
+  it.each(made(true, "default"))("of the %s get ids in a namespace where OpenShift assigns none", (_, pod) => {
     expect(pod.securityContext).toMatchObject({ runAsUser: 1000, fsGroup: 1000 });
   });
 

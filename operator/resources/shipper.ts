@@ -49,7 +49,7 @@ export function buildShipper(cluster: ClusterName, options: ShipperOptions): Kub
   const spec = compact({
     automountServiceAccountToken: false,
     enableServiceLinks: false,
-    securityContext: podSecurity(options.assignsUserIds),
+    securityContext: podSecurity(options.assignsUserIds, cluster.namespace),
     containers: [
       {
         name: "shipper",

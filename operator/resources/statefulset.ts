@@ -144,7 +144,10 @@ function buildPodSpec(
     affinity:
       spec.scheduling?.affinity ?? antiAffinity(cluster, spec.scheduling?.antiAffinity ?? "Preferred", options.leaving),
     topologySpreadConstraints: spec.scheduling?.topologySpreadConstraints ?? spreadOverZones(cluster),
-    securityContext: { ...podSecurity(options.assignsUserIds), fsGroupChangePolicy: "OnRootMismatch" },
+    securityContext: {
+      ...podSecurity(options.assignsUserIds, cluster.namespace),
+      fsGroupChangePolicy: "OnRootMismatch",
+    },
     containers: [buildContainer(cluster, spec, member, options)],
     volumes: [
       { name: "data", persistentVolumeClaim: { claimName: volumeClaimName(cluster, options.serial) } },

@@ -45,7 +45,7 @@ export async function startPrivateStore(
   };
   const spec = {
     terminationGracePeriodSeconds: 1,
-    securityContext: podSecurity(false),
+    securityContext: podSecurity(false, namespace),
     containers: [container],
     volumes: [{ name: "store", secret: { secretName: NAME } }],
   };
