@@ -113,11 +113,11 @@ spec:
                       x-kubernetes-int-or-string: true
                       maxLength: 32
                       description: >-
-                        Size of each volume, for data, checkpoints and the log. Default 1Gi, minimum 100Mi. It can only
-                        grow once volumes hold data.
+                        Size of each volume, for data, checkpoints and the log. Default 1Gi, recommended minimum 100Mi.
+                        It can only grow once volumes hold data.
                       x-kubernetes-validations:
-                        - rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('100Mi')) >= 0
-                          message: storage.size must be a size such as 10Gi, and at least 100Mi
+                        - rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('0')) > 0
+                          message: storage.size must be a size such as 10Gi
                     storageClassName:
                       type: string
                       maxLength: 253
@@ -442,7 +442,7 @@ spec:
                       maxLength: 32
                       description: 'History to keep: a duration such as 1h30m, or a number of revisions. 0 keeps all. Default 1h.'
                       x-kubernetes-validations:
-                        - rule: string(self).matches('^([0-9]{1,9}(ms|s|m|h))+$|^[0-9]+$')
+                        - rule: string(self).matches('^([0-9]{1,14}(ms|s|m|h))+$|^[0-9]+$')
                           message: expected a duration such as 1h30m, or a number of revisions
                     logLevel:
                       type: string
@@ -655,7 +655,7 @@ spec:
                               description: Folder in the bucket.
                               x-kubernetes-validations:
                                 - rule: >-
-                                    self.matches(r"^([A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                    self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                     -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                     -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
                                   message: expected a folder in the bucket, such as prod/backups
@@ -786,7 +786,7 @@ spec:
                                   description: Folder in the bucket.
                                   x-kubernetes-validations:
                                     - rule: >-
-                                        self.matches(r"^([A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                        self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                         -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                         -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
                                       message: expected a folder in the bucket, such as prod/backups
@@ -874,8 +874,9 @@ spec:
                             backup it is the folder, with a slash at its end.
                           x-kubernetes-validations:
                             - rule: >-
-                                self.matches(r"^[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+, -][A-Za-z0-9!_.*'()=@:+,
-                                -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+, -][A-Za-z0-9!_.*'()=@:+, -]*)*/?$")
+                                self.matches(r"^([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                -][A-Za-z0-9!_.*'()=@:+, -]*)*/?$")
                               message: >-
                                 expected the place in the bucket or volume alone, without s3:// and the name of the
                                 bucket
@@ -1072,7 +1073,7 @@ spec:
                               description: Folder in the bucket.
                               x-kubernetes-validations:
                                 - rule: >-
-                                    self.matches(r"^([A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                    self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                     -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                     -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
                                   message: expected a folder in the bucket, such as prod/backups
@@ -1475,7 +1476,7 @@ spec:
                           description: Folder in the bucket.
                           x-kubernetes-validations:
                             - rule: >-
-                                self.matches(r"^([A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                 -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                 -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
                               message: expected a folder in the bucket, such as prod/backups
@@ -1755,7 +1756,7 @@ spec:
                           description: Folder in the bucket.
                           x-kubernetes-validations:
                             - rule: >-
-                                self.matches(r"^([A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                 -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                 -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
                               message: expected a folder in the bucket, such as prod/backups
@@ -2188,7 +2189,7 @@ spec:
                               description: Folder in the bucket.
                               x-kubernetes-validations:
                                 - rule: >-
-                                    self.matches(r"^([A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                    self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                     -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                     -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
                                   message: expected a folder in the bucket, such as prod/backups
@@ -2276,8 +2277,9 @@ spec:
                         backup it is the folder, with a slash at its end.
                       x-kubernetes-validations:
                         - rule: >-
-                            self.matches(r"^[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+, -][A-Za-z0-9!_.*'()=@:+,
-                            -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+, -][A-Za-z0-9!_.*'()=@:+, -]*)*/?$")
+                            self.matches(r"^([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                            -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                            -][A-Za-z0-9!_.*'()=@:+, -]*)*/?$")
                           message: expected the place in the bucket or volume alone, without s3:// and the name of the bucket
                     sealKeySecretRef:
                       type: object
@@ -2915,6 +2917,53 @@ spec:
   policyName: deletion-protection.concord.io
   validationActions:
     - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: downgrade-warning.concord.io
+spec:
+  failurePolicy: Ignore
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - apiextensions.k8s.io
+        apiVersions:
+          - v1
+        operations:
+          - UPDATE
+        resources:
+          - customresourcedefinitions
+        scope: '*'
+  matchConditions:
+    - name: concord
+      expression: request.name.endsWith('.concord.io')
+  variables:
+    - name: before
+      expression: dyn(oldObject).spec.versions[0].schema.openAPIV3Schema.properties.spec.properties
+    - name: after
+      expression: dyn(object).spec.versions[0].schema.openAPIV3Schema.properties.spec.properties
+  validations:
+    - expression: >-
+        variables.before.all(field, field in variables.after && (!has(variables.before[field].properties) ||
+        has(variables.after[field].properties) && variables.before[field].properties.all(inner, inner in
+        variables.after[field].properties)))
+      message: >-
+        this older definition lacks fields, which Kubernetes now removes from your resources. Without sealKeySecretRef,
+        new backups are not encrypted. Apply your manifests again after the next upgrade
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: downgrade-warning.concord.io
+spec:
+  policyName: downgrade-warning.concord.io
+  validationActions:
+    - Warn
+    - Audit
 ---
 apiVersion: v1
 kind: ServiceAccount

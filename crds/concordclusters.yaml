@@ -102,11 +102,11 @@ spec:
                       x-kubernetes-int-or-string: true
                       maxLength: 32
                       description: >-
-                        Size of each volume, for data, checkpoints and the log. Default 1Gi, minimum 100Mi. It can only
-                        grow once volumes hold data.
+                        Size of each volume, for data, checkpoints and the log. Default 1Gi, recommended minimum 100Mi.
+                        It can only grow once volumes hold data.
                       x-kubernetes-validations:
-                        - rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('100Mi')) >= 0
-                          message: storage.size must be a size such as 10Gi, and at least 100Mi
+                        - rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('0')) > 0
+                          message: storage.size must be a size such as 10Gi
                     storageClassName:
                       type: string
                       maxLength: 253
@@ -431,7 +431,7 @@ spec:
                       maxLength: 32
                       description: 'History to keep: a duration such as 1h30m, or a number of revisions. 0 keeps all. Default 1h.'
                       x-kubernetes-validations:
-                        - rule: string(self).matches('^([0-9]{1,9}(ms|s|m|h))+$|^[0-9]+$')
+                        - rule: string(self).matches('^([0-9]{1,14}(ms|s|m|h))+$|^[0-9]+$')
                           message: expected a duration such as 1h30m, or a number of revisions
                     logLevel:
                       type: string
@@ -644,7 +644,7 @@ spec:
                               description: Folder in the bucket.
                               x-kubernetes-validations:
                                 - rule: >-
-                                    self.matches(r"^([A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                    self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                     -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                     -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
                                   message: expected a folder in the bucket, such as prod/backups
@@ -775,7 +775,7 @@ spec:
                                   description: Folder in the bucket.
                                   x-kubernetes-validations:
                                     - rule: >-
-                                        self.matches(r"^([A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                        self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                         -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                         -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
                                       message: expected a folder in the bucket, such as prod/backups
@@ -863,8 +863,9 @@ spec:
                             backup it is the folder, with a slash at its end.
                           x-kubernetes-validations:
                             - rule: >-
-                                self.matches(r"^[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+, -][A-Za-z0-9!_.*'()=@:+,
-                                -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+, -][A-Za-z0-9!_.*'()=@:+, -]*)*/?$")
+                                self.matches(r"^([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                -][A-Za-z0-9!_.*'()=@:+, -]*)*/?$")
                               message: >-
                                 expected the place in the bucket or volume alone, without s3:// and the name of the
                                 bucket
@@ -1061,7 +1062,7 @@ spec:
                               description: Folder in the bucket.
                               x-kubernetes-validations:
                                 - rule: >-
-                                    self.matches(r"^([A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                    self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                     -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                     -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
                                   message: expected a folder in the bucket, such as prod/backups

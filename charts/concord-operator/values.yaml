@@ -114,7 +114,7 @@ resources:
 
 nodeSelector: {}
 # Added to the tolerations with which the pod leaves a node that has not answered for 30 s: node.kubernetes.io/not-ready and
-# node.kubernetes.io/unreachable. A toleration with the same key replaces the default one.
+# node.kubernetes.io/unreachable. A toleration with the same key replaces the default one, and one for all keys replaces both.
 tolerations: []
 affinity: {}
 topologySpreadConstraints: []

@@ -59,6 +59,17 @@ describe("a schedule", () => {
     expect(requeueAfterMs).toBe(HOUR);
   });
 
+  it("warns when it no longer encrypts, as after a rollback of the CRDs", () => {
+    const spec = { destination: { ...fields.destination, sealKeySecretRef: { name: "key" } } };
+    const labels = planSchedule(observed({ spec }), NOW).create?.metadata.labels ?? {};
+    const reasons = (parts: Parameters<typeof observed>[0]): string[] =>
+      planSchedule(observed(parts), NOW).events.map(({ reason }) => reason);
+    const backups = [{ ...backup(2), labels }, backup(1)];
+    expect(reasons({ backups })).toEqual(["BackupBegins", "BackupNotEncrypted"]);
+    expect(reasons({ backups, spec })).toEqual(["BackupBegins"]);
+    expect(reasons({ backups: [backup(1)] })).toEqual(["BackupBegins"]);
+  });
+
   it.each([
     ["the run was made", { before: NOW - 60_000 }],
     ["the last run was before the schedule", { last: NOW - 25 * HOUR }],

@@ -89,6 +89,7 @@ export function planSchedule(observed: ObservedSchedule, now: number): ScheduleP
   } as ConcordBackupScheduleStatus);
   const events = [
     ...(wanted === undefined ? [] : [isTaken ? skipped(wanted.metadata.name) : makes(wanted.metadata.name)]),
+    ...(begun === undefined ? [] : lostEncryption(schedule, backups, begun)),
     ...newFault(observed),
   ];
   // A change of a backup comes by itself. Time has to be waited for, and backups grow old meanwhile.
@@ -107,6 +108,17 @@ const skipped = (name: string): PlannedEvent => ({
   reason: "BackupNameTaken",
   message: `This run is skipped: ConcordBackup ${name} exists already, for another cluster or destination`,
 });
+
+function lostEncryption(
+  { spec }: ScheduleFacts,
+  backups: readonly BackupFacts[],
+  name: string,
+): readonly PlannedEvent[] {
+  const encrypted = backups.find(({ labels }) => labels[LABEL.encrypted] === "true");
+  if (encrypted === undefined || spec.destination.sealKeySecretRef !== undefined) return [];
+  const message = `ConcordBackup ${name} is not encrypted, unlike ${encrypted.name}. If a rollback of the operator removed spec.destination.sealKeySecretRef, set it again`;
+  return [{ type: "Warning", reason: "BackupNotEncrypted", message }];
+}
 
 /** Nobody looks at a schedule that does nothing. */
 function newFault({ schedule: { status }, runs: { fault } }: ObservedSchedule): readonly PlannedEvent[] {
@@ -162,7 +174,11 @@ function backupOf(schedule: ScheduleFacts, run: number): KubernetesObject {
     metadata: {
       name: backupName(schedule, run),
       namespace,
-      labels: { [LABEL.managedBy]: MANAGED_BY, [LABEL.schedule]: name },
+      labels: {
+        [LABEL.managedBy]: MANAGED_BY,
+        [LABEL.schedule]: name,
+        ...(destination.sealKeySecretRef && { [LABEL.encrypted]: "true" }),
+      },
     },
     spec: { clusterRef, destination, verify, timeoutSeconds, backoffLimit },
   });

@@ -8,13 +8,13 @@ const AUTHORITIES_PATH = "/bucket-ca";
 const SEAL_PATH = "/seal";
 const SEAL_FILE = "seal.key";
 
-/** People end the name of a folder with a slash, or do not. */
+/** The prefix without a leading `./` and a trailing slash, which are both optional. */
 export const prefixOf = ({ prefix }: NonNullable<BackupDestination["s3"]>): string | undefined =>
-  prefix?.replace(/\/$/, "") || undefined;
+  prefix?.replace(/^\.\/|\/$/g, "") || undefined;
 
 /** Name of a backup as `concord snapshot` takes it. @param path - key in the bucket behind the prefix, or path in the volume */
 export function locationOf({ s3 }: BackupDestination, path: string): string {
-  return s3 === undefined ? `${VOLUME_PATH}/${path}` : `s3://${s3.bucket}/${path}`;
+  return s3 === undefined ? `${VOLUME_PATH}/${path}` : `s3://${s3.bucket}/${path.replace(/^\.\//, "")}`;
 }
 
 /** The other way round: the path of a backup at its destination. */

@@ -14,6 +14,8 @@ export const LABEL = {
   cluster: "concord.io/cluster",
   clusterUid: "concord.io/cluster-uid",
   member: "concord.io/member",
+  /** "true" on the encrypted backups of a schedule. Unlike `sealKeySecretRef`, it survives a downgrade of the CRDs. */
+  encrypted: "concord.io/encrypted",
   /** "true" once the member's founding or join was confirmed: the client Service selects it. */
   serving: "concord.io/serving",
   /** On a backup: the schedule that made it. */

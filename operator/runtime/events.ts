@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { cutText } from "../../node/text/cut-text.ts";
-import { isNotFound } from "./api-error.ts";
+import { isForbidden, isNotFound } from "./api-error.ts";
 import { type KubernetesObject, type ObjectMeta, RESOURCES } from "./kubernetes-object.ts";
 import type { Logger } from "./logger.ts";
 import { microTime } from "./micro-time.ts";
@@ -27,6 +27,8 @@ interface Series {
   /** Count the API server knows of. */
   writtenCount: number;
   writtenMs: number;
+  /** Which API holds the event. */
+  isCore: boolean;
 }
 
 /** The same note again within this time joins the series of the first. */
@@ -43,7 +45,8 @@ const SPAM_PER_SECOND = 1 / 300;
  * Records events on objects. Repetitions are counted in the first; an object that causes too many loses the surplus.
  * Recording never fails and never delays the caller: an event that cannot be written is logged.
  *
- * They are written as core/v1, because events.k8s.io/v1 refuses `lastTimestamp`, by which people sort them.
+ * They are written as core/v1, because events.k8s.io/v1 refuses `lastTimestamp`, by which people sort them. A role
+ * that was written for 0.1.0 may only allow events.k8s.io, so that is the fallback.
  */
 export class EventRecorder {
   readonly #client: RestClient;
@@ -81,8 +84,18 @@ export class EventRecorder {
     this.#evict(nowMs);
     const namespace = object.metadata.namespace ?? "default";
     const name = `${object.metadata.name}.${randomBytes(8).toString("hex")}`;
-    this.#series.set(key, { object, name, namespace, count: 1, lastMs: nowMs, writtenCount: 1, writtenMs: nowMs });
-    this.#spawn(this.#create(object, note, namespace, name, nowMs));
+    const series = {
+      object,
+      name,
+      namespace,
+      count: 1,
+      lastMs: nowMs,
+      writtenCount: 1,
+      writtenMs: nowMs,
+      isCore: true,
+    };
+    this.#series.set(key, series);
+    this.#spawn(this.#create(series, note));
   }
 
   /** Waits until everything recorded so far is written or given up. */
@@ -90,37 +103,37 @@ export class EventRecorder {
     await Promise.all(this.#inFlight);
   }
 
-  async #create(
-    object: KubernetesObject,
-    note: EventNote,
-    namespace: string,
-    name: string,
-    nowMs: number,
-  ): Promise<void> {
+  async #create(series: Series, { action, reason, type, note }: EventNote): Promise<void> {
+    const { object, name, namespace, lastMs: nowMs } = series;
     const metadata: ObjectMeta = { name, namespace };
-    await this.#client.create({
-      apiVersion: "v1",
-      kind: "Event",
-      metadata,
-      eventTime: microTime(nowMs),
-      firstTimestamp: wholeSeconds(nowMs),
-      lastTimestamp: wholeSeconds(nowMs),
-      count: 1,
-      reportingComponent: this.#controller,
-      reportingInstance: cutText(this.#instance, INSTANCE_BYTES_MAX),
-      action: note.action,
-      reason: note.reason,
-      type: note.type,
-      message: cutText(note.note, NOTE_BYTES_MAX),
-      involvedObject: {
-        apiVersion: object.apiVersion,
-        kind: object.kind,
-        namespace: object.metadata.namespace,
-        name: object.metadata.name,
-        uid: object.metadata.uid,
-        resourceVersion: object.metadata.resourceVersion,
-      },
-    });
+    const reportingInstance = cutText(this.#instance, INSTANCE_BYTES_MAX);
+    const shared = { kind: "Event", metadata, eventTime: microTime(nowMs), reportingInstance, action, reason, type };
+    const message = cutText(note, NOTE_BYTES_MAX);
+    const regarding = {
+      apiVersion: object.apiVersion,
+      kind: object.kind,
+      namespace: object.metadata.namespace,
+      name: object.metadata.name,
+      uid: object.metadata.uid,
+      resourceVersion: object.metadata.resourceVersion,
+    };
+    try {
+      await this.#client.create({
+        ...shared,
+        apiVersion: "v1",
+        firstTimestamp: wholeSeconds(nowMs),
+        lastTimestamp: wholeSeconds(nowMs),
+        count: 1,
+        reportingComponent: this.#controller,
+        message,
+        involvedObject: regarding,
+      });
+    } catch (error) {
+      if (!isForbidden(error)) throw error;
+      series.isCore = false;
+      const fields = { reportingController: this.#controller, note: message, regarding };
+      await this.#client.create({ ...shared, apiVersion: "events.k8s.io/v1", ...fields });
+    }
   }
 
   async #writeSeries(series: Series): Promise<void> {
@@ -128,8 +141,10 @@ export class EventRecorder {
     series.writtenCount = count;
     series.writtenMs = lastMs;
     try {
-      const patch = { count, lastTimestamp: wholeSeconds(lastMs) };
-      await this.#client.patchMerge(RESOURCES.events, namespace, name, patch);
+      const patch = series.isCore
+        ? { count, lastTimestamp: wholeSeconds(lastMs) }
+        : { series: { count, lastObservedTime: microTime(lastMs) } };
+      await this.#client.patchMerge(series.isCore ? RESOURCES.events : RESOURCES.groupEvents, namespace, name, patch);
     } catch (error) {
       // Events live for an hour; the next occurrence starts a new series.
       if (!isNotFound(error)) throw error;

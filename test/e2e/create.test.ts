@@ -137,7 +137,7 @@ scenario("create-invalid-spec-rejected, shrink-refused", {}, async () => {
   ];
   for (const [spec, sentence] of refusals) await expect(cluster.patch(spec), sentence).rejects.toThrow(sentence);
   await expect(stage.cluster("a".repeat(41)).create()).rejects.toThrow("at most 40 characters");
-  await expect(stage.cluster("tiny").create({ storage: { size: "99Mi" } })).rejects.toThrow("at least 100Mi");
+  await expect(stage.cluster("tiny").create({ storage: { size: "0" } })).rejects.toThrow("a size such as 10Gi");
   await expect(cluster.order("two", { compact: {}, checkConsistency: {} })).rejects.toThrow("exactly one of");
   return undefined;
 });

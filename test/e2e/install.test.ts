@@ -93,6 +93,7 @@ describe("installing", () => {
 
   test.each([
     ["{storage: {size: 10737418240}}", { storage: { size: 10_737_418_240 } }],
+    ["{storage: {size: 64Mi}}", { storage: { size: "64Mi" } }],
     ["{storage: {size: 1.5Gi}}", { storage: { size: "1.5Gi" } }],
     ["{storage: {size: 2e9}}", { storage: { size: 2_000_000_000 } }],
     ['{storage: {size: "2e9"}}', { storage: { size: "2e9" } }],
@@ -112,8 +113,7 @@ describe("installing", () => {
   });
 
   test.each([
-    ["{storage: {size: 10GB}}", "storage.size must be a size such as 10Gi, and at least 100Mi"],
-    ["{storage: {size: 64Mi}}", "at least 100Mi"],
+    ["{storage: {size: 10GB}}", "storage.size must be a size such as 10Gi"],
     ["{image: {repository: 'https://ghcr.io/concord'}}", "expected the name of an image in lower case"],
     ["{image: {repository: 'concord:1.2', tag: '1.3'}}", "the tag is given twice"],
     ["{config: {extra: [{name: --max-key-bytes, value: 1}]}}", "expected the name of a flag without leading dashes"],

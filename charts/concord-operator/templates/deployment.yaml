@@ -21,7 +21,7 @@ spec:
         app.kubernetes.io/part-of: concord
       annotations:
         {{- $scraped := dict "prometheus.io/scrape" "true" "prometheus.io/port" "9568" "prometheus.io/path" "/metrics" }}
-        {{- toYaml (merge (dict) .Values.podAnnotations $scraped) | nindent 8 }}
+        {{- toYaml (mergeOverwrite $scraped (default (dict) .Values.podAnnotations)) | nindent 8 }}
     spec:
       serviceAccountName: {{ include "concord-operator.serviceAccountName" . }}
       {{- with .Values.imagePullSecrets }}
@@ -107,9 +107,13 @@ spec:
       {{- end }}
       tolerations:
         {{- $own := list }}
-        {{- range .Values.tolerations }}{{ $own = append $own .key }}{{ end }}
+        {{- $toleratesAll := false }}
+        {{- range .Values.tolerations }}
+        {{- $own = append $own .key }}
+        {{- if and (not .key) (eq (default "NoExecute" .effect) "NoExecute") }}{{ $toleratesAll = true }}{{ end }}
+        {{- end }}
         {{- range list "node.kubernetes.io/not-ready" "node.kubernetes.io/unreachable" }}
-        {{- if not (has . $own) }}
+        {{- if not (or $toleratesAll (has . $own)) }}
         - key: {{ . }}
           operator: Exists
           effect: NoExecute

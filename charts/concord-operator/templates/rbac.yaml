@@ -10,7 +10,7 @@ metadata:
   labels:
     {{- include "concord-operator.labels" $root | nindent 4 }}
 rules:
-  {{- include "concord-operator.clusterRules" $root | nindent 2 }}
+  {{- include "concord-operator.namespaceRules" $root | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -37,7 +37,8 @@ metadata:
   labels:
     {{- include "concord-operator.labels" . | nindent 4 }}
 rules:
-  {{- include "concord-operator.clusterRules" . | nindent 2 }}
+  {{- include "concord-operator.namespaceRules" . | nindent 2 }}
+  {{- include "concord-operator.nodeRules" . | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -54,7 +55,8 @@ subjects:
     name: {{ include "concord-operator.serviceAccountName" . }}
     namespace: {{ .Release.Namespace }}
 ---
-{{- if .Values.rbac.aggregateClusterRoles }}
+{{- /* With --reuse-values, Helm omits the defaults of values that the installed chart lacks. */}}
+{{- if dig "aggregateClusterRoles" true .Values.rbac }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

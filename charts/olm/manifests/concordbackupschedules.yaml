@@ -73,7 +73,7 @@ spec:
                           description: Folder in the bucket.
                           x-kubernetes-validations:
                             - rule: >-
-                                self.matches(r"^([A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                 -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                 -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
                               message: expected a folder in the bucket, such as prod/backups

@@ -187,7 +187,7 @@ spec:
                               description: Folder in the bucket.
                               x-kubernetes-validations:
                                 - rule: >-
-                                    self.matches(r"^([A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                    self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                     -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                     -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
                                   message: expected a folder in the bucket, such as prod/backups
@@ -275,8 +275,9 @@ spec:
                         backup it is the folder, with a slash at its end.
                       x-kubernetes-validations:
                         - rule: >-
-                            self.matches(r"^[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+, -][A-Za-z0-9!_.*'()=@:+,
-                            -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+, -][A-Za-z0-9!_.*'()=@:+, -]*)*/?$")
+                            self.matches(r"^([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                            -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                            -][A-Za-z0-9!_.*'()=@:+, -]*)*/?$")
                           message: expected the place in the bucket or volume alone, without s3:// and the name of the bucket
                     sealKeySecretRef:
                       type: object

@@ -15,10 +15,10 @@ export const BACKUP_NAME_LENGTH_MAX = 52;
 /** Leaves room for the time that the names of its backups end with. */
 export const SCHEDULE_NAME_LENGTH_MAX = 42;
 
-/** Folders in a bucket or volume; `.` and `..` mean something else to those who read the address. */
+/** Folders in a bucket or volume. Apart from a leading `./`, `.` and `..` mean different things to different storages. */
 const CHARACTER = String.raw`[A-Za-z0-9!_.*'()=@:+, -]`;
 const NOT_A_DOT = String.raw`[A-Za-z0-9!_*'()=@:+, -]`;
-const FOLDERS = `${CHARACTER}*${NOT_A_DOT}${CHARACTER}*(/${CHARACTER}*${NOT_A_DOT}${CHARACTER}*)*/?`;
+const FOLDERS = `([.]/)?${CHARACTER}*${NOT_A_DOT}${CHARACTER}*(/${CHARACTER}*${NOT_A_DOT}${CHARACTER}*)*/?`;
 
 export const BackupDestination = Type.Object(
   {

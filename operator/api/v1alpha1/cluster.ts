@@ -124,12 +124,11 @@ export const StorageSpec = Type.Object(
       intOrString({
         maxLength: 32,
         description:
-          "Size of each volume, for data, checkpoints and the log. Default 1Gi, minimum 100Mi. It can only grow once volumes hold data.",
-        // A cluster that was made before there was a least size may keep its own: what does not change is not refused.
+          "Size of each volume, for data, checkpoints and the log. Default 1Gi, recommended minimum 100Mi. It can only grow once volumes hold data.",
         "x-kubernetes-validations": [
           {
-            rule: "isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('100Mi')) >= 0",
-            message: "storage.size must be a size such as 10Gi, and at least 100Mi",
+            rule: "isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('0')) > 0",
+            message: "storage.size must be a size such as 10Gi",
           },
         ],
       }),
@@ -238,7 +237,7 @@ export const ConfigSpec = Type.Object(
         description: "History to keep: a duration such as 1h30m, or a number of revisions. 0 keeps all. Default 1h.",
         "x-kubernetes-validations": [
           {
-            rule: "string(self).matches('^([0-9]{1,9}(ms|s|m|h))+$|^[0-9]+$')",
+            rule: "string(self).matches('^([0-9]{1,14}(ms|s|m|h))+$|^[0-9]+$')",
             message: "expected a duration such as 1h30m, or a number of revisions",
           },
         ],

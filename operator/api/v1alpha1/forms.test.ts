@@ -18,7 +18,7 @@ const SCHEDULES: Examples = {
   refused: ["", "0 2 * *", "0 0 2 * * *", "@every 1h", "@dialy", "TZ=Europe/Berlin 0 2 * * *", "daily"],
 };
 const FOLDERS: Examples = {
-  taken: ["prod", "prod/backups", "prod/backups/", "backups (prod)", "env=prod/day.1", "a..b"],
+  taken: ["prod", "prod/backups", "prod/backups/", "backups (prod)", "env=prod/day.1", "a..b", "./prod"],
   refused: ["/prod", "a//b", "../a", "a/./b", "a/..", "s3://bucket/a", "a?b", "a#b", "a%20b", "ä"],
 };
 
@@ -34,7 +34,7 @@ const FORMS: Readonly<Record<string, Examples>> = {
   "image.tag": { taken: ["1.2.3", "latest", "v1_2-x", "a".repeat(128)], refused: ["", ":1", "1+2", "a/b", "-1"] },
   "image.digest": { taken: [DIGEST], refused: ["0a".repeat(32), "sha256:0a", DIGEST.toUpperCase(), `@${DIGEST}`] },
   "config.autoCompactionRetention": {
-    taken: ["90s", "1h30m", "250ms", "24", "1000"],
+    taken: ["90s", "1h30m", "250ms", "24", "1000", "2592000000ms"],
     refused: ["", "1.5h", "1d", "1 h", "h", "-1h", "1h30"],
   },
   "config.extra[].name": { taken: ["max-key-bytes"], refused: ["--max-key-bytes", "max_key_bytes", "", "A"] },

@@ -1,5 +1,21 @@
 import type { View } from "../view.ts";
 
+const VOLUME_BYTES_MIN = 100 * 2 ** 20;
+const UNIT_BYTES: Readonly<Record<string, number>> = {
+  "": 1,
+  k: 1e3,
+  M: 1e6,
+  G: 1e9,
+  Ki: 2 ** 10,
+  Mi: 2 ** 20,
+  Gi: 2 ** 30,
+};
+
+function isSmall(size: string): boolean {
+  const [, amount, unit = ""] = /^([\d.]+)(.*)$/.exec(size) ?? [];
+  return Number(amount) * (UNIT_BYTES[unit] ?? Infinity) < VOLUME_BYTES_MIN;
+}
+
 /** What a person most likely did not mean by a spec that can be carried out. */
 export function remarksOn({ spec, members, observed }: View): readonly string[] {
   const names = members.map(({ name }) => name);
@@ -10,5 +26,7 @@ export function remarksOn({ spec, members, observed }: View): readonly string[] 
     remarks.push(`${replicas} members survive no more failures than ${replicas - 1}: an odd number is better`);
   if (strangers.length > 0)
     remarks.push(`fencedMembers names ${strangers.join(", ")}, but the members are ${names.join(", ")}`);
+  if (isSmall(spec.storage.size))
+    remarks.push(`storage.size is ${spec.storage.size}, which leaves little space for data: use at least 100Mi`);
   return remarks;
 }

@@ -1,6 +1,7 @@
 import { VERSION } from "../../../node/package.ts";
 import { buildCrds } from "../../../operator/api/v1alpha1/crd.ts";
 import { buildDeletionProtection } from "../../../operator/api/v1alpha1/deletion-protection.ts";
+import { buildDowngradeWarning } from "../../../operator/api/v1alpha1/downgrade-warning.ts";
 import { SCRAPED } from "../../../operator/resources/labels.ts";
 import { METRICS_PORT } from "../../../operator/resources/names.ts";
 import {
@@ -33,6 +34,7 @@ export function buildManifest(): readonly Json[] {
     },
     ...buildCrds(),
     ...buildDeletionProtection(),
+    ...buildDowngradeWarning(),
     object("v1", "ServiceAccount", NAMESPACE, {}),
     object("rbac.authorization.k8s.io/v1", "ClusterRole", undefined, { rules: CLUSTER_RULES }),
     object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", undefined, { roleRef: role("ClusterRole"), subjects }),

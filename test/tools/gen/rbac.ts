@@ -23,7 +23,7 @@ const CHILD_VERBS = ["get", "list", "watch", "create", "patch"];
  * What the operator may do in the namespaces it watches. It never writes a ConcordCluster, only its status, and it
  * neither lists nor watches Secrets: it reads them by name.
  */
-export const CLUSTER_RULES: readonly PolicyRule[] = [
+export const NAMESPACE_RULES: readonly PolicyRule[] = [
   rule("concord.io", ["concordclusters"], ["get", "list", "watch"]),
   rule("concord.io", ["concordclusters/status"], ["patch"]),
   // The backups that a schedule makes and takes away, and the finalizer of those whose data goes with them.
@@ -47,9 +47,13 @@ export const CLUSTER_RULES: readonly PolicyRule[] = [
   rule("cert-manager.io", ["certificates"], ["get", "create", "patch"]),
   // What is done to a cluster, and why something does not start.
   rule("", ["events"], ["create", "patch", "list"]),
-  // Where members fail together. An operator for some namespaces never asks for nodes.
-  rule("", ["nodes"], ["get", "list"]),
 ];
+
+/**
+ * An operator for all namespaces also reads nodes, to see which members fail together. A Role must not name them: that grants
+ * nothing, and keeps the administrator of a namespace from creating the Role.
+ */
+export const CLUSTER_RULES: readonly PolicyRule[] = [...NAMESPACE_RULES, rule("", ["nodes"], ["get", "list"])];
 
 const plurals = buildCrds().map((crd) => (crd["spec"] as { readonly names: { readonly plural: string } }).names.plural);
 const KINDS = [...plurals, `${PLURAL}/scale`];
