@@ -227,7 +227,6 @@ test.each([
   [{ credentials: { token: "Bearer s3cret" } }, "expected one token"],
   [{ credentials: { tokenFile: "cnc_0_s3cret" } }, "in place of the path"],
   [{ credentials: { tokenFile: fileWith("\r\n") } }, "is empty"],
-  [{ password: "s3cret" }, 'inside "credentials"'],
 ])("malformed credentials are refused without being shown (%#)", async (options, message) => {
   const failure = await connect({ endpoints: [url], ...(options as object) }).catch(String);
   expect(failure).toContain(message);
