@@ -6,7 +6,7 @@
 import { Store } from "./api/embed/store.ts";
 import { type Assembled, openMember } from "./assembly.ts";
 import { ConcordError } from "./contract/errors.ts";
-import { checkShape } from "./api/embed/check-options.ts";
+import { checkedShape } from "./api/embed/check-options.ts";
 import { checkOptions, type CheckedOptions, LOGGER_OFF, type OpenOptions } from "./api/embed/options.ts";
 import { foundingList } from "./founding-list.ts";
 import { Services } from "./service/services.ts";
@@ -85,13 +85,13 @@ export class Concord extends Store {
    * ```
    */
   static async open(options: OpenOptions): Promise<Concord> {
-    checkShape(options);
-    const checked = checkOptions(options, await foundingList(options));
+    const given = checkedShape(options);
+    const checked = checkOptions(given, await foundingList(given));
     let fail: (error: Error) => void = () => undefined;
     const failed = new Promise<Error>((resolve) => {
       fail = resolve;
     });
-    const assembled = await openMember({ ...checked, logger: options.logger ?? LOGGER_OFF, onFatal: fail });
+    const assembled = await openMember({ ...checked, logger: given.logger ?? LOGGER_OFF, onFatal: fail });
     const store = new Concord(assembled, checked, failed);
     try {
       await Promise.race([

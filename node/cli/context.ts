@@ -5,12 +5,13 @@ import { leaseOf } from "../contract/text.ts";
 import { decodeText, variable } from "../text/file-text.ts";
 import { parseJson } from "../text/json-text.ts";
 import { addCredentialOptions, credentialsOf } from "./credential-options.ts";
+import { etcdctlFiles } from "./etcdctl-variables.ts";
 import { addOutputOption } from "./output.ts";
 import { StoredLogins } from "./stored-logins.ts";
 import type { Credentials } from "../client/credentials.ts";
 import { type Client as Store, connect } from "../client/connect.ts";
 import type { Transport } from "../client/session/member-connection.ts";
-import { type ClientTls, clientTlsFromFiles, hasTls } from "../client/client-tls.ts";
+import { type ClientTls, clientTlsFromFiles, hasTls, readPemFile } from "../client/client-tls.ts";
 import type { ConnectionOptions } from "../client/http-connection.ts";
 
 /** What a command may touch besides the network. */
@@ -54,17 +55,21 @@ const TIMEOUT_DEFAULT_MS = 5000;
  */
 export function addEndpointOptions(command: Command, io: CommandIo): Command {
   const { env } = io;
-  const set = (name: string): string | undefined => variable(env, `CONCORD_${name}`, `ETCDCTL_${name}`);
+  const endpoints = variable(env, "CONCORD_ENDPOINTS", "ETCDCTL_ENDPOINTS") ?? ENDPOINT_DEFAULT;
   const option = (flags: string, description: string, fallback: string | undefined): Option => {
     const made = new Option(flags, description);
     return fallback === undefined ? made : made.default(fallback);
   };
   command
-    .addOption(option("--endpoints <url,...>", "client URLs of members", set("ENDPOINTS") ?? ENDPOINT_DEFAULT))
-    .addOption(option("--cacert <path>", "CA certificates of the servers (PEM)", set("CACERT")))
-    .addOption(option("--cert <path>", "client certificate (PEM)", set("CERT")))
-    .addOption(option("--key <path>", "private key of the client certificate (PEM)", set("KEY")))
-    .addOption(option("--timeout <ms>", "milliseconds a request may take", String(TIMEOUT_DEFAULT_MS)));
+    .addOption(option("--endpoints <url,...>", "client URLs of members", endpoints))
+    .addOption(option("--cacert <path>", "CA certificates of the servers (PEM)", variable(env, "CONCORD_CACERT")))
+    .addOption(option("--cert <path>", "client certificate (PEM)", variable(env, "CONCORD_CERT")))
+    .addOption(option("--key <path>", "private key of the client certificate (PEM)", variable(env, "CONCORD_KEY")))
+    .addOption(option("--timeout <ms>", "milliseconds a request may take", String(TIMEOUT_DEFAULT_MS)))
+    .hook("preAction", () => {
+      const files = etcdctlFiles(command.opts(), env, (message) => io.stderr(`Warning: ${message}\n`));
+      for (const [name, path] of Object.entries(files)) command.setOptionValue(name, path);
+    });
   return addOutputOption(command);
 }
 
@@ -101,7 +106,14 @@ export function connectionOptions(
   }
   const token = options.credentials === undefined ? options.logins?.tokenFor(urls) : undefined;
   const credentials = token === undefined ? options.credentials : { token };
-  return { tls: clientTlsFromFiles(files), credentials, timeoutMs: wholeNumber("--timeout", options.timeout, 1) };
+  // Deployments with optional TLS pass the same flags either way, with empty files while it is off.
+  const isPlain = urls.length > 0 && !urls.some((url) => url.startsWith("https:"));
+  if (isPlain) for (const path of Object.values(files)) readPemFile(path);
+  return {
+    tls: isPlain ? {} : clientTlsFromFiles(files),
+    credentials,
+    timeoutMs: wholeNumber("--timeout", options.timeout, 1),
+  };
 }
 
 /**

@@ -8,6 +8,7 @@ import { leaseText } from "../contract/text.ts";
 import type { Leadership, Lock } from "../client/store/contest.ts";
 import { type ClientOptions, type CommandIo, optionalNumber, wholeNumber } from "./context.ts";
 import { print } from "./output.ts";
+import { forwardSignals } from "./signals.ts";
 
 export interface HoldFlags extends ClientOptions {
   readonly ttl: string;
@@ -22,7 +23,7 @@ const STOP_TIMEOUT_MS = 5_000;
 /** @param what - is held, for the help. */
 export function addHoldOptions(command: Command, what: string): Command {
   return command
-    .option("--ttl <seconds>", `how long the ${what} stays taken after its holder was killed`, "15")
+    .option("--ttl <seconds>", `how long the ${what} stays taken after its holder was killed`, "30")
     .option("--wait <seconds>", "give up after this time; 0: take it only if it is free; default: wait forever");
 }
 
@@ -85,6 +86,7 @@ async function run(
       CONCORD_FENCING_TOKEN: String(held.fencingToken),
     },
   });
+  using _signals = forwardSignals(child);
   const ended = statusOf(child);
   const stop = (): void => {
     const { reason } = interrupted as { readonly reason: unknown };

@@ -3,6 +3,7 @@ import { CERTIFICATE_USAGES, certificateInfo, readPair } from "../certificates/c
 import { ConcordError } from "../contract/errors.ts";
 import { looksLikePem, type PemSource, pemOf, readCertificates } from "../certificates/pem.ts";
 import { tlsFailure } from "../certificates/tls-failure.ts";
+import { warnOnce } from "./store/warnings.ts";
 
 /** The text or the bytes of PEM files, not their paths. Without `cert` and `key` no client certificate is shown. */
 export interface ClientTls {
@@ -22,15 +23,21 @@ export interface ClientMaterial {
 }
 
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` that names the setting and what is wrong with it. */
-export function clientMaterial({ ca, cert, key, serverName }: ClientTls = {}): ClientMaterial {
+export function clientMaterial(tls?: ClientTls): ClientMaterial {
+  const { ca, cert, key, serverName } = tls ?? {};
   return {
-    ...pemMaterial(
-      ca === undefined ? undefined : { content: ca, name: "tls.ca" },
-      cert === undefined ? undefined : { content: cert, name: "tls.cert" },
-      key === undefined ? undefined : { content: key, name: "tls.key" },
-    ),
+    ...pemMaterial(sourceOf("tls.ca", ca), sourceOf("tls.cert", cert), sourceOf("tls.key", key)),
     ...(serverName === undefined ? {} : { servername: serverName }),
   };
+}
+
+type Pem = string | Uint8Array;
+
+/** Version 0.1.0 passed these settings to node:tls, which also takes arrays and treats null and "" as unset. */
+function sourceOf(name: string, given: Pem | readonly Pem[] | null | undefined): PemSource | undefined {
+  if (given === undefined || given === null || given === "") return undefined;
+  if (!Array.isArray(given)) return { name, content: given as Pem };
+  return { name, content: (given as readonly Pem[]).map((each) => Buffer.from(each).toString()).join("\n") };
 }
 
 /** Whether anything is given that only matters with TLS. */
@@ -44,17 +51,19 @@ export function clientTlsFromFiles(files: {
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
 }): ClientTls {
-  const read = (path: string | undefined): PemSource | undefined => {
-    if (path === undefined) return undefined;
-    if (looksLikePem(path))
-      throw new ConcordError("CONCORD_USAGE", "A flag holds the text of a PEM file, expected its path");
-    try {
-      return { content: readFileSync(path), name: `The file "${path}"`, code: "CONCORD_USAGE" };
-    } catch (cause) {
-      throw new ConcordError("CONCORD_USAGE", `Cannot read the file "${path}"`, { cause });
-    }
-  };
-  return pemMaterial(read(files.ca), read(files.cert), read(files.key));
+  return pemMaterial(readPemFile(files.ca), readPemFile(files.cert), readPemFile(files.key));
+}
+
+/** Reads a file without parsing it. @throws ConcordError `CONCORD_USAGE` */
+export function readPemFile(path: string | undefined): PemSource | undefined {
+  if (path === undefined) return undefined;
+  if (looksLikePem(path))
+    throw new ConcordError("CONCORD_USAGE", "A flag holds the text of a PEM file, expected its path");
+  try {
+    return { content: readFileSync(path), name: `The file "${path}"`, code: "CONCORD_USAGE" };
+  } catch (cause) {
+    throw new ConcordError("CONCORD_USAGE", `Cannot read the file "${path}"`, { cause });
+  }
 }
 
 function pemMaterial(
@@ -65,10 +74,9 @@ function pemMaterial(
   const trusted = ca === undefined ? {} : { ca: pemOf(readCertificates(ca)) };
   if (cert === undefined && key === undefined) return trusted;
   if (cert === undefined || key === undefined) {
-    const [missing, { name, code = "CONCORD_INVALID_ARGUMENT" }] = cert
-      ? ["key", cert]
-      : ["certificate", key as PemSource];
-    throw new ConcordError(code, `${name} is given without its ${missing}`);
+    const [missing, { name }] = cert ? ["key", cert] : ["certificate", key as PemSource];
+    warnOnce(`${name} is given without its ${missing}, so no client certificate is sent. Pass both or neither`);
+    return trusted;
   }
   const { chain, privateKey } = readPair(cert, key);
   return { ...trusted, cert: pemOf(chain), key: privateKey.export({ type: "pkcs8", format: "pem" }).toString() };

@@ -11,11 +11,16 @@ import {
   type RequestOptions,
   type StoreBackend,
 } from "./store/backend.ts";
-import { type Bytes, checkedOptions, checkedRequest, checkedWatch, optionsOf } from "./store/checks.ts";
+import { type Bytes, checkedOptions, checkedRequest, checkedWatch } from "./store/checks.ts";
+import { lenientOptions } from "./store/lenient.ts";
+import { RANGE_OPTIONS } from "./store/operations.ts";
 import type { Row } from "./store/row.ts";
 import { KeyValueStore } from "./store/store.ts";
 
 // The console runs this file and all that it imports in browsers, so nothing of Node.js may be among that.
+
+/** In version 0.1.0, `get` passed its options on to an eventual `list`. */
+const GET_OPTIONS = { ...RANGE_OPTIONS, minRevision: true, maxStalenessMs: true, ...REQUEST_OPTIONS } as const;
 
 /** A client of a cluster, connected to one member at a time. See `connect`. */
 export class Client extends KeyValueStore {
@@ -38,7 +43,7 @@ export class Client extends KeyValueStore {
    * this client has already seen.
    */
   async get(key: Bytes, options: RequestOptions & { readonly revision?: number } = {}): Promise<Row | undefined> {
-    const given = optionsOf("get", options, { revision: true, ...REQUEST_OPTIONS });
+    const given = lenientOptions("get", options, GET_OPTIONS);
     return (await this.list({ key }, { ...given, consistency: "eventual" }))[0];
   }
 
@@ -46,7 +51,7 @@ export class Client extends KeyValueStore {
   async status(options: RequestOptions = {}): Promise<SessionStatus & { readonly revision: number }> {
     const { revision, reply } = await this.#backend.carryOut(
       { type: "status" },
-      optionsOf("status", options, REQUEST_OPTIONS),
+      lenientOptions("status", options, REQUEST_OPTIONS),
     );
     if (reply.type === "status") return { ...reply.status, revision };
     throw new ConcordError("CONCORD_INTERNAL", `The answer to a status is a ${reply.type}`);

@@ -10,7 +10,8 @@ import { SessionLink } from "./session/link.ts";
 import type { MemberConnection, Transport } from "./session/member-connection.ts";
 import { isSessionRefused, openSession } from "./session/node-socket.ts";
 import { RestConnection } from "./session/rest-connection.ts";
-import { knownOf, type Names, oneOf, unexpected } from "./store/checks.ts";
+import { type Names, unexpected } from "./store/checks.ts";
+import { choiceOf, type Converters, lenientOptions, numberOrNothing } from "./store/lenient.ts";
 
 export { Client };
 
@@ -43,6 +44,12 @@ const CONNECT_OPTIONS: Names<ConnectOptions> = {
   timeoutMs: true,
   connectTimeoutMs: true,
 };
+const CONNECT_CONVERTERS: Converters = {
+  credentials: (_, value) => value ?? undefined,
+  transport: choiceOf(["session", "rest"]),
+  timeoutMs: numberOrNothing,
+  connectTimeoutMs: numberOrNothing,
+};
 const CONNECT_TIMEOUT_MS = 3_000;
 /** Two of a member's ping intervals, plus a margin. */
 const SILENCE_MS = 40_000;
@@ -69,13 +76,19 @@ const BACKOFF_MAX_MS = 2_000;
  * ```
  */
 export async function connect(options: ConnectOptions): Promise<Client> {
-  checkShape(options);
-  const { tls, transport, connectTimeoutMs = CONNECT_TIMEOUT_MS } = options;
-  const settings = { tls, tokens: tokenSourceOf(options.credentials), connectTimeoutMs, silenceMs: SILENCE_MS };
+  const {
+    endpoints,
+    tls,
+    credentials,
+    transport,
+    timeoutMs,
+    connectTimeoutMs = CONNECT_TIMEOUT_MS,
+  } = checkedShape(options);
+  const settings = { tls, tokens: tokenSourceOf(credentials), connectTimeoutMs, silenceMs: SILENCE_MS };
   const link = new SessionLink({
-    endpoints: options.endpoints.map((each) => baseUrl(each, hasTls(tls))),
+    endpoints: endpoints.map((each) => baseUrl(each, hasTls(tls))),
     open: (url) => openMember(url, transport, settings),
-    timeoutMs: options.timeoutMs ?? REQUEST_TIMEOUT_MS,
+    timeoutMs: timeoutMs ?? REQUEST_TIMEOUT_MS,
     patienceMs: connectTimeoutMs,
     backoffMaxMs: BACKOFF_MAX_MS,
     random: Math.random,
@@ -90,18 +103,16 @@ export async function connect(options: ConnectOptions): Promise<Client> {
 }
 
 /** JavaScript callers can pass values of any type. */
-function checkShape(options: ConnectOptions | undefined): void {
-  if (typeof options !== "object" || (options as unknown) === null || Array.isArray(options))
-    throw unexpected("The argument of connect", options, '{ endpoints: ["host:2379"] }');
-  // The message for other unknown options would show the secret.
-  if ("token" in options || "password" in options)
-    throw new ConcordError("CONCORD_INVALID_ARGUMENT", 'connect takes a token or a password inside "credentials"');
-  const { endpoints, transport, timeoutMs = 0, connectTimeoutMs = 0 } = knownOf("connect", options, CONNECT_OPTIONS);
+function checkedShape(given: ConnectOptions | undefined): ConnectOptions {
+  if (typeof given !== "object" || (given as unknown) === null || Array.isArray(given))
+    throw unexpected("The argument of connect", given, '{ endpoints: ["host:2379"] }');
+  const { endpoints, ...options } = lenientOptions("connect", given, CONNECT_OPTIONS, CONNECT_CONVERTERS);
   if (!Array.isArray(endpoints) || endpoints.length === 0)
     throw unexpected("endpoints", endpoints, 'an array of addresses, such as ["host:2379"]');
-  if (transport !== undefined) oneOf("transport", transport, ["session", "rest"]);
+  const { timeoutMs = 0, connectTimeoutMs = 0 } = options;
   for (const [name, value] of Object.entries({ timeoutMs, connectTimeoutMs }))
-    if (!(typeof value === "number" && value >= 0)) throw unexpected(name, value, "a number of milliseconds");
+    if (value < 0) throw unexpected(name, value, "a number of milliseconds");
+  return { ...options, endpoints };
 }
 
 async function openMember(

@@ -10,8 +10,8 @@ const PORT_DEFAULT = 2379;
  * @param secure - whether one without a scheme is https: there are certificates for it.
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT`
  */
-export function baseUrl(address: string, secure = false): string {
-  const text = typeof address === "string" ? address.trim() : "";
+export function baseUrl(address: string | URL, secure = false): string {
+  const text = typeof address === "string" ? address.trim() : address instanceof URL ? address.href : "";
   if (/^unix:\/\/\/[^?#]+$/.test(text)) return text;
   const url = URL.parse(text.includes("://") ? text : `${secure ? "https" : "http"}://${withPort(text)}`);
   if (url !== null && ["http:", "https:"].includes(url.protocol) && url.pathname === "/" && url.search === "")

@@ -1,5 +1,5 @@
 import type { Command, Option } from "commander";
-import { EXPERIMENTAL } from "./etcd-flags.ts";
+import { EXPERIMENTAL, FLAGS_WITHOUT_EFFECT } from "./etcd-flags.ts";
 import { readBoolean } from "./values.ts";
 
 /** Flags as etcd's users write them: one dash or two, two letters at least. One letter is an option of the command itself. */
@@ -23,6 +23,9 @@ export function readFlags(args: readonly string[], command: Command): string[] {
       if (readBoolean(value ?? true) !== false) read.push(`${option.long}`);
     } else if (value !== undefined) {
       read.push(`${option.long}=${value}`);
+    } else if (FLAGS_WITHOUT_EFFECT.includes(option.name())) {
+      if (isValueWithoutEffect(args[at + 1], option, command)) at += 1;
+      read.push(`${option.long}=true`);
     } else if (option.optional) {
       const next = args[at + 1];
       const isValue = next !== undefined && readBoolean(next) !== undefined;
@@ -36,6 +39,14 @@ export function readFlags(args: readonly string[], command: Command): string[] {
     }
   }
   return read;
+}
+
+/** Version 0.1.0 took each flag without effect with or without a value. */
+function isValueWithoutEffect(next: string | undefined, option: Option, command: Command): boolean {
+  if (next === undefined) return false;
+  if (!option.optional) return optionOf(command, FLAG.exec(next)?.[1] ?? "") === undefined;
+  // After a switch, a word may be the file of `concord config check`.
+  return readBoolean(next) !== undefined || (command.registeredArguments.length === 0 && !next.startsWith("-"));
 }
 
 function optionOf({ options }: Command, written: string): Option | undefined {

@@ -186,7 +186,9 @@ export function etcdWarnings(
           ? { value: env[variable], label: variable }
           : file.get(flag);
     if (given === undefined) continue;
-    const refused = REFUSED_FLAGS[flag];
+    // Scripts also use ETCD_PROXY for the address of a proxy, which is not one of etcd's modes.
+    const isForeign = given.label === "ETCD_PROXY" && !["on", "off", "readonly"].includes(String(given.value));
+    const refused = isForeign ? undefined : REFUSED_FLAGS[flag];
     if (refused === undefined) warnings.push(`${given.label} has no effect${INSTEAD[flag] ?? ""}`);
     else if (!asksForNothing(refused, given.value)) {
       const code = typed === undefined ? "CONCORD_CONFIGURATION_INVALID" : "CONCORD_USAGE";

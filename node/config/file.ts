@@ -34,8 +34,10 @@ const SECTIONS = ["client-transport-security", "peer-transport-security"];
 const OTHER_SECTIONS = ["discovery-config", "socket-options", "grpc-additional-server-options"];
 /** etcd's file has durations as whole nanoseconds. */
 const IN_NANOSECONDS: readonly SettingName[] = ["watchProgressNotifyInterval", "warningUnaryRequestDuration"];
-/** Aliases of aliases multiply: twice as many can stand for gigabytes. */
-const ALIASES_MAX = 32;
+/** These strings may be plain numbers, in any of YAML's notations, such as `1e4` or `1.0`. */
+const AMOUNTS: readonly SettingName[] = ["autoCompactionRetention", "shutdownDelayDuration"];
+/** Aliases of aliases multiply, so a small file can expand to gigabytes. All settings together have a few hundred values. */
+const VALUES_MAX = 10_000;
 
 /** @throws ConcordError `CONCORD_CONFIGURATION_INVALID`, with the line. */
 export function readSettingsFile(path: string, readFile: ReadFile = readFileSync): SettingsFile {
@@ -84,7 +86,7 @@ function entriesOf(path: string, bytes: Uint8Array): readonly Entry[] {
   let documents: unknown[];
   try {
     events = parseEvents(text, {});
-    documents = constructFromEvents(events, { source: text, schema: CORE_SCHEMA, maxAliases: ALIASES_MAX });
+    documents = constructFromEvents(events, { source: text, schema: CORE_SCHEMA });
   } catch (cause) {
     if (!(cause instanceof YAMLException)) throw cause;
     const where = cause.mark === undefined ? "" : ` in line ${cause.mark.line + 1}`;
@@ -94,6 +96,10 @@ function entriesOf(path: string, bytes: Uint8Array): readonly Entry[] {
   if (documents.length > 1) throw invalid(`The configuration file "${path}" holds ${documents.length} documents`);
   if (content === undefined || content === null) return [];
   if (!isMap(content)) throw invalid(`The configuration file "${path}" must be a map of settings`);
+  if (hasTooManyValues(content))
+    throw invalid(
+      `The configuration file "${path}" expands to more than ${VALUES_MAX} values. Remove aliases that refer to aliases`,
+    );
   const marks = marksOf(text, events);
   return Object.entries(content).flatMap(([key, value]): Entry[] => {
     const { position = 0, plain } = marks.get(key) ?? {};
@@ -109,6 +115,15 @@ function entriesOf(path: string, bytes: Uint8Array): readonly Entry[] {
         return { key: `${key}.${inner}`, flag, value: each, plain: mark?.plain, line: lineAt(mark?.position ?? 0) };
       });
   });
+}
+
+function hasTooManyValues(content: object): boolean {
+  const values: unknown[] = [content];
+  for (const value of values) {
+    if (typeof value === "object" && value !== null) for (const inner of Object.values(value)) values.push(inner);
+    if (values.length > VALUES_MAX) return true;
+  }
+  return false;
 }
 
 /** `allowed-cn` of the members is `peer-cert-allowed-cn`, and `cert-file` of the clients just that. */
@@ -165,7 +180,9 @@ function typed(name: SettingName, value: unknown, plain: string | undefined): un
   if (plain === undefined) return value;
   if (type === "boolean") return /^(yes|on)$/i.test(plain) ? true : /^(no|off)$/i.test(plain) ? false : plain;
   if (type !== "string") return value;
-  return typeof value === "number" && IN_NANOSECONDS.includes(name) ? `${plain}ns` : plain;
+  if (typeof value !== "number") return plain;
+  if (IN_NANOSECONDS.includes(name)) return `${value}ns`;
+  return AMOUNTS.includes(name) ? value : plain;
 }
 
 const withoutPrefix = (flag: string): string =>

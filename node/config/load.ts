@@ -1,5 +1,5 @@
 import { statfsSync } from "node:fs";
-import { hostname, networkInterfaces, totalmem } from "node:os";
+import { hostname, networkInterfaces } from "node:os";
 import { dirname, resolve } from "node:path";
 import { Command, CommanderError, Option } from "commander";
 import { ConcordError } from "../contract/errors.ts";
@@ -7,6 +7,7 @@ import { readFlags } from "./arguments.ts";
 import { derive, type Configuration } from "./configuration.ts";
 import { etcdVariableNames, etcdWarnings, type Given, isSwitch, OTHER_ETCD_FLAGS } from "./etcd-flags.ts";
 import { type ReadFile, readSettingsFile, type SettingsFile } from "./file.ts";
+import { availableMemory } from "./memory.ts";
 import {
   flagName,
   isReloadable,
@@ -86,13 +87,17 @@ export function configurationFrom(
   const given = new Map<SettingName, string>();
   const warnings: string[] = [];
   for (const name of SETTING_NAMES) {
-    const found = pick(name, flags, env, file);
+    const found = unlessForeign(name, pick(name, flags, env, file), warnings);
     if (found === undefined) {
       const fallback = settingSchema(name).default;
       settings[name] = Array.isArray(fallback) ? fallback.slice() : fallback;
       continue;
     }
     given.set(name, found.label);
+    if (settingSchema(name).type === "integer" && /^0\d+$/.test(String(found.value)))
+      warnings.push(
+        `${found.label} is ${String(found.value)} and is read as decimal, not octal. Remove the leading zeros`,
+      );
     const most = mostAllowed(name, found.value);
     if (most !== undefined)
       warnings.push(`${found.label} is ${String(found.value)}; it is ${most} here, the most there is`);
@@ -122,6 +127,24 @@ function flagOf(name: SettingName): Option {
   const reload = isReloadable(name) ? "; reloadable" : "";
   const suffix = (shown === "" || type === "boolean" ? "" : `; default ${shown}`) + reload;
   return new Option(`${flag} ${value}`, `${description} (${variableName(name)}${suffix})`);
+}
+
+/** Settings that etcd does not have, and that version 0.1.0 did not read from `ETCD_*` variables. */
+const NOT_OF_ETCD = /^(audit|console|enableConsole)/;
+
+/** Scripts use names such as ETCD_AUDIT for their own purposes, so a value that is invalid here is not meant for Concord. */
+function unlessForeign(name: SettingName, found: Given | undefined, warnings: string[]): Given | undefined {
+  if (found?.label.startsWith("ETCD_") !== true || !NOT_OF_ETCD.test(name)) return found;
+  try {
+    parseSetting(name, found.value);
+    return found;
+  } catch (error) {
+    if (!(error instanceof BadValue)) throw error;
+    warnings.push(
+      `${found.label} is ignored because its value is not ${error.message}. Use ${variableName(name)} for this setting`,
+    );
+    return undefined;
+  }
 }
 
 /** Variables of OpenTelemetry that say the same as a setting. */
@@ -188,12 +211,6 @@ export function fileSystemBytes(path: string): number {
       if (at === dirname(at)) return Infinity;
     }
   }
-}
-
-function availableMemory(): number {
-  // Without a cgroup limit the kernel reports a number far beyond any memory.
-  const limit = process.constrainedMemory();
-  return limit > 0 && limit < totalmem() ? limit : totalmem();
 }
 
 /** The first address that is not of this machine alone, IPv4 before IPv6, as etcd takes it. */

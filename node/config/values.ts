@@ -26,7 +26,7 @@ export function parseSetting(name: SettingName, given: unknown): unknown {
 }
 
 /** Limits that etcd leaves to its users. A program that needs more than there is gets an error of its own. */
-const LOWERED: readonly SettingName[] = ["maxTxnOps", "maxRequestBytes"];
+const LOWERED: readonly SettingName[] = ["maxTxnOps", "maxRequestBytes", "selfSignedCertValidity"];
 
 /** The largest value of a limit that is given as more than that; undefined where it is not. */
 export function mostAllowed(name: SettingName, given: unknown): number | undefined {
@@ -35,8 +35,8 @@ export function mostAllowed(name: SettingName, given: unknown): number | undefin
   return (typeof given === "string" ? wholeNumber(given) : Number(given)) > maximum ? maximum : undefined;
 }
 
-/** Decimal, or with one of Go's prefixes; `010`, which is 8 to Go and 10 to people, is neither. */
-const WHOLE_NUMBER = /^(0|[1-9]\d*|0x[\da-f]+|0o[0-7]+|0b[01]+)$/;
+/** Decimal, or with one of Go's prefixes. `010` is 10, as in version 0.1.0, although Go reads it as 8. */
+const WHOLE_NUMBER = /^(\d+|0x[\da-f]+|0o[0-7]+|0b[01]+)$/;
 
 function integer(given: unknown, minimum: number, maximum: number): number {
   const value = typeof given === "string" ? wholeNumber(given) : typeof given === "number" ? given : NaN;

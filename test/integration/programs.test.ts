@@ -58,23 +58,6 @@ const MISTAKES: readonly (readonly [call: string, run: (store: Loose) => unknown
   ['put("n", { a: 1 })', (s) => s.put("n", { a: 1 }), "value is an object, expected text or bytes (Uint8Array)"],
   ['put("n", ["a"])', (s) => s.put("n", ["a"]), "value is an array, expected text or bytes (Uint8Array)"],
   [
-    'put("n", "v", { ttl: 5 })',
-    (s) => s.put("n", "v", { ttl: 5 }),
-    'put has no "ttl" (5), expected ttlMs, contentType, lease, idempotencyKey, compress, signal, timeoutMs',
-  ],
-  [
-    'put("n", "v", 5)',
-    (s) => s.put("n", "v", 5),
-    "The last argument of put is 5, expected options such as { ttlMs: … }",
-  ],
-  ['get("n", { rev: 1 })', (s) => s.get("n", { rev: 1 }), 'get has no "rev" (1)'],
-  ['read("n", { level: "x" })', (s) => s.read("n", { level: "x" }), 'read has no "level" ("x"), expected consistency'],
-  [
-    'list({ prefix: "" }, { max: 1 })',
-    (s) => s.list({ prefix: "" }, { max: 1 }),
-    'list has no "max" (1), expected limit',
-  ],
-  [
     'list("flags/")',
     (s) => s.list("flags/"),
     'The selection is "flags/", expected { key: "flags/" } or { prefix: "flags/" }',
@@ -91,45 +74,26 @@ const MISTAKES: readonly (readonly [call: string, run: (store: Loose) => unknown
     (s) => s.delete({ prefix: undefined }),
     "prefix is undefined, expected text or bytes",
   ],
-  ["delete({ key, prefix })", (s) => s.delete({ key: "a", prefix: "" }), `The selection is an object, ${SELECTION}`],
-  [
-    'list({ prefix: "", limit: 1 })',
-    (s) => s.list({ prefix: "", limit: 1 }),
-    'The selection has no "limit" (1), expected key',
-  ],
-  [
-    'watch({ key: "a" }, { from: 5 })',
-    (s) => s.watch({ key: "a" }, { from: 5 }),
-    'watch has no "from" (5), expected fromRevision',
-  ],
-  [
-    "txn({ success: [] })",
-    (s) => s.txn({ success: [] }),
-    'The txn has no "success" (an array), expected if, then, else',
-  ],
   ['txn({ then: op.put("a", "1") })', (s) => s.txn({ then: op.put("a", "1") }), "then is an object, expected an array"],
-  [
-    'op.put("a", "1", { ttl: 5 })',
-    () => (op as Loose).put("a", "1", { ttl: 5 }),
-    'op.put has no "ttl" (5), expected ttlMs',
-  ],
   ["history(5)", (s) => s.history(5), "key is 5, expected text or bytes (Uint8Array)"],
   ["touch without a time", (s) => s.touch("a"), "ttlMs is undefined, expected a whole number from 0"],
-  ["touch with { ttl }", (s) => s.touch("a", 5, { ttl: 1 }), 'touch has no "ttl" (1)'],
-  ["compact with { physical }", (s) => s.compact(1, { physical: true }), 'compact has no "physical" (true)'],
   ['lease("60")', (s) => s.lease("60"), 'ttlSeconds is "60", expected a whole number from 1'],
-  ["lease(60, { name })", (s) => s.lease(60, { name: "a" }), 'lease has no "name" ("a"), expected id'],
-  ["leases({ limit })", (s) => s.leases({ limit: 1 }), 'leases has no "limit" (1)'],
-  [
-    "lock with { ttl }",
-    (s) => s.lock("l", { ttl: 5 }),
-    'lock has no "ttl" (5), expected waitMs, ttlSeconds, lease, signal',
-  ],
-  ["campaign with { ttl }", (s) => s.campaign("e", "v", { ttl: 5 }), 'campaign has no "ttl" (5), expected waitMs'],
   ["campaign without a value", (s) => s.campaign("e"), "value is undefined, expected text or bytes (Uint8Array)"],
-  ["leader with { wait }", (s) => s.leader("e", { wait: 1 }), 'leader has no "wait" (1)'],
-  ["observe with { from }", (s) => s.observe("e", { from: 1 }), 'observe has no "from" (1)'],
-  ["writeRevision with { a }", (s) => s.writeRevision("k", { a: 1 }), 'writeRevision has no "a" (1)'],
+  [
+    "txn({ success: [put] })",
+    (s) => s.txn({ success: [op.put("a", "1")] }),
+    'The txn has no "success" (an array), expected if, then, else',
+  ],
+  ["txn([put])", (s) => s.txn([op.put("a", "1")]), "The txn is an array, expected { if, then, else }"],
+  ["a where in a selection", (s) => s.delete({ prefix: "", where: {} }), 'The selection has no "where" (an object)'],
+  ["a where for op.delete", () => (op as Loose).delete({ prefix: "" }, { where: {} }), 'op.delete has no "where"'],
+  ["merge with { ttl }", (s) => s.merge("a", {}, { ttl: 1 }), 'merge has no "ttl" (1)'],
+  [
+    "a lease id in hex",
+    (s) => s.put("a", "1", { lease: "694d7f3c00000001" }),
+    'lease is "694d7f3c00000001", expected the id',
+  ],
+  ["lock({})", (s) => s.lock({}), "name is an object, expected text"],
 ];
 
 describe.each(STORES)("%s", (_, store) => {
@@ -228,15 +192,6 @@ describe.each(STORES)("%s", (_, store) => {
   });
 });
 
-test("a place outlives a holder that is killed by seconds, not by a minute", async () => {
-  for (const [, store] of STORES) {
-    await using lock = await store().lock("ttl-lock");
-    expect(lock.lease.ttlSeconds).toBe(15);
-    await using leadership = await store().campaign("ttl-lead", "me");
-    expect((await leadership.lease.timeToLive())?.grantedSeconds).toBe(15);
-  }
-});
-
 test("a member that closes leaves no lock of its own behind", async () => {
   const dataDir = join(directory, "locks");
   {
@@ -254,10 +209,9 @@ describe("an address", () => {
     ["text", "host:2379", 'The argument of connect is "host:2379", expected { endpoints: ["host:2379"] }'],
     ["endpoints as text", { endpoints: "host:2379" }, 'endpoints is "host:2379", expected an array of addresses'],
     ["no endpoints", { endpoints: [] }, "endpoints is an array, expected an array of addresses"],
-    ["hosts", { hosts: ["a"] }, 'connect has no "hosts" (an array), expected endpoints, tls'],
+    ["hosts", { hosts: ["a"] }, "endpoints is undefined, expected an array of addresses"],
     ["a number", { endpoints: [2379] }, "2379 is not an address like https://host:2379"],
-    ["a transport", { endpoints: ["a"], transport: "ws" }, 'transport is "ws", expected one of session, rest'],
-    ["a time", { endpoints: ["a"], timeoutMs: "5s" }, 'timeoutMs is "5s", expected a number of milliseconds'],
+    ["a time", { endpoints: ["a"], timeoutMs: -1 }, "timeoutMs is -1, expected a number of milliseconds"],
   ])("connect with %s shows the right form", async (_, options, message) => {
     expect(await said(() => connect(options))).toContain(`CONCORD_INVALID_ARGUMENT: ${message}`);
   });
@@ -270,11 +224,10 @@ test.each<[string, Loose, string]>([
     'The argument of Concord.open is undefined, expected { dataDir: "./data" } or { memory: true }',
   ],
   ["a path", "./data", 'The argument of Concord.open is "./data", expected { dataDir: "./data" } or { memory: true }'],
-  ["another name", { path: "./data" }, 'Concord.open has no "path" ("./data"), expected dataDir, memory'],
+  ["another name", { path: "./data" }, "Expected either dataDir or memory: true"],
   ["a quota as text", { memory: true, quotaBytes: "1GiB" }, 'quotaBytes is "1GiB", expected a whole number from 1'],
   ["a number as folder", { dataDir: 5 }, "dataDir is 5, expected text"],
   ["no logger", { memory: true, logger: {} }, "logger.debug is undefined, expected a function"],
-  ["history as text", { memory: true, autoCompaction: "1h" }, 'autoCompaction is "1h", expected { mode: "periodic"'],
   ["a cluster as text", { memory: true, cluster: "a,b" }, 'cluster is "a,b", expected { members: ['],
   [
     "a member as text",

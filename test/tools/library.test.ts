@@ -4,6 +4,7 @@ import { Leadership, Lock } from "../../node/client/store/contest.ts";
 import { Lease } from "../../node/client/store/lease.ts";
 import { Concord, op, when } from "../../node/index.ts";
 import { textOf } from "./documents.ts";
+import { collectWarnings } from "../support/warnings.ts";
 
 // docs/javascript.md is written by hand. This finds what it leaves out.
 
@@ -29,6 +30,7 @@ test("every method of the library is in its manual", () => {
 
 test("every option is in the manual, by its name", async () => {
   await using store = await Concord.open({ memory: true });
+  using warnings = collectWarnings();
   const wrong = { "?": 1 } as object;
   const calls: readonly (() => unknown)[] = [
     () => Concord.open(wrong as never),
@@ -51,11 +53,11 @@ test("every option is in the manual, by its name", async () => {
     () => op.delete({ key: "k" }, wrong),
   ];
   for (const call of calls) {
-    // The refusal of one that does not exist names those that do.
+    // The warning or the error about an unknown option lists the known ones.
     const said = await Promise.resolve()
       .then(call)
       .then(String, (error: unknown) => (error as Error).message);
-    const options = /^.* has no "\?" \(1\), expected (.*)$/.exec(said)?.[1]?.split(", ") ?? [said];
+    const options = /has no "\?".* expected (.*)$/i.exec(warnings.take()[0] ?? said)?.[1]?.split(", ") ?? [said];
     expect(options.filter((name) => !NAMED.has(name))).toEqual([]);
   }
 });

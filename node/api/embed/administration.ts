@@ -1,5 +1,7 @@
 import { MEMBER } from "../../machine/access/objects.ts";
 import { checkedOptions, objectOf, textOf, unexpected, wholeNumber } from "../../client/store/checks.ts";
+import { type BackendOptions, REQUEST_OPTIONS, type RequestOptions } from "../../client/store/backend.ts";
+import { lenientOptions } from "../../client/store/lenient.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
 import { answerOf } from "../../service/refusals.ts";
 
@@ -15,6 +17,9 @@ export interface Administration extends Pick<
   disarm(memberId?: string): Promise<void>;
 }
 
+const requestOptions = (options: RequestOptions): BackendOptions =>
+  checkedOptions(lenientOptions("admin", options, REQUEST_OPTIONS));
+
 /** What an embedding program gives is judged before the loop has it. */
 export function administration(node: NodeApi): Administration {
   return {
@@ -23,12 +28,12 @@ export function administration(node: NodeApi): Administration {
       if (name === "") throw unexpected("name", name, "the --name that the member runs with");
       if (!Array.isArray(peerUrls)) throw unexpected("peerUrls", peerUrls, "an array of URLs");
       const urls = Array.from(peerUrls as readonly string[], (url) => textOf("A peer URL", url));
-      return node.addLearner({ name: textOf("name", name), peerUrls: urls }, checkedOptions(options));
+      return node.addLearner({ name: textOf("name", name), peerUrls: urls }, requestOptions(options));
     },
-    promote: async (id, options = {}) => node.promote(textOf("id", id), checkedOptions(options)),
-    remove: async (id, options = {}) => node.remove(textOf("id", id), checkedOptions(options)),
-    transfer: async (to, options = {}) => node.transfer(textOf("to", to), checkedOptions(options)),
-    raiseVersion: async (options = {}) => node.raiseVersion(checkedOptions(options)),
+    promote: async (id, options = {}) => node.promote(textOf("id", id), requestOptions(options)),
+    remove: async (id, options = {}) => node.remove(textOf("id", id), requestOptions(options)),
+    transfer: async (to, options = {}) => node.transfer(textOf("to", to), requestOptions(options)),
+    raiseVersion: async (options = {}) => node.raiseVersion(requestOptions(options)),
     disarm: async (memberId = "") => {
       const command = {
         type: "alarm",

@@ -1,23 +1,10 @@
 import { ConcordError } from "../../contract/errors.ts";
-import { knownOf, type Names, oneOf, textOf, unexpected, wholeNumber } from "../../client/store/checks.ts";
+import { type Names, oneOf, textOf, unexpected, wholeNumber } from "../../client/store/checks.ts";
+import { warnOfOthers } from "../../client/store/lenient.ts";
 import { LIMIT_CEILINGS } from "../../machine/limits.ts";
+import { lenientOpenOptions } from "./lenient-options.ts";
 import type { ClusterOptions, FoundingMember, MemberDiscovery, OpenOptions } from "./options.ts";
 
-const OPTIONS: Names<OpenOptions> = {
-  dataDir: true,
-  memory: true,
-  name: true,
-  cluster: true,
-  logger: true,
-  quotaBytes: true,
-  maxRequestBytes: true,
-  compressValuesOver: true,
-  autoCompaction: true,
-  heartbeatMs: true,
-  electionTimeoutMs: true,
-  readyTimeoutMs: true,
-};
-const CLUSTER: Names<ClusterOptions> = { members: true, listenPeerUrls: true, state: true, token: true, tls: true };
 const DISCOVERY: Names<MemberDiscovery> = { service: true, size: true, servers: true };
 const MEMBER: Names<FoundingMember> = { name: true, peerUrls: true };
 const LEVELS = ["debug", "info", "warn", "error"] as const;
@@ -38,12 +25,6 @@ const CHECKS: Readonly<Partial<Record<keyof OpenOptions, (name: string, value: n
     if (wholeNumber(name, value, 1) > valueBytesMax) throw unexpected(name, value, `at most ${valueBytesMax}`);
   },
   compressValuesOver: (name, value: number) => wholeNumber(name, value),
-  autoCompaction: (name, value: unknown) => {
-    const { mode, retentionMs, revisions } = objectFrom(name, value, '{ mode: "periodic", retentionMs: 3600000 }');
-    oneOf(`${name}.mode`, mode as string, ["off", "periodic", "revision"]);
-    if (mode === "periodic") milliseconds(`${name}.retentionMs`, retentionMs);
-    if (mode === "revision") wholeNumber(`${name}.revisions`, revisions as number, 1);
-  },
   heartbeatMs: milliseconds,
   electionTimeoutMs: milliseconds,
   readyTimeoutMs: milliseconds,
@@ -54,18 +35,18 @@ const CHECKS: Readonly<Partial<Record<keyof OpenOptions, (name: string, value: n
  *
  * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` that names the option and what was expected.
  */
-export function checkShape(options: OpenOptions): void {
+export function checkedShape(options: OpenOptions): OpenOptions {
   try {
-    const given = objectFrom("The argument of Concord.open", options, '{ dataDir: "./data" } or { memory: true }');
-    const { memory, dataDir } = knownOf("Concord.open", given as unknown as OpenOptions, OPTIONS) as {
-      readonly memory?: unknown;
-      readonly dataDir?: unknown;
-    };
-    if (dataDir !== undefined) textOf("dataDir", dataDir as string);
-    if ((memory === true) === (dataDir !== undefined && dataDir !== ""))
+    const given = lenientOpenOptions(
+      objectFrom("The argument of Concord.open", options, '{ dataDir: "./data" } or { memory: true }'),
+    );
+    const { memory, dataDir } = given;
+    if (memory !== true && dataDir !== undefined) textOf("dataDir", dataDir as string);
+    if ((memory === true) === (typeof dataDir === "string" && dataDir !== ""))
       throw new ConcordError("CONCORD_CONFIGURATION_INVALID", FORM);
     for (const [name, check] of Object.entries(CHECKS))
       if (given[name] !== undefined) check(name, given[name] as never);
+    return given as unknown as OpenOptions;
   } catch (error) {
     if (!ConcordError.is(error)) throw error;
     throw new ConcordError("CONCORD_CONFIGURATION_INVALID", error.message);
@@ -75,24 +56,23 @@ export function checkShape(options: OpenOptions): void {
 function checkCluster(name: string, value: unknown): void {
   const form = '{ members: [{ name: "a", peerUrls: ["http://host:2380"] }] }';
   const cluster = objectFrom(name, value, form) as unknown as ClusterOptions;
-  const { members, listenPeerUrls, state, token } = knownOf(name, cluster, CLUSTER);
+  const { members, listenPeerUrls, state, token } = cluster;
   if (listenPeerUrls !== undefined) texts(`${name}.listenPeerUrls`, listenPeerUrls);
   if (state !== undefined) oneOf(`${name}.state`, state, ["new", "existing"]);
   if (token !== undefined) textOf(`${name}.token`, token);
   const at = `${name}.members`;
   if (!Array.isArray(members)) {
-    const { service, servers } = knownOf(
-      at,
-      objectFrom(at, members, "an array of members, or { service, size }") as unknown as MemberDiscovery,
-      DISCOVERY,
-    );
+    const discovery = objectFrom(at, members, "an array of members, or { service, size }");
+    warnOfOthers(at, discovery, DISCOVERY);
+    const { service, servers } = discovery as unknown as MemberDiscovery;
     textOf(`${at}.service`, service);
     if (servers !== undefined) texts(`${at}.servers`, servers);
     return;
   }
   for (const [index, each] of members.entries()) {
     const member = objectFrom(`${at}[${index}]`, each, "{ name, peerUrls }") as unknown as FoundingMember;
-    const { name: memberName, peerUrls } = knownOf(`${at}[${index}]`, member, MEMBER);
+    warnOfOthers(`A member in ${at}`, member, MEMBER);
+    const { name: memberName, peerUrls } = member;
     textOf(`${at}[${index}].name`, memberName);
     texts(`${at}[${index}].peerUrls`, peerUrls);
   }

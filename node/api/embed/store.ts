@@ -18,6 +18,7 @@ import {
   unexpected,
   wholeNumber,
 } from "../../client/store/checks.ts";
+import { bound, lenientOptions } from "../../client/store/lenient.ts";
 import { Row } from "../../client/store/row.ts";
 import { KeyValueStore } from "../../client/store/store.ts";
 import type { SessionRequest, WatchRequest } from "../../contract/wire/types.ts";
@@ -42,6 +43,8 @@ const OWNER: Principal = { kind: "admin", name: "embedding program" };
 export interface BackupOptions {
   /** Path of a file with keys, as `--seal-key-file` takes it. The first one encrypts the backup. */
   readonly sealKeyFile?: string | undefined;
+  /** Replaces whatever has this name, even another cluster's backup or a file that cannot be read. @default false */
+  readonly overwrite?: boolean | undefined;
 }
 
 /** A store's dependencies other than its member. */
@@ -77,7 +80,7 @@ export class Store extends KeyValueStore {
     const request = this.#events.begin("embed", "get");
     try {
       // Accepts the remote client's request options too, although a local read never waits.
-      const { revision } = optionsOf("get", options, { revision: true, ...REQUEST_OPTIONS });
+      const { revision } = lenientOptions("get", options, { revision: true, ...REQUEST_OPTIONS }, { revision: bound });
       const result = this.#node.getLocal(bytesOf(key), wholeNumber("revision", revision ?? 0));
       const reply = result.ok && result.reply.type === "range" ? result.reply : answerOf(result, "range").reply;
       const [row] = reply.rows;
@@ -120,13 +123,13 @@ export class Store extends KeyValueStore {
    * ```
    */
   async backup(path: string, options?: BackupOptions): Promise<SavedBackup> {
-    const { sealKeyFile } = optionsOf("backup", options, { sealKeyFile: true });
+    const { sealKeyFile, overwrite } = optionsOf("backup", options, { sealKeyFile: true, overwrite: true });
     const name = textOf("path", path);
     if (name === "") throw unexpected("path", name, "the name of a file");
     // What was given is not shown: it may be the key itself.
     if (sealKeyFile !== undefined && typeof sealKeyFile !== "string")
       throw new ConcordError("CONCORD_INVALID_ARGUMENT", "sealKeyFile is no text, expected the name of a file");
-    return (await import("./backup.ts")).saveBackup(this.#node, name, sealKeyFile);
+    return (await import("./backup.ts")).saveBackup(this.#node, name, sealKeyFile, overwrite === true);
   }
 
   /**

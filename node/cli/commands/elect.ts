@@ -21,6 +21,8 @@ export function registerElect(program: Command, io: CommandIo, setStatus: (statu
       ) => {
         if ((options.listen === true) === (value !== undefined))
           throw new ConcordError("CONCORD_USAGE", "Expected a value to lead with, or --listen");
+        if (options.listen === true && options.wait !== undefined)
+          io.stderr("Warning: --wait is ignored with --listen\n");
         await withSession(options, async (store) => {
           if (value === undefined) {
             const signal = io.interrupted();

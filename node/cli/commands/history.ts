@@ -31,17 +31,21 @@ export function registerHistory(program: Command, io: CommandIo): void {
     .option("--from <revision>", "oldest revision to print")
     .option("--to <revision>", "newest revision to print")
     .option("--limit <number>", "print at most this many changes", "100")
-    .action(async (key: string, options: HistoryFlags) => {
+    .action(async (key: string, options: HistoryFlags, command: Command) => {
       const wanted = {
         fromRevision: optionalNumber("--from", options.from, 1) ?? 0,
         toRevision: optionalNumber("--to", options.to, 1) ?? 0,
         limit: wholeNumber("--limit", options.limit, 1),
       };
-      const { changes } = await withStore(options, (store) => store.history(key, wanted));
+      const { changes, more } = await withStore(options, (store) => store.history(key, wanted));
       const rows = changes.map(historyJson);
       const origins = await originsOf(options, rows.slice(0, BULK_ITEMS_MAX));
       const items = rows.map((row, at) => ({ ...row, ...origins[at] }));
-      print(io, options.output, { items }, () => historyTable(items));
+      if (more && command.getOptionValueSource("limit") === "default")
+        io.stderr(
+          `Warning: only the newest ${changes.length} changes are shown. Raise --limit, or set --to, for older ones\n`,
+        );
+      print(io, options.output, { items, ...(more && { more }) }, () => historyTable(items));
     });
 }
 

@@ -13,9 +13,10 @@ import {
   wholeNumber,
 } from "../context.ts";
 import { print } from "../output.ts";
+import { OVERWRITE_OPTION, type OverwriteFlags, replacingOf } from "../overwrite-option.ts";
 import { OPEN_OPTION, SEAL_OPTION, type SealFlags, sealOf, UNSEALED_OPTION } from "../seal-options.ts";
 
-interface EtcdFlags extends ClientOptions, SealFlags {
+interface EtcdFlags extends ClientOptions, SealFlags, OverwriteFlags {
   readonly user?: string;
   readonly password?: string;
 }
@@ -34,6 +35,7 @@ export function registerMigrate(program: Command, io: CommandIo, setStatus: (sta
     .description("save the data of a running etcd (3.4 or later) as a backup of Concord; etcd does not change")
     .option("--follow", "also save what is written meanwhile, until Ctrl-C; stop all writers before you press it")
     .option(...SEAL_OPTION)
+    .option(...OVERWRITE_OPTION)
     .action(async (file: string, options: EtcdFlags & { readonly follow?: true }) => {
       const migrated = await save(file, options, io);
       print(io, options.output, migrated, () => migratedText(migrated));
@@ -72,7 +74,13 @@ async function save(file: string, options: EtcdFlags & { readonly follow?: true 
     if (follow) io.stderr("All keys are here. Stop the writes, then end this with Ctrl-C\n");
   };
   return withSource(options, io, signal, async (source) =>
-    migrate(source, place, { until, signal, report: (text) => io.progress(text), following }),
+    migrate(source, place, {
+      ...replacingOf(options, io),
+      until,
+      signal,
+      report: (text) => io.progress(text),
+      following,
+    }),
   );
 }
 

@@ -26,6 +26,7 @@ import {
   type WatchRequest,
 } from "../../contract/wire/types.ts";
 import type { BackendOptions } from "./backend.ts";
+import { convertedTo } from "./warnings.ts";
 
 /** Text is taken as UTF-8. */
 export type Bytes = string | Uint8Array;
@@ -63,8 +64,7 @@ export function shown(value: unknown): string {
 export type Names<T> = Readonly<Record<keyof T, true>>;
 
 /**
- * Options, once each of them is one that there is: what is misspelt would be left out without a word. None at all may be
- * undefined or null.
+ * Rejects unknown options, which are usually misspelled. Methods that version 0.1.0 had use `lenientOptions` instead.
  *
  * @param what - whose they are: `put`
  */
@@ -80,11 +80,14 @@ export function optionsOf<T extends object>(what: string, options: T | null | un
 export function knownOf<T extends object>(what: string, given: T, names: Names<T>): T {
   for (const name of Object.keys(given)) {
     const value = (given as Readonly<Record<string, unknown>>)[name];
-    if (Object.hasOwn(names, name) || value === undefined) continue;
-    const known = Object.keys(names).join(", ");
-    throw new ConcordError("CONCORD_INVALID_ARGUMENT", `${what} has no "${name}" (${shown(value)}), expected ${known}`);
+    if (!Object.hasOwn(names, name) && value !== undefined) throw unknownName(what, name, value, names);
   }
   return given;
+}
+
+export function unknownName(what: string, name: string, value: unknown, names: object): ConcordError {
+  const known = Object.keys(names).join(", ");
+  return new ConcordError("CONCORD_INVALID_ARGUMENT", `${what} has no "${name}" (${shown(value)}), expected ${known}`);
 }
 
 /** Those of another realm too, such as a test's. */
@@ -96,7 +99,18 @@ export function isBytes(value: unknown): value is Uint8Array {
 export function bytesOf(value: Bytes, name = "key"): Uint8Array {
   if (typeof value === "string") return encoder.encode(value);
   if (isBytes(value)) return value;
+  const bytes = otherBytes(value);
+  if (bytes !== undefined) return convertedTo("a string or a Uint8Array", name, bytes);
   throw unexpected(name, value, "text or bytes (Uint8Array)");
+}
+
+/** Version 0.1.0 also took these containers. Arrays of wider elements are excluded because their bytes are ambiguous. */
+function otherBytes(value: unknown): Uint8Array | undefined {
+  if (value instanceof ArrayBuffer) return new Uint8Array(value);
+  if (value instanceof DataView || value instanceof Int8Array || value instanceof Uint8ClampedArray)
+    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+  const isByte = (each: unknown): boolean => typeof each === "number" && (each & 0xff) === each;
+  return Array.isArray(value) && value.findIndex((each) => !isByte(each)) < 0 ? Uint8Array.from(value) : undefined;
 }
 
 export function wholeNumber(name: string, value: number, minimum = 0): number {
@@ -124,6 +138,10 @@ export function objectOf<T extends object>(name: string, value: T, expected = "a
 export function leaseIdOf(name: string, id: bigint): bigint {
   if (id === 0n) return id;
   if (typeof id === "bigint" && id >= LEASE_ID_MIN && id < LEASE_ID_END) return BigInt.asIntN(64, id);
+  // JSON has no bigint, so programs store ids as decimal strings. Version 0.1.0 passed them to `BigInt`.
+  const given: unknown = id;
+  if (given === false || (typeof given === "string" && /^(-?\d{1,20}|0x[\da-f]{1,16}|)$/i.test(given)))
+    return convertedTo("a bigint", name, leaseIdOf(name, BigInt(given)));
   throw unexpected(name, id, "the id of a lease as a bigint, such as 0x694d7f3c00000001n");
 }
 
@@ -139,10 +157,14 @@ export function oneOf<T extends string>(name: string, value: T, known: readonly 
 }
 
 export function signalOf(signal: AbortSignal | undefined): AbortSignal | undefined {
-  const given = signal as Partial<AbortSignal> | null | undefined;
-  if (given === undefined || given === null) return undefined;
-  if (typeof given.aborted === "boolean" && typeof given.addEventListener === "function") return signal;
+  if (signal === undefined || (signal as unknown) === null) return undefined;
+  if (isSignal(signal)) return signal;
   throw unexpected("signal", signal, "an AbortSignal");
+}
+
+export function isSignal(value: unknown): boolean {
+  const { aborted, addEventListener } = value as { readonly aborted?: unknown; readonly addEventListener?: unknown };
+  return typeof aborted === "boolean" && typeof addEventListener === "function";
 }
 
 /** Whatever JavaScript takes for true. */

@@ -3,7 +3,8 @@ import type { KeyRange } from "../../contract/wire/types.ts";
 import { ask, changesOf, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
 import { type LeaderSeen, leaders } from "./leaders.ts";
 import { grantLease, type Lease } from "./lease.ts";
-import { type Bytes, bytesOf, leaseIdOf, type Names, objectOf, optionsOf, textOf, unexpected } from "./checks.ts";
+import { type Bytes, bytesOf, isSignal, leaseIdOf, type Names, objectOf, textOf, unexpected } from "./checks.ts";
+import { type Converters, ignored, lenientOptions, numeric } from "./lenient.ts";
 import type { Places } from "./places.ts";
 import { Row } from "./row.ts";
 import { pause } from "./timers.ts";
@@ -14,7 +15,7 @@ export interface ContestOptions {
   readonly lease?: Lease;
   /**
    * How long the lock or leadership stays held after its holder is killed, disconnected or paused.
-   * @default 15
+   * @default 60
    */
   readonly ttlSeconds?: number;
   /** Cancels the wait. */
@@ -48,11 +49,14 @@ export const CONTEST_OPTIONS: Names<LockOptions & CampaignOptions> = {
   signal: true,
 };
 
-/**
- * The same as in Kubernetes' leader election. The lease is renewed every 5 s, and a failed renewal is retried promptly,
- * so it outlasts a Raft election, a garbage collection pause or a slow disk.
- */
-export const TTL_SECONDS = 15;
+export const CONTEST_CONVERTERS: Converters = {
+  waitMs: (name, value) => (value === null || value === false || value === "" ? 0 : numeric(name, value)),
+  lease: (_, value) => value ?? undefined,
+  signal: (name, value) => (value === null || isSignal(value) ? value : ignored(name, "an AbortSignal")),
+};
+
+/** The same as etcd's sessions. Programs rely on it to keep a lock while they block their event loop. */
+const TTL_SECONDS = 60;
 /** Maximum wait per request: proxies between a client and a member often time out after 30 s. */
 const WAIT_MS = 25_000;
 /** Time allowed for the response, in addition to the wait at the member. */
@@ -122,7 +126,7 @@ export class Lock extends Held implements AsyncDisposable {
   /** Releases the lock, and revokes its lease if that was granted automatically. */
   async release(options: RequestOptions = {}): Promise<void> {
     const { name, lease } = this;
-    const settings = optionsOf("release", options, REQUEST_OPTIONS);
+    const settings = lenientOptions("release", options, REQUEST_OPTIONS);
     await this.end(() => this.#backend.carryOut({ type: "unlock", name, lease: lease.id }, settings));
   }
 
@@ -148,13 +152,13 @@ export class Leadership extends Held implements AsyncDisposable {
   async proclaim(value: Bytes, options: RequestOptions = {}): Promise<void> {
     const { name, lease, fencingToken } = this;
     const request = { type: "proclaim", name, lease: lease.id, fencingToken, value: bytesOf(value, "value") } as const;
-    await this.#backend.carryOut(request, optionsOf("proclaim", options, REQUEST_OPTIONS));
+    await this.#backend.carryOut(request, lenientOptions("proclaim", options, REQUEST_OPTIONS));
   }
 
   /** Passes leadership to the next candidate, and revokes the lease if it was granted automatically. */
   async resign(options: RequestOptions = {}): Promise<void> {
     const { name, lease, fencingToken } = this;
-    const settings = optionsOf("resign", options, REQUEST_OPTIONS);
+    const settings = lenientOptions("resign", options, REQUEST_OPTIONS);
     await this.end(() => this.#backend.carryOut({ type: "resign", name, lease: lease.id, fencingToken }, settings));
   }
 

@@ -1,7 +1,9 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { ask, type BackendOptions, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
-import { optionsOf, signalOf, unexpected } from "./checks.ts";
+import { signalOf } from "./checks.ts";
+import { lenientOptions, numeric } from "./lenient.ts";
 import { pause } from "./timers.ts";
+import { warnOnce } from "./warnings.ts";
 
 /** Renewals per TTL. */
 const RENEWALS_PER_TTL = 3;
@@ -9,6 +11,20 @@ const RENEWALS_PER_TTL = 3;
 const RENEWAL_PERIOD_MS_MAX = 24 * 60 * 60 * 1000;
 /** Delay before retrying a failed renewal. */
 const RETRY_MS = 200;
+/** No lease is granted for less. */
+const TTL_SECONDS_MIN = 2;
+/** Version 0.1.0 passed an idempotency key on to the member. */
+const REVOKE_OPTIONS = { ...REQUEST_OPTIONS, idempotencyKey: true } as const;
+
+/** The TTL for a handle of an existing lease. If the caller does not know it, renewals are frequent enough for any. */
+export function assumedTtl(given: unknown): number {
+  const ttlSeconds = numeric("ttlSeconds", given);
+  if (typeof ttlSeconds === "number" && ttlSeconds >= 0) return ttlSeconds;
+  warnOnce(
+    `leaseOf has no valid ttlSeconds and assumes ${TTL_SECONDS_MIN}. Pass the TTL that the lease was granted with`,
+  );
+  return TTL_SECONDS_MIN;
+}
 
 /** Milliseconds between two renewals of a lease that is kept alive. */
 export function renewalPeriodMs(ttlSeconds: number): number {
@@ -31,8 +47,6 @@ export class Lease implements AsyncDisposable {
   readonly #backend: StoreBackend;
 
   constructor(backend: StoreBackend, id: bigint, ttlSeconds: number) {
-    if (!(typeof ttlSeconds === "number" && ttlSeconds >= 0))
-      throw unexpected("ttlSeconds", ttlSeconds, "a number of seconds");
     this.#backend = backend;
     this.id = id;
     this.ttlSeconds = ttlSeconds;
@@ -44,7 +58,7 @@ export class Lease implements AsyncDisposable {
    * @throws ConcordError `CONCORD_LEASE_NOT_FOUND` when it has ended.
    */
   async renew(options: RequestOptions = {}): Promise<void> {
-    const settings = optionsOf("renew", options, REQUEST_OPTIONS);
+    const settings = lenientOptions("renew", options, REQUEST_OPTIONS);
     const { reply } = await this.#backend.carryOut({ type: "leaseKeepAlive", id: this.id }, settings);
     if (reply.type !== "leaseKeepAlive" || reply.ttlSeconds === 0) throw new ConcordError("CONCORD_LEASE_NOT_FOUND");
   }
@@ -80,7 +94,7 @@ export class Lease implements AsyncDisposable {
 
   /** Returns the remaining TTL, or undefined if the lease has ended. */
   async timeToLive(options: RequestOptions & { readonly keys?: boolean } = {}): Promise<LeaseTime | undefined> {
-    const { keys = false, ...rest } = optionsOf("timeToLive", options, { keys: true, ...REQUEST_OPTIONS });
+    const { keys = false, ...rest } = lenientOptions("timeToLive", options, { keys: true, ...REQUEST_OPTIONS });
     const { reply } = await this.#backend.carryOut({ type: "leaseTimeToLive", id: this.id, keys }, rest);
     if (reply.type !== "leaseTimeToLive" || reply.ttlSeconds === undefined) return undefined;
     return {
@@ -97,7 +111,7 @@ export class Lease implements AsyncDisposable {
    * @throws ConcordError `CONCORD_LEASE_NOT_FOUND` when it has ended already.
    */
   async revoke(options: RequestOptions = {}): Promise<number> {
-    const settings = optionsOf("revoke", options, REQUEST_OPTIONS);
+    const settings = lenientOptions("revoke", options, REVOKE_OPTIONS);
     const { reply } = await this.#backend.carryOut({ type: "leaseRevoke", id: this.id }, settings);
     return reply.type === "leaseRevoke" ? reply.deleted : 0;
   }

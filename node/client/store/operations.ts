@@ -20,13 +20,14 @@ import {
   checkedTouch,
   deltaOf,
   isBytes,
-  knownOf,
   type Names,
-  optionsOf,
   shown,
   unexpected,
 } from "./checks.ts";
+import { lenientOptions, warnOfOthers } from "./lenient.ts";
 import { prefixRange } from "./prefix-range.ts";
+import { keyText } from "./row.ts";
+import { warnOnce } from "./warnings.ts";
 
 /** Selects one key, all keys with a prefix, or the range from `from` (inclusive) to `to` (exclusive). */
 export type Selection =
@@ -116,7 +117,7 @@ export function getOf(selection: Selection, options: RangeOptions): RangeOperati
 /** Builders for the operations of `txn`. */
 export const op = {
   put: (key: Bytes, value: Bytes, options: PutOptions & PreviousOption = {}): PutOperation =>
-    checkedPut(putOf(key, value, optionsOf("op.put", options, { ...PUT_OPTIONS, ...PREVIOUS_OPTION }))),
+    checkedPut(putOf(key, value, lenientOptions("op.put", options, { ...PUT_OPTIONS, ...PREVIOUS_OPTION }))),
   /** Sets the row's TTL, counted from now; 0 removes the TTL. Creates no revision and no watch event. */
   touch: (key: Bytes, ttlMs: number): TouchOperation => checkedTouch({ type: "touch", key: bytesOf(key), ttlMs }),
   /** Adds to a row whose value is a decimal integer. If it is something else, the whole txn is refused. */
@@ -126,9 +127,9 @@ export const op = {
     delta: deltaOf(delta),
   }),
   get: (selection: Selection, options: RangeOptions = {}): RangeOperation =>
-    checkedRange(getOf(selection, optionsOf("op.get", options, RANGE_OPTIONS))),
+    checkedRange(getOf(selection, lenientOptions("op.get", options, RANGE_OPTIONS))),
   delete: (selection: Selection, options: PreviousOption = {}): DeleteOperation => {
-    const { previous = false } = optionsOf("op.delete", options, PREVIOUS_OPTION);
+    const { previous = false } = lenientOptions("op.delete", options, PREVIOUS_OPTION);
     return checkedDelete({ type: "delete", ...keyRange(selection), previous });
   },
 } as const;
@@ -163,17 +164,19 @@ export function keyRange(selection: Selection): KeyRange {
   }
   if (typeof selection !== "object" || (selection as unknown) === null || Array.isArray(selection))
     throw unexpected("The selection", selection, "{ key }, { prefix } or { from, to }");
-  const { key, prefix, from, to }: Partial<Record<keyof typeof SELECTION, Bytes>> = knownOf(
-    "The selection",
-    selection,
-    SELECTION,
-  );
-  const given = [key, prefix, from ?? to].filter((each) => each !== undefined);
+  const { key, keyBytes, prefix, from, to }: Partial<Record<keyof typeof SELECTION | "keyBytes", Bytes>> = selection;
+  // A row or a change selects its own key. If that is not UTF-8, `key` is lossy and would select another one.
+  if (isBytes(keyBytes) && key === keyText(keyBytes) && !("where" in selection)) return one(keyBytes);
+  const forms = [key, prefix, from ?? to].filter((each) => each !== undefined).length;
   const [name, ...others] = Object.keys(selection);
-  if (given.length === 0 && name !== undefined && others.length === 0) bytesOf(undefined as unknown as Bytes, name);
-  if (given.length !== 1) throw unexpected("The selection", selection, "{ key }, { prefix } or { from, to }");
+  if (forms === 0 && name !== undefined && name in SELECTION && others.length === 0)
+    bytesOf(undefined as unknown as Bytes, name);
+  if (forms === 0) throw unexpected("The selection", selection, "{ key }, { prefix } or { from, to }");
+  warnOfOthers("The selection", selection, SELECTION);
+  if (forms > 1)
+    warnOnce("The selection has more than one of key, from and prefix, so the first of these was used. Pass only one");
   if (key !== undefined) return one(key);
-  if (prefix !== undefined) return prefixRange(bytesOf(prefix, "prefix"));
+  if (from === undefined && prefix !== undefined) return prefixRange(bytesOf(prefix, "prefix"));
   return { key: bytesOf(from as Bytes, "from"), rangeEnd: bytesOf(to as Bytes, "to") };
 }
 

@@ -1,20 +1,11 @@
 import type { IndexStatus } from "../../contract/wire/query-types.ts";
-import type { Compare, Operation, OperationReply, SessionReply, SessionRequest } from "../../contract/wire/types.ts";
+import type { OperationReply, SessionReply, SessionRequest } from "../../contract/wire/types.ts";
 import { ask, type BackendOptions, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
-import {
-  type Bytes,
-  bytesOf,
-  isBytes,
-  knownOf,
-  leaseIdOf,
-  type Names,
-  objectOf,
-  optionsOf,
-  signalOf,
-} from "./checks.ts";
+import { type Bytes, bytesOf, isBytes, leaseIdOf, type Names, optionsOf, signalOf } from "./checks.ts";
 import {
   type CampaignOptions,
   contend,
+  CONTEST_CONVERTERS,
   CONTEST_OPTIONS,
   Leader,
   Leadership,
@@ -26,12 +17,14 @@ import { diff, type Diff, type DiffOptions, revert, type Reverted, type RevertOp
 import { folder, type Folder, type FolderOptions } from "./folder.ts";
 import { deleteIndexOf, type IndexDefinition, putIndexOf } from "./indexes.ts";
 import { consume, type ConsumedBatch, type ConsumeOptions } from "./consume.ts";
-import { grantLease, Lease } from "./lease.ts";
-import { op, PUT_OPTIONS, putOf, type PutOptions, type Selection } from "./operations.ts";
+import { assumedTtl, grantLease, Lease } from "./lease.ts";
+import { bound, contestName, CONVERTERS, lenientOptions } from "./lenient.ts";
+import { op, PUT_OPTIONS, putOf, type PutOptions, RANGE_OPTIONS, type Selection } from "./operations.ts";
 import { Places } from "./places.ts";
 import {
   COUNT_OPTIONS,
   type CountOptions,
+  countRows,
   type Page,
   PAGE_OPTIONS,
   type PageOptions,
@@ -50,6 +43,7 @@ import {
   type WriteOptions,
   writeOptions,
 } from "./settings.ts";
+import { partsOf, type Transaction } from "./transaction.ts";
 import { update, type Updated, type UpdateOptions, type Updater } from "./update.ts";
 import { watching, type Watching, type WatchOptions } from "./watching.ts";
 import { type WhereOption, whereText } from "./where.ts";
@@ -72,16 +66,11 @@ export interface History {
   readonly revision: number;
 }
 
-/** Conditions and operations that are evaluated and applied atomically. */
-export interface Transaction {
-  readonly if?: readonly Compare[];
-  readonly then?: readonly Operation[];
-  readonly else?: readonly Operation[];
-}
-
 const READ_OPTIONS: Names<ReadMode & CutOption> = { ...READ_MODE, valueBytesMax: true };
 const HISTORY_OPTIONS: Names<HistoryOptions> = { fromRevision: true, toRevision: true, limit: true, ...READ_OPTIONS };
-const TRANSACTION: Names<Transaction> = { if: true, then: true, else: true };
+const HISTORY_CONVERTERS = { ...CONVERTERS, fromRevision: bound, toRevision: bound, limit: bound };
+/** In version 0.1.0, `read` passed its options on to `list`. */
+const READ_ONE_OPTIONS = { ...READ_OPTIONS, ...RANGE_OPTIONS };
 
 /**
  * The operations shared by the embedded store (`Concord`) and the remote client (`connect`). A write has three possible
@@ -101,12 +90,12 @@ export abstract class KeyValueStore implements AsyncDisposable {
 
   /** Reads one key. Linearizable by default: it sees every write acknowledged before this call. */
   async read(key: Bytes, options: ReadMode & CutOption = {}): Promise<Row | undefined> {
-    return (await readPage(this.#backend, { key }, optionsOf("read", options, READ_OPTIONS))).rows[0];
+    return (await readPage(this.#backend, { key }, lenientOptions("read", options, READ_ONE_OPTIONS))).rows[0];
   }
 
   /** Reads many keys. By default the read is linearizable and the rows are in byte order of their keys. */
   async list(selection: Selection, options: QueryOptions = {}): Promise<Row[]> {
-    return readAll(this.#backend, selection, optionsOf("list", options, QUERY_OPTIONS));
+    return readAll(this.#backend, selection, lenientOptions("list", options, QUERY_OPTIONS));
   }
 
   /**
@@ -114,7 +103,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * members, pass its `revision` as `minRevision` of the next read.
    */
   async page(selection: Selection, options: PageOptions = {}): Promise<Page> {
-    return readPage(this.#backend, selection, optionsOf("page", options, PAGE_OPTIONS));
+    return readPage(this.#backend, selection, lenientOptions("page", options, PAGE_OPTIONS));
   }
 
   /** Reads a page of the keys and sub-folders directly below a prefix. Keys that the caller may not read do not count. */
@@ -125,7 +114,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
   /** Counts the rows of a selection, or those that fit `where`. */
   async count(selection: Selection, options: CountOptions = {}): Promise<number> {
     const given = optionsOf("count", options, COUNT_OPTIONS);
-    return (await readPage(this.#backend, selection, { ...given, countOnly: true })).count;
+    return countRows(this.#backend, selection, given);
   }
 
   /**
@@ -145,7 +134,8 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * ```
    */
   async history(key: Bytes, options: HistoryOptions = {}): Promise<History> {
-    const { fromRevision = 0, toRevision = 0, limit = 0, ...mode } = optionsOf("history", options, HISTORY_OPTIONS);
+    const given = lenientOptions("history", options, HISTORY_OPTIONS, HISTORY_CONVERTERS);
+    const { fromRevision = 0, toRevision = 0, limit = 0, ...mode } = given;
     const request = { type: "history", key: bytesOf(key), fromRevision, toRevision, limit } as const;
     const { revision, reply } = await this.#ask("history", request, readOptions(mode));
     return { changes: reply.rows.map((row) => changeOf(row)), more: reply.more, revision };
@@ -169,7 +159,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
     value: Bytes,
     options: WriteOptions & PutOptions & WhereOption = {},
   ): Promise<{ readonly revision: number }> {
-    const given = optionsOf("put", options, { ...PUT_OPTIONS, ...WRITE_OPTIONS, where: true });
+    const given = lenientOptions("put", options, { ...PUT_OPTIONS, ...WRITE_OPTIONS, where: true });
     const put = putOf(key, value, given);
     const where = whereText(given.where);
     const request: SessionRequest = where === "" ? put : { type: "putWhere", put, where };
@@ -221,7 +211,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * @returns false when there is no such row.
    */
   async touch(key: Bytes, ttlMs: number, options: WriteOptions = {}): Promise<boolean> {
-    const settings = writeOptions(optionsOf("touch", options, WRITE_OPTIONS));
+    const settings = writeOptions(lenientOptions("touch", options, WRITE_OPTIONS));
     return (await this.#ask("touch", op.touch(key, ttlMs), settings)).reply.touched;
   }
 
@@ -231,7 +221,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
    */
   async delete(what: Bytes | Selection, options: WriteOptions & WhereOption = {}): Promise<Deleted> {
     const selection = typeof what === "string" || isBytes(what) ? { key: what } : what;
-    return deleteRows(this.#backend, selection, optionsOf("delete", options, { ...WRITE_OPTIONS, where: true }));
+    return deleteRows(this.#backend, selection, lenientOptions("delete", options, { ...WRITE_OPTIONS, where: true }));
   }
 
   /** Runs `then` if all conditions hold, otherwise `else`; see `op` and `when`. */
@@ -239,12 +229,8 @@ export abstract class KeyValueStore implements AsyncDisposable {
     transaction: Transaction,
     options: WriteOptions = {},
   ): Promise<{ readonly succeeded: boolean; readonly revision: number; readonly replies: readonly OperationReply[] }> {
-    const {
-      if: compares,
-      then: success,
-      else: failure,
-    } = knownOf("The txn", objectOf("The txn", transaction, "{ if, then, else }"), TRANSACTION);
-    const settings = writeOptions(optionsOf("txn", options, WRITE_OPTIONS));
+    const { if: compares, then: success, else: failure } = partsOf(transaction);
+    const settings = writeOptions(lenientOptions("txn", options, WRITE_OPTIONS));
     const operation = {
       type: "txn",
       compares: compares ?? [],
@@ -314,24 +300,25 @@ export abstract class KeyValueStore implements AsyncDisposable {
     await this.#ask(
       "compact",
       { type: "compact", revision },
-      writeOptions(optionsOf("compact", options, WRITE_OPTIONS)),
+      writeOptions(lenientOptions("compact", options, WRITE_OPTIONS)),
     );
   }
 
   /** Grants a lease with a TTL of `ttlSeconds` (at least 2). Each renewal restarts the TTL. */
   async lease(ttlSeconds: number, options: WriteOptions & { readonly id?: bigint } = {}): Promise<Lease> {
-    const { id = 0n, ...settings } = optionsOf("lease", options, { id: true, ...WRITE_OPTIONS });
+    const { id = 0n, ...settings } = lenientOptions("lease", options, { id: true, ...WRITE_OPTIONS });
     return grantLease(this.#backend, ttlSeconds, { ...writeOptions(settings), id });
   }
 
   /** Returns a handle for a lease id, such as one from another program. Use `timeToLive` to check that it exists. */
   leaseOf(id: bigint, ttlSeconds: number): Lease {
-    return new Lease(this.#backend, leaseIdOf("id", id), ttlSeconds);
+    return new Lease(this.#backend, leaseIdOf("id", id), assumedTtl(ttlSeconds));
   }
 
   /** The ids of all leases. */
   async leases(options: RequestOptions = {}): Promise<readonly bigint[]> {
-    return (await this.#ask("leases", { type: "leases" }, optionsOf("leases", options, REQUEST_OPTIONS))).reply.ids;
+    return (await this.#ask("leases", { type: "leases" }, lenientOptions("leases", options, REQUEST_OPTIONS))).reply
+      .ids;
   }
 
   /**
@@ -348,10 +335,10 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * ```
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    const { waitMs = 0, ...rest } = optionsOf("lock", options, CONTEST_OPTIONS);
+    const { waitMs = 0, ...rest } = lenientOptions("lock", options, CONTEST_OPTIONS, CONTEST_CONVERTERS);
     const { signal } = rest;
     const won = await this.#places.waiting(signalOf(signal), (ended) =>
-      contend(this.#backend, { type: "lock" }, name, { ...rest, waitMs, signal: ended }),
+      contend(this.#backend, { type: "lock" }, contestName(name), { ...rest, waitMs, signal: ended }),
     );
     return new Lock(this.#backend, won, this.#places);
   }
@@ -373,19 +360,19 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * ```
    */
   async campaign(name: string, value: Bytes, options: CampaignOptions = {}): Promise<Leadership> {
-    const { waitMs = Infinity, ...rest } = optionsOf("campaign", options, CONTEST_OPTIONS);
+    const { waitMs = Infinity, ...rest } = lenientOptions("campaign", options, CONTEST_OPTIONS, CONTEST_CONVERTERS);
     const { signal } = rest;
     const wish = { type: "campaign", value: bytesOf(value, "value") } as const;
     const won = await this.#places.waiting(signalOf(signal), (ended) =>
-      contend(this.#backend, wish, name, { ...rest, waitMs, signal: ended }),
+      contend(this.#backend, wish, contestName(name), { ...rest, waitMs, signal: ended }),
     );
     return new Leadership(this.#backend, won, this.#places);
   }
 
   /** Returns the leader of an election, or undefined if there is none. Linearizable. */
   async leader(name: string, options: RequestOptions = {}): Promise<Leader | undefined> {
-    const { row } = (await this.#ask("leader", { type: "leader", name }, optionsOf("leader", options, REQUEST_OPTIONS)))
-      .reply;
+    const settings = lenientOptions("leader", options, REQUEST_OPTIONS);
+    const { row } = (await this.#ask("leader", { type: "leader", name: contestName(name) }, settings)).reply;
     return row === undefined ? undefined : new Leader(row);
   }
 
@@ -394,7 +381,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * short-lived leader between two others may be skipped.
    */
   observe(name: string, options: Pick<WatchOptions, "signal"> = {}): AsyncGenerator<Leader, undefined> {
-    return observe(this.#backend, name, optionsOf("observe", options, { signal: true }).signal);
+    return observe(this.#backend, contestName(name), lenientOptions("observe", options, { signal: true }).signal);
   }
 
   /**
@@ -403,7 +390,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
    */
   async writeRevision(idempotencyKey: Bytes, options: RequestOptions = {}): Promise<number | undefined> {
     const key = bytesOf(idempotencyKey, "idempotencyKey");
-    const settings = optionsOf("writeRevision", options, REQUEST_OPTIONS);
+    const settings = lenientOptions("writeRevision", options, REQUEST_OPTIONS);
     return (await this.#ask("writeRevision", { type: "writeRevision", key }, settings)).reply.writtenAt;
   }
 

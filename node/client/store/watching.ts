@@ -1,6 +1,7 @@
 import type { Change as WireChange } from "../../contract/wire/types.ts";
 import { changesOf, type StoreBackend } from "./backend.ts";
-import { type Names, oneOf, optionsOf, signalOf } from "./checks.ts";
+import { type Names, signalOf } from "./checks.ts";
+import { choiceOf, lenientOptions } from "./lenient.ts";
 import { keyRange, type Selection } from "./operations.ts";
 import { changeOf, type WatchedChange } from "./row.ts";
 import type { CutOption } from "./settings.ts";
@@ -31,12 +32,12 @@ const WATCH_OPTIONS: Names<WatchOptions> = {
   valueBytesMax: true,
   signal: true,
 };
+const WATCH_CONVERTERS = { only: choiceOf(["all", "put", "delete"]) };
 
 export function watching(backend: StoreBackend, selection: Selection, options: WatchOptions): Watching {
-  const given = optionsOf("watch", options, WATCH_OPTIONS);
+  const given = lenientOptions("watch", options, WATCH_OPTIONS, WATCH_CONVERTERS);
   const signal = signalOf(given.signal);
-  const only = given.only ?? "all";
-  oneOf("only", only, ["all", "put", "delete"]);
+  const { only } = given;
   const valueBytesMax = given.valueBytesMax ?? undefined;
   const watch = backend.watch({
     ...keyRange(selection),

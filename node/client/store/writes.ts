@@ -1,3 +1,4 @@
+import { rejectJsonPatch } from "../../contract/json-patch.ts";
 import type { MergeRequest } from "../../contract/wire/query-types.ts";
 import { ask, type StoreBackend } from "./backend.ts";
 import { type Bytes, bytesOf, isBytes, type Names, wholeNumber } from "./checks.ts";
@@ -23,11 +24,14 @@ export interface Deleted {
 export const MERGE_OPTIONS: Names<MergeOptions> = { where: true, ttlMs: true, ...WRITE_OPTIONS };
 
 export function mergeOf(key: Bytes, patch: object | string, { where, ttlMs }: MergeOptions): MergeRequest {
+  const bytes = bytesOf(typeof patch === "string" || isBytes(patch) ? patch : exactJson("patch", patch));
+  // Older members would replace the document with the operations of a JSON Patch.
+  rejectJsonPatch(bytes);
   return {
     type: "merge",
     key: bytesOf(key),
     where: whereText(where),
-    patch: bytesOf(typeof patch === "string" || isBytes(patch) ? patch : exactJson("patch", patch)),
+    patch: bytes,
     ttlMs: ttlMs === undefined ? 0 : wholeNumber("ttlMs", ttlMs, 1),
   };
 }

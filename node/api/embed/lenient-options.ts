@@ -1,0 +1,94 @@
+/** Converts the options that version 0.1.0 accepted for `Concord.open` although their types do not allow them. */
+import type { Names } from "../../client/store/checks.ts";
+import {
+  type Converter,
+  type Converters,
+  integerFrom,
+  lenientOptions,
+  numberOrNothing,
+  numeric,
+  textual,
+} from "../../client/store/lenient.ts";
+import { warnOnce } from "../../client/store/warnings.ts";
+import type { AutoCompaction } from "../../config/configuration.ts";
+import { type ClusterOptions, LOGGER_OFF, type OpenOptions } from "./options.ts";
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const OPTIONS: Names<OpenOptions> = {
+  dataDir: true,
+  memory: true,
+  name: true,
+  cluster: true,
+  logger: true,
+  quotaBytes: true,
+  maxRequestBytes: true,
+  compressValuesOver: true,
+  autoCompaction: true,
+  heartbeatMs: true,
+  electionTimeoutMs: true,
+  readyTimeoutMs: true,
+};
+const CLUSTER: Names<ClusterOptions> = { members: true, listenPeerUrls: true, state: true, token: true, tls: true };
+
+const isFields = (value: unknown): value is Fields =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+const unchanged: Converter = (_, value) => value;
+/** Configuration files have null for a setting without a value. */
+const optional =
+  (convert: Converter): Converter =>
+  (name, value) =>
+    value === null ? undefined : convert(name, value);
+
+const CLUSTER_CONVERTERS: Converters = {
+  listenPeerUrls: optional(unchanged),
+  state: optional(unchanged),
+  token: optional(textual),
+};
+
+const CONVERTERS: Converters = {
+  name: optional(textual),
+  cluster: (name, value) => (isFields(value) ? lenientOptions(name, value, CLUSTER, CLUSTER_CONVERTERS) : value),
+  logger: optional(completeLogger),
+  quotaBytes: optional((name, value) => {
+    const bytes = numeric(name, value);
+    return typeof bytes === "number" && bytes > 0 ? integerFrom(1, name, bytes) : bytes;
+  }),
+  compressValuesOver: optional(unchanged),
+  autoCompaction: optional(autoCompaction),
+  heartbeatMs: optional(numeric),
+  electionTimeoutMs: optional(numeric),
+  readyTimeoutMs: numberOrNothing,
+};
+
+export function lenientOpenOptions(options: Fields): Fields {
+  return lenientOptions("Concord.open", options, OPTIONS, CONVERTERS);
+}
+
+/** A logger that lacks some of the levels logs the others. */
+function completeLogger(name: string, value: unknown): unknown {
+  const logger = Object(value) as Partial<Record<string, (...args: unknown[]) => void>>;
+  const all = Object.keys(LOGGER_OFF);
+  const present = all.filter((level) => typeof logger[level] === "function");
+  if (present.length === 0) return value;
+  if (present.length < all.length)
+    warnOnce(`${name} lacks some of the methods ${all.join(", ")}, so their messages are dropped. Add them`);
+  const methods = present.map((level) => [level, (...args: unknown[]) => logger[level]?.(...args)] as const);
+  return { ...LOGGER_OFF, ...Object.fromEntries(methods) };
+}
+
+/** A setting that cannot be understood keeps all history, because the default would discard some for good. */
+function autoCompaction(name: string, value: unknown): AutoCompaction {
+  const { mode, retentionMs, revisions } = Object(value) as Fields;
+  const amount =
+    mode === "revision" ? numeric(`${name}.revisions`, revisions) : numeric(`${name}.retentionMs`, retentionMs);
+  if (typeof amount === "number" && amount >= 0) {
+    if (mode === "periodic") return { mode, retentionMs: amount };
+    if (mode === "revision") return { mode, revisions: integerFrom(1, `${name}.revisions`, amount) as number };
+  }
+  if (mode !== "off")
+    warnOnce(
+      `${name} is not valid, so all history is kept. Expected a setting such as { mode: "periodic", retentionMs: 3600000 }`,
+    );
+  return { mode: "off" };
+}

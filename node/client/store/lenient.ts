@@ -1,0 +1,130 @@
+/**
+ * Version 0.1.0 ignored unknown options and let JavaScript coerce values. The methods that it had still accept these
+ * arguments, with a warning. Whatever is not converted here goes on unchanged to the strict checks in `checks.ts`.
+ */
+import { READ_LEVELS, SORT_ORDERS, SORT_TARGETS } from "../../contract/wire/types.ts";
+import { isBytes, type Names, unknownName } from "./checks.ts";
+import { convertedTo, warnOnce } from "./warnings.ts";
+
+/** Returns a valid value unchanged, and undefined for one that is ignored. It is never called with undefined. */
+export type Converter = (name: string, value: unknown) => unknown;
+export type Converters = Readonly<Partial<Record<string, Converter>>>;
+
+const NAME_SHOWN_MAX = 64;
+
+export function ignored(name: string, expected: string): undefined {
+  warnOnce(`${name} is not ${expected} and was ignored. Correct or remove it`);
+  return undefined;
+}
+
+/** Converts a bigint, or a number in a string such as an environment variable. */
+export function numeric(name: string, value: unknown): unknown {
+  const isConvertible = typeof value === "bigint" || (typeof value === "string" && value.trim() !== "");
+  return isConvertible && !Number.isNaN(Number(value)) ? convertedTo("a number", name, Number(value)) : value;
+}
+
+export function numberOrNothing(name: string, value: unknown): number | undefined {
+  const number = numeric(name, value);
+  if (typeof number === "number" && !Number.isNaN(number)) return number;
+  return value === null ? undefined : ignored(name, "a number");
+}
+
+/** Rounds a number down, and clamps it to the safe integers from `minimum`. */
+export function integerFrom(minimum: number, name: string, value: unknown): unknown {
+  if (typeof value !== "number" || Number.isNaN(value)) return value;
+  const integer = Math.min(Math.max(Math.floor(value), minimum), Number.MAX_SAFE_INTEGER);
+  return integer === value ? value : convertedTo(`an integer from ${minimum}`, name, integer);
+}
+
+/** Converts what has a meaningful text form: a number, UTF-8 bytes, or an object with its own `toString`. */
+export function textual(name: string, value: unknown): unknown {
+  if (typeof value === "number" || typeof value === "bigint") return convertedTo("a string", name, String(value));
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+  if (isBytes(value)) {
+    const text = new TextDecoder("utf-8", { ignoreBOM: true }).decode(value);
+    return text.includes("\ufffd") ? value : convertedTo("a string", name, text);
+  }
+  const text: unknown = (value as { toString?: () => unknown }).toString?.();
+  return typeof text === "string" && !text.startsWith("[object ") ? convertedTo("a string", name, text) : value;
+}
+
+/** The name of a lock or an election. */
+export const contestName = (name: string): string => textual("name", name) as string;
+
+export function choiceOf(choices: readonly string[]): Converter {
+  return (name, value) =>
+    value === null || choices.includes(value as string)
+      ? (value ?? undefined)
+      : ignored(name, `one of ${choices.join(", ")}`);
+}
+
+/** A revision or a limit, for which 0 means none. */
+export const bound: Converter = (name, value) => {
+  const number = numeric(name, value);
+  return Number.isInteger(number) ? integerFrom(0, name, number) : number;
+};
+
+const sortField = choiceOf(SORT_TARGETS);
+
+/** For options that mean the same in every method. */
+export const CONVERTERS: Converters = {
+  timeoutMs: numberOrNothing,
+  consistency: choiceOf(READ_LEVELS),
+  minRevision: (name, value) => integerFrom(0, name, numberOrNothing(name, value)),
+  maxStalenessMs: (name, value) =>
+    value === Infinity ? undefined : integerFrom(0, name, numberOrNothing(name, value)),
+  sortBy: (name, value) => (typeof value === "string" && /^(\/|$)/.test(value) ? value : sortField(name, value)),
+  sortOrder: choiceOf(SORT_ORDERS),
+  // Libraries that look up a media type return null or false for an unknown one.
+  contentType: (name, value) => (value === null || value === false ? ignored(name, "a string") : textual(name, value)),
+};
+
+/**
+ * Returns the options that a method knows, converted where necessary, and warns about the others.
+ *
+ * @param what - the method, for messages
+ * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a `where` that the method cannot apply.
+ */
+export function lenientOptions<T extends object>(
+  what: string,
+  options: T | null | undefined,
+  names: Names<T>,
+  converters: Converters = CONVERTERS,
+): Partial<T> {
+  if (options === undefined || options === null) return {};
+  if (typeof options !== "object" || Array.isArray(options) || isBytes(options)) {
+    ignored(`The last argument of ${what}`, `an object such as { ${Object.keys(names)[0] ?? ""}: … }`);
+    return {};
+  }
+  const given = options as Readonly<Record<string, unknown>>;
+  const convert = (name: string): unknown => {
+    const [converter, value] = [converters[name], given[name]];
+    return converter === undefined || value === undefined ? value : converter(name, value);
+  };
+  const hasOthers = warnOfOthers(what, given, names);
+  // A class instance can have options as inherited getters, which `Object.keys` does not list.
+  const isPlain = Object.getPrototypeOf(given) === Object.prototype;
+  if (!hasOthers && isPlain && Object.keys(given).every((name) => convert(name) === given[name])) return options;
+  const known = Object.keys(names).filter((name) => name in given);
+  return Object.fromEntries(known.map((name) => [name, convert(name)])) as Partial<T>;
+}
+
+/**
+ * Warns about the fields of an object that are not in `names`.
+ *
+ * @returns whether there are any
+ * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for `where`: ignoring it would read or change keys that it excludes.
+ */
+export function warnOfOthers(what: string, given: object, names: Readonly<Record<string, true>>): boolean {
+  let hasOthers = false;
+  for (const name of Object.keys(given)) {
+    if (Object.hasOwn(names, name)) continue;
+    hasOthers = true;
+    const value = (given as Readonly<Record<string, unknown>>)[name];
+    if (value === undefined) continue;
+    const known = Object.keys(names).join(", ");
+    if (name === "where") throw unknownName(what, name, value, names);
+    warnOnce(`${what} has no "${name.slice(0, NAME_SHOWN_MAX)}", so it was ignored. Expected ${known}`);
+  }
+  return hasOthers;
+}
