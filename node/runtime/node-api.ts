@@ -18,8 +18,11 @@ import type { Idempotency, Lease, Machine, ReadResult } from "../machine/machine
 import type { NodeHandle } from "../observability/events.ts";
 import type { Inspector } from "./inspection/inspector.ts";
 import type { NodeActivity } from "./replica/activity.ts";
+import type { ResponseMemory } from "./response-memory.ts";
 
 export interface RequestOptions {
+  /** Bounds the rows of the response. Absent for a program that embeds the store. */
+  readonly memory?: ResponseMemory | undefined;
   /** Ends the wait. A write that was proposed by then is `CONCORD_OUTCOME_UNKNOWN`. */
   readonly signal?: AbortSignal | undefined;
   /** Milliseconds until the request gives up. @default 5000 */
@@ -107,6 +110,8 @@ export interface WatchBatch {
   /** Up to here there is nothing else; of this revision itself more follows when the batch is `partial`. */
   readonly revision: number;
   readonly partial: boolean;
+  /** Changes that a `where` could not evaluate since the last such report. Only in a batch that is not `partial`. */
+  readonly unread?: number;
 }
 
 /** A running watch. Pull, so that a slow reader holds its own memory alone. */

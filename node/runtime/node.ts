@@ -32,8 +32,8 @@ import type {
 import { requireSpace } from "./no-space.ts";
 import type { Queried, Queries, RunOptions } from "./queries/queries.ts";
 import { parseDiff, parseQuery } from "./queries/requests.ts";
-import { FIRST_UNITS } from "./read-turns.ts";
 import type { Replica } from "./replica/replica.ts";
+import { admitWrite, readWithinMemory } from "./response-memory.ts";
 import type { Done } from "./settled.ts";
 import { RunningWatch } from "./watches/running-watch.ts";
 import { snapshotChunks } from "./replica/snapshot-chunks.ts";
@@ -95,6 +95,8 @@ export class ConcordNode implements NodeApi {
     const beganAt = this.#member.options.environment.now();
     const packed = this.#values.pack(command, options.compress);
     const proposed = packed instanceof Promise ? await packed : packed;
+    const admitted = options.memory && admitWrite(this.#replica(), proposed, options);
+    if (admitted !== undefined) await admitted;
     const outcome = await this.#write(command, options, beganAt, (replica, leftMs, done) =>
       replica.propose(proposed, leftMs, done, originOf(options)),
     );
@@ -156,16 +158,11 @@ export class ConcordNode implements NodeApi {
       const { revision, compactRevision } = machine;
       return { ok: false, revision, reason: "futureRevision", compactRevision, freshness };
     }
-    const task = machine.read(operation, options.valueBytesMax ?? Infinity);
-    try {
-      const result = task.advance(FIRST_UNITS) ?? (await replica.turns.finish(untilAborted(task, options)));
-      if (!result.ok) return { ...result, freshness };
-      replica.events.activity.done(result.reply);
-      const reply = this.#values.plain(result.reply, options.valueBytesMax);
-      return { ...result, reply: reply instanceof Promise ? await reply : reply, freshness };
-    } finally {
-      task.close();
-    }
+    const result = await readWithinMemory(replica, operation, options);
+    if (!result.ok) return { ...result, freshness };
+    replica.events.activity.done(result.reply);
+    const reply = this.#values.plain(result.reply, options.valueBytesMax);
+    return { ...result, reply: reply instanceof Promise ? await reply : reply, freshness };
   }
 
   async query(request: QueryRequest, level: ReadLevel, options: QueryOptions = {}): Promise<QueryAnswer<QueryReply>> {

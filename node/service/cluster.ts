@@ -3,6 +3,7 @@ import { ConcordError } from "../contract/errors.ts";
 import type { Access } from "../machine/access/accesses.ts";
 import { isUnclaimed, type Member } from "../machine/commands.ts";
 import type { NodeApi, NodeInfo, RequestOptions } from "../runtime/node-api.ts";
+import { RECONNECT } from "./access/allowances.ts";
 import type { Authority } from "./access/authority.ts";
 import { authObjects } from "./access/certificates.ts";
 import type { Principal } from "./principal.ts";
@@ -26,7 +27,7 @@ export class ClusterService {
 
   /** What this member knows by itself; it needs no leader. */
   async info(principal: Principal): Promise<NodeInfo> {
-    await this.#authority.authorize(principal, [{ type: "status" }]);
+    await this.#authority.authorize(principal, [{ type: "status" }], { allowances: () => RECONNECT });
     return this.#node.info();
   }
 

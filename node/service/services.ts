@@ -12,6 +12,7 @@ import { KvService } from "./kv.ts";
 import { IdempotencyKeys, type IdempotencyLimits } from "./idempotency.ts";
 import { InspectionService } from "./inspection.ts";
 import { LeaseService } from "./lease.ts";
+import { Load } from "./load/load.ts";
 import { LockService } from "./lock.ts";
 import { MaintenanceService } from "./maintenance.ts";
 import { principalOf, type ConnectionFacts, type Presented, type Principal } from "./principal.ts";
@@ -46,6 +47,7 @@ export class Services {
   readonly logins: LoginService;
   readonly authority: Authority;
   readonly guards: Guards;
+  readonly load = new Load();
   readonly #node: NodeApi;
   readonly #clusterUid: string;
   #leaving = false;

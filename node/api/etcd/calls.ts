@@ -47,7 +47,13 @@ export class EtcdCalls {
 
   /** What the metadata of a call ask for. */
   options(call: CallFacts): WriteOptions & ReadOptions {
-    return { timeoutMs: this.#timeLeft(call), ...idempotencyOf(call), ...compressionOf(call), ...freshnessOf(call) };
+    return {
+      timeoutMs: this.#timeLeft(call),
+      memory: call.load,
+      ...idempotencyOf(call),
+      ...compressionOf(call),
+      ...freshnessOf(call),
+    };
   }
 
   principal(call: CallFacts): Principal {
