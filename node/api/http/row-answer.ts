@@ -1,10 +1,10 @@
 import { once } from "node:events";
-import type { ServerResponse } from "node:http";
 import { setImmediate as turn } from "node:timers/promises";
 import type { Row } from "../../contract/rest.ts";
 import { rowJson } from "../../contract/rest-row.ts";
 import type { KeyValue } from "../../machine/commands.ts";
 import type { Exchange } from "./exchange.ts";
+import type { HttpResponse } from "./messages.ts";
 
 /** Text that is written at a time, about. */
 const PIECE_LENGTH = 256 * 1024;
@@ -45,7 +45,7 @@ export async function sendRows(
 }
 
 /** Resolves when more can be written, or nobody reads any more. */
-export async function drained(response: ServerResponse): Promise<void> {
+export async function drained(response: HttpResponse): Promise<void> {
   const settled = new AbortController();
   const { signal } = settled;
   try {

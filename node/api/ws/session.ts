@@ -43,8 +43,6 @@ export interface SessionOptions {
 const CLOSE = { goingAway: 1001, protocol: 1002, notBinary: 1003, policy: 1008, internal: 1011 } as const;
 /** Longest that a request may wait. */
 export const TIMEOUT_MAX_MS = 60_000;
-/** Until its hello a session has proved no user, and still takes one of `--max-sessions`. */
-const HELLO_MS = 5_000;
 /** HTTP status of what went well, as that of an error is in the error table. */
 const GOOD = 200;
 /** Longest reason that a close frame takes. */
@@ -94,7 +92,7 @@ export class Session {
       onFull: (full) => this.#inbox.regulate(full),
       onProgress: () => (this.#heard = true),
     });
-    this.#helloTimeout = new PatientTimeout(() => socket.terminate(), Math.min(HELLO_MS, options.pingIntervalMs));
+    this.#helloTimeout = new PatientTimeout(() => socket.terminate(), options.pingIntervalMs);
     this.#timers = [
       setInterval(() => this.#checkAlive(), options.pingIntervalMs).unref(),
       setInterval(() => {

@@ -55,7 +55,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         metrics: ["concord_connections_open"],
       },
       {
-        what: "Time in which a client of HTTP/1.1 reads nothing of its answer",
+        what: "Time in which an HTTP client reads nothing of its response",
         bound: `${STALLED_ANSWER_MS / 1000} seconds`,
         beyond: "The connection is closed. Watches, other streams and downloads of backups wait without a limit.",
         metrics: ["concord_connections_open"],
