@@ -1,4 +1,4 @@
-import type { X509Certificate } from "node:crypto";
+import { hash, type X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { type PeerCertificate, TLSSocket } from "node:tls";
 import { certificateFault } from "../certificates/tls-failure.ts";
@@ -52,7 +52,8 @@ export function inspectConnection(
   const reason = judge(certificate);
   if (reason !== undefined) return { refused: reason };
   const plain = socket.getPeerCertificate();
-  remembered.set(plain, { subject: commonName(certificate), identity: found.identity });
+  const thumbprint = hash("sha256", certificate.raw, "base64url");
+  remembered.set(plain, { subject: commonName(certificate), identity: found.identity, thumbprint });
   // REST asks for it at every request: it gets the same object each time.
   socket.getPeerCertificate = (() => plain) as TLSSocket["getPeerCertificate"];
   return {};

@@ -13,9 +13,11 @@ import { ClusterMonitor, type MemberProcess } from "./cluster/monitor.ts";
 import { ETCD_API_VERSION } from "./etcd/version.ts";
 import { EtcdDoor } from "./etcd/door.ts";
 import { Gateway } from "./gateway/gateway.ts";
+import { GatewaySockets } from "./gateway/websocket.ts";
 import { ConsoleFiles } from "./http/console-files.ts";
 import { HttpDoor } from "./http/door.ts";
 import { OwnPages } from "./http/own-page.ts";
+import { Http2Server } from "./http2-server.ts";
 import { memberNumbers } from "./member-numbers.ts";
 import { Port } from "./port.ts";
 import { RequestEvents } from "./request-events.ts";
@@ -84,7 +86,7 @@ const SESSION_PING_MS = 15_000;
 const SESSION_SLOW_MS = 10_000;
 /** For clients to close what they were told to leave. */
 const LINGER_MS = 250;
-/** For the next request of a connection of HTTP/1.1, whose answer tells the client that it was the last one. */
+/** How long an idle HTTP connection stays open for a request that may already be on its way. */
 const FAREWELL_MS = 1_000;
 
 /** Everything that listens for clients: opened after the node's state is loaded, closed before the node stops. */
@@ -94,6 +96,7 @@ export class Doors {
   readonly #etcd: EtcdDoor;
   readonly #sessions: SessionDoor;
   readonly #http: readonly HttpDoor[];
+  readonly #http2: Readonly<Record<"client" | "httpOnly" | "metrics", Http2Server>>;
   readonly #ports: readonly Port[];
   readonly #metricsPorts: readonly Port[];
   readonly #metrics: NodeMetrics;
@@ -156,14 +159,20 @@ export class Doors {
       logger,
       events,
     };
-    const http = new HttpDoor(services, { ...shared, sessions: this.#sessions, healthOnly: false });
+    const gatewaySockets = shared.gateway === undefined ? undefined : new GatewaySockets(this.#etcd.messageBytesMax);
+    const http = new HttpDoor(services, { ...shared, sessions: this.#sessions, gatewaySockets, healthOnly: false });
     const healthOnly = new HttpDoor(services, { ...shared, healthOnly: true });
     this.#http = [http, healthOnly];
+    this.#http2 = {
+      client: new Http2Server({ grpc: this.#etcd.server, http }),
+      httpOnly: new Http2Server({ http }),
+      metrics: new Http2Server({ http: healthOnly }),
+    };
     const port = (
       url: string,
       door: HttpDoor,
       certificates: "required" | "optional" | "none",
-      etcd: EtcdDoor | undefined,
+      http2: Http2Server,
     ): Port =>
       new Port({
         address: listenAddress(url),
@@ -175,7 +184,7 @@ export class Doors {
         isAuthOn: () => services.authority.mode === "on",
         logger,
         http1: (socket) => door.accept(socket),
-        http2: etcd === undefined ? undefined : (socket) => etcd.accept(socket),
+        http2: (socket) => http2.accept(socket),
       });
     const { clientCertAuth, clientCertOptional } = configuration;
     const certificates = !clientCertAuth ? "none" : clientCertOptional ? "optional" : "required";
@@ -184,10 +193,13 @@ export class Doors {
       (url) => !configuration.listenClientUrls.includes(url.replace("://", "s://")),
     );
     this.#ports = [
-      ...listened.map((url) => port(url, http, certificates, this.#etcd)),
-      ...configuration.listenClientHttpUrls.map((url) => port(url, http, certificates, undefined)),
+      ...listened.map((url) => port(url, http, certificates, this.#http2.client)),
+      ...configuration.listenClientHttpUrls.map((url) => port(url, http, certificates, this.#http2.httpOnly)),
     ];
-    this.#metricsPorts = configuration.listenMetricsUrls.map((url) => port(url, healthOnly, "none", undefined));
+    this.#metricsPorts = configuration.listenMetricsUrls.map((url) =>
+      port(url, healthOnly, "none", this.#http2.metrics),
+    );
+    services.authority.keyRefresh.start(logger, process.env);
   }
 
   /**
@@ -226,6 +238,9 @@ export class Doors {
     for (const port of this.#ports) port.stopListening();
     await Promise.all(this.#ports.map(async (port) => port.decided(DECIDE_MS)));
     for (const door of this.#http) door.drain();
+    // The metrics ports still accept connections, so theirs stay open.
+    this.#http2.client.drain();
+    this.#http2.httpOnly.drain();
     this.#etcd.drain();
     this.#sessions.drain();
     // Last, so that a client that restarts its watch already knows to use another member.
@@ -241,16 +256,18 @@ export class Doors {
     for (const port of ports) port.stopListening();
     await Promise.all(ports.map(async (port) => port.decided(DECIDE_MS)));
     for (const door of this.#http) door.close();
-    await Promise.all([this.#etcd.close(CLOSE_GRACE_MS), this.#sessions.close(CLOSE_GRACE_MS)]);
+    this.#etcd.close();
+    await Promise.all([...Object.values(this.#http2), this.#sessions].map(async (each) => each.close(CLOSE_GRACE_MS)));
     await Promise.all(ports.map(async (port) => port.destroyConnections(LINGER_MS)));
     this.#tls?.off("changed", this.#onCertificate);
     this.#metrics.close();
     this.#monitor.close();
+    this.services.authority.keyRefresh.stop();
   }
 
   #isBusy(): boolean {
     const requests = this.#http.reduce((sum, door) => sum + door.requestCount, this.#sessions.numbers().requests);
-    return requests + this.#etcd.connectionCount > 0;
+    return requests + this.#http2.client.streamCount > 0;
   }
 
   #watchCount(): number {
@@ -261,18 +278,19 @@ export class Doors {
   #snapshot(node: NodeApi, configuration: DoorsConfiguration, options: DoorsOptions): NodeSnapshot {
     const sessions = this.#sessions.numbers();
     const info = node.info();
-    const { mode, observations } = this.services.authority;
+    const { mode, observations, keyRefresh } = this.services.authority;
     const hasState = info.state === "running" || info.state === "founding";
     return {
       ...memberNumbers(info),
-      auth: { mode: hasState ? mode : undefined, ...observations.counts },
+      auth: { mode: hasState ? mode : undefined, ...observations.counts, keyRefresh: keyRefresh.statuses() },
       audit: options.audit?.log.counts,
       activity: node.activity(),
       etcdVersion: ETCD_API_VERSION,
       quotaBytes: configuration.quotaBackendBytes,
       idempotencyBytesMax: configuration.idempotency.budgetBytes,
+      requestMemoryBytes: this.services.load.usedBytes,
       watchStreams: this.#etcd.watchStreamCount,
-      grpcTraffic: this.#etcd.traffic,
+      grpcTraffic: this.#etcd.server.traffic,
       healthChecks: this.#healthChecks,
       watches: this.#watchCount(),
       sessions: sessions.sessions,

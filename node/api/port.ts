@@ -26,8 +26,8 @@ export interface PortOptions {
   /** Decides which connections give way at that limit. */
   readonly isAuthOn: () => boolean;
   readonly logger: Logger;
-  /** Takes connections that speak HTTP/2. Undefined: this port has none. */
-  readonly http2: ((socket: Socket) => void) | undefined;
+  /** Takes connections that speak HTTP/2. */
+  readonly http2: (socket: Socket) => void;
   /** Takes connections that speak HTTP/1.1. */
   readonly http1: (socket: Socket) => void;
 }
@@ -43,8 +43,8 @@ const PREFACE = Buffer.from("PRI");
 const TLS_HANDSHAKE = 0x16;
 
 /**
- * One listener for everything a client speaks. With TLS the protocol comes from ALPN (`http/1.1` is preferred, so that
- * curl and browsers get it; gRPC clients offer `h2` alone), without TLS from the first bytes.
+ * One listener for everything a client speaks. With TLS the protocol comes from ALPN, without TLS from the first bytes.
+ * `h2` is preferred, because proxies offer both protocols and then send gRPC.
  */
 export class Port {
   readonly #options: PortOptions;
@@ -68,7 +68,7 @@ export class Port {
       const tls = requireTls(options.tls);
       this.#secure = createTlsServer({
         ...tls.material(),
-        ALPNProtocols: options.http2 === undefined ? ["http/1.1"] : ["http/1.1", "h2"],
+        ALPNProtocols: ["h2", "http/1.1"],
         requestCert: options.certificates !== "none",
         // Verified all the same, in `#acceptSecure`: a client that does not fit is told why.
         rejectUnauthorized: false,
@@ -182,7 +182,7 @@ export class Port {
     if (reason !== undefined) this.#refusals.refused(socket, reason);
     placeOf(socket).isProven = connectionFacts(socket).certificate !== undefined;
     if (refused !== undefined) refuseConnection(socket, new ConcordError("CONCORD_UNAUTHENTICATED", refused));
-    else if (socket.alpnProtocol === "h2" && this.#options.http2 !== undefined) this.#options.http2(socket);
+    else if (socket.alpnProtocol === "h2") this.#options.http2(socket);
     else this.#options.http1(socket);
   }
 
@@ -229,7 +229,7 @@ export class Port {
         return;
       }
       if (this.#options.plainToo === true) {
-        (isPreface && http2 !== undefined ? http2 : http1)(socket);
+        (isPreface ? http2 : http1)(socket);
         return;
       }
       const reason = "this address speaks TLS, and the client does not: use https";
@@ -238,7 +238,7 @@ export class Port {
       return;
     }
     if (speaksTls) this.#refusals.refused(socket, "the client speaks TLS, and this address does not: use http");
-    (isPreface && http2 !== undefined ? http2 : http1)(socket);
+    (isPreface ? http2 : http1)(socket);
   }
 }
 

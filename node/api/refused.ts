@@ -4,8 +4,9 @@ import { type ConcordError, ERROR_TABLE } from "../contract/errors.ts";
 import { REFUSED_CONNECTION } from "../client/refusals.ts";
 import { PatientTimeout } from "../client/patient-timeout.ts";
 import type { Logger } from "../observability/log.ts";
-import { statusHeaders } from "./grpc/headers.ts";
-import { refusalText } from "./http/problem.ts";
+import { isGrpc, statusHeaders } from "./grpc/headers.ts";
+import { http2Messages } from "./http/http2-messages.ts";
+import { refusalText, sendProblem } from "./http/problem.ts";
 import { Connection } from "./http2/connection.ts";
 
 /** For a client to ask something, to read the answer and to go. */
@@ -29,7 +30,10 @@ export function refuseConnection(socket: Socket, refusal: ConcordError): void {
       headerBytesMax: HEADER_BYTES_MAX,
       streamWindowBytes: WINDOW_BYTES,
       windowBytes: WINDOW_BYTES,
-      begin: (stream) => stream.respond(status, true),
+      begin: (stream, headers) => {
+        if (isGrpc(headers)) stream.respond(status, true);
+        else sendProblem(http2Messages(stream, headers, socket).response, refusal, REFUSED_CONNECTION);
+      },
       ended: () => undefined,
     });
     return;

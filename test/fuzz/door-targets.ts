@@ -29,7 +29,7 @@ import { parseTimeout } from "../../node/api/grpc/headers.ts";
 import { decodeServerMessages, encodeServerMessages } from "../../node/contract/wire/answers.ts";
 import { decodeClientMessages, encodeClientMessages } from "../../node/contract/wire/requests.ts";
 import { decodeCommand, encodeCommand } from "../../node/codec/command.ts";
-import { Machine } from "../../node/machine/machine.ts";
+import { isReadOnly } from "../../node/machine/command-kind.ts";
 import type { Command, Operation, ReadOperation } from "../../node/machine/commands.ts";
 import { Fixture, FOUND_NEWEST, OPTIONS, put, range, remove, txn } from "../model/machine-fixture.ts";
 import { type FuzzTarget, refusing } from "./target.ts";
@@ -82,7 +82,7 @@ function carryOut(command: Command): void {
   const fixture = new Fixture(OPTIONS, FOUND_NEWEST);
   fixture.apply(put("a", "1"));
   if (fixture.machine.check(command) !== undefined) return;
-  if (Machine.isReadOnly(command)) fixture.read(command as ReadOperation);
+  if (isReadOnly(command)) fixture.read(command as ReadOperation);
   else {
     fixture.apply(decodeCommand(encodeCommand(command)));
     fixture.machine.checkInvariants();

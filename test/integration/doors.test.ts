@@ -132,8 +132,8 @@ describe("one port with TLS", () => {
     });
   });
 
-  test("ALPN prefers HTTP/1.1, and clients without it get that too", async () => {
-    expect(await handshake({ ...material(client), ALPNProtocols: ["h2", "http/1.1"] })).toMatchObject({
+  test("clients that offer only HTTP/1.1, or use no ALPN, get HTTP/1.1", async () => {
+    expect(await handshake({ ...material(client), ALPNProtocols: ["http/1.1"] })).toMatchObject({
       protocol: "http/1.1",
     });
     expect(await handshake(material(client))).toMatchObject({ protocol: false });

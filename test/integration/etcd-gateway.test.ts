@@ -536,7 +536,7 @@ test("a body has to arrive in time, unless it is a stream of requests [C71] [C88
   expect(await stream.next()).toMatchObject({ result: { watch_id: "1", created: true } });
   stream.cancel();
   door.close();
-  await etcd.close();
+  etcd.close();
   node.endWatches();
   server.close();
 });

@@ -5,6 +5,9 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { frameMessage, MessageReader } from "../../node/api/grpc/framing.ts";
 import type { CallFacts, Method, MessageStream, StreamMethod, UnaryMethod } from "../../node/api/grpc/method.ts";
 import { GrpcServer } from "../../node/api/grpc/server.ts";
+import { encodeHeaders } from "../../node/api/http2/header-block.ts";
+import { Http2Server } from "../../node/api/http2-server.ts";
+import { Load } from "../../node/service/load/load.ts";
 
 // The gRPC layer alone, with methods made of text, against a client that can send whatever HTTP/2 lets it.
 
@@ -18,7 +21,7 @@ const codec = {
   frame: (text: string): Buffer => frameMessage(Buffer.from(text)),
 };
 
-let server: GrpcServer;
+let server: Http2Server;
 let listener: Server;
 let client: ClientHttp2Session;
 let socket: Socket;
@@ -73,7 +76,8 @@ beforeEach(async () => {
     unary("Hang", (_request, facts) => new Promise((answer) => hanging.push({ answer, facts }))),
     ["/test/Stream", streaming as unknown as Method],
   ]);
-  server = new GrpcServer(methods, {
+  const grpc = new GrpcServer(methods, {
+    load: new Load(),
     messageBytesMax: () => MESSAGE_BYTES_MAX,
     statusOf: (error) => ({ code: 2, details: (error as Error).message }),
     begin: (method) => ({
@@ -81,6 +85,8 @@ beforeEach(async () => {
       end: (code) => void observed.push(`${method?.name ?? "other"} ${code}`),
     }),
   });
+  const notGrpc = encodeHeaders({ ":status": "404" });
+  server = new Http2Server({ grpc, http: { begin: (each) => each.respond(notGrpc, true) } });
   listener = createServer({ allowHalfOpen: true }, (accepted) => server.accept(accepted));
   await new Promise<void>((resolve) => listener.listen(0, "127.0.0.1", resolve));
   const { port } = listener.address() as AddressInfo;
@@ -243,13 +249,13 @@ describe("compression of requests", () => {
 });
 
 describe("what is no call", () => {
-  test("another content type gets HTTP's answer", async () => {
+  test("another content type goes to the HTTP routes", async () => {
     const answer = await call("/test/Echo", { headers: { "content-type": "application/json" } });
-    expect(answer).toMatchObject({ http: 415, status: -1 });
+    expect(answer).toMatchObject({ http: 404, status: -1 });
   });
 
   test("so does another method", async () => {
-    expect(await call("/test/Echo", { headers: { ":method": "PUT" } })).toMatchObject({ http: 405, status: -1 });
+    expect(await call("/test/Echo", { headers: { ":method": "PUT" } })).toMatchObject({ http: 404, status: -1 });
   });
 
   test("a method that is not there is named", async () => {
@@ -262,9 +268,10 @@ describe("what is no call", () => {
     expect(observed).toEqual(["other 12"]);
   });
 
-  test("headers over the limit reset the call, not the connection", async () => {
+  test("headers over the limit fail the call, not the connection", async () => {
     const answer = await call("/test/Echo", { headers: { "x-large": "x".repeat(20_000) } });
-    expect(answer).toMatchObject({ http: 0, reset: constants.NGHTTP2_ENHANCE_YOUR_CALM });
+    expect(answer).toMatchObject({ http: 200, status: 8 });
+    expect(answer.details).toMatch(/^The metadata has 20\d{3} bytes; send at most 16384$/);
     expect((await call("/test/Echo")).status).toBe(0);
   });
 });
@@ -441,5 +448,5 @@ test("who is told to go has every call answered that began, and the others refus
   hanging[0]?.answer("done");
   expect(await begun).toMatchObject({ messages: ["done"], status: 0 });
   await gone;
-  await expect.poll(() => server.connectionCount).toBe(0);
+  await expect.poll(() => server.streamCount).toBe(0);
 });

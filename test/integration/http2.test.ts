@@ -123,6 +123,17 @@ describe("the client of Node.js", () => {
     expect(answer).toEqual({ bytes: body.length, end: "yes", reset: 0 });
   });
 
+  test("keeps sending while paused streams hold more than half of the connection's window", async () => {
+    await withClient({}, async (client) => {
+      for (let count = 0; count < 2; count += 1) {
+        const paused = client.request({ ":method": "POST", ":path": "/pause" }).on("error", () => undefined);
+        paused.write(Buffer.alloc(60_000));
+      }
+      await expect.poll(() => received.map(({ bytes }) => bytes)).toEqual([60_000, 60_000]);
+      expect((await request(client, "/echo", Buffer.alloc(300_000))).bytes).toBe(300_000);
+    });
+  });
+
   test("may give our headers any room in its table, and change its mind", async () => {
     for (const headerTableSize of [0, 1024, 4096, 65_536]) {
       const answers = await withClient({ headerTableSize }, async (client) => {
@@ -225,6 +236,11 @@ describe("a client that means no good", () => {
   const BEGIN = FLAG.endHeaders | FLAG.endStream;
   const PINGS = 2_000_000;
   const headers = (path: string): Buffer => encodeHeaders({ ":method": "POST", ":scheme": "http", ":path": path });
+  const begun = (id: number, path: string): Buffer => frame(FRAME.headers, FLAG.endHeaders, id, headers(path));
+  const number = (type: number, id: number, value: number): Buffer =>
+    frame(type, FLAG.none, id, Buffer.from(Uint32Array.of(value).buffer).swap32());
+  const cancel = (id: number): Buffer => number(FRAME.reset, id, REASON.cancel);
+  const streamIds = (count: number, first = 1): number[] => Array.from({ length: count }, (_, at) => first + 2 * at);
   let socket: Socket;
   let frames: Frame[];
 
@@ -246,6 +262,52 @@ describe("a client that means no good", () => {
     expect(received.length).toBeGreaterThanOrEqual(1000);
     expect(received.length).toBeLessThan(1500);
     expect(received.every(({ closed }) => closed)).toBe(true);
+  });
+
+  test.each([
+    ["after their immediate response", (id: number) => [begun(id, "/bytes/1"), cancel(id)]],
+    ["by breaking a rule", (id: number) => [begun(id, "/"), number(FRAME.windowUpdate, id, 2 ** 31 - 1)]],
+  ])("and cancels thousands of requests %s is cut off too [C73]", async (_how, framesOf) => {
+    socket.write(Buffer.concat(streamIds(3000).flatMap(framesOf)));
+    await expect.poll(() => ended).toBe(1);
+    expect(received.length).toBeLessThan(1500);
+  });
+
+  test("and is cut off still gets the responses to its requests in flight", async () => {
+    const flood = streamIds(3000, 3).flatMap((id) => [begun(id, "/"), cancel(id)]);
+    socket.write(Buffer.concat([frame(FRAME.headers, BEGIN, 1, headers("/")), ...flood]));
+    await expect
+      .poll(() => frames.find(({ type }) => type === FRAME.goAway)?.payload.readUInt32BE(4))
+      .toBe(REASON.calmDown);
+    received[0]?.stream.respond(OK, true);
+    await expect.poll(() => frames.at(-1)).toMatchObject({ type: FRAME.headers, stream: 1 });
+    expect(ended).toBe(1);
+  });
+
+  test.each([
+    ["after their response has begun", "/echo"],
+    ["while they wait for their response", "/"],
+  ])("is not one that cancels thousands of requests %s", async (_when, path) => {
+    for (let round = 0; round < 30; round += 1) {
+      const ids = streamIds(STREAMS_MAX, 1 + 2 * STREAMS_MAX * round);
+      socket.write(Buffer.concat([...ids.map((id) => begun(id, path)), frame(FRAME.settings, FLAG.none, 0)]));
+      const acknowledged = (): number => frames.filter(({ type }) => type === FRAME.settings).length - 2;
+      while (acknowledged() <= round) await once(socket, "data");
+      socket.write(Buffer.concat(ids.map(cancel)));
+    }
+    await expect.poll(() => received.filter(({ closed }) => closed).length).toBe(3000);
+    expect(frames.map(({ type }) => type)).not.toContain(FRAME.goAway);
+  });
+
+  test("is not one whose request crosses the announcement of a shutdown", async () => {
+    await expect.poll(() => connections.length).toBe(1);
+    connections[0]?.announceClose();
+    const acknowledgement = frame(FRAME.ping, FLAG.ack, 0, Buffer.of(0, 0, 0, 0, 0, 0, 0, 1));
+    socket.write(Buffer.concat([frame(FRAME.headers, BEGIN, 1, headers("/bytes/1")), acknowledgement]));
+    await once(socket, "end");
+    const goAways = frames.filter(({ type }) => type === FRAME.goAway);
+    expect(goAways.map(({ payload }) => payload.readUInt32BE(0))).toEqual([2 ** 31 - 1, 1]);
+    expect(frames.some(({ type, stream }) => type === FRAME.data && stream === 1)).toBe(true);
   });
 
   test("and never ends its headers is cut off as well", async () => {

@@ -1,4 +1,3 @@
-import type { Socket } from "node:net";
 import type { MethodDefinition } from "./method-definition.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Configuration } from "../../config/configuration.ts";
@@ -35,11 +34,9 @@ export type EtcdDoorConfiguration = Pick<
 const MESSAGE_OVERHEAD_BYTES = 512 * 1024;
 const WATCHES_PER_STREAM_MAX = 10_000;
 const REQUEST_TIMEOUT_MS = 5000;
-/** Looks without a leader, one election timeout apart, after which streams with `hasleader` end: as many as etcd takes. */
-const LEADERLESS_LOOKS = 3;
 
 /**
- * etcd's gRPC API on connections that somebody else accepted. Method paths, messages, statuses and texts are etcd's, so
+ * etcd's gRPC API. Method paths, messages, statuses and texts are etcd's, so
  * that its clients work unchanged.
  */
 export class EtcdDoor {
@@ -47,7 +44,7 @@ export class EtcdDoor {
   readonly methods: ReadonlyMap<string, Method>;
   /** Largest message of a client, bytes. */
   readonly messageBytesMax: () => number;
-  readonly #server: GrpcServer;
+  readonly server: GrpcServer;
   readonly #calls: EtcdCalls;
   readonly #watches = new Set<WatchStream>();
   readonly #renewals = new Set<KeepAliveStream>();
@@ -57,7 +54,6 @@ export class EtcdDoor {
   readonly #snapshotsUnderWay = new Set<SnapshotStream>();
   readonly #healthWatches = new Set<HealthStream>();
   readonly #leaderWatch: NodeJS.Timeout;
-  #leaderlessLooks = 0;
 
   /** @param events - told of every request */
   constructor(services: Services, configuration: EtcdDoorConfiguration, events: RequestEvents) {
@@ -94,25 +90,15 @@ export class EtcdDoor {
       Auth: authMethods(this.#calls),
       Health: healthMethods(this.#calls),
     };
-    this.methods = methodTable(this.#calls, unary, streams);
-    this.#server = new GrpcServer(this.methods, {
+    this.methods = methodTable(this.#calls, unary, streams, configuration);
+    this.server = new GrpcServer(this.methods, {
       messageBytesMax,
+      load: services.load,
       statusOf: grpcStatus,
-      begin: (method, headers) =>
-        events.begin("etcd", method?.name ?? "other", { ...method, traceparent: headers["traceparent"] }),
+      begin: (method, headers) => events.begin("etcd", method?.name ?? "other", { ...method, headers }),
     });
     this.#leaderWatch = setInterval(() => this.#look(), configuration.electionTimeout);
     this.#leaderWatch.unref();
-  }
-
-  /** Takes over a connection that speaks HTTP/2 from its first byte on. TLS is behind it already. */
-  accept(connection: Socket): void {
-    this.#server.accept(connection);
-  }
-
-  /** Messages of every method. */
-  get traffic(): GrpcServer["traffic"] {
-    return this.#server.traffic;
   }
 
   get watchStreamCount(): number {
@@ -125,29 +111,19 @@ export class EtcdDoor {
     return count;
   }
 
-  /** Connections that are in use, once clients were told to go. */
-  get connectionCount(): number {
-    return this.#server.connectionCount;
-  }
-
-  /**
-   * Tells clients to disconnect. Calls in flight continue, except lease renewals and health watches, which never
-   * finish: clients restart those at another member.
-   */
+  /** Ends lease renewals and health watches, which never finish: clients restart those at another member. */
   drain(): void {
     for (const stream of this.#healthWatches) {
       stream.look();
       stream.fail(new ConcordError("CONCORD_STOPPED"));
     }
-    this.#server.drain();
     for (const stream of this.#renewals) stream.failAnswered(new ConcordError("CONCORD_STOPPED"));
   }
 
-  /** Refuses new calls, ends streams, and gives calls under way `graceMs` to finish. */
-  async close(graceMs = 1000): Promise<void> {
+  /** Ends all streams. */
+  close(): void {
     clearInterval(this.#leaderWatch);
     for (const stream of this.#streams) stream.fail(new ConcordError("CONCORD_STOPPED"));
-    await this.#server.close(graceMs);
   }
 
   get #streams(): (WatchStream | KeepAliveStream | ObserveStream | RangeStream | SnapshotStream | HealthStream)[] {
@@ -199,8 +175,7 @@ export class EtcdDoor {
 
   #look(): void {
     for (const stream of this.#healthWatches) stream.look();
-    this.#leaderlessLooks = this.#calls.services.header().leaderId === "" ? this.#leaderlessLooks + 1 : 0;
-    if (this.#leaderlessLooks < LEADERLESS_LOOKS) return;
+    if (!this.#calls.services.header().isCutOff) return;
     for (const stream of this.#streams) {
       if (stream.wantsLeader) stream.fail(new ConcordError("CONCORD_NO_LEADER"));
     }
@@ -221,6 +196,7 @@ function methodTable(
   calls: EtcdCalls,
   unary: Readonly<Record<keyof EtcdServices, UnaryHandlers>>,
   streams: StreamOpeners,
+  configuration: EtcdDoorConfiguration,
 ): ReadonlyMap<string, Method> {
   const methods = new Map<string, Method>();
   for (const [service, definition] of Object.entries(loadEtcdServices())) {
@@ -228,7 +204,7 @@ function methodTable(
       const called = { service: method.path.slice(1, method.path.lastIndexOf("/")), name, kind: kindOf(method) };
       const handle = unary[service as keyof EtcdServices][name];
       const open = streams[`${service}.${name}`];
-      const codec = codecOf(method);
+      const codec = codecOf(method, configuration);
       if (handle !== undefined)
         methods.set(method.path, { ...called, type: "unary", codec, screen: calls.screen, handle } as Method);
       else if (open !== undefined)

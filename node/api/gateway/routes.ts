@@ -70,13 +70,17 @@ export interface GatewayRoute {
   readonly outlivesBody: boolean;
 }
 
+/** etcd 3.3 had the gateway there, and later versions keep it as an alias. */
+const BETA_PREFIX = /^\/v3beta\//;
+
 const routes = new Map<string, GatewayRoute>();
 
 /** The paths of the gateway, those of `/v3beta` not among them. */
 export const GATEWAY_PATHS = Object.keys(PATHS);
 
 /** Made with the first request to a path: most members never get any. @returns Undefined for a path that is none */
-export function gatewayRoute(path: string): GatewayRoute | undefined {
+export function gatewayRoute(requested: string): GatewayRoute | undefined {
+  const path = requested.replace(BETA_PREFIX, "/v3/");
   const known = routes.get(path);
   if (known !== undefined || !Object.hasOwn(PATHS, path)) return known;
   const [service, name] = PATHS[path] ?? ["KV", ""];
@@ -96,5 +100,5 @@ export function gatewayRoute(path: string): GatewayRoute | undefined {
 
 /** Everything below it is answered in etcd's way, even that there is nothing. */
 export function isGatewayPath(path: string): boolean {
-  return path.startsWith("/v3/");
+  return path.startsWith("/v3/") || BETA_PREFIX.test(path);
 }

@@ -28,7 +28,7 @@ const KEEPALIVE_INTERVAL_MS = 30_000;
 const JOINED_BYTES_MAX = 1024 * 1024;
 
 /**
- * A streaming call over HTTP/1.1: the requests are the JSON objects of the body, which may stay open for as long as the
+ * A streaming call over HTTP: the requests are the JSON objects of the body, which may stay open for as long as the
  * client likes; every response is one line, and one chunk, of the answer.
  */
 export class GatewayStream implements MessageStream<object> {
@@ -36,6 +36,7 @@ export class GatewayStream implements MessageStream<object> {
   readonly connection: CallFacts["connection"];
   readonly deadlineAt: number;
   readonly signal: AbortSignal;
+  readonly load?: NonNullable<CallFacts["load"]>;
   readonly #exchange: Exchange;
   readonly #options: GatewayStreamOptions;
   readonly #splitter: JsonSplitter;
@@ -46,6 +47,8 @@ export class GatewayStream implements MessageStream<object> {
   #requestCount = 0;
   #responseCount = 0;
   #paused = false;
+  /** The stream has had its share of the event loop, and waits for its next turn. */
+  #yielding = false;
   #handingOut = false;
   /** `ending`: the body is over; `ended`: and everything in it was handed out. */
   #input: "open" | "ending" | "ended" = "open";
@@ -57,6 +60,7 @@ export class GatewayStream implements MessageStream<object> {
     this.connection = facts.connection;
     this.deadlineAt = facts.deadlineAt;
     this.signal = facts.signal;
+    if (facts.load !== undefined) this.load = facts.load;
     this.#exchange = exchange;
     this.#options = options;
     this.#splitter = new JsonSplitter(options.requestBytesMax);
@@ -159,13 +163,14 @@ export class GatewayStream implements MessageStream<object> {
     if (this.#over) return;
     this.#requests = this.#splitter.push(chunk);
     this.#pump();
+    if (this.#splitter.midway) this.load?.received(chunk.length, (error) => this.fail(this.#options.statusOf(error)));
     this.#resumeBody();
   }
 
   /** Resumes reading once everything received has been delivered, unless the stream is paused. */
   #resumeBody(): void {
     const { request } = this.#exchange;
-    if (this.#over || (!this.#paused && this.#requests === undefined)) request.resume();
+    if (this.#over || (!this.#paused && !this.#yielding && this.#requests === undefined)) request.resume();
     else request.pause();
   }
 
@@ -174,7 +179,7 @@ export class GatewayStream implements MessageStream<object> {
     if (this.#handingOut) return;
     this.#handingOut = true;
     try {
-      while (!this.#over && !this.#paused && this.#requests !== undefined) {
+      while (!this.#over && !this.#paused && !this.#yielding && this.#requests !== undefined) {
         const next = this.#requests.next();
         if (next.done === true) this.#requests = undefined;
         else this.#receive(next.value);
@@ -184,12 +189,23 @@ export class GatewayStream implements MessageStream<object> {
     } finally {
       this.#handingOut = false;
     }
-    if (this.#input === "ending" && !this.#over && !this.#paused) this.#endOfBody();
+    if (this.#input === "ending" && !this.#over && !this.#paused && !this.#yielding) this.#endOfBody();
   }
 
   #receive(text: string): void {
     this.#requestCount += 1;
+    this.load?.handled();
     this.#listener?.receive(this.#options.read(text));
+    const turn = this.load?.afterMessage(text.length);
+    if (turn !== undefined) void this.#yieldUntil(turn);
+  }
+
+  async #yieldUntil(turn: Promise<void>): Promise<void> {
+    this.#yielding = true;
+    await turn;
+    this.#yielding = false;
+    this.#pump();
+    this.#resumeBody();
   }
 
   #endOfBody(): void {

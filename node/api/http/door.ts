@@ -5,13 +5,19 @@ import { ConcordError } from "../../contract/errors.ts";
 import type { Logger } from "../../observability/log.ts";
 import type { Services } from "../../service/services.ts";
 import type { Gateway } from "../gateway/gateway.ts";
-import { isGatewayPath } from "../gateway/routes.ts";
+import { gatewayRoute, isGatewayPath } from "../gateway/routes.ts";
+import type { GatewaySockets } from "../gateway/websocket.ts";
+import type { HeaderText } from "../http2/headers.ts";
+import type { Stream } from "../http2/stream.ts";
 import { placeOf } from "../places.ts";
 import type { RequestEvents } from "../request-events.ts";
 import { isSessionPath, type SessionDoor } from "../ws/door.ts";
+import type { Upgrade } from "../ws/handshake.ts";
 import { EventStream } from "./event-stream.ts";
 import { Exchange } from "./exchange.ts";
 import { PROBES } from "./health.ts";
+import { checkSyntax, Http2Request, http2Messages } from "./http2-messages.ts";
+import type { HttpRequest, HttpResponse } from "./messages.ts";
 import { openApiDocument } from "./openapi.ts";
 import type { DoorContext } from "./endpoint.ts";
 import { ENDPOINT_GROUPS } from "./endpoints.ts";
@@ -27,6 +33,8 @@ export interface HttpDoorOptions extends Omit<DoorContext, "streams" | "openApiD
   readonly healthOnly: boolean;
   /** Undefined: it is switched off. */
   readonly gateway: Gateway | undefined;
+  /** Takes WebSockets at the gateway's paths. @default none is opened */
+  readonly gatewaySockets?: GatewaySockets | undefined;
   readonly pages: OwnPages;
   /** Takes connections that become sessions. @default none is opened */
   readonly sessions?: SessionDoor;
@@ -38,6 +46,7 @@ export interface HttpDoorOptions extends Omit<DoorContext, "streams" | "openApiD
 }
 
 const SWITCHING_PROTOCOLS = 101;
+const LATE = { code: "ERR_HTTP_REQUEST_TIMEOUT" };
 const HEADERS_TIMEOUT_MS = 10_000;
 /** Behind the headers. */
 const BODY_TIMEOUT_MS = 60_000;
@@ -46,7 +55,7 @@ const CHECK_INTERVAL_MS = 1000;
 /** The parser's own limit is wide, so that Exchange can tell a long address (414) from large headers (431). */
 const PARSER_HEADER_BYTES_MAX = 80 * 1024;
 
-/** REST, etcd's JSON gateway, admin and probes over HTTP/1.1, on connections that somebody else accepted. */
+/** REST, etcd's JSON gateway, admin and probes, on HTTP/1.1 connections and HTTP/2 streams. */
 export class HttpDoor {
   readonly #server: Server;
   readonly #services: Services;
@@ -55,7 +64,7 @@ export class HttpDoor {
   readonly #router: Router;
   readonly #refusals = new Refusals();
   readonly #streams: DoorContext["streams"] = new Set();
-  readonly #unanswered = new Set<ServerResponse>();
+  readonly #unanswered = new Set<HttpResponse>();
   readonly #stalled = new StalledAnswers(this.#unanswered);
   #draining = false;
 
@@ -83,7 +92,11 @@ export class HttpDoor {
     });
     // Node cuts headers beyond this number off in silence; Exchange counts and refuses them instead.
     this.#server.maxHeadersCount = 0;
-    const handle = (request: IncomingMessage, response: ServerResponse): void => void this.#handle(request, response);
+    const handle = (request: IncomingMessage, response: ServerResponse): void => {
+      this.#refusals.track(request, response);
+      if (this.#draining) response.shouldKeepAlive = false;
+      void this.#handle(request, response);
+    };
     this.#server.on("request", handle).on("checkContinue", handle);
     this.#server.on("checkExpectation", handle);
     this.#server.on("upgrade", (request, socket, head) => this.#upgrade(request, socket, head));
@@ -94,6 +107,12 @@ export class HttpDoor {
 
   accept(socket: Socket): void {
     this.#server.emit("connection", socket);
+  }
+
+  /** Serves one request of an HTTP/2 connection. */
+  begin(stream: Stream, headers: HeaderText, socket: Socket): void {
+    const { request, response } = http2Messages(stream, headers, socket);
+    void this.#handle(request, response);
   }
 
   get watchCount(): number {
@@ -107,12 +126,12 @@ export class HttpDoor {
   }
 
   /**
-   * From now on every answer is the last of its connection. One without a request stays open: a request may be on its way
+   * From now on every HTTP/1.1 response is the last of its connection. One without a request stays open: a request may be on its way
    * already, and its client could not know what became of it.
    */
   drain(): void {
     this.#draining = true;
-    for (const response of this.#unanswered) response.shouldKeepAlive = false;
+    for (const response of this.#unanswered) if (response instanceof ServerResponse) response.shouldKeepAlive = false;
   }
 
   /** Ends idle connections at once, watches too, and busy ones after their answer. */
@@ -123,13 +142,11 @@ export class HttpDoor {
     this.#server.closeIdleConnections();
   }
 
-  async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #handle(request: HttpRequest, response: HttpResponse): Promise<void> {
     placeOf(request.socket).hasAsked = true;
-    this.#refusals.track(request, response);
     this.#unanswered.add(response);
     response.once("close", () => this.#unanswered.delete(response));
-    if (this.#draining) response.shouldKeepAlive = false;
-    const exchange = new Exchange(request, response, this.#services);
+    const exchange = new Exchange(request as IncomingMessage, response as ServerResponse, this.#services);
     const route = this.#router.find(exchange.path);
     const gateway = this.#options.healthOnly ? undefined : this.#options.gateway;
     if (route === undefined && gateway !== undefined && isGatewayPath(exchange.path)) {
@@ -141,9 +158,8 @@ export class HttpDoor {
     }
     // A name that no client can choose.
     const name = route?.place.group.name ?? "other";
-    const { traceparent } = request.headers;
     const kind = route?.place.endpoints.get(exchange.method)?.isStream === true ? "serverStream" : "unary";
-    const open = this.#options.events.begin("http", name, { kind, traceparent });
+    const open = this.#options.events.begin("http", name, { kind, headers: request.headers });
     await open.run(() =>
       this.#serve(exchange, name, async () => {
         if (route === undefined) throw exchange.noSuchRoute();
@@ -158,6 +174,7 @@ export class HttpDoor {
   async #serve(exchange: Exchange, name: string, handle: () => Promise<void>): Promise<void> {
     try {
       exchange.checkLimits();
+      if (exchange.request instanceof Http2Request) checkSyntax(exchange.request);
       this.#limitBody(exchange);
       await handle();
     } catch (error) {
@@ -177,32 +194,39 @@ export class HttpDoor {
     }
     response.shouldKeepAlive = false;
     const exchange = new Exchange(request, response, this.#services);
-    const open = this.#options.events.begin("http", "session", { traceparent: request.headers["traceparent"] });
+    const upgrade: Upgrade = (server, opened) => {
+      response.detachSocket(request.socket);
+      server.handleUpgrade(request, socket, head, opened);
+    };
+    const { sessions, gatewaySockets, pages, events } = this.#options;
+    const name = isGatewayPath(exchange.path) ? "other" : "session";
+    const open = events.begin("http", name, { headers: request.headers });
     try {
       exchange.checkLimits();
-      const { sessions } = this.#options;
-      if (sessions === undefined || !isSessionPath(exchange.path)) throw exchange.noSuchRoute();
-      this.#options.pages.check(request);
-      sessions.open(exchange, (server, opened) => {
-        response.detachSocket(request.socket);
-        server.handleUpgrade(request, socket, head, opened);
-      });
+      if (sessions !== undefined && isSessionPath(exchange.path)) {
+        pages.check(request);
+        sessions.open(exchange, upgrade);
+      } else if (gatewaySockets !== undefined && gatewayRoute(exchange.path) !== undefined) {
+        pages.check(request);
+        gatewaySockets.open(exchange, upgrade, (call) => void this.#handle(call.request, call.response));
+      } else throw exchange.noSuchRoute();
       open.end(SWITCHING_PROTOCOLS);
     } catch (error) {
       response.once("finish", () => hangUp(socket));
-      this.#fail(exchange, "session", error);
+      this.#fail(exchange, name, error);
       open.end(response.statusCode);
     }
   }
 
   #limitBody(exchange: Exchange): void {
-    const { request } = exchange;
+    const { request, response } = exchange;
     const { headers } = request;
     if (headers["content-length"] === undefined && headers["transfer-encoding"] === undefined) return;
     const timer = setTimeout(() => {
       if (request.complete || exchange.bodyStaysOpen) return;
-      const late = Object.assign(new Error("The body is late"), { code: "ERR_HTTP_REQUEST_TIMEOUT" });
-      this.#refusals.refuse(late, request.socket);
+      // Only over HTTP/1.1 does a late body end the whole connection.
+      if (!(response instanceof ServerResponse)) sendProblem(response, new ConcordError("CONCORD_REQUEST_TOO_SLOW"));
+      else this.#refusals.refuse(Object.assign(new Error("The body is late"), LATE), request.socket);
     }, this.#options.bodyTimeoutMs ?? BODY_TIMEOUT_MS);
     timer.unref();
     request.once("close", () => clearTimeout(timer));

@@ -36,7 +36,7 @@ export class EventStream {
     const writer = {
       hasRoom: () => response.headersSent && !response.writableNeedDrain,
       changes: (batches: readonly WatchBatch[]) => batches.forEach((batch) => this.#changes(batch)),
-      progress: (revision: number) => this.#progress(revision),
+      progress: (revision: number, unread?: number) => this.#progress(revision, unread),
       ended: (end: NonNullable<Watch["end"]>) => this.#ended(end),
       failed: (error: unknown) => (isAuthRefusal(error) ? this.#refused(error) : this.#fail(error)),
     };
@@ -104,8 +104,9 @@ export class EventStream {
     else this.#response.write(":\n\n");
   }
 
-  #progress(revision: number): void {
-    this.#response.write(messageOf("progress", { revision } satisfies WatchProgress, revision));
+  #progress(revision: number, unread?: number): void {
+    const progress: WatchProgress = { revision, ...(unread !== undefined && { unread }) };
+    this.#response.write(messageOf("progress", progress, revision));
   }
 
   /** A revision that is too large to be written at once is one message all the same, which is longer in coming. */

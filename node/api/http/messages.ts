@@ -22,3 +22,9 @@ export interface HttpResponse extends Writable {
   writeHead(status: number, headers: ResponseHeaders): unknown;
   writeContinue(): void;
 }
+
+/** A response that is relayed to an HTTP/2 stream or a WebSocket. */
+export interface RelayedResponse extends HttpResponse {
+  /** How much the client has taken, and how much waits for it. */
+  readonly output: { readonly takenBytes: number; readonly waitingBytes: number };
+}

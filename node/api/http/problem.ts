@@ -19,6 +19,12 @@ export const Problem = Type.Object({
 });
 export type Problem = Readonly<Static<typeof Problem>>;
 
+/** @param title - replaces the message from the error table */
+function titledProblem(error: unknown, title: string | undefined): Problem {
+  const problem = problemOf(error);
+  return title === undefined ? problem : { ...problem, title };
+}
+
 export function problemOf(error: unknown): Problem {
   const known = ConcordError.is(error) ? error : new ConcordError("CONCORD_INTERNAL");
   const row = ERROR_TABLE[known.code];
@@ -39,8 +45,8 @@ export function problemOf(error: unknown): Problem {
 
 /** The whole answer to a connection that is refused, whatever it asks. */
 export function refusalText(refusal: ConcordError, title?: string): string {
-  const problem = problemOf(refusal);
-  const body = JSON.stringify(title === undefined ? problem : { ...problem, title });
+  const problem = titledProblem(refusal, title);
+  const body = JSON.stringify(problem);
   return (
     `HTTP/1.1 ${problem.status} Refused\r\nContent-Type: application/problem+json\r\n` +
     `Content-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`
@@ -48,12 +54,12 @@ export function refusalText(refusal: ConcordError, title?: string): string {
 }
 
 /** Answers with `application/problem+json` (RFC 9457). Nothing happens when the answer has begun already. */
-export function sendProblem(response: HttpResponse, error: unknown): void {
+export function sendProblem(response: HttpResponse, error: unknown, title?: string): void {
   if (response.headersSent || response.destroyed) {
     response.destroy();
     return;
   }
-  const problem = problemOf(error);
+  const problem = titledProblem(error, title);
   const body = JSON.stringify(problem);
   response.writeHead(problem.status, {
     "content-type": "application/problem+json",

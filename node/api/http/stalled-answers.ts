@@ -1,9 +1,11 @@
-import type { ServerResponse } from "node:http";
+import { ServerResponse } from "node:http";
 import { outputOf } from "../socket-internals.ts";
-import type { HttpResponse } from "./messages.ts";
+import type { HttpResponse, RelayedResponse } from "./messages.ts";
 
-/** For a client to take more of an answer that waits for it. */
+/** A response is stalled when its client has read nothing of it for this long. */
 export const STALLED_ANSWER_MS = 60_000;
+/** This many responses may stay stalled, because a program may pause in the middle of one, as a pager does. */
+export const STALLED_ANSWERS_MAX = 4;
 /** The time is counted in steps, so that a pause of the machine uses up only one. */
 const STEP_MS = 5_000;
 
@@ -15,17 +17,18 @@ export function waitForReader(response: HttpResponse): void {
 }
 
 /**
- * Ends connections whose clients have stopped reading, since their answers stay in memory. It looks at the open answers
- * now and then, so an answer that is read costs no timer.
+ * Bounds the memory held by responses that nobody reads: beyond a few, the oldest stalled ones are aborted. It checks the
+ * open responses periodically, so a response that is read costs no timer.
  */
 export class StalledAnswers {
-  readonly #stalls = new WeakMap<ServerResponse, { readonly takenBytes: number; ms: number }>();
+  readonly #stalls = new WeakMap<HttpResponse, { readonly takenBytes: number; ms: number }>();
   readonly #timer: NodeJS.Timeout;
 
-  /** @param open - the answers that are not complete, kept current by the caller */
-  constructor(open: ReadonlySet<ServerResponse>) {
+  /** @param open - the responses that are not complete, oldest first, kept current by the caller */
+  constructor(open: ReadonlySet<HttpResponse>) {
     this.#timer = setInterval(() => {
-      for (const response of open) if (!waitedFor.has(response)) this.#look(response);
+      const stalled = [...open].filter((each) => !waitedFor.has(each) && this.#step(each) >= STALLED_ANSWER_MS);
+      for (const response of stalled.slice(0, -STALLED_ANSWERS_MAX)) response.destroy();
     }, STEP_MS).unref();
   }
 
@@ -33,17 +36,19 @@ export class StalledAnswers {
     clearInterval(this.#timer);
   }
 
-  #look(response: ServerResponse): void {
-    // An answer that is in line behind another one has no socket yet.
-    if (response.socket === null) return;
-    const { takenBytes, waitingBytes } = outputOf(response.socket);
-    if (waitingBytes === 0) return;
+  /** @returns For how long the client has read nothing. */
+  #step(response: HttpResponse): number {
+    const output = responseOutput(response);
+    if (output === undefined || output.waitingBytes === 0) return 0;
     const stall = this.#stalls.get(response);
-    if (stall?.takenBytes !== takenBytes) {
-      this.#stalls.set(response, { takenBytes, ms: 0 });
-      return;
-    }
-    stall.ms += STEP_MS;
-    if (stall.ms >= STALLED_ANSWER_MS) response.destroy();
+    if (stall?.takenBytes === output.takenBytes) return (stall.ms += STEP_MS);
+    this.#stalls.set(response, { takenBytes: output.takenBytes, ms: 0 });
+    return 0;
   }
+}
+
+function responseOutput(response: HttpResponse): RelayedResponse["output"] | undefined {
+  if (!(response instanceof ServerResponse)) return (response as RelayedResponse).output;
+  // A pipelined response has no socket until those before it are complete.
+  return response.socket === null ? undefined : outputOf(response.socket);
 }

@@ -1,7 +1,8 @@
 import type { Socket } from "node:net";
+import { CancelBudget } from "./cancel-budget.ts";
 import { type FrameListener, FrameReader } from "./frame-reader.ts";
 import { FrameWriter } from "./frame-writer.ts";
-import { ConnectionFault, FLAG, FRAME, REASON, SETTING, WINDOW_BYTES, WINDOW_BYTES_MAX } from "./frames.ts";
+import { ConnectionFault, FLAG, FRAME, REASON, SETTING, STREAM_MAX, WINDOW_BYTES, WINDOW_BYTES_MAX } from "./frames.ts";
 import { NO_TABLE } from "./header-block.ts";
 import { HeaderReader, type HeaderText, TABLE_BYTES } from "./headers.ts";
 import { Stream } from "./stream.ts";
@@ -25,9 +26,8 @@ export interface ConnectionOptions {
 const SOCKET_BYTES_MAX = 262_144;
 /** The same, from which on nothing is read: somebody asks and does not listen. */
 const UNHEARD_BYTES_MAX = 1_048_576;
-/** Streams that a client may reset at once, and each second: they have cost work (CVE-2023-44487). */
-const RESETS_MAX = 1000;
-const RESETS_PER_MS = 0.033;
+/** Marks the ping that follows the announcement of a shutdown. */
+const SHUTDOWN_PING = 1;
 /** Streams of which it is remembered that we have reset them. */
 const REMEMBERED_MAX = 1000;
 
@@ -53,8 +53,12 @@ export class Connection {
   #closing = false;
   #ended = false;
   #heard = true;
-  #resetsLeft = RESETS_MAX;
-  #resetAt = 0;
+  #announced = false;
+  readonly #cancels = new CancelBudget();
+  /** When the latest read from the socket began. */
+  #readAt = 0;
+  /** Streams above this one were opened by the read that is being processed. */
+  #lastEarlierStream = 0;
 
   /** @param socket - speaks HTTP/2 from its first byte on */
   constructor(socket: Socket, options: ConnectionOptions) {
@@ -72,6 +76,8 @@ export class Connection {
     const reader = new FrameReader(this.#listener());
     socket.on("data", (chunk: Buffer) => this.#receive(reader, chunk));
     socket.on("drain", () => {
+      // A slow reader gets a ping late, after all the data before it.
+      this.#heard = true;
       socket.resume();
       this.#sendWaiting();
     });
@@ -80,14 +86,29 @@ export class Connection {
     socket.once("close", () => this.#end());
   }
 
+  get streamCount(): number {
+    return this.#streams.size;
+  }
+
+  /**
+   * Tells the client to start no more requests, and closes one round trip later. Requests that are already on their way
+   * are still processed (RFC 9113, section 6.8).
+   */
+  announceClose(): void {
+    if (this.#announced || this.#closing) return;
+    this.#announced = true;
+    this.#writer.numbers(FRAME.goAway, 0, STREAM_MAX, REASON.none);
+    this.#writer.numbers(FRAME.ping, 0, 0, SHUTDOWN_PING);
+  }
+
   /**
    * Tells the client to disconnect: GOAWAY names the last request that will be processed. Requests in flight continue;
    * one that crossed the GOAWAY was not started, and the client retries it elsewhere (RFC 9113, section 6.8).
    */
-  close(): void {
+  close(reason: number = REASON.none): void {
     if (this.#closing) return;
     this.#closing = true;
-    this.#writer.numbers(FRAME.goAway, 0, this.#lastStream, REASON.none);
+    this.#writer.numbers(FRAME.goAway, 0, this.#lastStream, reason);
     this.#endIfIdle();
   }
 
@@ -114,6 +135,10 @@ export class Connection {
     } else this.#writer.headers(stream, block, last);
   }
 
+  sendEnd(stream: number): void {
+    this.#writer.frame(FRAME.data, FLAG.endStream, stream);
+  }
+
   /** `stream` has data to send. */
   send(stream: Stream): void {
     this.#waiting.add(stream);
@@ -124,6 +149,8 @@ export class Connection {
     this.#writer.numbers(FRAME.reset, stream, reason);
     this.#reset.add(stream);
     if (this.#reset.size > REMEMBERED_MAX) this.#reset.delete(this.#reset.values().next().value as number);
+    // A client can also cancel a request by breaking a rule on its stream (CVE-2025-8671).
+    if (reason !== REASON.none && reason !== REASON.internal && this.#streams.has(stream)) this.#countCancel(stream);
   }
 
   /** The client may send so much more; on all streams together, when `stream` is 0. */
@@ -140,6 +167,7 @@ export class Connection {
   forget(stream: Stream): void {
     this.#streams.delete(stream.id);
     this.#waiting.delete(stream);
+    if (stream.isAnswering && stream.id <= this.#lastEarlierStream) this.#cancels.refund();
     this.#endIfIdle();
   }
 
@@ -163,6 +191,7 @@ export class Connection {
   #receive(reader: FrameReader, chunk: Buffer): void {
     if (this.#ended) return;
     this.#heard = true;
+    this.#readAt = performance.now();
     try {
       reader.read(chunk);
     } catch (error) {
@@ -173,6 +202,7 @@ export class Connection {
       this.#end();
       return;
     }
+    this.#lastEarlierStream = this.#lastStream;
     if (this.#writer.waitingBytes < UNHEARD_BYTES_MAX) return;
     this.#writer.flush();
     if (this.#socket.writableNeedDrain) this.#socket.pause();
@@ -185,6 +215,9 @@ export class Connection {
       reset: (id) => this.#takeReset(id),
       settings: (settings) => this.#takeSettings(settings),
       ping: (payload) => this.#writer.frame(FRAME.ping, FLAG.ack, 0, payload),
+      pong: (payload) => {
+        if (this.#announced && payload.readUInt32BE(4) === SHUTDOWN_PING) this.close();
+      },
       window: (id, bytes) => this.#takeWindow(id, bytes),
     };
   }
@@ -211,14 +244,17 @@ export class Connection {
     if (read.type === "large") this.sendReset(id, REASON.calmDown);
     else if (read.type === "malformed" || !read.isRequest) this.sendReset(id, REASON.protocol);
     else if (this.#streams.size >= this.#options.streamsMax) this.sendReset(id, REASON.refused);
-    else this.#begin(id, read.headers, last);
+    else this.#begin(id, read.headers, read.bytes, last);
   }
 
-  #begin(id: number, headers: HeaderText, last: boolean): void {
+  #begin(id: number, headers: HeaderText, headerBytes: number, last: boolean): void {
     const stream = new Stream(this, id, {
       inWindow: this.#options.streamWindowBytes,
       outWindow: this.#streamOutWindow,
       contentLength: Number(headers["content-length"] ?? Number.POSITIVE_INFINITY),
+      hasBody: !last,
+      headerBytes,
+      openedAt: this.#readAt,
     });
     this.#streams.set(id, stream);
     this.#options.begin(stream, headers);
@@ -242,11 +278,16 @@ export class Connection {
 
   #takeReset(id: number): void {
     this.#expectBegun(id);
-    const now = performance.now();
-    this.#resetsLeft = Math.min(RESETS_MAX, this.#resetsLeft + (now - this.#resetAt) * RESETS_PER_MS) - 1;
-    this.#resetAt = now;
-    if (this.#resetsLeft < 0) throw new ConnectionFault(REASON.calmDown, "Too many streams were reset");
+    this.#countCancel(id);
     this.#streams.get(id)?.close();
+  }
+
+  /** A client that exceeds its budget can start no more requests. Those in flight still get their responses. */
+  #countCancel(id: number): void {
+    const stream = this.#streams.get(id);
+    if (id > this.#lastEarlierStream) this.#cancels.chargeImmediate(this.#readAt);
+    else if (stream?.isAnswering === false) this.#cancels.chargePending(stream.openedAt, this.#readAt);
+    if (this.#cancels.isExhausted) this.close(REASON.calmDown);
   }
 
   #takeSettings(settings: ReadonlyMap<number, number>): void {
@@ -279,7 +320,8 @@ export class Connection {
   #endIfIdle(): void {
     if (!this.#closing || this.#ended || this.#streams.size > 0) return;
     this.#writer.flush();
-    this.#socket.end();
+    if (this.#cancels.isExhausted) this.#socket.destroySoon();
+    else this.#socket.end();
     this.#end();
   }
 

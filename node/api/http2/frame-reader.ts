@@ -22,6 +22,8 @@ export interface FrameListener {
   /** By their numbers. */
   settings(settings: ReadonlyMap<number, number>): void;
   ping(payload: Buffer): void;
+  /** The client has acknowledged a ping. */
+  pong(payload: Buffer): void;
   /** `stream` 0: on the whole connection. */
   window(stream: number, bytes: number): void;
 }
@@ -116,6 +118,7 @@ export class FrameReader {
         expectConnection(stream);
         expectLength(payload, 8);
         if ((flags & FLAG.ack) === 0) this.#listener.ping(payload);
+        else this.#listener.pong(payload);
         return;
       case FRAME.goAway:
         // A client goes when its requests are answered.

@@ -5,8 +5,8 @@ import { decodeHuffman } from "./huffman.ts";
 export type HeaderText = Readonly<Record<string, string | undefined>>;
 
 export type ReadHeaders =
-  /** `isRequest`: with what every request has. Trailers have none of it. */
-  | { readonly type: "headers"; readonly headers: HeaderText; readonly isRequest: boolean }
+  /** `isRequest`: with what every request has. Trailers have none of it. `bytes`: the size that the limit applies to. */
+  | { readonly type: "headers"; readonly headers: HeaderText; readonly isRequest: boolean; readonly bytes: number }
   /** Read, and not allowed: one stream is at fault (RFC 9113, section 8.1.1). */
   | { readonly type: "malformed" }
   | { readonly type: "large" }
@@ -125,6 +125,7 @@ class Input {
 }
 
 const NAME = /^[-!#$%&'*+.^_`|~0-9a-z]+$/;
+const LENGTH = /^\d{1,20}$/;
 const BAD_VALUE = /[\0\r\n]/;
 /** Before all others, and each once (RFC 9113, section 8.3). */
 const PSEUDO = new Set([":method", ":scheme", ":authority", ":path"]);
@@ -161,13 +162,16 @@ class RequestHeaders {
       if (!NAME.test(name) || FORBIDDEN.has(name) || (name === "te" && value !== "trailers")) this.#malformed = true;
     }
     if (BAD_VALUE.test(value)) this.#malformed = true;
-    this.#headers[name] = before === undefined ? value : `${before}, ${value}`;
+    if (name === "content-length" && (before !== undefined || !LENGTH.test(value))) this.#malformed = true;
+    // Clients split the cookie header to compress it better (RFC 9113, section 8.2.3).
+    this.#headers[name] = before === undefined ? value : `${before}${name === "cookie" ? ";" : ","} ${value}`;
   }
 
   result(): ReadHeaders {
     if (this.#size > this.#bytesMax) return { type: "large" };
     if (this.#malformed) return { type: "malformed" };
     const headers = this.#headers;
-    return { type: "headers", headers, isRequest: REQUIRED.every((name) => Boolean(headers[name])) };
+    const isRequest = REQUIRED.every((name) => Boolean(headers[name]));
+    return { type: "headers", headers, isRequest, bytes: this.#size };
   }
 }

@@ -19,6 +19,9 @@ export interface StreamOptions {
   readonly outWindow: number;
   /** Of the request; infinite when the client did not say. */
   readonly contentLength: number;
+  readonly hasBody: boolean;
+  readonly headerBytes: number;
+  readonly openedAt: number;
 }
 
 /** Bytes waiting on a stream from which on `write` asks for a break. */
@@ -27,6 +30,12 @@ const WAITING_BYTES_MAX = 65_536;
 /** A request of a client and the answer to it: RFC 9113, section 5. */
 export class Stream {
   readonly id: number;
+  /** False if the request ends with its headers. */
+  readonly hasBody: boolean;
+  /** Size of the request's headers, as HPACK counts it. */
+  readonly headerBytes: number;
+  /** When the request arrived, on the clock of `performance.now()`. */
+  readonly openedAt: number;
   /** Set as soon as the stream is there. */
   receiver: Receiver | undefined;
   readonly #connection: Connection;
@@ -40,20 +49,25 @@ export class Stream {
   #outWindow: number;
   readonly #waiting: Buffer[] = [];
   #waitingBytes = 0;
+  #sentBytes = 0;
   #asksForBreak = false;
-  /** Sent behind everything else. */
+  /** The response ends after the waiting data, with the trailers if there are any. */
+  #ending = false;
   #trailers: Buffer | undefined;
   #answering = false;
   #inputEnded = false;
   #outputEnded = false;
   #closed = false;
 
-  constructor(connection: Connection, id: number, { inWindow, outWindow, contentLength }: StreamOptions) {
+  constructor(connection: Connection, id: number, options: StreamOptions) {
     this.#connection = connection;
     this.id = id;
-    this.#window = new Window(inWindow);
-    this.#outWindow = outWindow;
-    this.#expected = contentLength;
+    this.hasBody = options.hasBody;
+    this.headerBytes = options.headerBytes;
+    this.openedAt = options.openedAt;
+    this.#window = new Window(options.inWindow);
+    this.#outWindow = options.outWindow;
+    this.#expected = options.contentLength;
   }
 
   get isClosed(): boolean {
@@ -68,6 +82,16 @@ export class Stream {
   /** The client sends no more. */
   get inputEnded(): boolean {
     return this.#inputEnded;
+  }
+
+  /** How much of the response's data has been sent, and how much waits for the client. */
+  get output(): { readonly takenBytes: number; readonly waitingBytes: number } {
+    return { takenBytes: this.#sentBytes, waitingBytes: this.#waitingBytes };
+  }
+
+  /** Sends the headers of an interim (1xx) response. */
+  inform(headers: Buffer): void {
+    if (!this.#closed && !this.#answering) this.#connection.sendHeaders(this.id, headers, false);
   }
 
   /** Sends headers, as `encodeHeaders` makes them. `last`: nothing follows. */
@@ -90,11 +114,15 @@ export class Stream {
     return !this.#asksForBreak;
   }
 
-  /** Ends the answer behind what was written. `trailers`: as `encodeHeaders` makes them; there may be none in it. */
-  end(trailers: Buffer): void {
+  /**
+   * Ends the response after what was written. Without trailers, a client that is still sending its body is then told to
+   * stop (RFC 9113, section 8.1).
+   */
+  end(trailers?: Buffer): void {
     if (this.#closed || this.#outputEnded) return;
+    this.#ending = true;
     this.#trailers = trailers;
-    if (this.#waiting.length === 0) this.#sendTrailers(trailers);
+    if (this.#waiting.length === 0) this.#sendEnd();
   }
 
   /** Ends both directions at once. */
@@ -153,6 +181,7 @@ export class Stream {
     if (first === undefined || this.#outWindow <= 0) return undefined;
     const length = Math.min(first.length, bytesMax, this.#outWindow, FRAME_BYTES_MAX);
     this.#waitingBytes -= length;
+    this.#sentBytes += length;
     this.#outWindow -= length;
     if (length === first.length) {
       this.#waiting.shift();
@@ -165,7 +194,7 @@ export class Stream {
   /** What `next` gave is on its way. @returns whether more could follow. */
   sent(): boolean {
     if (this.#waiting.length > 0) return this.#outWindow > 0;
-    if (this.#trailers !== undefined) this.#sendTrailers(this.#trailers);
+    if (this.#ending) this.#sendEnd();
     else if (this.#asksForBreak) {
       this.#asksForBreak = false;
       this.receiver?.drained();
@@ -189,9 +218,12 @@ export class Stream {
     if (given > 0 && !this.#inputEnded && !this.#closed) this.#connection.sendWindow(this.id, given);
   }
 
-  #sendTrailers(trailers: Buffer): void {
-    this.#connection.sendHeaders(this.id, trailers, true);
+  #sendEnd(): void {
+    const trailers = this.#trailers;
+    if (trailers === undefined) this.#connection.sendEnd(this.id);
+    else this.#connection.sendHeaders(this.id, trailers, true);
     this.#endOutput();
+    if (trailers === undefined && this.hasBody) this.reset(REASON.none);
   }
 
   #endOutput(): void {

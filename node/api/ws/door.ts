@@ -9,7 +9,10 @@ import { until } from "../until.ts";
 import { checkHandshake, type Upgrade } from "./handshake.ts";
 import { Session, SESSION_LIMITS, type SessionLimit, type SessionOptions } from "./session.ts";
 
-export interface SessionDoorOptions extends Omit<SessionOptions, "onLimit" | "limits" | "progressIntervalMs"> {
+export interface SessionDoorOptions extends Omit<
+  SessionOptions,
+  "connection" | "onLimit" | "limits" | "progressIntervalMs"
+> {
   /** A session keeps the limits that it began with, for it was told of them. */
   readonly configuration: Pick<
     Configuration,
@@ -109,6 +112,7 @@ export class SessionDoor {
     const { configuration, ...options } = this.#options;
     const session = new Session(socket, services, principal, {
       ...options,
+      connection: request.socket,
       limits: {
         frameBytesMax: configuration.maxSessionFrameBytes,
         requestsMax: configuration.maxSessionRequests,

@@ -1,0 +1,37 @@
+import { expect, test } from "vitest";
+import { CancelBudget } from "./cancel-budget.ts";
+
+/** How often `step` can run before the budget is exhausted, up to 100,000. */
+function stepsAllowed(step: (budget: CancelBudget, count: number) => void): number {
+  const budget = new CancelBudget();
+  let count = 0;
+  for (; count < 100_000; count += 1) {
+    step(budget, count);
+    if (budget.isExhausted) break;
+  }
+  return count;
+}
+
+test("a client may cancel 1,000 requests as it sends them, or all 10,000 that it may have in flight", () => {
+  expect(stepsAllowed((budget) => budget.chargeImmediate(0))).toBe(1000);
+  expect(stepsAllowed((budget) => budget.chargePending(0, 50))).toBe(10_000);
+});
+
+test("requests that have waited for a second are cancelled for free", () => {
+  expect(stepsAllowed((budget) => budget.chargePending(0, 1000))).toBe(100_000);
+});
+
+test("time and responses restore the budget", () => {
+  expect(stepsAllowed((budget, count) => budget.chargeImmediate(count * 31))).toBe(100_000);
+  const everyOther = (budget: CancelBudget): void => {
+    budget.refund();
+    budget.chargeImmediate(0);
+  };
+  expect(stepsAllowed(everyOther)).toBe(100_000);
+});
+
+test("responses cannot be saved up for an attack", () => {
+  const savingFirst = (budget: CancelBudget, count: number): void =>
+    count < 5000 ? budget.refund() : budget.chargeImmediate(0);
+  expect(stepsAllowed(savingFirst)).toBe(6000);
+});
