@@ -1,18 +1,20 @@
 /** Downloads the public keys of an issuer, for the command line and for members that refresh them. */
 import { get as httpGet, type IncomingMessage } from "node:http";
-import { get as httpsGet } from "node:https";
+import { Agent, get as httpsGet } from "node:https";
 import { ConcordError } from "../contract/errors.ts";
 import type { IssuerRequest } from "../contract/issuers.ts";
+import { variable } from "../text/file-text.ts";
 import { parseJson } from "../text/json-text.ts";
+import { matchesNoProxy } from "../text/no-proxy.ts";
 import { isObject, quoted } from "./jwt-claims.ts";
 import { isPrivateKey } from "./jwt-keys.ts";
-import { type Environment, proxyAgent, proxyOf } from "./proxy-agent.ts";
 
 const DOCUMENT_BYTES_MAX = 1024 * 1024;
 const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
 /** Some web application firewalls reject requests without a user agent. */
 const HEADERS = { accept: "application/json, */*", "user-agent": "concord" };
 
+export type Environment = Readonly<Record<string, string | undefined>>;
 type KeySource = Pick<IssuerRequest, "url" | "keysUrl">;
 
 export interface DownloadOptions {
@@ -76,23 +78,29 @@ async function download(url: URL, options: DownloadOptions): Promise<unknown> {
 
 /** `HTTPS_PROXY` is often set for other destinations, so a provider that the proxy cannot reach is tried directly. */
 async function respond(url: URL, options: DownloadOptions): Promise<IncomingMessage> {
-  const direct = { ...options, env: {} };
-  let route = "through the proxy in HTTPS_PROXY";
-  let proxyError: unknown;
+  const proxy = proxyFor(url, options.env);
+  if (proxy === undefined) return request(url, options);
+  const parsed = URL.parse(proxy);
+  let failure = "in HTTPS_PROXY: expected a URL like http://proxy:3128";
   try {
-    const proxy = url.protocol === "https:" ? proxyOf(options.env) : undefined;
-    if (proxy === undefined) return request(url, direct);
-    route += ` (${proxy.host})`;
-    return await request(url, options);
+    if (parsed?.protocol === "http:" || parsed?.protocol === "https:") return await request(url, options, parsed.href);
   } catch (error) {
-    proxyError = error;
+    failure = `in HTTPS_PROXY (${parsed?.host ?? ""}): ${reasonOf(error)}`;
   }
-  return request(url, direct).catch((error: unknown) => {
-    throw new Error(`${route}: ${reasonOf(proxyError)}; directly: ${reasonOf(error)}`);
+  return request(url, options).catch((error: unknown) => {
+    throw new Error(`through the proxy ${failure}; directly: ${reasonOf(error)}`);
   });
 }
 
-function request(url: URL, { env, timeoutMs, signal: stop }: DownloadOptions): Promise<IncomingMessage> {
+function proxyFor(url: URL, env: Environment): string | undefined {
+  const proxy = variable(env, "https_proxy", "HTTPS_PROXY");
+  if (proxy === undefined || url.protocol !== "https:") return undefined;
+  if (matchesNoProxy(url, variable(env, "no_proxy", "NO_PROXY") ?? "")) return undefined;
+  // curl accepts a proxy without a scheme, which Node.js would silently ignore.
+  return proxy.includes("://") ? proxy : `http://${proxy}`;
+}
+
+function request(url: URL, { timeoutMs, signal: stop }: DownloadOptions, proxy?: string): Promise<IncomingMessage> {
   const signal = AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(stop === undefined ? [] : [stop])]);
   const options = { headers: HEADERS, signal, timeout: timeoutMs };
   return new Promise((resolve, reject) => {
@@ -100,7 +108,11 @@ function request(url: URL, { env, timeoutMs, signal: stop }: DownloadOptions): P
     signal.addEventListener("abort", () => reject(new Error(`no response within ${timeoutMs} ms`)), { once: true });
     const sent =
       url.protocol === "https:"
-        ? httpsGet(url, { ...options, agent: proxyAgent(env, { timeout: timeoutMs }) }, resolve)
+        ? httpsGet(
+            url,
+            { ...options, agent: new Agent({ timeout: timeoutMs, proxyEnv: { HTTPS_PROXY: proxy } }) },
+            resolve,
+          )
         : httpGet(url, { ...options, agent: false }, resolve);
     sent.on("error", reject);
   });

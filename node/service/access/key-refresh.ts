@@ -5,9 +5,8 @@ import { type AccessChange, MEMBER, type StoredOf } from "../../machine/access/o
 import { flawOf } from "../../machine/access/shape.ts";
 import type { Logger } from "../../observability/log.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
-import { downloadKeys } from "../../security/jwks-download.ts";
+import { downloadKeys, type Environment } from "../../security/jwks-download.ts";
 import { areSameKeys, keysToStore } from "../../security/jwt-keys.ts";
-import type { Environment } from "../../security/proxy-agent.ts";
 import type { Auditor } from "../audit/auditor.ts";
 import type { Principal } from "../principal.ts";
 import { refusalOf } from "../refusals.ts";
