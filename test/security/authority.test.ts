@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { encodeCommand } from "../../node/codec/command.ts";
 import type { AccessObject, AuthMode, Role, Token, Verb } from "../../node/machine/access/objects.ts";
 import { putOf, rangeOf } from "../../node/machine/operations.ts";
@@ -252,6 +252,16 @@ test("a lock is one request to a rate limit, so one that fails gives its place b
   const late = first.lock.acquire((await issue()).as, { name: "a/l", lease: { id: 7n }, waitMs: 0 }, signal);
   expect(await codeOf(late)).toBe("CONCORD_LOCK_HELD");
   expect((await first.lease.timeToLive(ADMIN, 7n, true)).reply.keys).toEqual([]);
+});
+
+test("wrong passwords from its address do not keep a signed-in client from logging in at another member", async () => {
+  const { second, login } = await cluster();
+  const signedIn = await login();
+  const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());
+  onTestFinished(() => clock.mockRestore());
+  await Promise.all(["1", "2", "3", "4", "5"].map((guess) => codeOf(second.logins.login(NOBODY, "ann", guess))));
+  expect(await codeOf(login(second))).toBe("CONCORD_TOO_MANY_LOGINS");
+  expect(await codeOf(second.logins.login(signedIn, "ann", PASSWORD))).toBe("ok");
 });
 
 test("observing refuses nothing, and lists what would be refused", async () => {

@@ -42,7 +42,7 @@ export class LoginService {
     if (mode === "off") throw new ConcordError("CONCORD_AUTH_NOT_ENABLED");
     await authority.refreshKeysFor(withToken);
     try {
-      const login = this.#byToken(name, withToken) ?? (await this.#byPassword(name, password, address, options));
+      const login = this.#byToken(name, withToken) ?? (await this.#byPassword(principal, name, password, options));
       if (login !== undefined) {
         if (place !== undefined) place.isProven = true;
         return login;
@@ -80,15 +80,23 @@ export class LoginService {
   }
 
   async #byPassword(
+    principal: Principal,
     name: string,
     password: string,
-    address: string,
     options?: RequestOptions,
   ): Promise<Login | undefined> {
     if (name.length > ACCESS_LIMITS.textLength) return undefined;
     const user = this.#authority.access.get("user", name);
     const hash = user === undefined || user.disabled ? "" : user.passwordHash;
-    const isRight = await this.#passwords.verify({ name, password, hash, address });
+    const actor = this.#authority.identify(principal, [])?.actor;
+    const isSignedIn = actor?.kind === "login" && actor.user === name;
+    const isRight = await this.#passwords.verify({
+      name,
+      password,
+      hash,
+      address: principal.address ?? "",
+      isSignedIn,
+    });
     // The user as it was before the check: if its password has changed since, the token is void from the start.
     return isRight && user !== undefined ? this.#authority.credentials.issue(user, options) : undefined;
   }

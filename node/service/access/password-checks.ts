@@ -17,7 +17,7 @@ export const LOGIN_LIMITS = {
   passwordLength: 1_024,
 } as const;
 const REMEMBERED_MAX = 50_000;
-/** The lane of new passwords. The other lanes are addresses. */
+/** The lane of new passwords, and the prefix of the lanes of signed-in users. The other lanes are addresses. */
 const AUTHORISED = "authorised";
 
 export interface Attempt {
@@ -26,6 +26,8 @@ export interface Attempt {
   /** Empty if there is no such user, or it has no password. */
   readonly hash: string;
   readonly address: string;
+  /** The request also carries a valid login token of this user. */
+  readonly isSignedIn?: boolean;
 }
 
 interface Guesses {
@@ -66,10 +68,14 @@ export class PasswordChecks {
    * During a pause, only an origin that has signed in before is heard: behind an Ingress, strangers share its address and
    * must not lock it out. It gets the slow check then. The remembered password would let them guess at full speed.
    *
+   * etcd's Go client logs in again before it reopens the stream that renews its leases. So clients that are signed in
+   * have their own pauses and their own lane, which nobody else at their address can use up.
+   *
    * @throws ConcordError `CONCORD_TOO_MANY_LOGINS`
    */
   async verify(attempt: Attempt): Promise<boolean> {
-    const { name, password, hash, address } = attempt;
+    const { name, password, hash } = attempt;
+    const address = attempt.isSignedIn === true ? `${AUTHORISED} ${name}` : attempt.address;
     if (password.length > LOGIN_LIMITS.passwordLength) return false;
     const origin = this.#digest(name, address);
     const secret = this.#digest(name, hash, password);
@@ -79,7 +85,8 @@ export class PasswordChecks {
       // Before the remembered passwords: whatever is compared with them must count as a guess.
       this.#requireRoom(address);
     }
-    const isRight = (pauseMs === 0 && this.#right.has(secret)) || (await this.#check(origin, secret, attempt));
+    const isRight =
+      (pauseMs === 0 && this.#right.has(secret)) || (await this.#check(origin, secret, { ...attempt, address }));
     if (!isRight && pauseMs > 0) throw paused(this.#pauseOf(origin));
     if (isRight) this.#provenOrigins.set(origin, true);
     return isRight;
@@ -116,7 +123,7 @@ export class PasswordChecks {
   }
 
   #requireRoom(lane: string): void {
-    const isFull = lane !== AUTHORISED && this.#queue.waiting >= LOGIN_LIMITS.waiting;
+    const isFull = !lane.startsWith(AUTHORISED) && this.#queue.waiting >= LOGIN_LIMITS.waiting;
     if (isFull || this.#queue.waitingIn(lane) >= LOGIN_LIMITS.waitingOfAddress)
       throw new ConcordError("CONCORD_TOO_MANY_LOGINS", "Too many passwords are waiting to be checked");
   }
