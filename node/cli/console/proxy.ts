@@ -4,6 +4,7 @@ import { requestFacts } from "../../api/http/own-page.ts";
 import { presentedToken } from "../../api/presented-token.ts";
 import { bearerHeader, type TokenSource } from "../../client/credentials.ts";
 import type { AuthStatus, LoginAnswer } from "../../contract/access.ts";
+import { NO_CHALLENGE_HEADER } from "../../contract/console.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Head, Member } from "./member.ts";
 import type { Members } from "./members.ts";
@@ -65,10 +66,12 @@ export class Proxy {
   #send(request: IncomingMessage, more: IncomingHttpHeaders, signal: AbortSignal): Promise<IncomingMessage> {
     const { method = "", url: path = "" } = request;
     const isForwarded = !this.#options.isPrivate || !requestFacts(request).local;
-    const headers = { ...without(request.headers, [...OF_CONNECTION, ...OF_BROWSER]), ...more };
+    const tokens = presentedToken(request.headers) === undefined ? this.#options.tokens : undefined;
+    // Status 401 tells this proxy to renew its own token.
+    const dropped = [...OF_CONNECTION, ...OF_BROWSER, ...(tokens === undefined ? [] : [NO_CHALLENGE_HEADER])];
+    const headers = { ...without(request.headers, dropped), ...more };
     const hasBody = (headers["content-length"] ?? headers["transfer-encoding"]) !== undefined;
     const isRead = (method === "GET" || method === "HEAD") && !hasBody;
-    const tokens = presentedToken(request.headers) === undefined ? this.#options.tokens : undefined;
     const headWith = (token?: string): Head => ({
       method,
       path,

@@ -1,4 +1,5 @@
 import { problemError } from "../../client/refusals.ts";
+import { NO_CHALLENGE_HEADER } from "../../contract/console.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { type Parameters, queryText } from "../text/address.ts";
 import { setClockBy } from "./clock.ts";
@@ -41,6 +42,7 @@ export async function call<T>(
       method,
       cache: "no-store",
       headers: {
+        [NO_CHALLENGE_HEADER]: "true",
         // A proxy in front may use Authorization for its own credentials. Members read `token` first.
         ...(secret === "" ? {} : { token: secret }),
         ...(body === undefined ? {} : { "content-type": "application/json" }),

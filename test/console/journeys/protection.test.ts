@@ -57,9 +57,13 @@ test("behind a proxy that asks for its own password by basic authentication", as
   const port = await listening(proxyBelow("", guarded, `Basic ${btoa("gate:secret")}`));
   const profile = await openProfile({ httpCredentials: { username: "gate", password: "secret" } });
   const page = await profile.context.newPage();
+  const challenges: unknown[] = [];
+  page.on("response", (response) => challenges.push(response.headers()["www-authenticate"]));
   await page.goto(`http://127.0.0.1:${port}/console/#/keys/greeting`);
   await signIn(page, "root", PASSWORD);
   await sees(main(page), /hello/);
+  // A challenge from the member would make the browser ask for the proxy's password again.
+  expect(challenges.join()).not.toContain("Bearer");
 });
 
 test("13. behind a proxy with a path prefix, and through concord console", async () => {
