@@ -152,8 +152,8 @@ export const ROOMS: readonly Room[] = [
   },
   {
     folder: "node/security/",
-    what: "TLS of a running member: its certificates as their files change, and who a client certificate says it is.",
-    imports: ["node/certificates/", "node/contract/", "node/transport/*", "node/config/watched-files.ts"],
+    what: "TLS of a running member, and credentials: client certificates, passwords, tokens, JWTs and their keys.",
+    imports: ["node/certificates/", "node/contract/", "node/text/", "node/transport/*", "node/config/watched-files.ts"],
     packages: ["node:"],
   },
   {
@@ -177,6 +177,7 @@ export const ROOMS: readonly Room[] = [
       "node/config/",
       "node/audit/",
       "node/observability/channels.ts",
+      "node/observability/log.ts",
     ],
     packages: ["node:"],
   },
@@ -275,6 +276,7 @@ export const ROOMS: readonly Room[] = [
       "node/text/",
       "node/package.ts",
       "node/security/jwt-keys.ts",
+      "node/security/proxy-agent.ts",
       "node/cli/signals.ts",
       "node/observability/otlp-endpoint.ts",
       "node/observability/span-sender.ts",

@@ -16,7 +16,7 @@ const MORE_WARNINGS = "Further warnings are not shown";
 const PATHS =
   "files (also gzip, zstd and container logs), directories, or - for standard input; default: ask all members";
 const SINCE = "from this time on: 2026-12-17T09:30:00Z, or 2h for two hours ago";
-const DETAILS = ["code", "count", "token", "subject", "door", "keys", "target", "revision"] as const;
+const DETAILS = ["code", "count", "token", "subject", "otherUsers", "door", "keys", "target", "revision"] as const;
 
 interface QueryOptions extends ClientOptions {
   readonly since?: string;
@@ -167,7 +167,8 @@ function filterOf(
   const namesKey = ({ keys = [], keysRead = [] }: AuditLine): boolean =>
     [...keys, ...keysRead].some((each) => forms.includes(typeof each === "string" ? each : each[0]));
   return (line) =>
-    (by === undefined || [line.user, line.token, line.subject, line.certificate].includes(by)) &&
+    (by === undefined ||
+      [line.user, line.token, line.subject, line.certificate, ...(line.otherUsers ?? [])].includes(by)) &&
     (event === undefined || line.event === event) &&
     (outcome === undefined || line.outcome === outcome) &&
     (forKey === undefined || namesKey(line)) &&
