@@ -115,5 +115,6 @@ export class WatchDelivery {
     this.#parts = [];
     this.#isHeard = true;
     this.#writer.changes(batches, batch.partial);
+    if (batch.unread !== undefined) this.#writer.progress(batch.revision, batch.unread);
   }
 }

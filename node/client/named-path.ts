@@ -8,6 +8,8 @@ import { ConcordError, type ErrorCode } from "../contract/errors.ts";
 const PLAIN_SEGMENT = /^[\w~-]+(\.[\w~-]+)*$/;
 /** Matches what `namedPath` returns for a name that is not plain. */
 const NAME_IN_QUERY = /^([^?]*\/)-(\/[^?]*)?\?(key|name)=([^&]*)(?:&(.*))?$/;
+/** Every member rejects this request at once, and its error shows whether it takes names in the query. */
+const EMPTY_KEY_IN_QUERY = "/api/v1/history/-?key=";
 /** No release has this route. Its escaped slash shows whether a proxy decodes paths. */
 const PROBE = "v1/path-probe/00%2F00/";
 /** Every release repeats the path in its 404 response, up to this length. */
@@ -50,7 +52,10 @@ export const hasNameInQuery = (path: string): boolean => NAME_IN_QUERY.test(path
 export interface NamedRequest<T> {
   readonly send: (path: string) => Promise<T>;
   readonly get: (path: string) => Promise<unknown>;
-  /** A member that rejects a request before it has read a large body may reset the connection, and its error is lost. */
+  /**
+   * A member that rejects a request before it has read a large body may reset the connection, which loses the error. A
+   * request without a body therefore goes first.
+   */
   readonly hasLargeBody?: boolean;
 }
 
@@ -63,20 +68,27 @@ export interface NamedRequest<T> {
 export async function sendNamed<T>(path: string, { send, get, hasLargeBody = false }: NamedRequest<T>): Promise<T> {
   const [, before, after = "", parameter, name = "", query] = NAME_IN_QUERY.exec(path) ?? [];
   if (before === undefined) return send(path);
-  const inPath = `${before}${name}${after}${query === undefined ? "" : `?${query}`}`;
-  const isSafeInPath = (): Promise<boolean> => arrivesUnchanged(before, name, parameter === "key", get);
-  if (hasLargeBody && (await isSafeInPath())) return send(inPath);
   try {
+    if (hasLargeBody) await get(EMPTY_KEY_IN_QUERY).catch(rethrowIfOlderMember);
     return await send(path);
   } catch (error) {
-    if (!ConcordError.is(error) || !error.message.startsWith(`Unknown query parameter "${parameter}"`)) throw error;
+    if (!isFromOlderMember(error)) throw error;
   }
-  if (await isSafeInPath()) return send(inPath);
+  if (await arrivesUnchanged(before, name, parameter === "key", get))
+    return send(`${before}${name}${after}${query === undefined ? "" : `?${query}`}`);
   throw new ConcordError(
     "CONCORD_UNIMPLEMENTED",
     `Cannot send the ${parameter} "${name.slice(0, 100)}": the member is older than 0.2.0 and needs it in the URL path, ` +
       "which is rewritten on the way. Upgrade the member, or connect to it directly",
   );
+}
+
+function isFromOlderMember(error: unknown): boolean {
+  return ConcordError.is(error) && /^Unknown query parameter "(key|name)"/.test(error.message);
+}
+
+function rethrowIfOlderMember(error: unknown): void {
+  if (isFromOlderMember(error)) throw error;
 }
 
 /** Requests a path with the same special characters as the name, and compares it with the path that the member saw. */

@@ -122,6 +122,7 @@ describe("with a member that takes names only in the path", () => {
     }
     expect(rejected).toEqual(["/a", "a//b", "x/../a", "./a", ".", ".."]);
     await expect(store.lock("a/")).rejects.toThrow("Upgrade the member");
+    await expect(store.put("/a", "x".repeat(900_000))).rejects.toThrow("Upgrade the member");
     await direct.put("/a", "1");
     await direct.put("a", "1");
     await store.delete("/a");

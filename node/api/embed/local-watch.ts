@@ -1,4 +1,5 @@
 import type { BackendWatch } from "../../client/store/backend.ts";
+import { watchWarning } from "../../client/store/unread.ts";
 import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
 import type { Change } from "../../contract/wire/types.ts";
 import type { Watch } from "../../runtime/node-api.ts";
@@ -14,6 +15,7 @@ export class LocalWatch implements BackendWatch {
   isPartial = false;
   readonly #watch: Watch;
   readonly #open: OpenRequest;
+  readonly #warnOfUnread = watchWarning();
   #held: readonly Change[] = [];
   #wake: (() => void) | undefined;
   #over = false;
@@ -29,6 +31,7 @@ export class LocalWatch implements BackendWatch {
     for (;;) {
       const batch = this.#watch.take();
       if (batch !== undefined) {
+        this.#warnOfUnread(batch.unread);
         const changes = [...this.#held, ...batch.events.map(wireChange)];
         this.isPartial = batch.partial;
         // The rest of a revision may be nothing for this watch, and only then is this its last change.

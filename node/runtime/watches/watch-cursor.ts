@@ -29,6 +29,8 @@ export class WatchCursor {
   #revision: number;
   /** A part of a revision was taken: the next batch is due, even an empty one. */
   #inRevision = false;
+  /** Skipped changes that the next complete batch reports. */
+  #unread = 0;
   #end: WatchEnd | undefined;
 
   constructor(hub: WatchHub, group: WatchGroup, startRevision: number, onWake: () => void) {
@@ -55,15 +57,19 @@ export class WatchCursor {
   /** The next batch. Undefined: there is none now. After it, and when there is none, `onWake` tells when to ask again. */
   take(): WatchBatch | undefined {
     if (this.#end !== undefined || this.state !== "free") return undefined;
-    const { batch, next } = this.#hub.read(this);
+    const { batch, next, unread } = this.#hub.read(this);
     this.position = next;
     this.#revision = batch.partial ? batch.revision - 1 : batch.revision;
     this.#hub.callAgain(this);
     const events = this.#wanted(batch);
-    if (events.length === 0 && (batch.partial || !this.#inRevision)) return undefined;
+    if (batch.revision >= this.#startRevision) this.#unread += unread;
+    if (events.length === 0 && (batch.partial || (!this.#inRevision && this.#unread === 0))) return undefined;
     this.#inRevision = batch.partial;
     this.#hub.events += events.length;
-    return events === batch.events ? batch : { ...batch, events };
+    if (batch.partial || this.#unread === 0) return events === batch.events ? batch : { ...batch, events };
+    const reported = { ...batch, events, unread: this.#unread };
+    this.#unread = 0;
+    return reported;
   }
 
   /** Has `onWake` called for what comes next, by a reader that did not take it when it was called. */

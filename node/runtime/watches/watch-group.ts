@@ -15,6 +15,8 @@ export interface WatchSlice {
   readonly batch: WatchBatch;
   /** Position to continue at. */
   readonly next: number;
+  /** Changes that the `where` could not evaluate. */
+  readonly unread: number;
 }
 
 /** Watches of the same changes in the same form. They share what they are given, and so whatever is made of it. */
@@ -63,8 +65,9 @@ export class SharedSlices {
     const filter = group.where && new ChangeFilter(group.where, rows);
     const { previous, valueBytesMax } = group.request;
     const found = changes.read(group.request, position, { ...SLICE, previous, valueBytesMax, filter });
-    this.unread += filter?.unread ?? 0;
-    const slice = { batch: batchOf(found, group, filter), next: found.next };
+    const unread = filter?.unread ?? 0;
+    this.unread += unread;
+    const slice = { batch: batchOf(found, group, filter), next: found.next, unread };
     // The next change will have this position, and must not be hidden by "there is nothing".
     if (slice.next === position) return slice;
     group.slices.set(position, slice);
