@@ -181,8 +181,11 @@ export const BYTES: TSchema = Type.Unsafe<Uint8Array>({ description: "Raw bytes"
 export const VALUE_BODY: BodyForm<Buffer> = {
   contentType: "application/octet-stream",
   schema: BYTES,
-  read: (exchange, { configuration: { maxRequestBytes } }) =>
-    exchange.body(maxRequestBytes, () => requestTooLarge("The value", maxRequestBytes)),
+  async read(exchange, { configuration: { maxRequestBytes } }) {
+    const value = await exchange.body(maxRequestBytes, () => requestTooLarge("The value", maxRequestBytes));
+    await exchange.load.admit(value.length);
+    return value;
+  },
 };
 
 /** The answer to most requests. */

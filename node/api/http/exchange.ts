@@ -1,15 +1,18 @@
-import type { IncomingMessage, ServerResponse } from "node:http";
 import { ConcordError } from "../../contract/errors.ts";
 import type { SessionReply, SessionWrite } from "../../contract/wire/types.ts";
 import type { Freshness } from "../../runtime/node-api.ts";
 import type { WriteOptions } from "../../service/idempotency.ts";
+import type { RequestLoad } from "../../service/load/load.ts";
 import type { Principal } from "../../service/principal.ts";
 import type { Services } from "../../service/services.ts";
 import type { Reply } from "../../machine/commands.ts";
 import { checkSize } from "../calls.ts";
+import { clientOf } from "../client-connection.ts";
 import { presentedToken } from "../presented-token.ts";
 import { screen, UNSCREENED_BYTES_MAX } from "../screening.ts";
+import type { HttpRequest, HttpResponse } from "./messages.ts";
 import { requestFacts } from "./own-page.ts";
+import { admitJson, readBody } from "./request-body.ts";
 
 /** Room for a `where`, two keys and a cursor, even if every byte is escaped. */
 export const URL_BYTES_MAX = 24 * 1024;
@@ -25,17 +28,18 @@ export interface QuerySyntax {
 
 /** One request and its answer. The target is taken as it came: nothing is decoded twice and no path is normalised. */
 export class Exchange {
-  readonly request: IncomingMessage;
-  readonly response: ServerResponse;
+  readonly request: HttpRequest;
+  readonly response: HttpResponse;
   readonly services: Services;
   readonly method: string;
   /** Still percent-encoded. */
   readonly path: string;
   readonly #query: string;
   #bodyStaysOpen = false;
+  #load: RequestLoad | undefined;
 
   /** @throws ConcordError when the target or the headers are beyond a limit. */
-  constructor(request: IncomingMessage, response: ServerResponse, services: Services) {
+  constructor(request: HttpRequest, response: HttpResponse, services: Services) {
     this.request = request;
     this.response = response;
     this.services = services;
@@ -65,6 +69,15 @@ export class Exchange {
     }
   }
 
+  /** What this request holds of the member's memory. It is released when the response closes. */
+  get load(): RequestLoad {
+    if (this.#load !== undefined) return this.#load;
+    const load = (this.#load = this.services.load.begin(clientOf(this.request.socket)));
+    if (this.response.destroyed) load.close();
+    else this.response.once("close", () => load.close());
+    return load;
+  }
+
   principal(): Principal {
     const facts = { ...requestFacts(this.request), door: "http" } as const;
     return this.services.principalOf(facts, { token: presentedToken(this.request.headers) });
@@ -77,11 +90,11 @@ export class Exchange {
   writeOptions(): WriteOptions {
     const sessionWrite = sessionWriteOf(this.request.headers["write-session"]);
     const key = this.request.headers["idempotency-key"];
-    if (typeof key !== "string") return { sessionWrite };
+    if (typeof key !== "string") return { sessionWrite, memory: this.load };
     const [, base64 = ""] = /^:([A-Za-z0-9+/]+={0,2}):$/.exec(key) ?? [];
     const bytes = Buffer.from(base64, "base64");
     const isBinary = base64 !== "" && bytes.toString("base64") === base64;
-    return { sessionWrite, idempotencyKey: isBinary ? bytes : Buffer.from(key, "latin1") };
+    return { sessionWrite, memory: this.load, idempotencyKey: isBinary ? bytes : Buffer.from(key, "latin1") };
   }
 
   /** Says of the answer of a write whether an earlier request with its idempotency key did it. */
@@ -198,14 +211,7 @@ export class Exchange {
     this.refuseEncoding();
     if (Number(headers["content-length"] ?? 0) > bytesMax) throw tooLarge();
     if (headers.expect !== undefined) this.response.writeContinue();
-    const chunks: Buffer[] = [];
-    let length = 0;
-    for await (const chunk of this.request as AsyncIterable<Buffer>) {
-      length += chunk.length;
-      if (length > bytesMax) throw tooLarge();
-      chunks.push(chunk);
-    }
-    return Buffer.concat(chunks, length);
+    return readBody(this.request, this.load, bytesMax, tooLarge);
   }
 
   /** The bytes of a JSON body. Other content types are refused, so that no web page can send one unasked. */
@@ -218,6 +224,7 @@ export class Exchange {
     if (!types.includes(type ?? "")) throw unsupported(`The content type must be ${types.join(" or ")}`);
     const body = await this.body(bytesMax, tooLarge);
     if (body.length > UNSCREENED_BYTES_MAX) await screen(this.services.authority, this.principal());
+    await admitJson(body, this.load);
     return body;
   }
 

@@ -45,7 +45,7 @@ const show = endpoint({
     } as const;
     const { level, options } = readMode(query);
     const { revision, reply } = exchange.read(
-      await exchange.services.kv.history(exchange.principal(), wanted, level, options),
+      await exchange.services.kv.history(exchange.principal(), wanted, level, { ...options, memory: exchange.load }),
     );
     const oldest = reply.rows.at(-1);
     await sendRows(exchange, {

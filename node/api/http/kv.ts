@@ -210,7 +210,7 @@ async function plainRow(
   const range = rangeOf({ key, rangeEnd: NO_BYTES, revision: query.revision ?? 0 });
   const { level, options } = readMode(query);
   const { revision, reply } = exchange.read(
-    await exchange.services.kv.range(exchange.principal(), range, level, options),
+    await exchange.services.kv.range(exchange.principal(), range, level, { ...options, memory: exchange.load }),
   );
   const [row] = reply.rows;
   if (row === undefined) throw new ConcordError("CONCORD_KEY_NOT_FOUND");

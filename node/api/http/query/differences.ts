@@ -39,7 +39,12 @@ export const diff = endpoint({
     const request = { ...first, toRevision: position.revision, cursor: position.lastKey };
     const { level, options } = readMode(query);
     const answer = await whileConnected(exchange, (signal) =>
-      exchange.services.query.diff(exchange.principal(), request, level, { ...options, timeoutMs, signal }),
+      exchange.services.query.diff(exchange.principal(), request, level, {
+        ...options,
+        memory: exchange.load,
+        timeoutMs,
+        signal,
+      }),
     );
     const { revision, reply } = exchange.read(answer);
     await sendRows(exchange, {

@@ -98,7 +98,7 @@ export async function fittingRow(
   const { level, options } = readMode(query);
   const request = firstRequest({ key, rangeEnd: NO_BYTES }, query);
   const { revision, reply } = exchange.read(
-    await exchange.services.query.query(exchange.principal(), request, level, options),
+    await exchange.services.query.query(exchange.principal(), request, level, { ...options, memory: exchange.load }),
   );
   const [row] = reply.rows;
   if (row !== undefined) return { revision, row };
@@ -128,7 +128,11 @@ async function plainPage(exchange: Exchange, range: KeyRange, query: ListQuery):
   });
   const { level, options } = readMode(query);
   const { revision: newest, reply } = exchange.read(
-    await exchange.services.kv.range(exchange.principal(), request, level, { ...options, timeoutMs }),
+    await exchange.services.kv.range(exchange.principal(), request, level, {
+      ...options,
+      memory: exchange.load,
+      timeoutMs,
+    }),
   );
   const revision = request.revision === 0 ? newest : request.revision;
   const lastKey = reply.rows.at(-1)?.key;
@@ -147,7 +151,12 @@ async function queryPage(exchange: Exchange, range: KeyRange, query: ListQuery):
   const { level, options } = readMode(query);
   const { timeoutMs } = query;
   const answer = await whileConnected(exchange, (signal) =>
-    exchange.services.query.query(exchange.principal(), request, level, { ...options, timeoutMs, signal }),
+    exchange.services.query.query(exchange.principal(), request, level, {
+      ...options,
+      memory: exchange.load,
+      timeoutMs,
+      signal,
+    }),
   );
   const { reply } = exchange.read(answer);
   return {
