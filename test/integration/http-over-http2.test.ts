@@ -31,7 +31,7 @@ function fakeTimers(...toFake: ("setInterval" | "clearInterval" | "setTimeout" |
 describe("routes", () => {
   test("every route responds as it does over HTTP/1.1", async () => {
     const [{ doors }, { client }] = [await open(), await open()];
-    const endless = ["/api/v1/watch", "/admin/v1/log", "/v3/election/observe"];
+    const endless = ["/api/v1/watch", "/admin/v1/log", "/v3/election/observe", "/v3/election/campaign"];
     const lines = [
       ...ENDPOINT_GROUPS.flatMap(({ endpoints }) => endpoints)
         .filter(({ path, isStream }) => isStream !== true && !endless.includes(path))
