@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { SignJWT } from "jose";
 import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { connect } from "../../node/client/index.ts";
+import { KEY_REFRESH_LIMITS } from "../../node/service/access/key-refresh.ts";
 import { runCommand } from "../support/command.ts";
 import { etcdClient, type EtcdTestClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
 
@@ -173,6 +174,7 @@ test.each(["session", "rest"] as const)("a %s client goes on through new keys an
 
 test("a member downloads an unknown key at once, but not for every unknown key", async () => {
   await ok(`issuer set id --url ${url} --audiences concord --refresh-every 1h`);
+  vi.spyOn(KEY_REFRESH_LIMITS as { waitMs: number }, "waitMs", "get").mockReturnValue(HOUR_MS);
   published = ["next"];
   expect((await put(await jwt({}, "next"))).status).toBe(200);
   // The clock stands still, so the pause between downloads cannot end.
