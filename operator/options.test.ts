@@ -45,6 +45,8 @@ test("traces go where OpenTelemetry's variables say, unless the operator's own s
     flags: { otlpEndpoint: "https://collector:4318", distributedTracingServiceName: "kv" },
   });
   expect(parseFlags([], own)).toMatchObject({ flags: { otlpEndpoint: "http://other:4318" } });
+  const grpcTarget = { OTEL_EXPORTER_OTLP_ENDPOINT: "collector:4317" };
+  expect(parseFlags([], grpcTarget)).toMatchObject({ flags: { otlpEndpoint: "collector:4317" } });
 });
 
 test("leader election is a switch that can be turned off", () => {

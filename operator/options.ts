@@ -151,7 +151,11 @@ function applyEnvironment(command: Command, env: NodeJS.ProcessEnv): void {
     const name = names.find((candidate) => (env[candidate] ?? "") !== "");
     if (name === undefined) continue;
     const value = env[name] ?? "";
-    const parse = each.parseArg as ((value: string, previous: unknown) => unknown) | undefined;
+    // A platform may set this variable for all its programs. Whether it can be used depends on the protocol.
+    const parse =
+      name === "OTEL_EXPORTER_OTLP_ENDPOINT"
+        ? (text: string) => otlpEndpoint(text) ?? text
+        : (each.parseArg as ((value: string, previous: unknown) => unknown) | undefined);
     try {
       command.setOptionValueWithSource(
         each.attributeName(),

@@ -194,7 +194,7 @@ function deriveAll(settings: Settings, circumstances: Circumstances): Configurat
     watchProgressNotifyIntervalMs: progressInterval(watchProgressNotifyInterval),
     slowRequestMs: slowRequest(warningUnaryRequestDuration),
     shutdown: shutdown(shutdownDelayDuration, shutdownTimeout),
-    otlpEndpoint: tracesTo(settings.otlpEndpoint),
+    otlpEndpoint: tracesTo(settings.otlpEndpoint, given.get("otlpEndpoint")),
     distributedTracingInstanceId: settings.distributedTracingInstanceId || settings.name,
     configFile,
     warnings,
@@ -313,9 +313,11 @@ function durationOrZero(flag: string, text: string, example: string): number {
   throw invalid(`--${flag} is "${text}", expected a duration like ${example}, or 0`);
 }
 
-function tracesTo(text: string): string {
+function tracesTo(text: string, label: string | undefined): string {
   const endpoint = text === "" ? "" : otlpEndpoint(text);
   if (endpoint !== undefined) return endpoint;
+  // A platform may set this variable for all its programs. Whether it can be used depends on the protocol.
+  if (label === "OTEL_EXPORTER_OTLP_ENDPOINT") return text;
   throw invalid(`--otlp-endpoint is "${text}", expected an http or https URL like http://localhost:4318`);
 }
 

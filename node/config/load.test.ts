@@ -276,6 +276,7 @@ describe("etcd's own flags and variables", () => {
       warnings: ["--enable-distributed-tracing has no effect; traces are sent once --otlp-endpoint is given"],
     });
     expect(load([], { ...env, CONCORD_OTLP_ENDPOINT: "http://other:4318" }).otlpEndpoint).toBe("http://other:4318");
+    expect(load([], { OTEL_EXPORTER_OTLP_ENDPOINT: "collector:4317" }).otlpEndpoint).toBe("collector:4317");
     expect(load([])).toMatchObject({ otlpEndpoint: "", enableGrpcGateway: true, slowRequestMs: 300 });
     expect(refusal(["--otlp-endpoint=collector:4318"])).toBe(
       'CONCORD_CONFIGURATION_INVALID: --otlp-endpoint is "collector:4318", expected an http or https URL like http://localhost:4318',

@@ -15,6 +15,6 @@ export function otlpEndpoint(text: string): string | undefined {
  */
 export function wantsTraces(endpoint: string | undefined, env: Readonly<Record<string, string | undefined>>): boolean {
   const { OTEL_SDK_DISABLED: disabled = "", OTEL_TRACES_EXPORTER: exporter = "" } = env;
-  if (disabled.toLowerCase() === "true" || exporter === "none") return false;
+  if (disabled.trim().toLowerCase() === "true" || /^\s*none\s*(,|$)/i.test(exporter)) return false;
   return [endpoint, env["OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"], exporter].some((each = "") => each !== "");
 }

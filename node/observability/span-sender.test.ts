@@ -1,15 +1,28 @@
 import { createServer } from "node:http";
+import { createServer as createHttp2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { afterEach, expect, test, vi } from "vitest";
 import { SpanReceiver } from "../../test/support/span-receiver.ts";
+import { SILENT_LOGGER } from "./log.ts";
 import { wantsTraces } from "./otlp-endpoint.ts";
 import { SpanSender } from "./span-sender.ts";
+import { traceVariables } from "./trace-variables.ts";
 
 // The standard variables of OpenTelemetry, which its SDK reads.
 
-afterEach(() => vi.unstubAllEnvs());
+const warnings: unknown[] = [];
+const logger = { ...SILENT_LOGGER, warn: (_: string, fields = {}) => void warnings.push(Object.values(fields).join()) };
 
-const logger = { info: () => undefined, warn: () => undefined };
+afterEach(() => {
+  vi.unstubAllEnvs();
+  vi.restoreAllMocks();
+  warnings.length = 0;
+});
+
+function setVariables(env: Readonly<Record<string, string>>): void {
+  for (const [name, value] of Object.entries(env)) vi.stubEnv(`OTEL_${name}`, value);
+}
+
 const sender = (options: { endpoint: string; serviceName?: string; rate?: number }): SpanSender =>
   new SpanSender({
     serviceName: "concord",
@@ -32,6 +45,7 @@ test("the environment names cluster and service, and a setting wins over it", as
     vi.stubEnv("OTEL_RESOURCE_ATTRIBUTES", "deployment.environment.name=prod,service.name=shop");
     await sendOne({ endpoint: receiver.url.replace(/\/$/, "") });
     await sendOne({ endpoint: receiver.url.replace(/\/$/, ""), serviceName: "store" });
+    await expect.poll(() => receiver.spans.length).toBe(2);
     expect(receiver.spans.map(({ resource }) => resource)).toEqual([
       expect.objectContaining({
         "deployment.environment.name": "prod",
@@ -51,9 +65,9 @@ test("the sampler of the environment takes the place of ours", async () => {
     vi.stubEnv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", `${receiver.url}v1/traces`);
     await sendOne({ endpoint: "", rate: 0 });
     expect(receiver.spans).toEqual([]);
-    vi.stubEnv("OTEL_TRACES_SAMPLER", "always_on");
+    vi.stubEnv("OTEL_TRACES_SAMPLER", "ALWAYS_ON");
     await sendOne({ endpoint: "", rate: 0 });
-    expect(receiver.spans.map(({ name }) => name)).toEqual(["one"]);
+    await expect.poll(() => receiver.spans.map(({ name }) => name)).toEqual(["one"]);
   } finally {
     await receiver.close();
   }
@@ -62,27 +76,97 @@ test("the sampler of the environment takes the place of ours", async () => {
 test("headers and protocol come from the environment", async () => {
   const seen: unknown[] = [];
   const server = createServer((request, response) => {
-    seen.push({ token: request.headers["x-token"], type: request.headers["content-type"] });
+    const { "x-token": token, "content-type": type, "content-encoding": encoding } = request.headers;
+    seen.push({ token, type, encoding });
     request.resume().on("end", () => response.end());
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   try {
     vi.stubEnv("OTEL_EXPORTER_OTLP_ENDPOINT", `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
     vi.stubEnv("OTEL_EXPORTER_OTLP_HEADERS", "x-token=secret");
-    vi.stubEnv("OTEL_EXPORTER_OTLP_PROTOCOL", "http/protobuf");
+    vi.stubEnv("OTEL_EXPORTER_OTLP_PROTOCOL", "HTTP/PROTOBUF");
+    vi.stubEnv("OTEL_EXPORTER_OTLP_COMPRESSION", "GZIP");
     await sendOne({ endpoint: "" });
-    expect(seen).toEqual([{ token: "secret", type: "application/x-protobuf" }]);
+    await expect.poll(() => seen).toEqual([{ token: "secret", type: "application/x-protobuf", encoding: "gzip" }]);
+    expect(process.env["OTEL_EXPORTER_OTLP_PROTOCOL"]).toBe("HTTP/PROTOBUF");
   } finally {
     server.closeAllConnections();
     await new Promise((resolve) => server.close(resolve));
   }
 });
 
+test("gRPC takes an address without a scheme", async () => {
+  const paths: unknown[] = [];
+  const server = createHttp2Server((request) => {
+    paths.push(request.url);
+    request.stream.respond({ "content-type": "application/grpc", "grpc-status": "12" }, { endStream: true });
+  });
+  server.on("session", (session) => session.unref());
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  try {
+    const endpoint = `dns:///127.0.0.1:${(server.address() as AddressInfo).port}`;
+    setVariables({ EXPORTER_OTLP_ENDPOINT: endpoint, EXPORTER_OTLP_PROTOCOL: "gRPC", EXPORTER_OTLP_INSECURE: "True" });
+    await sendOne({ endpoint });
+    await expect.poll(() => paths).toEqual(["/opentelemetry.proto.collector.trace.v1.TraceService/Export"]);
+    await expect.poll(() => warnings).toEqual([expect.stringContaining("UNIMPLEMENTED")]);
+  } finally {
+    server.close();
+  }
+});
+
+test("every exporter of a list gets the spans, and what is not understood is a warning", async () => {
+  const receiver = await SpanReceiver.open();
+  const printed = vi.spyOn(console, "dir").mockReturnValue();
+  try {
+    setVariables({ TRACES_EXPORTER: "OTLP, console,jaeger", BSP_SCHEDULE_DELAY: "soon" });
+    await sendOne({ endpoint: receiver.url.replace(/\/$/, "") });
+    await expect.poll(() => receiver.spans.map(({ name }) => name)).toEqual(["one"]);
+    expect(printed.mock.calls).toMatchObject([[{ name: "one" }, {}]]);
+    expect(warnings).toEqual([
+      'OTEL_TRACES_EXPORTER has "jaeger", which is ignored: use one of otlp, console, zipkin, none',
+      expect.stringContaining("OTEL_BSP_SCHEDULE_DELAY"),
+    ]);
+  } finally {
+    await receiver.close();
+  }
+});
+
+test.each([
+  [{ EXPORTER_OTLP_ENDPOINT: "me:hush@collector:4317" }, 'is "collector:4317", which http/json cannot send traces to'],
+  [{ EXPORTER_OTLP_ENDPOINT: "xds:///collector", EXPORTER_OTLP_PROTOCOL: "grpc" }, "which grpc cannot send traces to"],
+  [
+    { EXPORTER_OTLP_ENDPOINT: "127.0.0.1:1", EXPORTER_OTLP_PROTOCOL: "grpc", EXPORTER_OTLP_HEADERS: "a=%0a" },
+    "No traces are sent",
+  ],
+])("%o turns traces off with a warning", (env, reason) => {
+  setVariables(env);
+  expect(sender({ endpoint: env.EXPORTER_OTLP_ENDPOINT }).tracer.startSpan("one").isRecording()).toBe(false);
+  expect(warnings).toEqual([expect.stringContaining(reason)]);
+});
+
+test.each([
+  ["collector:4317", "collector:4317"],
+  ["dns:4317", "dns:4317"],
+  ["dns:collector:4317", "collector:4317"],
+  ["[::1]:4317", "[::1]:4317"],
+  ["unix:/run/otel.sock", "unix:///run/otel.sock"],
+  ["https://collector:4317/", "https://collector:4317"],
+])("the gRPC target %s is %s", (target, url) => {
+  const env = { OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: target, OTEL_EXPORTER_OTLP_PROTOCOL: "grpc" };
+  expect(traceVariables("", env)).toMatchObject({ exporters: ["otlp"], url, warnings: [] });
+});
+
+test("the setting wins over the variable for traces, which wins over the general one", () => {
+  const env = { OTEL_EXPORTER_OTLP_ENDPOINT: "http://general/", OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: "http://traces/" };
+  expect(traceVariables("http://own", env).url).toBe("http://own/v1/traces");
+  expect(traceVariables("http://general", env).url).toBe("http://traces/");
+});
+
 test.each<[boolean, string, Record<string, string>]>([
   [false, "", {}],
   [true, "http://localhost:4318", {}],
   [false, "http://localhost:4318", { OTEL_SDK_DISABLED: "True" }],
-  [false, "http://localhost:4318", { OTEL_TRACES_EXPORTER: "none" }],
+  [false, "http://localhost:4318", { OTEL_TRACES_EXPORTER: "None" }],
   [true, "", { OTEL_TRACES_EXPORTER: "console" }],
   [true, "", { OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: "http://localhost:4318/v1/traces" }],
   [false, "", { OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: "" }],

@@ -1,5 +1,5 @@
-import { type Tracer, trace } from "@opentelemetry/api";
-import { getStringFromEnv } from "@opentelemetry/core";
+import { diag, DiagLogLevel, type Tracer, trace } from "@opentelemetry/api";
+import { getStringFromEnv, setGlobalErrorHandler } from "@opentelemetry/core";
 import { OTLPTraceExporter as GrpcExporter } from "@opentelemetry/exporter-trace-otlp-grpc";
 import { OTLPTraceExporter as JsonExporter } from "@opentelemetry/exporter-trace-otlp-http";
 import { OTLPTraceExporter as ProtobufExporter } from "@opentelemetry/exporter-trace-otlp-proto";
@@ -18,7 +18,7 @@ import {
   TraceIdRatioBasedSampler,
 } from "@opentelemetry/sdk-trace";
 import type { Logger } from "./log.ts";
-import { otlpEndpoint } from "./otlp-endpoint.ts";
+import { type TraceVariables, traceVariables, withoutPassword } from "./trace-variables.ts";
 
 export interface SpanSenderOptions {
   /** Where OTLP is received, without the path: `http://localhost:4318`. Empty: where the variables of OpenTelemetry say. */
@@ -43,45 +43,90 @@ const CLOSE_MS = 1_000;
  */
 export class SpanSender {
   readonly tracer: Tracer;
-  readonly #sdk: NodeSDK;
+  readonly #sdk: NodeSDK | undefined;
 
   constructor(options: SpanSenderOptions) {
-    const { serviceName, instanceId, version, samplesPerMillion } = options;
-    const exporters = getStringFromEnv("OTEL_TRACES_EXPORTER") ?? "otlp";
-    const configuration: Partial<NodeSDKConfiguration> = {
-      resource: resourceFromAttributes({
-        "service.name": serviceName,
-        "service.instance.id": instanceId,
-        "service.version": version,
-      }),
-      // Unless somebody asks for more: what the others add changes with each start, or has the command line in it.
-      ...(getStringFromEnv("OTEL_NODE_RESOURCE_DETECTORS") === undefined
-        ? { resourceDetectors: [resourceAttributesEnvDetector, serviceNameEnvDetector] }
-        : {}),
-      ...(SERVICE_NAMES.includes(serviceName) ? {} : { serviceName }),
-      ...(getStringFromEnv("OTEL_TRACES_SAMPLER") === undefined
-        ? { sampler: new ParentBasedSampler({ root: new RateSampler(samplesPerMillion) }) }
-        : {}),
-      ...(exporters === "otlp" ? { traceExporter: exporterOf(options) } : {}),
-      // Metrics are read from /metrics, logs from standard output.
-      metricReaders: [],
-      logRecordProcessors: [],
-      textMapPropagator: null,
-    };
-    this.#sdk = new NodeSDK(configuration);
+    const warn = (reason: string): void => options.logger.warn("A setting needs attention", { reason });
+    const variables = traceVariables(options.endpoint, process.env);
+    for (const reason of variables.warnings) warn(reason);
     // The SDK has one provider for a process. Where several members share one, each takes its own before the next one starts.
     trace.disable();
-    this.#sdk.start();
-    this.tracer = trace.getTracer("concord", version);
+    try {
+      using _variables = overrideEnvironment(variables.overrides);
+      using _warnings = forwardWarnings(warn);
+      if (variables.exporters.length > 0) this.#sdk = startSdk(options, variables);
+    } catch (error) {
+      warn(`No traces are sent (${String(error)}): correct the variables that begin with OTEL_`);
+    }
+    this.tracer = trace.getTracer("concord", options.version);
   }
 
   /** Sends what is left, for a moment. */
   async close(): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<void>((resolve) => (timer = setTimeout(resolve, CLOSE_MS)));
-    await Promise.race([this.#sdk.shutdown().catch(() => undefined), late]);
+    await Promise.race([this.#sdk?.shutdown().catch(() => undefined), late]);
     clearTimeout(timer);
   }
+}
+
+function startSdk(options: SpanSenderOptions, variables: TraceVariables): NodeSDK {
+  const { serviceName, instanceId, version, samplesPerMillion, logger } = options;
+  const isOtlpOnly = variables.exporters.join() === "otlp";
+  const configuration: Partial<NodeSDKConfiguration> = {
+    resource: resourceFromAttributes({
+      "service.name": serviceName,
+      "service.instance.id": instanceId,
+      "service.version": version,
+    }),
+    // Unless somebody asks for more: what the others add changes with each start, or has the command line in it.
+    ...(getStringFromEnv("OTEL_NODE_RESOURCE_DETECTORS") === undefined
+      ? { resourceDetectors: [resourceAttributesEnvDetector, serviceNameEnvDetector] }
+      : {}),
+    ...(SERVICE_NAMES.includes(serviceName) ? {} : { serviceName }),
+    ...(getStringFromEnv("OTEL_TRACES_SAMPLER") === undefined
+      ? { sampler: new ParentBasedSampler({ root: new RateSampler(samplesPerMillion) }) }
+      : {}),
+    ...(isOtlpOnly ? { traceExporter: exporterOf(variables, logger) } : {}),
+    // Metrics are read from /metrics, logs from standard output.
+    metricReaders: [],
+    logRecordProcessors: [],
+    textMapPropagator: null,
+  };
+  // Exporters that the SDK creates report only their failures.
+  let lastFailure = "";
+  setGlobalErrorHandler((error) => {
+    const reason = typeof error === "string" ? error : (error.message ?? "");
+    if (!isOtlpOnly && reason !== lastFailure) logger.warn("Traces cannot be sent", { reason });
+    lastFailure = reason;
+  });
+  const sdk = new NodeSDK(configuration);
+  sdk.start();
+  return sdk;
+}
+
+/** The SDK reads `process.env` itself, synchronously while it starts. */
+function overrideEnvironment(overrides: Readonly<Record<string, string>>): Disposable {
+  const before = Object.keys(overrides).map((name) => [name, process.env[name]] as const);
+  Object.assign(process.env, overrides);
+  return {
+    [Symbol.dispose]() {
+      for (const [name, value] of before)
+        if (value === undefined) Reflect.deleteProperty(process.env, name);
+        else process.env[name] = value;
+    },
+  };
+}
+
+/** Reports the values that the SDK ignores, such as a timeout that is no number. With `OTEL_LOG_LEVEL` it prints them itself. */
+function forwardWarnings(warn: (reason: string) => void): Disposable | undefined {
+  if (getStringFromEnv("OTEL_LOG_LEVEL") !== undefined) return undefined;
+  const report = (message: string): void => {
+    // This is expected when several members share a process.
+    if (!message.includes("duplicate registration")) warn(message);
+  };
+  diag.setLogger({ error: report, warn: report, info: report, debug: report, verbose: report }, DiagLogLevel.WARN);
+  return { [Symbol.dispose]: () => diag.disable() };
 }
 
 /** Takes so many of a million, which may change meanwhile. */
@@ -109,18 +154,10 @@ class RateSampler implements Sampler {
 }
 
 /** Reports when spans cannot be sent, and when they can again; the process continues either way. */
-function exporterOf({ endpoint, logger }: SpanSenderOptions): SpanExporter {
-  const protocol =
-    getStringFromEnv("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL") ?? getStringFromEnv("OTEL_EXPORTER_OTLP_PROTOCOL");
-  // The exporters find the address in the variables themselves, with one of its own for traces. A setting of ours wins.
-  const isSet = endpoint !== "" && endpoint !== otlpEndpoint(getStringFromEnv("OTEL_EXPORTER_OTLP_ENDPOINT") ?? "");
-  const url = (path: string): { url?: string } => (isSet ? { url: `${endpoint}${path}` } : {});
-  const inner: SpanExporter =
-    protocol === "grpc"
-      ? new GrpcExporter(url(""))
-      : protocol === "http/protobuf"
-        ? new ProtobufExporter(url("/v1/traces"))
-        : new JsonExporter(url("/v1/traces"));
+function exporterOf({ protocol, url }: TraceVariables, logger: SpanSenderOptions["logger"]): SpanExporter {
+  const Exporter = protocol === "grpc" ? GrpcExporter : protocol === "http/protobuf" ? ProtobufExporter : JsonExporter;
+  const inner: SpanExporter = new Exporter();
+  const endpoint = withoutPassword(url);
   let failing = false;
   return {
     export: (spans, done) =>

@@ -7,6 +7,7 @@ import {
   SpanStatusCode,
   trace,
   TraceFlags,
+  type TraceState,
 } from "@opentelemetry/api";
 import { W3CTraceContextPropagator } from "@opentelemetry/core";
 import { CHANNELS } from "./channels.ts";
@@ -36,6 +37,8 @@ const propagator = new W3CTraceContextPropagator();
 export class Tracing {
   readonly #sender: SpanSender;
   readonly #requests = new WeakMap<ApiRequest, Span>();
+  /** By span id, for requests in flight. The log carries no `tracestate`, so other members do not know it. */
+  readonly #states = new Map<string, TraceState>();
   /** By index: in the leader's log, and not committed yet. */
   readonly #proposals = new Map<number, Span>();
   /** What is committed and not applied yet, and since when (monotonic ms). */
@@ -66,11 +69,11 @@ export class Tracing {
   }
 
   #started(request: ApiRequest): void {
-    const { traceparent, door, service, operation } = request;
+    const { traceparent, tracestate, door, service, operation } = request;
     const parent =
       traceparent === undefined
         ? ROOT_CONTEXT
-        : propagator.extract(ROOT_CONTEXT, { traceparent }, defaultTextMapGetter);
+        : propagator.extract(ROOT_CONTEXT, { traceparent, tracestate }, defaultTextMapGetter);
     const rpc = service === "" ? {} : { "rpc.system": "grpc", "rpc.service": service, "rpc.method": operation };
     const span = this.#sender.tracer.startSpan(
       service === "" ? `${door} ${operation}` : `${service}/${operation}`,
@@ -78,7 +81,8 @@ export class Tracing {
       parent,
     );
     if (!span.isRecording()) return;
-    const { traceId, spanId } = span.spanContext();
+    const { traceId, spanId, traceState } = span.spanContext();
+    if (traceState !== undefined) this.#states.set(spanId, traceState);
     request.trace = { traceId, spanId };
     this.#requests.set(request, span);
   }
@@ -86,6 +90,7 @@ export class Tracing {
   #finished({ request, status }: RequestFinished): void {
     const span = this.#requests.get(request);
     if (span === undefined) return;
+    this.#states.delete(span.spanContext().spanId);
     const grpc = request.service !== "";
     span.setAttribute(grpc ? "rpc.grpc.status_code" : "http.response.status_code", status);
     if (grpc ? GRPC_FAULTS.has(status) : status >= 500) span.setStatus({ code: SpanStatusCode.ERROR });
@@ -99,7 +104,7 @@ export class Tracing {
   #proposed({ index, term, operation, trace: parent }: Proposed): void {
     if (parent === undefined) return;
     const attributes = { "concord.index": index, "concord.term": term, "concord.operation": operation };
-    this.#proposals.set(index, this.#sender.tracer.startSpan("raft", { attributes }, contextOf(parent)));
+    this.#proposals.set(index, this.#sender.tracer.startSpan("raft", { attributes }, this.#contextOf(parent)));
   }
 
   #persisted({ firstIndex, lastIndex }: Persisted): void {
@@ -127,7 +132,7 @@ export class Tracing {
       "concord.ok": ok,
     };
     const startTime = this.#commits[0]?.at ?? performance.now();
-    this.#sender.tracer.startSpan("apply", { attributes, startTime }, contextOf(parent)).end();
+    this.#sender.tracer.startSpan("apply", { attributes, startTime }, this.#contextOf(parent)).end();
   }
 
   /** What was not committed by then may be or not: nobody here will see it. */
@@ -135,9 +140,11 @@ export class Tracing {
     for (const span of this.#proposals.values()) span.setStatus({ code: SpanStatusCode.ERROR, message: "lost" }).end();
     this.#proposals.clear();
   }
-}
 
-/** Only what is sampled is carried, so the parent was. */
-function contextOf({ traceId, spanId }: TraceContext): Context {
-  return trace.setSpanContext(ROOT_CONTEXT, { traceId, spanId, traceFlags: TraceFlags.SAMPLED, isRemote: true });
+  /** Only what is sampled is carried, so the parent was. */
+  #contextOf({ traceId, spanId }: TraceContext): Context {
+    const parent = { traceId, spanId, traceFlags: TraceFlags.SAMPLED, isRemote: true };
+    const traceState = this.#states.get(spanId);
+    return trace.setSpanContext(ROOT_CONTEXT, traceState === undefined ? parent : { ...parent, traceState });
+  }
 }

@@ -7,6 +7,7 @@ import { type ReceivedSpan, SpanReceiver } from "../support/span-receiver.ts";
 // Traces of real members, as a receiver of OTLP over HTTP gets them.
 
 const WAIT = { timeout: 60_000, interval: 50 };
+const tracestate = "ot=th:8,vendor=a";
 const CLIENT_SPAN = "00f067aa0ba902b7";
 
 let receiver: SpanReceiver;
@@ -47,6 +48,8 @@ async function traceOf(traceId: string, count: number): Promise<ReceivedSpan[]> 
 function expectOneWrite(found: readonly ReceivedSpan[], door: string): void {
   const [atDoor, ...moreDoors] = found.filter((span) => span.parentSpanId === CLIENT_SPAN);
   expect(atDoor).toMatchObject({ name: door, service: "store" });
+  const local = found.filter(({ instance }) => instance === atDoor?.instance);
+  expect(local.map(({ traceState }) => traceState)).toEqual(local.map(() => tracestate));
   expect(moreDoors).toEqual([]);
   const below = found.filter((span) => span.parentSpanId === atDoor?.spanId);
   expect(below.map(({ name }) => name).toSorted()).toEqual(["apply", "apply", "apply", "raft"]);
@@ -64,17 +67,17 @@ test("one trace from the door through Raft to the apply at every member, whichev
     const grpc = newTrace();
     const client = etcdClient(url.slice("http://".length));
     const put = { key: Buffer.from("k"), value: Buffer.from("v") };
-    await client.call("KV", "Put", put, { traceparent: grpc.traceparent });
+    await client.call("KV", "Put", put, { traceparent: grpc.traceparent, tracestate });
     client.close();
     const rest = newTrace();
-    const headers = { traceparent: rest.traceparent };
+    const headers = { traceparent: rest.traceparent, tracestate };
     expect((await fetch(`${url}/api/v1/kv/k`, { method: "PUT", body: "v", headers })).ok).toBe(true);
     const gateway = newTrace();
     const body = JSON.stringify({ key: "aw==", value: "dg==" });
     const answer = await fetch(`${url}/v3/kv/put`, {
       method: "POST",
       body,
-      headers: { traceparent: gateway.traceparent },
+      headers: { traceparent: gateway.traceparent, tracestate },
     });
     expect(answer.ok).toBe(true);
     expectOneWrite(await traceOf(grpc.traceId, 5), "etcdserverpb.KV/Put");
