@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { Archive, chainTo, type Contents, contentsOf, named, type Stored } from "./archive.ts";
+import { pointInTime } from "./point-in-time.ts";
 import { leftovers, outdated } from "./retention.ts";
 
 const CLUSTER = "00000000000000ab";
@@ -31,6 +32,17 @@ describe("names", () => {
 
 describe("what can be restored", () => {
   const whole = archive(log(5, 9), log(10, 20), snapshot(7), log(10, 15), log(16, 30), snapshot(18), log(41, 50));
+
+  test("comes with a warning if the newest state lies after a gap", async () => {
+    const warningOf = async (stored: readonly Stored[], target = {}): Promise<string | undefined> => {
+      const list = (): Promise<string[]> => Promise.resolve(stored.map(({ name }) => name));
+      return (await pointInTime({ name: "copy/", list, place: () => expect.unreachable() }, target)).warning;
+    };
+    const all = [...whole.snapshots, ...whole.segments];
+    expect(await warningOf(all)).toContain("up to revision 50, but files are missing, so only revision 30 can be");
+    expect(await warningOf(all, { revision: 20 })).toBeUndefined();
+    expect(await warningOf([...all, log(31, 40)])).toBeUndefined();
+  });
 
   test("is a whole backup and all behind it without a gap, however segments overlap", () => {
     expect(whole.ranges()).toEqual([{ clusterId: CLUSTER, from: snapshot(7), to: log(16, 30) }]);

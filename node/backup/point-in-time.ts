@@ -10,6 +10,8 @@ import { unreadable } from "./snapshot-file.ts";
 /** A state of the past, to be read like a backup that was taken then. */
 export interface PointInTime extends Source {
   readonly chain: Chain;
+  /** Set if the newest state was requested, and a missing file makes it unreachable. */
+  readonly warning: string | undefined;
 }
 
 /**
@@ -19,8 +21,16 @@ export interface PointInTime extends Source {
  * damaged or missing, and names that.
  */
 export async function pointInTime(folder: Folder, target: Target): Promise<PointInTime> {
-  const chain = chainTo(target, await archivesIn(folder), folder.name);
-  return { name: folder.name, chain, read: () => Promise.resolve(stateAt(folder, chain, target)) };
+  const archives = await archivesIn(folder);
+  const chain = chainTo(target, archives, folder.name);
+  const newest = archives[0]?.end ?? chain.end;
+  const wantsNewest = target.revision === undefined && target.timeMs === undefined;
+  const reachesNewest = archives[0]?.clusterId === chain.snapshot.clusterId && newest.index <= chain.end.index;
+  const warning =
+    wantsNewest && !reachesNewest
+      ? `"${folder.name}" has data up to revision ${newest.revision}, but files are missing, so only revision ${chain.end.revision} can be restored: check that the folder was copied completely`
+      : undefined;
+  return { name: folder.name, chain, warning, read: () => Promise.resolve(stateAt(folder, chain, target)) };
 }
 
 async function* stateAt(folder: Folder, { snapshot, end }: Chain, target: Target): AsyncGenerator<Uint8Array> {

@@ -65,7 +65,7 @@ async function writeReport(cluster: string, flags: ReportFlags): Promise<string>
     const madeAt = new Date();
     const time = madeAt.toISOString().replace(/\.\d+|[-:]/g, "");
     const path = flags.output ?? `concord-report-${cluster}-${time}.zip`;
-    const files = [indexOf(report, `${namespace}/${cluster}`, madeAt), ...report.files];
+    const files = [indexOf(report, `${namespace}/${cluster}`, madeAt, logLines), ...report.files];
     await writeFile(path, zip(files, madeAt), { mode: 0o600 }).catch((cause: unknown) => {
       throw new ConcordError("CONCORD_FILE_FAILED", `Cannot write ${path}: ${messageOf(cause)}`, { cause });
     });
@@ -83,9 +83,10 @@ function zip(files: readonly ReportFile[], mtime: Date): Uint8Array {
   return zipSync(Object.fromEntries(files.map(({ path, text }) => [path, [strToU8(text), attributes]])));
 }
 
-function indexOf({ files, failures }: Report, cluster: string, madeAt: Date): ReportFile {
+function indexOf({ files, failures }: Report, cluster: string, madeAt: Date, logLines: number): ReportFile {
   const text = [
     `Report of ConcordCluster ${cluster}, ${madeAt.toISOString()}`,
+    `Each log has at most its last ${logLines} lines (--log-lines).`,
     ...(failures.length === 0 ? [] : ["", "Did not answer:", ...failures.map((line) => `  ${line}`)]),
     ...["", "Files:", ...files.map(({ path }) => `  ${path}`), ""],
   ].join("\n");
