@@ -36,6 +36,7 @@ export class Exchange {
   readonly path: string;
   readonly #query: string;
   #bodyStaysOpen = false;
+  #warnings: string | undefined;
   #load: RequestLoad | undefined;
 
   /** @throws ConcordError when the target or the headers are beyond a limit. */
@@ -129,7 +130,9 @@ export class Exchange {
    * @param text - ASCII without quotation marks
    */
   warn(text: string): void {
-    this.response.appendHeader("warning", `299 - "${text}"`);
+    const warning = `299 - "${text}"`;
+    this.#warnings = this.#warnings === undefined ? warning : `${this.#warnings}, ${warning}`;
+    this.response.setHeader("warning", this.#warnings);
   }
 
   /** For a method that this path does not have; to be thrown. */

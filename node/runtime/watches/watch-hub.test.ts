@@ -126,7 +126,7 @@ describe("a watch", () => {
 
   test("with a where is tested within the hub's time, even if it takes its changes later", () => {
     watch({ where: '{"": 1}' });
-    put("a", "1e20");
+    put("a", JSON.stringify(Array<number>(10_001).fill(1)));
     turns.passAll();
     expect(hub.unread).toBe(1);
   });
