@@ -23,7 +23,7 @@ export function filePlace(path: string): Place {
     ...file,
     write: async (bytes, guard) => {
       const startedMs = Date.now();
-      await guard?.check(file.read);
+      await guard?.check(() => file.read());
       await removePartials(path, startedMs - ABANDONED_MS);
       await file.write(bytes, guard);
       await removePartials(path, startedMs - TIMESTAMP_GRAIN_MS);
@@ -75,7 +75,7 @@ async function publish(partial: string, path: string, guard: Guard | undefined):
     await link(partial, path);
   } catch {
     // The name is taken, or the file system has no hard links.
-    await guard.check(plainFile(path).read);
+    await guard.check(() => plainFile(path).read());
     return rename(partial, path);
   }
   await rm(partial, { force: true });

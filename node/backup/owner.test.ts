@@ -162,7 +162,10 @@ describe("of two clusters that save to one name", () => {
 
   /** Stores a backup of east between the last check and the request. */
   function overtake(request: string): void {
-    bucket.answers = (each) => void (each === request && bucket.objects.set("b", backupOf(EAST)));
+    bucket.answers = (each) => {
+      if (each === request) bucket.objects.set("b", backupOf(EAST));
+      return undefined;
+    };
   }
 
   test.each([
@@ -199,6 +202,13 @@ test.each([
   bucket.breaks = (each, isDone) => isDone && each === request && (count += 1) === 1;
   await save(OBJECT, backupOf(EAST, bytes));
   expect(await ownerOf(OBJECT)).toBe(EAST);
+});
+
+test("write-only credentials report an unknown outcome when the response is lost", async () => {
+  let count = 0;
+  fail(/^(GET|HEAD)/);
+  bucket.breaks = (request, isDone) => isDone && request === "PUT b" && (count += 1) === 1;
+  await expect(save(OBJECT, backupOf(EAST))).rejects.toThrow("may be this backup");
 });
 
 test("flags that select from a continuous backup are not silently ignored for other sources", async () => {

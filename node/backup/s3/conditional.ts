@@ -22,6 +22,9 @@ const ATTEMPTS_MAX = 3;
 /** Error codes of services that do not support a condition. */
 const UNSUPPORTED = /^(NotImplemented|NotSupported|Unsupported\w*|InvalidArgument|InvalidRequest)$/;
 
+const UNKNOWN_OUTCOME =
+  "a retry found the name taken by an object that may be this backup, but the credentials cannot read it. Save under another name";
+
 /** An object that may only be replaced or deleted with the consent of a guard. */
 export class GuardedObject {
   readonly #bucket: Bucket;
@@ -78,7 +81,10 @@ export class GuardedObject {
         if (!(error instanceof BucketFailure)) throw error;
         const isConflict = [304, 409, 412].includes(error.status ?? 0);
         const isUnsupported = error.status === 501 || UNSUPPORTED.test(error.serviceCode ?? "");
-        if (isConflict && checked.denial !== undefined) await this.#reject(checked.denial);
+        if (isConflict && checked.denial !== undefined) {
+          if (error.isRetried) throw new BucketFailure(UNKNOWN_OUTCOME, error.status, error);
+          await this.#reject(checked.denial);
+        }
         if (!(isConflict || isUnsupported || error.isNoSuchKey) || attempt === ATTEMPTS_MAX) throw error;
         const { IfMatch } = checked.condition;
         checked = await this.check();

@@ -16,6 +16,12 @@ export class BucketFailure extends Error {
     return this.status === undefined ? undefined : (this.cause as Error).name;
   }
 
+  /** Whether the request was sent before, so that it may have taken effect although this response is an error. */
+  get isRetried(): boolean {
+    const { $metadata } = this.cause as { readonly $metadata?: { readonly attempts?: number } };
+    return ($metadata?.attempts ?? 1) > 1;
+  }
+
   /** A 404 may also mean a missing bucket or upload, or an endpoint that is not S3's. */
   get isNoSuchKey(): boolean {
     return this.status === 404 && /^(NoSuchKey|NotFound)$/.test(this.serviceCode ?? "");

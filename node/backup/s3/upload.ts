@@ -11,7 +11,7 @@ import {
 } from "@aws-sdk/client-s3";
 import type { Bucket, Patience } from "./bucket.ts";
 import type { Condition, GuardedObject } from "./conditional.ts";
-import type { BucketFailure } from "./failure.ts";
+import { BucketFailure } from "./failure.ts";
 
 /** A bucket takes 10 000 parts: enough for the largest store. */
 const PART_BYTES = 16 << 20;
@@ -93,11 +93,9 @@ async function complete(
     await bucket.send(command, COMPLETION);
   } catch (error) {
     // A retry after a lost response finds that the upload is gone, or that the key is taken: the upload became the object.
-    const { $metadata } = (error as Error).cause as { readonly $metadata?: { readonly attempts?: number } };
-    const isRepeated = ($metadata?.attempts ?? 1) > 1 && [404, 412].includes((error as BucketFailure).status ?? 0);
-    if (!isRepeated) throw error;
+    if (!(error instanceof BucketFailure && error.isRetried && [404, 412].includes(error.status ?? 0))) throw error;
     // Another cluster's backup may have the same size.
-    await existing?.check();
+    if ((await existing?.check())?.denial !== undefined) throw error;
     const { Bucket, Key } = command.input;
     const { ContentLength } = await bucket.send(new HeadObjectCommand({ Bucket, Key }));
     if (ContentLength !== bytes) throw error;
