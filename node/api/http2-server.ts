@@ -7,6 +7,7 @@ import { isGrpc } from "./grpc/headers.ts";
 import { Connection } from "./http2/connection.ts";
 import type { HeaderText } from "./http2/headers.ts";
 import type { Stream } from "./http2/stream.ts";
+import { WORK } from "./loop-share.ts";
 import { placeOf } from "./places.ts";
 import { until } from "./until.ts";
 
@@ -59,7 +60,7 @@ export class Http2Server {
     const client = clientOf(socket);
     const place = placeOf(socket);
     const usage: Usage = { hasGrpc: false, hasHttp: false, idleChecks: 0 };
-    const connection = new Connection(socket, {
+    const connection: Connection = new Connection(socket, {
       streamsMax: STREAMS_PER_CONNECTION_MAX,
       headerBytesMax: HEADER_BYTES_MAX,
       streamWindowBytes: STREAM_WINDOW_BYTES,
@@ -68,10 +69,12 @@ export class Http2Server {
         place.hasAsked = true;
         if (grpc !== undefined && isGrpc(headers) && headers[":method"] === "POST") {
           usage.hasGrpc = true;
+          connection.share.spend(WORK.call);
           grpc.begin(stream, headers, facts, client);
         } else {
           usage.hasHttp = true;
           usage.idleChecks = 0;
+          connection.share.spend(WORK.httpRequest);
           http.begin(stream, headers, socket);
         }
       },

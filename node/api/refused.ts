@@ -32,7 +32,7 @@ export function refuseConnection(socket: Socket, refusal: ConcordError): void {
       windowBytes: WINDOW_BYTES,
       begin: (stream, headers) => {
         if (isGrpc(headers)) stream.respond(status, true);
-        else sendProblem(http2Messages(stream, headers, socket).response, refusal, REFUSED_CONNECTION);
+        else sendProblem(http2Messages(stream, headers, socket).response, refusal, { title: REFUSED_CONNECTION });
       },
       ended: () => undefined,
     });

@@ -112,6 +112,10 @@ class SocketResponse extends Writable implements RelayedResponse {
     // The headers were sent with the handshake.
   }
 
+  appendHeader(): void {
+    // The headers were sent with the handshake.
+  }
+
   writeHead(status: number): void {
     this.statusCode = status;
     this.headersSent = true;

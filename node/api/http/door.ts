@@ -1,6 +1,7 @@
 import { createServer, type IncomingMessage, type Server, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Socket } from "node:net";
+import { NO_CHALLENGE_HEADER } from "../../contract/console.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Logger } from "../../observability/log.ts";
 import type { Services } from "../../service/services.ts";
@@ -22,6 +23,7 @@ import { openApiDocument } from "./openapi.ts";
 import type { DoorContext } from "./endpoint.ts";
 import { ENDPOINT_GROUPS } from "./endpoints.ts";
 import type { OwnPages } from "./own-page.ts";
+import { Pipeline } from "./pipelining.ts";
 import { sendProblem } from "./problem.ts";
 import { refuseWhereAtGateway } from "./query/where.ts";
 import { hangUp, Refusals } from "./refusals.ts";
@@ -63,6 +65,7 @@ export class HttpDoor {
   readonly #context: DoorContext;
   readonly #router: Router;
   readonly #refusals = new Refusals();
+  readonly #pipelines = new WeakMap<Socket, Pipeline>();
   readonly #streams: DoorContext["streams"] = new Set();
   readonly #unanswered = new Set<HttpResponse>();
   readonly #stalled = new StalledAnswers(this.#unanswered);
@@ -92,11 +95,7 @@ export class HttpDoor {
     });
     // Node cuts headers beyond this number off in silence; Exchange counts and refuses them instead.
     this.#server.maxHeadersCount = 0;
-    const handle = (request: IncomingMessage, response: ServerResponse): void => {
-      this.#refusals.track(request, response);
-      if (this.#draining) response.shouldKeepAlive = false;
-      void this.#handle(request, response);
-    };
+    const handle = (request: IncomingMessage, response: ServerResponse): void => this.#receive(request, response);
     this.#server.on("request", handle).on("checkContinue", handle);
     this.#server.on("checkExpectation", handle);
     this.#server.on("upgrade", (request, socket, head) => this.#upgrade(request, socket, head));
@@ -142,11 +141,28 @@ export class HttpDoor {
     this.#server.closeIdleConnections();
   }
 
+  #receive(request: IncomingMessage, response: ServerResponse): void {
+    const { socket } = request;
+    const isPipelined = this.#refusals.hasOpenRequests(socket);
+    this.#refusals.track(request, response);
+    const start = (): void => {
+      if (this.#draining) response.shouldKeepAlive = false;
+      void this.#handle(request, response);
+    };
+    if (!isPipelined) {
+      start();
+      return;
+    }
+    const pipeline = this.#pipelines.get(socket) ?? new Pipeline(socket);
+    this.#pipelines.set(socket, pipeline);
+    pipeline.add(start);
+  }
+
   async #handle(request: HttpRequest, response: HttpResponse): Promise<void> {
     placeOf(request.socket).hasAsked = true;
     this.#unanswered.add(response);
     response.once("close", () => this.#unanswered.delete(response));
-    const exchange = new Exchange(request as IncomingMessage, response as ServerResponse, this.#services);
+    const exchange = new Exchange(request, response, this.#services);
     const route = this.#router.find(exchange.path);
     const gateway = this.#options.healthOnly ? undefined : this.#options.gateway;
     if (route === undefined && gateway !== undefined && isGatewayPath(exchange.path)) {
@@ -239,7 +255,9 @@ export class HttpDoor {
     // What is left of a body that nobody read would be taken for the next request.
     if (!exchange.request.complete && !exchange.response.headersSent)
       exchange.response.setHeader("connection", "close");
-    sendProblem(exchange.response, error);
+    sendProblem(exchange.response, error, {
+      mayChallenge: exchange.request.headers[NO_CHALLENGE_HEADER] === undefined,
+    });
   }
 }
 

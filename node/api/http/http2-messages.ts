@@ -97,6 +97,11 @@ class Http2Response extends Writable implements RelayedResponse {
     if (!CONNECTION_HEADERS.has(key)) this.#headers[key] = text;
   }
 
+  appendHeader(name: string, value: string): void {
+    const before = this.#headers[name.toLowerCase()];
+    this.setHeader(name, before === undefined ? value : `${before}, ${value}`);
+  }
+
   writeHead(status: number, headers: ResponseHeaders): void {
     for (const [name, value] of Object.entries(headers)) this.setHeader(name, value);
     this.statusCode = status;

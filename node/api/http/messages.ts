@@ -19,6 +19,7 @@ export interface HttpResponse extends Writable {
   readonly statusCode: number;
   readonly headersSent: boolean;
   setHeader(name: string, value: string | number): unknown;
+  appendHeader(name: string, value: string): unknown;
   writeHead(status: number, headers: ResponseHeaders): unknown;
   writeContinue(): void;
 }

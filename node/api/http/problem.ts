@@ -53,13 +53,21 @@ export function refusalText(refusal: ConcordError, title?: string): string {
   );
 }
 
+export interface ProblemOptions {
+  /** Replaces the message from the error table. */
+  readonly title?: string;
+  /** False sends 403 instead of 401, which makes a browser forget the password of a proxy. @default true */
+  readonly mayChallenge?: boolean;
+}
+
 /** Answers with `application/problem+json` (RFC 9457). Nothing happens when the answer has begun already. */
-export function sendProblem(response: HttpResponse, error: unknown, title?: string): void {
+export function sendProblem(response: HttpResponse, error: unknown, options: ProblemOptions = {}): void {
   if (response.headersSent || response.destroyed) {
     response.destroy();
     return;
   }
-  const problem = titledProblem(error, title);
+  const known = titledProblem(error, options.title);
+  const problem = known.status === 401 && options.mayChallenge === false ? { ...known, status: 403 } : known;
   const body = JSON.stringify(problem);
   response.writeHead(problem.status, {
     "content-type": "application/problem+json",

@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { LoopShare, WORK } from "../loop-share.ts";
 import { CancelBudget } from "./cancel-budget.ts";
 import { type FrameListener, FrameReader } from "./frame-reader.ts";
 import { FrameWriter } from "./frame-writer.ts";
@@ -28,11 +29,17 @@ const SOCKET_BYTES_MAX = 262_144;
 const UNHEARD_BYTES_MAX = 1_048_576;
 /** Marks the ping that follows the announcement of a shutdown. */
 const SHUTDOWN_PING = 1;
+/** Decoding this many bytes of headers, or updating this many streams, is about as much work as a small frame. */
+const HEADER_BYTES_PER_WORK = 256;
+const STREAMS_PER_WORK = 16;
 /** Streams of which it is remembered that we have reset them. */
 const REMEMBERED_MAX = 1000;
 
 /** The server's side of HTTP/2 on one connection: RFC 9113, without server push and priorities. */
 export class Connection {
+  /** Once it is used up, frames wait for the next iteration of the event loop. */
+  readonly share = new LoopShare(() => this.#readFrames());
+  readonly #reader = new FrameReader(this.#listener());
   readonly #socket: Socket;
   readonly #options: ConnectionOptions;
   readonly #writer: FrameWriter;
@@ -73,12 +80,11 @@ export class Connection {
       [SETTING.headerBytesMax, options.headerBytesMax],
     ]);
     this.sendWindow(0, options.windowBytes - WINDOW_BYTES);
-    const reader = new FrameReader(this.#listener());
-    socket.on("data", (chunk: Buffer) => this.#receive(reader, chunk));
+    socket.on("data", (chunk: Buffer) => this.#receive(chunk));
     socket.on("drain", () => {
       // A slow reader gets a ping late, after all the data before it.
       this.#heard = true;
-      socket.resume();
+      if (!this.share.isUsedUp) socket.resume();
       this.#sendWaiting();
     });
     // The connection ends then, and its streams with it.
@@ -188,12 +194,20 @@ export class Connection {
     this.#sending = false;
   }
 
-  #receive(reader: FrameReader, chunk: Buffer): void {
-    if (this.#ended) return;
+  #receive(chunk: Buffer): void {
     this.#heard = true;
     this.#readAt = performance.now();
+    this.#readFrames(chunk);
+  }
+
+  #readFrames(chunk?: Buffer): void {
+    if (this.#ended) {
+      // The client's end of the connection is only seen by reading up to it.
+      this.#socket.resume();
+      return;
+    }
     try {
-      reader.read(chunk);
+      this.#reader.read(chunk);
     } catch (error) {
       if (!(error instanceof ConnectionFault)) throw error;
       this.#writer.numbers(FRAME.goAway, 0, this.#lastStream, error.reason);
@@ -202,14 +216,20 @@ export class Connection {
       this.#end();
       return;
     }
-    this.#lastEarlierStream = this.#lastStream;
-    if (this.#writer.waitingBytes < UNHEARD_BYTES_MAX) return;
-    this.#writer.flush();
-    if (this.#socket.writableNeedDrain) this.#socket.pause();
+    if (!this.share.isUsedUp) this.#lastEarlierStream = this.#lastStream;
+    const isUnheard = this.#writer.waitingBytes >= UNHEARD_BYTES_MAX;
+    if (isUnheard) this.#writer.flush();
+    if (this.share.isUsedUp || (isUnheard && this.#socket.writableNeedDrain)) this.#socket.pause();
+    else if (chunk === undefined) this.#socket.resume();
   }
 
   #listener(): FrameListener {
     return {
+      accepts: () => {
+        if (this.share.isUsedUp) return false;
+        this.share.spend(WORK.frame);
+        return true;
+      },
       headers: (id, block, last) => this.#takeHeaders(id, block, last),
       data: (id, bytes, frameBytes, last) => this.#takeData(id, bytes, frameBytes, last),
       reset: (id) => this.#takeReset(id),
@@ -226,6 +246,8 @@ export class Connection {
     // Read in any case: the next ones may depend on them.
     const read = this.#headers.read(block);
     if (read.type === "broken") throw new ConnectionFault(REASON.compression, "Headers cannot be read");
+    const bytes = read.type === "headers" ? read.bytes : this.#options.headerBytesMax;
+    this.share.spend(Math.floor(bytes / HEADER_BYTES_PER_WORK));
     const open = this.#streams.get(id);
     if (open !== undefined) {
       // Trailers. Clients of gRPC have none.
@@ -297,6 +319,7 @@ export class Connection {
     const window = settings.get(SETTING.windowBytes) ?? this.#streamOutWindow;
     const wider = window - this.#streamOutWindow;
     this.#streamOutWindow = window;
+    this.share.spend(Math.floor(this.#streams.size / STREAMS_PER_WORK));
     for (const stream of this.#streams.values()) stream.widen(wider);
   }
 

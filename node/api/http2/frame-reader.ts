@@ -14,6 +14,8 @@ import {
 
 /** What a client said, frame by frame. */
 export interface FrameListener {
+  /** Called before each frame. False leaves it and the following ones for a later `read`. */
+  accepts(): boolean;
   /** The block is whole, and still in HPACK's code. `last`: no data follow. */
   headers(stream: number, block: Buffer, last: boolean): void;
   /** `frameBytes`: with padding, which counts in windows. */
@@ -52,14 +54,15 @@ export class FrameReader {
   }
 
   /** @throws ConnectionFault */
-  read(chunk: Buffer): void {
-    const input = this.#input.length === 0 ? chunk : Buffer.concat([this.#input, chunk]);
+  read(chunk: Buffer = NOTHING): void {
+    const kept = this.#input;
+    const input = kept.length === 0 ? chunk : chunk.length === 0 ? kept : Buffer.concat([kept, chunk]);
     let at = this.#expects === "preface" ? this.#readPreface(input) : 0;
     while (this.#expects !== "preface" && at + FRAME_HEADER_BYTES <= input.length) {
       const length = input.readUIntBE(at, 3);
       if (length > FRAME_BYTES_MAX) throw new ConnectionFault(REASON.frameSize, "Frame is too long");
       const start = at + FRAME_HEADER_BYTES;
-      if (start + length > input.length) break;
+      if (start + length > input.length || !this.#listener.accepts()) break;
       const stream = input.readUInt32BE(at + 5) & STREAM_MAX;
       this.#take(input[at + 3] as number, input[at + 4] as number, stream, input.subarray(start, start + length));
       at = start + length;
