@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
@@ -8,10 +8,14 @@ import { importedPath, mayImport, ROOMS } from "./import-table.ts";
 
 /** The rules of this repository that no compiler knows. Each failure lists the offenders. */
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const FILES = execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard"], { cwd: ROOT })
-  .toString()
-  .split("\n")
-  .filter((path) => path !== "");
+const FOLDERS = ["node", "operator", "charts", "crds", "docs", "test", ".ci"];
+const listed = (...flags: string[]): string[] =>
+  execFileSync("git", ["ls-files", ...flags], { cwd: ROOT })
+    .toString()
+    .split("\n")
+    .filter((path) => path !== "" && existsSync(join(ROOT, path)));
+/** Untracked files count only in the project's folders, because people keep their data and scripts beside those. */
+const FILES = [...listed("--cached"), ...listed("--others", "--exclude-standard", "--", ...FOLDERS)];
 const TEXTS = new Map<string, string>();
 
 function text(path: string): string {
@@ -41,7 +45,6 @@ function imports(path: string): { readonly to: string; readonly typeOnly: boolea
 
 test("the top level is the architecture, and nothing else", () => {
   const top = new Set(FILES.map((path) => path.split("/")[0]));
-  const wanted = ["node", "operator", "charts", "crds", "docs", "test", ".ci"];
   const files = [
     "package.json",
     "package-lock.json",
@@ -52,7 +55,7 @@ test("the top level is the architecture, and nothing else", () => {
     "CHANGELOG.md",
   ];
   const tools = [".gitignore", ".dockerignore", ".prettierignore"];
-  expect([...top].sort()).toEqual([...wanted, ...files, ...tools].sort());
+  expect([...top].sort()).toEqual([...FOLDERS, ...files, ...tools].sort());
 });
 
 test("imports go where the import table lets them", () => {
