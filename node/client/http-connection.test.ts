@@ -126,12 +126,17 @@ test.each([
   const arrived = new Promise((resolve) => (onRequest = resolve));
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
   try {
-    const began = performance.now();
-    const outcome = admin.compact(1).catch((error: unknown) => error);
+    let hasEnded = false;
+    const outcome = admin
+      .compact(1)
+      .catch((error: unknown) => error)
+      .finally(() => (hasEnded = true));
     await arrived;
-    vi.runAllTimers();
+    // Running all timers would also run those that other test files in this worker have left behind.
+    await vi.advanceTimersByTimeAsync(allowedMs - 1);
+    expect(hasEnded).toBe(false);
+    vi.advanceTimersByTime(1);
     expect(await outcome).toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
-    expect(performance.now() - began).toBe(allowedMs);
   } finally {
     vi.useRealTimers();
   }
