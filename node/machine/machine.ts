@@ -241,11 +241,6 @@ export class Machine {
     return readTask(this.#store, operation, checkRead(operation, this.#options.limits), valueBytesMax, meter);
   }
 
-  /** Whether a command only reads. */
-  static isReadOnly(command: Command): boolean {
-    return isReadOnly(command);
-  }
-
   /** What writes would cost, and may cost. */
   get costs(): WriteCosts {
     return new WriteCosts(this.#store);

@@ -21,7 +21,7 @@ export interface ResponseMemory {
   inOrder(prepare: () => Promise<void> | undefined): Promise<void> | undefined;
 }
 
-export interface MemoryOptions {
+interface MemoryOptions {
   readonly signal?: AbortSignal | undefined;
   /** Absent for a program that embeds the store, whose responses are its own memory. */
   readonly memory?: ResponseMemory | undefined;

@@ -116,7 +116,11 @@ describe("JSON [C59] [C60] [C62] [C63] [C64]", () => {
       '/compare/0/target is "Exists", expected one of version',
     ],
     ["a type", '{"success":[{"touch":{"keyText":"k","ttlSeconds":"5"}}]}', 'touch/ttlSeconds is "5", expected number'],
-    ["a name", '{"success":[{"put":{"keyText":"k","valueText":"v","ttl":5}}]}', "there is no /success/0/put/ttl"],
+    [
+      "a name",
+      '{"success":[{"put":{"keyText":"k","valueText":"v","ttl":5}}]}',
+      "/success/0/put/ttl is not a known field",
+    ],
     ["a comma", '{"success":[\n],}', 'not JSON in line 2, column 3: the comma before "}" is one too many'],
     ["a mark", "\ufeff{}", "The body begins with a byte order mark, expected UTF-8"],
     ["UTF-16", Buffer.from("{}", "utf16le"), "The body is UTF-16, expected UTF-8"],

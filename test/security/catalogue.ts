@@ -182,10 +182,6 @@ export const CASES: Catalogue = {
     },
     85: {
       what: "JSON that takes long to parse",
-      weakness:
-        "A body is parsed in one go, and 2 MB of tiny values hold a member for about a second, also over gRPC. " +
-        "While auth is on, only users can send that much. A lower `--max-request-bytes` shortens it.",
-      untested: "The first frame of a session, which is binary, is still decoded before its token is checked.",
     },
     86: { what: "A flood of credentials that are slow to check" },
   },

@@ -86,7 +86,7 @@ test("JSON of 50 MB is refused by its length, and a long list of wrong items wit
   for (const path of ["/api/v1/txn", "/api/v1/bulk/put", "/api/v1/login", "/admin/v1/tokens"])
     expect(await post(path, 50_000_000), path).toMatch(/^HTTP\/1\.1 413 /);
   expect(await post("/v3/kv/put", 50_000_000)).toContain("request is too large");
-  const list = `{"success":[${"0,".repeat(sized(100_000, 1_000_000))}0]}`;
+  const list = `{"success":[${"0,".repeat(30_000)}0]}`;
   expect(await post("/api/v1/txn", list.length, list)).toMatch(/^HTTP\/1\.1 400 .{1,1000}$/s);
   expect(node.info().revision).toBe(1);
 });

@@ -1,5 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { RangeOperation } from "../../machine/commands.ts";
+import { ROW_BYTES } from "../../machine/reply-meter.ts";
 import type { Principal } from "../../service/principal.ts";
 import type { MessageStream } from "../grpc/method.ts";
 import type { EtcdCalls } from "./calls.ts";
@@ -44,7 +45,7 @@ export class RangeStream extends ServerStream<RangeRequest, RangeStreamResponse>
     let part = FIRST_ROWS;
     for (let sent = rows.length; more && sent < wanted && !this.isClosed; sent += rows.length) {
       await this.write({ range_response: { kvs: rows.map(keyValue) } });
-      const bytes = rows.reduce((sum, row) => sum + row.key.length + row.value.length, 0);
+      const bytes = rows.reduce((sum, row) => sum + ROW_BYTES + row.key.length + row.value.length, 0);
       if (bytes < this.#partBytes / 2) part *= 2;
       else if (bytes > this.#partBytes * 2) part = Math.max(1, Math.floor(part / 2));
       const key = Buffer.concat([rows.at(-1)?.key ?? whole.key, ZERO_BYTE]);

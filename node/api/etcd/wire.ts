@@ -1,3 +1,6 @@
+import { etcdFieldsMax, tooManyFields } from "../../contract/load-limits.ts";
+import { countFields } from "./field-count.ts";
+import { frameInSteps } from "./large-response.ts";
 import type { MethodDefinition } from "./method-definition.ts";
 import { frameMessage } from "../grpc/framing.ts";
 import type { MethodCodec } from "../grpc/method.ts";
@@ -21,7 +24,25 @@ type Definition = MethodDefinition;
  * their own: they do what the generic ones do, in a fraction of the time, and leave to those whatever is unusual in a
  * request.
  */
-export function codecOf(definition: Definition, _limits?: { readonly maxTxnOps: number }): Codec {
+export function codecOf(definition: Definition, limits: { readonly maxTxnOps: number } = { maxTxnOps: 0 }): Codec {
+  return {
+    ...messageCodec(definition),
+    fieldsMax: () => etcdFieldsMax(limits.maxTxnOps),
+    countFields: (bytes) => {
+      if (bytes.length <= UNCOUNTED_BYTES) return 0;
+      const fieldsMax = etcdFieldsMax(limits.maxTxnOps);
+      const count = countFields(definition.requestType, bytes, fieldsMax);
+      if (count > fieldsMax) throw tooManyFields(fieldsMax);
+      return count;
+    },
+    frameInSteps: (response) => frameInSteps(definition.responseType, response),
+  };
+}
+
+/** A message this short cannot have enough fields to matter. */
+const UNCOUNTED_BYTES = 128;
+
+function messageCodec(definition: Definition): Codec {
   switch (definition.path) {
     case "/etcdserverpb.KV/Put":
       return {

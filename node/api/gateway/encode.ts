@@ -19,7 +19,41 @@ export function encodeMessage(schema: MessageSchema, message: object, before = "
   return output.pieces();
 }
 
-class Output {
+/** The same text as `encodeMessage`, made one row at a time as it is asked for. */
+export function* piecesOf(schema: MessageSchema, message: object): Generator<string> {
+  let separator = "{";
+  for (const field of schema.fields) {
+    const value = (message as Readonly<Record<string, unknown>>)[field.name];
+    if (isLeftOut(field, value)) continue;
+    yield `${separator}"${field.name}":${field.repeated ? "[" : ""}`;
+    separator = ",";
+    const { type } = field;
+    for (const [at, item] of (field.repeated ? (value as readonly unknown[]) : [value]).entries()) {
+      if (at > 0) yield ",";
+      if (type.kind === "message" && hasMessages(type.schema())) yield* piecesOf(type.schema(), item as object);
+      else yield textOf(type, item);
+    }
+    if (field.repeated) yield "]";
+  }
+  yield separator === "{" ? "{}" : "}";
+}
+
+function hasMessages({ fields }: MessageSchema): boolean {
+  return fields.some(({ type }) => type.kind === "message");
+}
+
+function textOf(type: FieldType, value: unknown): string {
+  let all = "";
+  writeValue({ text: (text) => (all += text), encoded: (pieces) => (all += pieces.join("")) }, type, value);
+  return all;
+}
+
+interface TextSink {
+  text(text: string): void;
+  encoded(pieces: readonly Buffer[]): void;
+}
+
+class Output implements TextSink {
   readonly #chunks: Buffer[] = [];
   #text = "";
 
@@ -48,7 +82,7 @@ class Output {
 
 const sharedPieces = new WeakMap<readonly object[], readonly Buffer[]>();
 
-function writeMessage(output: Output, schema: MessageSchema, message: object): void {
+function writeMessage(output: TextSink, schema: MessageSchema, message: object): void {
   output.text("{");
   let separator = "";
   for (const field of schema.fields) {
@@ -63,20 +97,20 @@ function writeMessage(output: Output, schema: MessageSchema, message: object): v
   output.text("}");
 }
 
-function writeItems(output: Output, type: FieldType, items: readonly unknown[]): void {
+function writeItems(output: TextSink, type: FieldType, items: readonly unknown[]): void {
   output.text("[");
   writeList(output, type, items);
   output.text("]");
 }
 
-function writeList(output: Output, type: FieldType, items: readonly unknown[]): void {
+function writeList(output: TextSink, type: FieldType, items: readonly unknown[]): void {
   items.forEach((item, index) => {
     if (index > 0) output.text(",");
     writeValue(output, type, item);
   });
 }
 
-function writeShared(output: Output, type: FieldType, { lists }: SharedItems<object>): void {
+function writeShared(output: TextSink, type: FieldType, { lists }: SharedItems<object>): void {
   let separator = "[";
   for (const list of lists) {
     if (list.length === 0) continue;
@@ -104,7 +138,7 @@ function isLeftOut({ type, repeated, inOneof }: Field, value: unknown): boolean 
   return value === 0 || value === "0" || value === "" || value === false;
 }
 
-function writeValue(output: Output, type: FieldType, value: unknown): void {
+function writeValue(output: TextSink, type: FieldType, value: unknown): void {
   switch (type.kind) {
     case "message":
       writeMessage(output, type.schema(), value as object);

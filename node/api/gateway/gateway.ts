@@ -4,15 +4,17 @@ import type { Logger } from "../../observability/log.ts";
 import { grpcStatus } from "../etcd/status.ts";
 import { TIMER_MS_MAX } from "../grpc/call.ts";
 import { parseTimeout } from "../grpc/headers.ts";
-import type { CallFacts, Method, StreamMethod, UnaryMethod } from "../grpc/method.ts";
+import type { CallFacts, Method, MethodCodec, StreamMethod, UnaryMethod } from "../grpc/method.ts";
 import { DEADLINE_EXCEEDED, STATUS, type GrpcStatus } from "../grpc/status.ts";
 import { badRequest, printable, type Exchange } from "../http/exchange.ts";
 import { type OwnPages, requestFacts } from "../http/own-page.ts";
+import { admitJson } from "../http/request-body.ts";
+import { sendPieces } from "../http/row-answer.ts";
 import type { RequestEvents } from "../request-events.ts";
 import { UNSCREENED_BYTES_MAX } from "../screening.ts";
 import { ANSWER_HEADERS, errorBody, httpStatus } from "./answer.ts";
 import { decodeMessage } from "./decode.ts";
-import { encodeMessage } from "./encode.ts";
+import { encodeMessage, piecesOf } from "./encode.ts";
 import { parseJson } from "./json.ts";
 import { utf8Text } from "./json-splitter.ts";
 import { gatewayRoute, type GatewayRoute } from "./routes.ts";
@@ -83,16 +85,19 @@ export class Gateway {
   }
 
   async #unary(exchange: Exchange, route: GatewayRoute, method: UnaryMethod, facts: CallFacts): Promise<number> {
-    const text = utf8Text(await exchange.body(this.#jsonBytesMax));
-    if (text.length > UNSCREENED_BYTES_MAX) await method.screen?.(facts);
-    const request = this.#read(route, method.codec.decode, text);
+    const body = await exchange.body(this.#jsonBytesMax);
+    if (body.length > UNSCREENED_BYTES_MAX) await method.screen?.(facts);
+    await admitJson(body, facts.load);
+    const request = this.#read(route, method.codec, utf8Text(body));
     const late = facts.deadlineAt <= Date.now();
     const answer = late ? undefined : await beforeDeadline(method.handle(request, facts), facts.deadlineAt);
     if (answer === undefined) {
       sendError(exchange, DEADLINE_EXCEEDED);
       return DEADLINE_EXCEEDED.code;
     }
-    exchange.sendBytes(Buffer.concat(encodeMessage(route.response, answer as object)), ANSWER_HEADERS);
+    if (facts.load.isResponseLarge)
+      await sendPieces(exchange, piecesOf(route.response, answer as object), ANSWER_HEADERS);
+    else exchange.sendBytes(Buffer.concat(encodeMessage(route.response, answer as object)), ANSWER_HEADERS);
     return STATUS.ok;
   }
 
@@ -103,7 +108,7 @@ export class Gateway {
         open: method.open,
         read: (text) => {
           if (text.length > UNSCREENED_BYTES_MAX) method.screen?.(facts);
-          return this.#read(route, method.codec.decode, text);
+          return this.#read(route, method.codec, text);
         },
         requestBytesMax: this.#jsonBytesMax,
         statusOf: (error) => this.#statusOf(error),
@@ -122,11 +127,11 @@ export class Gateway {
   }
 
   /** An empty body is an empty message. */
-  #read<Request>(route: GatewayRoute, decode: (bytes: Buffer) => Request, text: string): Request {
-    const json = parseJson(text.trim() === "" ? "{}" : text);
+  #read<Request>(route: GatewayRoute, codec: MethodCodec<Request, unknown>, text: string): Request {
+    const json = parseJson(text.trim() === "" ? "{}" : text, codec.fieldsMax?.());
     const bytes = route.serialize(decodeMessage(route.request, json));
     if (bytes.length > this.#options.messageBytesMax()) throw new ConcordError("CONCORD_REQUEST_TOO_LARGE");
-    return decode(bytes);
+    return codec.decode(bytes);
   }
 }
 
@@ -143,7 +148,7 @@ function sendError(exchange: Exchange, status: GrpcStatus): void {
   exchange.sendBytes(body, { "content-type": "application/json" }, httpStatus(status.code));
 }
 
-function callFacts({ request, response }: Exchange): CallFacts {
+function callFacts({ request, response, load }: Exchange): CallFacts {
   const value = request.headers["grpc-timeout"]?.toString();
   const timeoutMs = parseTimeout(value);
   if (timeoutMs === undefined) {
@@ -156,6 +161,7 @@ function callFacts({ request, response }: Exchange): CallFacts {
     connection: { ...requestFacts(request), door: "gateway" },
     deadlineAt: Date.now() + timeoutMs,
     signal: end.signal,
+    load,
   };
 }
 

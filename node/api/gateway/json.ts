@@ -1,3 +1,4 @@
+import { FIELDS_MAX, tooManyFields } from "../../contract/load-limits.ts";
 import { badRequest, printable } from "../http/exchange.ts";
 
 /**
@@ -27,9 +28,12 @@ export class JsonObject {
 /** Brackets in brackets. A txn nested as deep as the etcd door reads it, 32 levels, has three a level. */
 export const JSON_NESTING_MAX = 128;
 
-/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a text that is not one JSON value. */
-export function parseJson(text: string): JsonValue {
-  const reader = new Reader(text);
+/**
+ * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a text that is not one JSON value, and
+ *   `CONCORD_REQUEST_TOO_LARGE` for one with more than `valuesMax` values
+ */
+export function parseJson(text: string, valuesMax = FIELDS_MAX): JsonValue {
+  const reader = new Reader(text, valuesMax);
   const value = reader.value(0);
   reader.end();
   return value;
@@ -52,13 +56,18 @@ const LITERAL = /true|false|null/y;
 
 class Reader {
   readonly #text: string;
+  readonly #valuesMax: number;
   #at = 0;
+  #values = 0;
 
-  constructor(text: string) {
+  constructor(text: string, valuesMax: number) {
     this.#text = text;
+    this.#valuesMax = valuesMax;
   }
 
   value(depth: number): JsonValue {
+    this.#values += 1;
+    if (this.#values > this.#valuesMax) throw tooManyFields(this.#valuesMax);
     this.#skipWhiteSpace();
     switch (this.#text[this.#at]) {
       case "{":

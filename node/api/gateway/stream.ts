@@ -36,7 +36,7 @@ export class GatewayStream implements MessageStream<object> {
   readonly connection: CallFacts["connection"];
   readonly deadlineAt: number;
   readonly signal: AbortSignal;
-  readonly load?: NonNullable<CallFacts["load"]>;
+  readonly load: CallFacts["load"];
   readonly #exchange: Exchange;
   readonly #options: GatewayStreamOptions;
   readonly #splitter: JsonSplitter;
@@ -60,7 +60,7 @@ export class GatewayStream implements MessageStream<object> {
     this.connection = facts.connection;
     this.deadlineAt = facts.deadlineAt;
     this.signal = facts.signal;
-    if (facts.load !== undefined) this.load = facts.load;
+    this.load = facts.load;
     this.#exchange = exchange;
     this.#options = options;
     this.#splitter = new JsonSplitter(options.requestBytesMax);
@@ -163,7 +163,7 @@ export class GatewayStream implements MessageStream<object> {
     if (this.#over) return;
     this.#requests = this.#splitter.push(chunk);
     this.#pump();
-    if (this.#splitter.midway) this.load?.received(chunk.length, (error) => this.fail(this.#options.statusOf(error)));
+    if (this.#splitter.midway) this.load.received(chunk.length, (error) => this.fail(this.#options.statusOf(error)));
     this.#resumeBody();
   }
 
@@ -194,9 +194,9 @@ export class GatewayStream implements MessageStream<object> {
 
   #receive(text: string): void {
     this.#requestCount += 1;
-    this.load?.handled();
+    this.load.handled();
     this.#listener?.receive(this.#options.read(text));
-    const turn = this.load?.afterMessage(text.length);
+    const turn = this.load.afterMessage(text.length);
     if (turn !== undefined) void this.#yieldUntil(turn);
   }
 

@@ -1,4 +1,4 @@
-import type { Client, Load } from "../../service/load/load.ts";
+import type { Client, Load, RequestLoad } from "../../service/load/load.ts";
 import type { ConnectionFacts } from "../../service/principal.ts";
 import { REASON } from "../http2/frames.ts";
 import type { HeaderText } from "../http2/headers.ts";
@@ -6,7 +6,7 @@ import type { Receiver, Stream } from "../http2/stream.ts";
 import type { OpenRequest } from "../request-events.ts";
 import { UNSCREENED_BYTES_MAX } from "../screening.ts";
 import { decompress } from "./compression.ts";
-import { MessageReader, type ReadResult } from "./framing.ts";
+import { MessageReader, type ReadResult, SMALL_MESSAGE_BYTES } from "./framing.ts";
 import { ACCEPTED_ENCODINGS, ANSWER_HEADERS, OK_TRAILERS, statusHeaders, trailersBlock } from "./headers.ts";
 import type { CallFacts, MessageStream, MethodName, StreamListener, StreamMethod, UnaryMethod } from "./method.ts";
 import { DEADLINE_EXCEEDED, STATUS, type GrpcStatus } from "./status.ts";
@@ -15,7 +15,7 @@ import type { Traffic } from "./traffic.ts";
 export interface CallOptions {
   /** Largest message of a client, bytes. */
   readonly messageBytesMax: () => number;
-  readonly load?: Load;
+  readonly load: Load;
   /** The status of anything a method throws. */
   readonly statusOf: (error: unknown) => GrpcStatus;
   /** Told of every call as it begins. Undefined: there is no such method. */
@@ -27,7 +27,7 @@ export interface IncomingCall {
   readonly stream: Stream;
   readonly headers: HeaderText;
   readonly connection: ConnectionFacts;
-  readonly client?: Client;
+  readonly client: Client;
   /** Infinite when the client set no limit. */
   readonly timeoutMs: number;
   /** Of the method. */
@@ -36,6 +36,8 @@ export interface IncomingCall {
 
 /** Longer delays fire at once. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
+/** Deflate expands its input by at most this factor. */
+const EXPANSION_MAX = 1032;
 const OK: GrpcStatus = { code: STATUS.ok, details: "" };
 
 /** What both kinds of call share: messages in, at most one status out, the deadline, the client's going away. */
@@ -43,6 +45,7 @@ abstract class Call implements CallFacts {
   readonly headers: HeaderText;
   readonly connection: ConnectionFacts;
   readonly deadlineAt: number;
+  readonly load: RequestLoad;
   protected readonly stream: Stream;
   protected readonly options: CallOptions;
   protected readonly request: OpenRequest;
@@ -50,7 +53,8 @@ abstract class Call implements CallFacts {
   readonly #reader: MessageReader;
   readonly #deadline: NodeJS.Timeout | undefined;
   #paused = false;
-  #decompressing = false;
+  /** Above zero while a message is being decompressed, or the call waits for its turn. */
+  #waits = 0;
   /** `ending`: the client sent its last byte; `ended`: and everything before it was handed out. */
   #input: "open" | "ending" | "ended" = "open";
   #over = false;
@@ -64,6 +68,7 @@ abstract class Call implements CallFacts {
     this.traffic = incoming.traffic;
     this.connection = incoming.connection;
     this.options = options;
+    this.load = options.load.begin(incoming.client);
     this.#reader = new MessageReader(options.messageBytesMax());
     if (Number.isFinite(timeoutMs)) {
       this.deadlineAt = Date.now() + timeoutMs;
@@ -92,7 +97,7 @@ abstract class Call implements CallFacts {
 
   resume(): void {
     this.#paused = false;
-    if (this.#over || this.#decompressing) return;
+    if (this.#over || this.#waits > 0) return;
     this.stream.resume();
     this.#pump();
   }
@@ -123,13 +128,23 @@ abstract class Call implements CallFacts {
     stream.end(OK_TRAILERS);
   }
 
+  /** Hands out no message until `work` is done. Other work that begins meanwhile extends the wait. */
+  protected waitFor(work: Promise<void>): void {
+    this.#waits += 1;
+    this.stream.pause();
+    void work
+      .catch((error: unknown) => this.conclude(this.options.statusOf(error)))
+      .then(() => {
+        this.#waits -= 1;
+        if (!this.#paused) this.resume();
+      });
+  }
+
   protected abstract received(message: Buffer): void;
   /** The client will send no more. */
   protected abstract halfClosed(): void;
   /** The call is over. */
-  protected finished(): void {
-    // A unary call has nobody to tell.
-  }
+  protected abstract finished(): void;
 
   /** What was written is on its way. */
   protected drained(): void {
@@ -142,6 +157,7 @@ abstract class Call implements CallFacts {
         // What comes behind the end of a call is dropped, so that it holds nothing up.
         if (this.#over) return;
         this.#reader.push(bytes);
+        if (this.#reader.isLarge) this.#count(bytes.length);
         this.#pump();
       },
       ended: () => {
@@ -151,13 +167,20 @@ abstract class Call implements CallFacts {
       drained: () => {
         if (!this.#over) this.drained();
       },
-      closed: () => this.#finish(STATUS.cancelled),
+      closed: () => {
+        this.#finish(STATUS.cancelled);
+        this.load.close();
+      },
     };
+  }
+
+  #count(bytes: number): void {
+    this.load.received(bytes, (error) => this.conclude(this.options.statusOf(error)));
   }
 
   /** Hands out messages that are whole, one after the other. */
   #pump(): void {
-    while (!this.#over && !this.#paused && !this.#decompressing) {
+    while (!this.#over && !this.#paused && this.#waits === 0) {
       const result = this.#reader.next();
       if (result === undefined) {
         if (this.#input === "ending") this.#endOfInput();
@@ -169,7 +192,7 @@ abstract class Call implements CallFacts {
 
   #take(result: ReadResult): void {
     if (result.type === "refused") this.conclude(result.status);
-    else if (result.compressed) this.#decompress(result.bytes);
+    else if (result.compressed) this.waitFor(this.#decompress(result.bytes));
     else this.#receive(result.bytes);
   }
 
@@ -178,22 +201,15 @@ abstract class Call implements CallFacts {
     this.received(message);
   }
 
-  #decompress(bytes: Buffer): void {
+  async #decompress(bytes: Buffer): Promise<void> {
     const encoding = this.headers["grpc-encoding"] ?? "identity";
-    this.#decompressing = true;
-    this.stream.pause();
-    decompress(bytes, encoding, this.options.messageBytesMax(), (result) => {
-      this.#decompressing = false;
-      if (this.#over) return;
-      if (!Buffer.isBuffer(result)) {
-        this.conclude(result);
-        return;
-      }
-      this.#receive(result);
-      if (this.#paused) return;
-      this.stream.resume();
-      this.#pump();
-    });
+    const bytesMax = this.options.messageBytesMax();
+    await this.load.admit(Math.min(bytesMax, EXPANSION_MAX * bytes.length));
+    const result = await new Promise<Buffer | GrpcStatus>((resolve) => decompress(bytes, encoding, bytesMax, resolve));
+    this.load.releaseAdmission();
+    if (!Buffer.isBuffer(result)) this.conclude(result);
+    else if (result.length > SMALL_MESSAGE_BYTES) this.#count(result.length);
+    if (!this.#over && Buffer.isBuffer(result)) this.#receive(result);
   }
 
   #endOfInput(): void {
@@ -208,6 +224,10 @@ abstract class Call implements CallFacts {
     this.#over = true;
     clearTimeout(this.#deadline);
     this.request.end(code);
+    this.#reader.clear();
+    // A response keeps its memory until it is sent.
+    if (code === STATUS.ok) this.load.handled();
+    else this.load.close();
     this.#end?.abort();
     this.finished();
   }
@@ -227,25 +247,36 @@ export class UnaryCall<Request, Response> extends Call {
     else this.conclude({ code: STATUS.unimplemented, details: "grpc: received more than one request message" });
   }
 
+  protected finished(): void {
+    this.#message = undefined;
+  }
+
   protected halfClosed(): void {
     if (this.#message === undefined) {
       this.conclude({ code: STATUS.unimplemented, details: "grpc: received no request message" });
       return;
     }
     const message = this.#message;
+    this.#message = undefined;
+    this.load.arrived();
     void this.request.run(() => this.#run(message));
   }
 
   async #run(message: Buffer): Promise<void> {
     try {
       if (message.length > UNSCREENED_BYTES_MAX) await this.#method.screen?.(this);
-      const request = decode(this.#method.codec.decode, message);
+      const { codec } = this.#method;
+      const admitted = this.load.admit(message.length, () => codec.countFields?.(message) ?? 0);
+      if (admitted !== undefined) await admitted;
+      const request = decode(codec.decode, message);
       if (request === undefined) {
         this.conclude(UNREADABLE);
         return;
       }
       const response = await this.#method.handle(request.message, this);
-      if (!this.over) this.complete(this.#method.codec.frame(response));
+      if (this.over) return;
+      const steps = this.load.isResponseLarge ? codec.frameInSteps?.(response) : undefined;
+      this.complete(steps === undefined ? codec.frame(response) : await this.load.inTurns(steps));
     } catch (error) {
       this.conclude(this.options.statusOf(error));
     }
@@ -288,8 +319,10 @@ export class StreamCall<Request, Response> extends Call implements MessageStream
   }
 
   protected received(message: Buffer): void {
+    this.load.handled();
     try {
       if (message.length > UNSCREENED_BYTES_MAX) this.#method.screen?.(this);
+      this.#method.codec.countFields?.(message);
     } catch (error) {
       this.fail(this.options.statusOf(error));
       return;
@@ -297,6 +330,8 @@ export class StreamCall<Request, Response> extends Call implements MessageStream
     const request = decode(this.#method.codec.decode, message);
     if (request === undefined) this.conclude(UNREADABLE);
     else this.request.run(() => this.#listener?.receive(request.message));
+    const turn = this.load.afterMessage(message.length);
+    if (turn !== undefined) this.waitFor(turn);
   }
 
   protected halfClosed(): void {
@@ -307,7 +342,7 @@ export class StreamCall<Request, Response> extends Call implements MessageStream
     this.#listener?.drained();
   }
 
-  protected override finished(): void {
+  protected finished(): void {
     this.#listener?.closed();
   }
 }

@@ -4,6 +4,9 @@ import { STATUS, type GrpcStatus } from "./status.ts";
 // the message. Messages do not care about the borders of HTTP/2 frames.
 
 export const PREFIX_BYTES = 5;
+/** A message up to this size is never rejected because other clients use up the memory. */
+export const SMALL_MESSAGE_BYTES = 4096;
+const SMALL_MESSAGE_CHUNKS = 8;
 
 /** @param frame - whose first PREFIX_BYTES are kept for this. */
 export function writePrefix(frame: Buffer, messageBytes = frame.length - PREFIX_BYTES): void {
@@ -39,6 +42,16 @@ export class MessageReader {
   /** Whether a message has begun that is not whole. */
   get midway(): boolean {
     return this.#length > 0;
+  }
+
+  /** Whether what is buffered takes enough memory to be counted. */
+  get isLarge(): boolean {
+    return this.#length > SMALL_MESSAGE_BYTES || this.#chunks.length > SMALL_MESSAGE_CHUNKS;
+  }
+
+  clear(): void {
+    this.#chunks.length = 0;
+    this.#length = 0;
   }
 
   push(chunk: Buffer): void {

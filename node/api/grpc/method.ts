@@ -13,15 +13,22 @@ export interface CallFacts {
   readonly deadlineAt: number;
   /** Aborts when either side ends the call. */
   readonly signal: AbortSignal;
-  readonly load?: RequestLoad;
+  /** What the call holds of the member's memory. */
+  readonly load: RequestLoad;
 }
 
 /** How a method's messages are read and written. */
 export interface MethodCodec<Request, Response> {
   /** @throws Anything, for bytes that are no such message. */
   readonly decode: (bytes: Buffer) => Request;
+  /** The most fields that a request may have, counting those of nested messages. */
+  readonly fieldsMax?: () => number;
+  /** Counts the objects that `decode` would create. @throws ConcordError if they are too many */
+  readonly countFields?: (bytes: Buffer) => number;
   /** @returns The message with its prefix; a long one may be in pieces. */
   readonly frame: (response: Response) => Buffer | readonly Buffer[];
+  /** Does the same as `frame` for a large response, in short steps. */
+  readonly frameInSteps?: (response: Response) => Generator<undefined, readonly Buffer[], undefined>;
 }
 
 /** What every method is called, for those who measure. */

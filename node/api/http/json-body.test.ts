@@ -18,37 +18,33 @@ function refusal(body: string): string | undefined {
   }
 }
 
-/** Processor time does not pass while the machine is busy with something else, or paused. */
-function processorTime(work: () => unknown): number {
-  const runs = times(3, 0).map(() => {
-    const before = process.threadCpuUsage();
-    for (let round = 0; round < 3; round += 1) work();
-    const { user, system } = process.threadCpuUsage(before);
-    return user + system;
-  });
-  return Math.min(...runs);
-}
-
-describe("checking a large body takes a small multiple of the time to parse it", () => {
-  const wide = times(40, { txn: { success: times(500, GET) } });
+describe("a large body is checked", () => {
+  const wide = times(10, { txn: { success: times(500, GET) } });
   const wrong = [...wide, { get: { keyText: 1 } }];
   const deep = times(15, 0).reduce<object>((inner) => ({ success: [{ txn: inner }] }), { success: wrong });
 
   test.each([
     ["a right one", { success: wide }, undefined],
-    ["wrong at its end", { success: wrong }, "/success/40/get/keyText is 1, expected string"],
-    ["wrong at its end, far down", deep, `${"/success/0/txn".repeat(15)}/success/40/get/keyText is 1, expected string`],
-    [
-      "too long a list",
-      { success: times(50_000, GET) },
-      "/success is an array, which must not have more than 500 items",
-    ],
+    ["wrong at its end", { success: wrong }, "/success/10/get/keyText is 1, expected string"],
+    ["wrong at its end, far down", deep, `${"/success/0/txn".repeat(15)}/success/10/get/keyText is 1, expected string`],
+    ["too long a list", { success: times(5000, GET) }, "/success is an array, which must not have more than 500 items"],
   ])("%s", (_, value, mismatch) => {
-    const body = JSON.stringify(value);
-    expect(refusal(body)).toBe(mismatch && `The body is not as expected: ${mismatch}`);
-    // 2 to 4 times as long. The interpreter of schemas takes 200 times as long.
-    expect(processorTime(() => refusal(body))).toBeLessThan(50 * processorTime(() => JSON.parse(body)));
+    expect(refusal(JSON.stringify(value))).toBe(mismatch && `The body is not as expected: ${mismatch}`);
   });
+
+  test("values are counted before parsing, and punctuation in strings does not count", () => {
+    expect(refusal(JSON.stringify({ success: times(50_000, GET) }))).toMatch(/more than 32768 fields/);
+    const valueText = '{[,"\\'.repeat(50_000);
+    expect(refusal(JSON.stringify({ success: [{ put: { keyText: "k", valueText } }] }))).toBeUndefined();
+  });
+});
+
+test("a field that is given twice is rejected, unless both values are the same", () => {
+  const compare = '"compare":[{"keyText":"k","target":"version","version":1}]';
+  expect(refusal(`{"success":[{"txn":{${compare},"compare":[]}}]}`)).toBe(
+    "The body has /success/0/txn/compare twice, with different values; give it once",
+  );
+  expect(refusal(`{${compare},${compare}}`)).toBeUndefined();
 });
 
 describe("the place that is named is one that the interpreter of schemas finds, too", () => {

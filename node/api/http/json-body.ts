@@ -1,11 +1,12 @@
 import { isUtf8 } from "node:buffer";
 import type { Static, TSchema } from "typebox";
-import { ConcordError } from "../../contract/errors.ts";
 import { FIELDS_MAX, tooManyFields } from "../../contract/load-limits.ts";
 import { parseJson } from "../../text/json-text.ts";
 import { shown } from "../../client/store/checks.ts";
 import { decodeText } from "../../text/file-text.ts";
 import { measureJson } from "../json-size.ts";
+import { badRequest, printable } from "./exchange.ts";
+import { conflictingField } from "./repeated-field.ts";
 import { firstMismatch, fits, type Mismatch } from "./schema-check.ts";
 
 /** Brackets in brackets. A txn nested as deep as the state machine takes it has three a level. */
@@ -18,28 +19,36 @@ const UTF8_MARK = Buffer.from("\ufeff");
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` that names the place, what stands there, and what was expected.
  */
 export function readJson<T extends TSchema>(schema: T, body: Buffer): Static<T> {
-  return checked(schema, parseJson(textOf(body), "The body", "CONCORD_INVALID_ARGUMENT"), shown);
+  return checked(
+    schema,
+    parse(body, (text) => parseJson(text, "The body", "CONCORD_INVALID_ARGUMENT")),
+    shown,
+  );
 }
 
 /** The same for a body with a password. It may stand in the wrong place, so a failure repeats no value at all. */
 export function readSecretJson<T extends TSchema>(schema: T, body: Buffer): Static<T> {
-  const text = textOf(body);
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(text);
-  } catch {
-    throw badRequest("The body is not JSON");
-  }
+  const parsed = parse(body, (text): unknown => {
+    try {
+      return JSON.parse(text);
+    } catch {
+      throw badRequest("The body is not JSON");
+    }
+  });
   return checked(schema, parsed, (value) => (typeof value === "object" ? shown(value) : `a ${typeof value}`));
 }
 
-function textOf(body: Buffer): string {
+function parse(body: Buffer, parseText: (text: string) => unknown): unknown {
   const text = utf8Of(body);
   // Validating or walking the value is recursive, so the depth is checked first.
-  const { values, depth } = measureJson(body, FIELDS_MAX);
-  if (values > FIELDS_MAX && depth <= JSON_NESTING_MAX) throw tooManyFields(FIELDS_MAX);
-  if (depth <= JSON_NESTING_MAX) return text;
-  throw badRequest(`The body is nested too deep, at most ${JSON_NESTING_MAX} levels are allowed`);
+  const { values, names, depth } = measureJson(body, FIELDS_MAX);
+  if (depth > JSON_NESTING_MAX)
+    throw badRequest(`The body is nested too deep, at most ${JSON_NESTING_MAX} levels are allowed`);
+  if (values > FIELDS_MAX) throw tooManyFields(FIELDS_MAX);
+  const parsed = parseText(text);
+  const conflict = conflictingField(text, parsed, names);
+  if (conflict === undefined) return parsed;
+  throw badRequest(`The body has ${printable(conflict)} twice, with different values; give it once`);
 }
 
 function checked<T extends TSchema>(schema: T, parsed: unknown, show: typeof shown): Static<T> {
@@ -70,7 +79,7 @@ function sentenceOf(error: Mismatch, body: unknown, show: typeof shown): string 
   const is = `${path === "" ? "it" : path} is ${show(value)}`;
   switch (error.keyword) {
     case "boolean":
-      return `there is no ${path}`;
+      return `${path} is not a known field; remove it or check its spelling`;
     case "enum":
       return `${is}, expected one of ${error.params.allowedValues.join(", ")}`;
     case "type":
@@ -78,8 +87,4 @@ function sentenceOf(error: Mismatch, body: unknown, show: typeof shown): string 
     default:
       return `${is}, which ${message}`;
   }
-}
-
-function badRequest(message: string): ConcordError {
-  return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
 }

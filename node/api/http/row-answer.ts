@@ -1,5 +1,4 @@
 import { once } from "node:events";
-import { setImmediate as turn } from "node:timers/promises";
 import type { Row } from "../../contract/rest.ts";
 import { rowJson } from "../../contract/rest-row.ts";
 import type { KeyValue } from "../../machine/commands.ts";
@@ -19,29 +18,39 @@ export function later<T extends object>(make: () => T): T {
   return { toJSON: make } as unknown as T;
 }
 
-/**
- * Sends an answer that may have many rows, piece by piece and no faster than it is read, with a turn for others in between:
- * a member that answers must not miss its heartbeats.
- */
-export async function sendRows(
+/** Sends a JSON response that may have many rows. */
+export function sendRows(
   exchange: Exchange,
   body: object,
   headers: Readonly<Record<string, string>> = {},
 ): Promise<void> {
-  const { response } = exchange;
+  return sendPieces(exchange, pieces(body), { "content-type": "application/json", ...headers });
+}
+
+/**
+ * Sends a response no faster than the client reads it. Each piece is made in a turn of its own, so that the member
+ * keeps up with its heartbeats and other clients.
+ */
+export async function sendPieces(
+  exchange: Exchange,
+  texts: Iterable<string>,
+  headers: Readonly<Record<string, string>>,
+): Promise<void> {
+  const { response, load } = exchange;
+  if (load.isResponseLarge) await load.turn();
   let text = "";
-  for (const piece of pieces(body)) {
+  for (const piece of texts) {
     text += piece;
     if (text.length < PIECE_LENGTH) continue;
-    if (!response.headersSent) exchange.begin({ "content-type": "application/json", ...headers });
-    if (!response.write(text)) await drained(response);
-    // What the system takes at once is written before anybody else has had a turn.
-    await turn();
+    load.handled();
+    if (!response.headersSent) exchange.begin(headers);
+    if (!response.write(text) && !response.destroyed) await drained(response);
+    await load.turn();
     if (response.destroyed) return;
     text = "";
   }
   if (response.headersSent) response.end(text);
-  else exchange.sendBytes(Buffer.from(text), { "content-type": "application/json", ...headers });
+  else exchange.sendBytes(Buffer.from(text), headers);
 }
 
 /** Resolves when more can be written, or nobody reads any more. */

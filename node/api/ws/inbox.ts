@@ -46,6 +46,12 @@ export class Inbox {
     for (const step of held) this.run(step);
   }
 
+  /** Holds back later steps until `turn` resolves, unless they are held back already. */
+  wait(turn: Promise<void>): void {
+    const nothing = (): void => undefined;
+    if (!this.isHeld) void this.admit(() => turn, nothing, nothing);
+  }
+
   /** While the client does not read, it is not listened to either. */
   regulate(isOutboxFull: boolean): void {
     this.#isOutboxFull = isOutboxFull;

@@ -25,6 +25,8 @@ export class Outbox {
   readonly #socket: WebSocket;
   readonly #options: OutboxOptions;
   #writer: WireWriter | undefined;
+  /** Belongs to the messages in `#writer`. */
+  readonly #onSent: (() => void)[] = [];
   #scheduled = false;
   #full = false;
   #slow = false;
@@ -41,8 +43,28 @@ export class Outbox {
     return this.#socket.bufferedAmount + (this.#writer?.length ?? 0);
   }
 
-  push(message: ServerMessage): void {
+  /** @param onSent - called when the message has left, or never will */
+  push(message: ServerMessage, onSent?: () => void): void {
+    if (this.#closed) onSent?.();
+    else if (onSent !== undefined) this.#onSent.push(onSent);
     this.#add((writer) => writeServerMessage(writer, message));
+  }
+
+  /** Sends a large record as a message of its own, in fragments, so that it is never copied as a whole. */
+  pushPieces(pieces: readonly Uint8Array[], onSent: () => void): void {
+    this.flush();
+    let fragment = new WireWriter();
+    const send = (bytes: Uint8Array): void => this.#socket.send(bytes, { binary: true, fin: false });
+    for (const piece of this.#closed ? [] : pieces) {
+      if (fragment.length > 0 && fragment.length + piece.length > FRAME_BYTES) {
+        send(fragment.finish());
+        fragment = new WireWriter();
+      }
+      if (piece.length > FRAME_BYTES) send(piece);
+      else fragment.raw(piece);
+    }
+    if (this.#closed) onSent();
+    else this.#send(fragment.finish(), [onSent]);
   }
 
   /** @param changes - as `encodeChanges` makes them */
@@ -74,7 +96,14 @@ export class Outbox {
     const writer = this.#writer;
     if (writer === undefined || this.#closed) return;
     this.#writer = undefined;
-    this.#socket.send(writer.finish(), { binary: true }, () => this.#sent());
+    this.#send(writer.finish(), this.#onSent.splice(0));
+  }
+
+  #send(bytes: Uint8Array, onSent: readonly (() => void)[]): void {
+    this.#socket.send(bytes, { binary: true }, () => {
+      for (const each of onSent) each();
+      this.#sent();
+    });
     if (!this.#full && this.bufferedBytes >= this.#options.bufferBytesMax) {
       this.#full = true;
       this.#options.onFull(true);
@@ -95,6 +124,7 @@ export class Outbox {
   close(): void {
     this.#closed = true;
     this.#writer = undefined;
+    for (const each of this.#onSent.splice(0)) each();
     this.#release(false);
   }
 

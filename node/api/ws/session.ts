@@ -3,20 +3,25 @@ import type { WebSocket } from "ws";
 import { PatientTimeout } from "../../client/patient-timeout.ts";
 import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
 import { WireError } from "../../contract/wire/fields.ts";
-import { PROTOCOL_VERSION, readClientMessage, readFrame, type WireRecord } from "../../contract/wire/requests.ts";
+import { answerInSteps } from "../../contract/wire/large-answers.ts";
+import { PROTOCOL_VERSION, readFrame, type WireRecord } from "../../contract/wire/requests.ts";
 import type { ClientMessage, SessionLimits, WatchEnd } from "../../contract/wire/types.ts";
 import type { Logger } from "../../observability/log.ts";
 import type { Watch } from "../../runtime/node-api.ts";
 import { isAuthRefusal } from "../../service/access/denials.ts";
 import type { Guard } from "../../service/access/guards.ts";
+import type { Client, RequestLoad } from "../../service/load/load.ts";
 import type { Principal } from "../../service/principal.ts";
 import type { Services } from "../../service/services.ts";
 import { cutText } from "../../text/cut-text.ts";
 import type { OpenRequest, RequestEvents } from "../request-events.ts";
 import { carryOut, checkRange } from "../calls.ts";
+import { clientOf } from "../client-connection.ts";
 import { presentedToken } from "../presented-token.ts";
 import { Inbox } from "./inbox.ts";
 import { Outbox } from "./outbox.ts";
+import { countPartialMessages } from "./partial-messages.ts";
+import { admitRecord, decodeRecord, frameError, incoming, type Incoming } from "./records.ts";
 import { SessionWatch } from "./session-watch.ts";
 
 /** Which limits sessions came up against, for the metrics. */
@@ -25,7 +30,7 @@ export type SessionLimit = (typeof SESSION_LIMITS)[number];
 
 export interface SessionOptions {
   readonly limits: SessionLimits & { readonly bufferBytesMax: number };
-  readonly connection?: Socket;
+  readonly connection: Socket;
   /** Version of Concord. */
   readonly version: string;
   /** Between two marks of progress for an idle watch. */
@@ -63,6 +68,10 @@ export class Session {
   readonly #watches = new Map<number, SessionWatch>();
   /** Requests without an answer; those that wait for a lock can be cancelled. */
   readonly #requests = new Map<number, AbortController | undefined>();
+  readonly #client: Client;
+  /** Counts the frame that is arriving, and paces the records of the session. */
+  readonly #frames: RequestLoad;
+  readonly #loads = new Set<RequestLoad>();
   readonly #timers: readonly NodeJS.Timeout[];
   readonly #helloTimeout: PatientTimeout;
   /** From the hello; it takes precedence over that of the handshake. */
@@ -85,6 +94,9 @@ export class Session {
     this.#services = services;
     this.#principal = principal;
     this.#options = options;
+    this.#client = clientOf(options.connection);
+    this.#frames = services.load.begin(this.#client);
+    countPartialMessages(socket, options.connection, this.#frames, () => socket.terminate());
     this.#inbox = new Inbox(socket);
     this.#outbox = new Outbox(socket, {
       bufferBytesMax: options.limits.bufferBytesMax,
@@ -150,63 +162,51 @@ export class Session {
       this.#refuse(CLOSE.protocol, error.message);
       return;
     }
-    // All of the frame is read before any of it is acted on.
-    const messages = records.map((record) => ({ id: record.id, message: read(record) }));
-    const complaint = this.#complaint(messages);
-    if (complaint !== undefined) {
-      this.#refuse(CLOSE.protocol, complaint);
+    // The whole frame is checked before any of it is acted on.
+    const messages = records.map(incoming);
+    const usesId = (id: number): boolean => this.#requests.has(id) || this.#watches.has(id);
+    const error = frameError(messages, { isGreeted: this.#greeted, usesId });
+    if (error !== undefined) {
+      this.#refuse(CLOSE.protocol, error);
       return;
     }
-    for (const { id, message } of messages) {
-      this.#inbox.run(() => {
-        if (message instanceof ConcordError) this.#pushError(id, message);
-        else this.#carryOut(message);
-      });
-    }
+    for (const each of messages) this.#inbox.run(() => this.#carryOut(each));
   }
 
-  /** What makes a frame as a whole wrong: an answer could not be told from another one. */
-  #complaint(
-    messages: readonly { readonly id: number; readonly message: ClientMessage | ConcordError }[],
-  ): string | undefined {
-    const begun = new Set<number>();
-    for (const [at, { id, message }] of messages.entries()) {
-      const type = message instanceof ConcordError ? "request" : message.type;
-      const isHello = type === "hello";
-      if (isHello !== (!this.#greeted && at === 0))
-        return isHello ? "A hello comes first, and once" : "The first record of a session is not a hello";
-      if (isHello) {
-        if (id !== 0) return `The hello has the id ${id}, expected 0`;
-        continue;
-      }
-      if (id === 0) return "A request has the id 0, expected one of its own";
-      if (type === "cancel" || type === "progress") continue;
-      if (begun.has(id) || this.#requests.has(id) || this.#watches.has(id)) return `The id ${id} is in use already`;
-      begun.add(id);
+  #carryOut(each: Incoming): void {
+    const { message, record } = each;
+    if (message instanceof ConcordError) this.#pushError(record.id, message);
+    else if (message === undefined || message.type === "request") this.#request(each);
+    else if (message.type === "hello") this.#greet(message);
+    else if (message.type === "watch") this.#watch(message);
+    else if (message.type === "progress") this.#watches.get(message.id)?.progress();
+    else {
+      // A request or watch that has already ended needs no response.
+      this.#watches.get(message.id)?.cancel();
+      this.#requests.get(message.id)?.abort();
     }
-    return undefined;
+    const turn = this.#frames.afterMessage(0);
+    if (turn !== undefined) this.#inbox.wait(turn);
   }
 
-  #carryOut(message: ClientMessage): void {
-    switch (message.type) {
-      case "hello":
-        this.#greet(message);
-        return;
-      case "watch":
-        this.#watch(message);
-        return;
-      case "cancel":
-        // What has ended by itself meanwhile needs no answer.
-        this.#watches.get(message.id)?.cancel();
-        this.#requests.get(message.id)?.abort();
-        return;
-      case "progress":
-        this.#watches.get(message.id)?.progress();
-        return;
-      case "request":
-        this.#answer(message).catch((error: unknown) => this.#fail(error));
-        return;
-    }
+  #request(each: Incoming): void {
+    const load = this.#services.load.begin(this.#client);
+    this.#loads.add(load);
+    const release = (): void => {
+      this.#loads.delete(load);
+      load.close();
+    };
+    const refuse = (error: unknown): void => {
+      this.#pushError(each.record.id, error);
+      release();
+    };
+    const start = (): void => {
+      const message = each.message ?? decodeRecord(each.record);
+      if (message instanceof ConcordError) throw message;
+      this.#checkCapacity();
+      this.#answer(message as RequestMessage, load, release).catch((error: unknown) => this.#fail(error));
+    };
+    this.#inbox.admit(() => admitRecord(each, load), start, refuse).catch((error: unknown) => this.#fail(error));
   }
 
   #greet({ version, token }: HelloMessage): void {
@@ -235,18 +235,19 @@ export class Session {
     this.#outbox.push({ type: "welcome", id: 0, version: PROTOCOL_VERSION, clusterId, memberId, revision, limits });
   }
 
-  async #answer({ id, request, settings }: RequestMessage): Promise<void> {
-    if (this.#ending !== undefined) {
-      this.#pushError(id, this.#ending);
-      return;
-    }
-    const { limits, onLimit, version, events } = this.#options;
-    if (this.#requests.size >= limits.requestsMax) {
-      onLimit("requests");
-      const message = `The session has ${limits.requestsMax} requests without an answer, the most it may have`;
-      this.#pushError(id, new ConcordError("CONCORD_TOO_MANY_REQUESTS", message));
-      return;
-    }
+  /** @throws ConcordError if the session takes no further request. */
+  #checkCapacity(): void {
+    if (this.#ending !== undefined) throw this.#ending;
+    const { limits, onLimit } = this.#options;
+    if (this.#requests.size < limits.requestsMax) return;
+    onLimit("requests");
+    const message = `The session has ${limits.requestsMax} requests without an answer, the most it may have`;
+    throw new ConcordError("CONCORD_TOO_MANY_REQUESTS", message);
+  }
+
+  /** @param release - frees `load` once the response has left */
+  async #answer({ id, request, settings }: RequestMessage, load: RequestLoad, release: () => void): Promise<void> {
+    const { version, events } = this.#options;
     const open = events.begin("session", request.type);
     this.#requests.set(id, undefined);
     const signal = (): AbortSignal => {
@@ -262,15 +263,16 @@ export class Session {
         throw new ConcordError("CONCORD_INVALID_ARGUMENT", message);
       }
       const context = { services: this.#services, principal: this.#principal(this.#token), version, signal };
-      const {
-        revision,
-        reply,
-        replayed = false,
-        freshness,
-      } = await open.run(() => carryOut(request, settings, context));
-      this.#outbox.push({ type: "answer", id, revision, reply, replayed, freshness });
+      const done = await open.run(() => carryOut(request, { ...settings, memory: load }, context));
+      const { revision, reply, replayed = false, freshness } = done;
+      const answer = { type: "answer", id, revision, reply, replayed, freshness } as const;
+      const pieces = load.isResponseLarge ? await load.inTurns(answerInSteps(answer)) : undefined;
+      load.handled();
+      if (pieces === undefined) this.#outbox.push(answer, release);
+      else this.#outbox.pushPieces(pieces, release);
     } catch (error) {
       status = this.#pushError(id, error);
+      release();
     }
     this.#requests.delete(id);
     open.end(status);
@@ -410,17 +412,8 @@ export class Session {
     this.#guard?.release();
     this.#inbox.close();
     this.#outbox.close();
+    for (const load of [this.#frames, ...this.#loads]) load.close();
     for (const watch of this.#watches.values()) watch.abandon();
     for (const controller of this.#requests.values()) controller?.abort();
-  }
-}
-
-/** What the record says, or why that cannot be told: then only its own request is refused. */
-function read(record: WireRecord): ClientMessage | ConcordError {
-  try {
-    return readClientMessage(record);
-  } catch (error) {
-    if (!(error instanceof WireError)) throw error;
-    return new ConcordError(error.unknown ? "CONCORD_UNIMPLEMENTED" : "CONCORD_INVALID_ARGUMENT", error.message);
   }
 }

@@ -151,9 +151,14 @@ export class WireWriter {
 
   /** Adds what another writer wrote. */
   append(other: WireWriter): this {
-    this.#reserve(other.#length);
-    this.#bytes.set(other.#bytes.subarray(0, other.#length), this.#length);
-    this.#length += other.#length;
+    return this.raw(other.finish());
+  }
+
+  /** Adds bytes that are already encoded. */
+  raw(bytes: Uint8Array): this {
+    this.#reserve(bytes.length);
+    this.#bytes.set(bytes, this.#length);
+    this.#length += bytes.length;
     return this;
   }
 
@@ -205,6 +210,16 @@ export class WireReader {
 
   get tag(): number {
     return this.#tag;
+  }
+
+  /** Bytes that are not read yet. */
+  get remaining(): number {
+    return this.#end - this.#offset;
+  }
+
+  /** A second reader of what is not read yet. */
+  copy(): WireReader {
+    return new WireReader(this.#bytes, { tolerant: this.#tolerant }, this.#offset, this.#end);
   }
 
   u8(): number {

@@ -194,6 +194,26 @@ function readTxn(reader: WireReader, budget: Budget, other: OtherField, depth: n
   return { type: "txn", compares, success, failure };
 }
 
+/** Counts the operations and compares of a txn without creating them, up to where `readOperation` would reject it. */
+export function countTxnParts(txn: WireReader): number {
+  let parts = 0;
+  const walk = (reader: WireReader, depth: number): void => {
+    while (parts <= TXN_PARTS_MAX && reader.next()) {
+      if (reader.tag > 3) continue;
+      parts += 1;
+      if (reader.tag === 1 || depth >= TXN_DEPTH_MAX) continue;
+      const operation = reader.each();
+      if (operation.u8() === OPERATION_KIND.txn) walk(operation, depth + 1);
+    }
+  };
+  try {
+    walk(txn.copy(), 0);
+  } catch (error) {
+    if (!(error instanceof WireError)) throw error;
+  }
+  return parts;
+}
+
 function spend(reader: WireReader, budget: Budget): WireReader {
   budget.parts -= 1;
   if (budget.parts < 0) throw new WireError(`The txn has more than ${TXN_PARTS_MAX} operations and compares`);

@@ -13,7 +13,7 @@ import { ByteArena } from "../../machine/tables/byte-arena.ts";
 import type { Environment } from "../environment.ts";
 import type { FolderOptions, QueryOptions } from "../node-api.ts";
 import { FIRST_UNITS } from "../read-turns.ts";
-import { MemoryDenied, type MemoryOptions, withMemory } from "../response-memory.ts";
+import { MemoryDenied, withMemory } from "../response-memory.ts";
 import { diff } from "./diff.ts";
 import { folderPage } from "./folder.ts";
 import { Indexes, type IndexHost } from "./indexes.ts";
@@ -31,7 +31,7 @@ export interface QueryHost extends IndexHost {
 }
 
 /** With the time that is left of the request's. */
-export type RunOptions = QueryOptions & MemoryOptions & { readonly timeoutMs: number };
+export type RunOptions = QueryOptions & { readonly timeoutMs: number };
 
 export interface Queried<R> {
   /** Of the store when the read began. */

@@ -9,6 +9,16 @@ import {
   LIST_LIMIT_MAX,
   SEPARATOR_BYTES_MAX,
 } from "../../../node/contract/rest-limits.ts";
+import {
+  FIELDS_MAX,
+  REQUEST_POOL_BYTES,
+  RESPONSE_POOL_BYTES,
+  UPLOAD_POOL_BYTES,
+} from "../../../node/contract/load-limits.ts";
+import { TXN_PARTS_MAX } from "../../../node/contract/wire/operations.ts";
+import { REPEATED_BYTES_MAX, ROW_BYTES } from "../../../node/machine/reply-meter.ts";
+import { REPEATED_VISITS_MAX } from "../../../node/machine/write-cost.ts";
+import { STALL_MS } from "../../../node/service/load/load.ts";
 import { ACCESS_LIMITS } from "../../../node/machine/access/shape.ts";
 import { LIMIT_CEILINGS } from "../../../node/machine/limits.ts";
 import { LEASES_MAX } from "../../../node/machine/tables/leases.ts";
@@ -37,6 +47,7 @@ export interface LimitReference {
 
 const REFUSED = "concord_writes_not_done_total";
 const SESSION_HITS = "concord_session_limit_hits_total";
+const LOAD = "concord_request_memory_bytes";
 const REQUESTS = "concord_requests_total";
 const UNREAD = "concord_query_unread_total";
 const MIB = 1 << 20;
@@ -98,10 +109,31 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
       {
         what: "Request, and value",
         bound: ["maxRequestBytes"],
-        beyond:
-          "Refused with `CONCORD_REQUEST_TOO_LARGE`. A request of the default size that consists of tiny parts can hold " +
-          "up a member for about a second. A lower limit shortens that.",
+        beyond: "Refused with `CONCORD_REQUEST_TOO_LARGE`.",
         metrics: [REFUSED],
+      },
+      {
+        what: "Fields of a request",
+        bound: `${FIELDS_MAX}, counting list items and nested fields`,
+        beyond:
+          "Rejected with `CONCORD_REQUEST_TOO_LARGE`. A transaction of 500 puts has about 2,000. On etcd's API the limit " +
+          `is at least 24 times \`--max-txn-ops\`. In a session, a transaction has at most ${TXN_PARTS_MAX} operations.`,
+        metrics: [REQUESTS],
+      },
+      {
+        what: "Keys that the ranges of one write pass, all together",
+        bound: `${REPEATED_VISITS_MAX} more than twice the keys in the store`,
+        beyond: "Rejected with `CONCORD_REQUEST_TOO_LARGE`, because all later writes would wait for it.",
+        metrics: [REQUESTS],
+      },
+      {
+        what: "Memory of one response",
+        bound: `a quarter of the member's memory, and at least ${(2 * RESPONSE_POOL_BYTES) / MIB} MiB`,
+        beyond:
+          `Rejected with \`CONCORD_REQUEST_TOO_LARGE\`. Each key counts with its value and ${ROW_BYTES} bytes. A transaction ` +
+          `can return at most ${REPEATED_BYTES_MAX / MIB} MiB more than the store holds. A write is checked before it is ` +
+          "applied; if its response still exceeds the limit, it ends with `CONCORD_OUTCOME_UNKNOWN`.",
+        metrics: [REQUESTS],
       },
       {
         what: "Key of an etcd client",
@@ -170,6 +202,33 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         bound: "20000",
         beyond: "Further ones are refused with `CONCORD_TOO_MANY_REQUESTS`.",
         metrics: ["concord_writes_pending", REFUSED],
+      },
+    ],
+  },
+  {
+    title: "All requests together",
+    limits: [
+      {
+        what: "Received bytes of unfinished requests",
+        bound: `${UPLOAD_POOL_BYTES / MIB} MiB`,
+        beyond:
+          "Uploads that have been incomplete for 2 seconds are rejected with `CONCORD_TOO_MANY_REQUESTS`, or else the " +
+          "new one is; a session is closed instead. Requests of up to 4 KiB are not affected.",
+        metrics: [LOAD],
+      },
+      {
+        what: "Large requests that are being decoded and handled",
+        bound: `${REQUEST_POOL_BYTES / MIB} MiB`,
+        beyond: "Further ones wait, and connections take turns. A larger request runs alone.",
+        metrics: [LOAD],
+      },
+      {
+        what: "Responses that are being built or sent",
+        bound: `${RESPONSE_POOL_BYTES / MIB} MiB`,
+        beyond:
+          "Further large ones wait, and connections take turns. A larger response runs alone. While another client " +
+          `waits, a connection that reads less than 256 KiB of its responses in ${STALL_MS / 1000} seconds is closed.`,
+        metrics: [LOAD],
       },
     ],
   },

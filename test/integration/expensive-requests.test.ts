@@ -1,0 +1,161 @@
+import { randomBytes } from "node:crypto";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { loadEtcdServices } from "../../node/api/etcd/definition.ts";
+import { countFields } from "../../node/api/etcd/field-count.ts";
+import { frameInSteps } from "../../node/api/etcd/large-response.ts";
+import { txnResponse } from "../../node/api/etcd/responses.ts";
+import { encodeMessage, piecesOf } from "../../node/api/gateway/encode.ts";
+import { schemaOf } from "../../node/api/gateway/schema.ts";
+import { encodeServerMessages } from "../../node/contract/wire/answers.ts";
+import { answerInSteps } from "../../node/contract/wire/large-answers.ts";
+import type { OperationReply } from "../../node/contract/wire/types.ts";
+import { SILENT_LOGGER } from "../../node/observability/log.ts";
+import { APIS, list, nested, sender, sendGrpc, times, txn, withWrite } from "../support/expensive-requests.ts";
+import { ServerCluster } from "../support/server-cluster.ts";
+import { get, put, SessionTester, utf8 } from "../support/session-tester.ts";
+
+const LARGE_BYTES = 1_000_000;
+const TXN = loadEtcdServices().KV["Txn"]!;
+
+describe("a member", () => {
+  let cluster: ServerCluster;
+  let url: string;
+  let session: SessionTester;
+  const revision = async (): Promise<number> => (await session.answer(get("k"))).revision;
+
+  beforeAll(async () => {
+    cluster = await ServerCluster.start(SILENT_LOGGER, [], ["a"]);
+    url = cluster.urls[0]!;
+    session = await SessionTester.connect(url);
+    await session.answer(put("large", randomBytes(LARGE_BYTES)));
+    await session.answer(nested([4, 250], (at) => put(`small/${at}`, "v")));
+  });
+
+  afterAll(async () => {
+    await session.close();
+    await cluster.stop();
+  });
+
+  describe.each(APIS)("over %s", (api) => {
+    const outcomeOf = async (request: Parameters<typeof sender>[2]): Promise<string> =>
+      (await sender(api, url, request)()).outcome;
+
+    test("rejects a request with too many parts [C85]", async () => {
+      expect(await outcomeOf(nested([23, 23, 23], () => get("k")))).toMatch(/more than (32768 fields|8192 operations)/);
+    });
+
+    test("rejects reads that repeat a large value too often", async () => {
+      expect(await outcomeOf(nested([60, 60], () => get("large")))).toMatch(
+        /would take more than \d+ bytes; read fewer/,
+      );
+    });
+
+    test("rejects a write with too many rows or keys to pass, and changes nothing", async () => {
+      const before = await revision();
+      const rereads = txn([put("new", randomBytes(100_000)), nested([40, 40], () => get("new"))]);
+      const sorts = nested([10, 10], () => list("small/", { sortTarget: "value", limit: 1 }));
+      expect(await outcomeOf(withWrite(nested([60, 60], () => get("large"))))).toMatch(/would take more than/);
+      expect(await outcomeOf(rereads)).toMatch(/would take more than/);
+      expect(await outcomeOf(withWrite(sorts))).toMatch(/cover more than \d+ keys together/);
+      expect(await revision()).toBe(before);
+    });
+
+    test("serves large responses that do not fit in memory together, one after the other", async () => {
+      const { outcome, bytes } = await sender(api, url, withWrite(nested([9], () => get("large"))), 3)();
+      expect(outcome).toBe("ok");
+      expect(bytes).toBeGreaterThan(27 * LARGE_BYTES);
+    });
+  });
+
+  test("repeats reads that were denied memory until all are complete", async () => {
+    const { outcome, bytes } = await sender(
+      "gRPC",
+      url,
+      nested([30], () => get("large")),
+      4,
+    )();
+    expect([outcome, Math.floor(bytes / LARGE_BYTES)]).toEqual(["ok", 120]);
+  });
+
+  test("counts the fields of a compressed message, and of a message in a stream", async () => {
+    const unknownFields = Buffer.alloc(200_000, Buffer.of(0x78, 0));
+    for (const path of ["/etcdserverpb.KV/Range", "/etcdserverpb.Watch/Watch"])
+      expect((await sendGrpc(url, path, unknownFields, { gzip: true })).outcome).toMatch(/more than 32768 fields/);
+  });
+
+  test("keeps the order of a session's writes when an earlier one must be estimated first", async () => {
+    await session.answer(nested([400], (at) => put(`ordered/${at}`, "v")));
+    const remove = { type: "delete", key: utf8("ordered/"), rangeEnd: utf8("ordered0"), previous: true } as const;
+    const [first, second] = [session.id(), session.id()];
+    session.send(
+      { type: "request", id: first, request: remove, settings: {} },
+      { type: "request", id: second, request: put("ordered/new", "v"), settings: {} },
+    );
+    const [deleted, written] = [await session.take(first, "answer"), await session.take(second, "answer")];
+    expect([deleted.reply, written.revision]).toMatchObject([{ deleted: 400 }, deleted.revision + 1]);
+  });
+
+  test("applies a write whose rows have outgrown their estimate, and reports that the response is lost", async () => {
+    const { revision: large } = await session.answer(put("shrunk", randomBytes(LARGE_BYTES)));
+    await session.answer(put("shrunk", ""));
+    const error = await session.refusal(withWrite(nested([60, 60], () => get("shrunk", { revision: large }))));
+    expect([error.code, await revision()]).toEqual(["CONCORD_OUTCOME_UNKNOWN", large + 2]);
+  });
+});
+
+describe("a response that is encoded in steps equals one that is encoded at once", () => {
+  const row = (at: number) => ({
+    key: utf8(`key/${at}`),
+    value: new Uint8Array(at % 700 === 0 ? 600_000 : at % 5),
+    createRevision: 2,
+    modRevision: at + 2,
+    version: 1,
+    lease: BigInt(at % 3),
+  });
+  const inner: OperationReply[] = [
+    { type: "range", rows: times(2100, row), count: 3000, more: true },
+    { type: "range", rows: [], count: 0, more: false },
+    { type: "put", previous: row(1) },
+    { type: "put", previous: undefined },
+    { type: "delete", deleted: 2, previous: times(2, row) },
+    { type: "txn", succeeded: false, replies: [] },
+  ];
+  const reply = {
+    type: "txn",
+    succeeded: true,
+    replies: [...inner, { type: "txn", succeeded: true, replies: inner }],
+  } as const;
+  const response = { header: { revision: 7 }, ...txnResponse(reply, 7) };
+
+  function run(steps: Generator<undefined, Uint8Array[]>): Buffer {
+    for (let count = 0; ; count += 1) {
+      const step = steps.next();
+      if (step.done !== true) continue;
+      expect(count).toBeGreaterThan(4);
+      return Buffer.concat(step.value);
+    }
+  }
+
+  test("in protobuf", () => {
+    const frame = run(frameInSteps(TXN.responseType, response));
+    const normal = (bytes: Buffer): Buffer => TXN.responseSerialize(TXN.responseDeserialize(bytes));
+    expect(frame.readUInt32BE(1)).toBe(frame.length - 5);
+    expect(normal(frame.subarray(5)).equals(normal(TXN.responseSerialize(response)))).toBe(true);
+  });
+
+  test("in JSON", () => {
+    const schema = schemaOf(TXN.responseType);
+    expect([...piecesOf(schema, response)].join("") === encodeMessage(schema, response).join("")).toBe(true);
+  });
+
+  test("in a session", () => {
+    const answer = { type: "answer", id: 300, revision: 7, reply, replayed: true, freshness: undefined } as const;
+    expect(run(answerInSteps(answer)).equals(encodeServerMessages([answer]))).toBe(true);
+  });
+});
+
+test("fields are counted as the decoder reads them, also when a tag names the wrong wire type", () => {
+  const operations = Buffer.alloc(2000, Buffer.of(0x10, 0));
+  const decoded = (): number => (TXN.requestDeserialize(operations) as { success: unknown[] }).success.length;
+  expect(countFields(TXN.requestType, operations, Infinity)).toBeGreaterThanOrEqual(decoded());
+});
