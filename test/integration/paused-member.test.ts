@@ -2,31 +2,7 @@ import { expect, test } from "vitest";
 import type { Outcome } from "../../node/machine/commands.ts";
 import type { Settled } from "../../node/runtime/settled.ts";
 import { put } from "../model/machine-fixture.ts";
-import { Prng } from "../support/prng.ts";
-import { SimClock } from "../support/sim-clock.ts";
-import { SimMember } from "../support/sim-member.ts";
-import { SimNetwork } from "../support/sim-network.ts";
-
-const NO_FAULTS = {
-  delayMinMs: 0.1,
-  delayMeanMs: 0.2,
-  lossProbability: 0,
-  replayProbability: 0,
-  corruptProbability: 0,
-};
-
-function runningCluster() {
-  const clock = new SimClock();
-  const prng = new Prng(1);
-  const network = new SimNetwork(clock, prng.fork("network"), NO_FAULTS);
-  const founding = ["a", "b", "c"].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }));
-  const members = founding.map((peer) => new SimMember({ clock, network, prng, founding }, peer));
-  const until = (holds: () => boolean): void => {
-    for (const end = clock.now + 60_000; !holds(); clock.step()) expect(clock.now).toBeLessThan(end);
-  };
-  until(() => members.every(({ isRunning }) => isRunning) && members.some(({ leads }) => leads));
-  return { clock, members, until };
-}
+import { runningCluster } from "../support/sim-cluster.ts";
 
 test("a machine that stands still for twice as long as a request may take fails none", () => {
   const { members, until } = runningCluster();
