@@ -174,7 +174,13 @@ export type TransferAnswer = Static<typeof TransferAnswer>;
  */
 export const HashAnswer = Type.Object({
   revision: Type.Integer(),
-  compactRevision: Type.Integer(),
+  compactRevision: Type.Integer({ description: "The revision at which the member's history is compacted; -1: never" }),
+  hashedFrom: Type.Optional(
+    Type.Integer({
+      description:
+        "The oldest revision that the hash covers; compare only hashes that agree on it. Members before 0.2.0 omit it and report it as compactRevision",
+    }),
+  ),
   hash: Type.String(),
 });
 export type HashAnswer = Static<typeof HashAnswer>;

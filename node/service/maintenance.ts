@@ -1,4 +1,5 @@
 import { isLogMark } from "../codec/log-stream.ts";
+import type { HashAnswer } from "../contract/admin.ts";
 import type { BackupReads } from "../contract/cluster/status.ts";
 import { ConcordError } from "../contract/errors.ts";
 import type { Access } from "../machine/access/accesses.ts";
@@ -25,8 +26,11 @@ export class MaintenanceService {
     return this.#backups;
   }
 
-  async alarms(principal: Principal): Promise<NodeInfo["alarms"]> {
-    await this.#authority.authorize(principal, [{ type: "status" }]);
+  /** Returns the alarms of the cluster, or those that this member knows if it cannot reach a leader. */
+  async alarms(principal: Principal, options?: RequestOptions): Promise<NodeInfo["alarms"]> {
+    await this.#authority.reading(principal, [{ type: "status" }], async () => {
+      if (!this.#node.header().isCutOff) await Promise.allSettled([this.#node.barrier(options)]);
+    });
     return this.#node.info().alarms;
   }
 
@@ -45,8 +49,12 @@ export class MaintenanceService {
   }
 
   /** @param revision - 0 = the newest that this member has. */
-  hash(principal: Principal, revision: number, options?: Parameters<NodeApi["hash"]>[1]): ReturnType<NodeApi["hash"]> {
-    return this.#authority.reading(principal, [{ type: "monitor" }], () => this.#node.hash(revision, options));
+  hash(principal: Principal, revision: number, options?: Parameters<NodeApi["hash"]>[1]): Promise<HashAnswer> {
+    return this.#authority.reading(principal, [{ type: "monitor" }], async () => {
+      const { compactRevision } = this.#node.info();
+      const hashed = await this.#node.hash(revision, options);
+      return { ...hashed, compactRevision, hashedFrom: hashed.compactRevision };
+    });
   }
 
   /** Space is in memory and is reused automatically. This succeeds as a no-op, so that scripts keep working. */

@@ -78,8 +78,8 @@ export class MemberDoors {
       const admin = await this.open(cluster, pod, signal);
       if (admin === undefined || memberId === undefined) return undefined;
       try {
-        const { compactRevision, hash } = await admin.hash({ revision, signal });
-        const report: HashReport = { type: "hash", memberId, compactRevision, hash };
+        const { compactRevision, hashedFrom = compactRevision, hash } = await admin.hash({ revision, signal });
+        const report: HashReport = { type: "hash", memberId, hashedFrom, hash };
         if (door !== undefined) door.hash = { revision, report };
         return report;
       } catch (error) {

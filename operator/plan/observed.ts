@@ -76,7 +76,7 @@ export interface OperationFacts extends ObjectIdentity {
 
 /** What one member says of its data at the revision that it was asked for. */
 export type HashReport =
-  | { readonly type: "hash"; readonly memberId: string; readonly compactRevision: number; readonly hash: string }
+  | { readonly type: "hash"; readonly memberId: string; readonly hashedFrom: number; readonly hash: string }
   /** It has dropped that revision. */
   | { readonly type: "compacted"; readonly memberId: string };
 

@@ -177,9 +177,9 @@ describe("compact", () => {
 
 describe("checkConsistency", () => {
   const task = operation({ checkConsistency: {} }, { revision: 100 });
-  const answer = (serial: number, hash = "aa", compactRevision = 0): HashReport => ({
+  const answer = (serial: number, hash = "aa", hashedFrom = 0): HashReport => ({
     ...{ type: "hash", memberId: raftId(serial) },
-    ...{ compactRevision, hash },
+    ...{ hashedFrom, hash },
   });
   const check = (...hashes: HashReport[]) => plan({ ...withOperations(three, task), hashes }, NOW);
 

@@ -193,7 +193,7 @@ const checkConsistency: Task<"checkConsistency"> = (view, leader, _wanted, { rev
   if (silent.length > 0) return waiting(`Waiting for ${names(silent)} to hash the data at revision ${revision}`);
   const said = answers.flatMap(({ name, answer }) => (answer?.type === "hash" ? [{ name, ...answer }] : []));
   // In older versions the hash covers the history too, and is only comparable where that begins at the same revision.
-  const begins = new Set(said.map(({ compactRevision }) => compactRevision));
+  const begins = new Set(said.map(({ hashedFrom }) => hashedFrom));
   if (begins.size > 1) return waiting("Waiting for all members to compact the same history");
   const different = new Set(said.map(({ hash }) => hash));
   if (different.size === 1) return done(`${said.length} members hold the same data at revision ${revision}`);

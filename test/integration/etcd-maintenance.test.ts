@@ -41,7 +41,7 @@ describe("HashKV", () => {
   test("the hash of a revision stays what it was when it was the newest", async () => {
     await put("a", "1");
     const then = await hashKv(0);
-    expect(then).toMatchObject({ compact_revision: "2", hash_revision: "2" });
+    expect(then).toMatchObject({ compact_revision: "-1", hash_revision: "2" });
     await put("a", "2");
     await etcd.call("KV", "DeleteRange", { key: Buffer.from("a") });
     await put("b", "1");
@@ -66,10 +66,20 @@ describe("HashKV", () => {
     for (const [at, revision] of [4, 6].entries()) {
       await etcd.call("KV", "Compact", { revision, physical: true });
       while (!doors.node.machine.sweep(1000));
-      expect(await Promise.all([revision, 6, 7].map(hashKv))).toEqual([before[at * 2], before[2], before[3]]);
+      expect(await Promise.all([revision, 6, 7].map(hashKv))).toEqual(
+        [before[at * 2], before[2], before[3]].map((each) => ({ ...each, compact_revision: String(revision) })),
+      );
     }
     // Of everything that can be reached.
     expect(await whole()).not.toBe(history);
+  });
+
+  test("compact_revision is where the history is compacted, also on the admin API", async () => {
+    for (const value of ["1", "2", "3", "4", "5"]) await put("a", value);
+    await etcd.call("KV", "Compact", { revision: 3 });
+    expect(await hashKv(0)).toMatchObject({ compact_revision: "3", hash_revision: "6" });
+    const response = await fetch(`${doors.url}/admin/v1/hash?revision=5`);
+    expect(await response.json()).toMatchObject({ revision: 5, compactRevision: 3, hashedFrom: 5 });
   });
 
   test("a revision that is compacted, or not there yet, has none", async () => {
@@ -84,6 +94,37 @@ describe("HashKV", () => {
       details: "etcdserver: mvcc: required revision is a future revision",
     });
     expect(await hashKv(3)).toMatchObject({ compact_revision: "3", hash_revision: "3" });
+  });
+});
+
+describe("Alarm", () => {
+  const alarm = async (action: string, type: string, memberID = "0"): Promise<readonly object[]> =>
+    (await etcd.call("Maintenance", "Alarm", { action, alarm: type, memberID })).alarms;
+  const raised = [{ memberID: "161", alarm: "NOSPACE" }];
+
+  test("an alarm for member 0 is raised for the member that receives the request", async () => {
+    expect(await alarm("ACTIVATE", "NOSPACE")).toEqual([{ memberID: "0", alarm: "NOSPACE" }]);
+    expect(await alarm("GET", "NONE")).toEqual(raised);
+    await expect(put("k", "v")).rejects.toMatchObject({ code: 8 });
+    expect(await alarm("DEACTIVATE", "NOSPACE")).toEqual(raised);
+    await put("k", "v");
+  });
+
+  test("deactivating an alarm that is not active reports none and leaves the others", async () => {
+    await alarm("ACTIVATE", "NOSPACE", "161");
+    expect(await alarm("DEACTIVATE", "NOSPACE", "7")).toEqual([]);
+    for (const member of ["0", "161"]) expect(await alarm("DEACTIVATE", "CORRUPT", member)).toEqual([]);
+    doors.node.situation.leaderless = true;
+    expect(await alarm("GET", "NOSPACE")).toEqual(raised);
+  });
+
+  test("other alarms, and alarms for unknown members, are rejected", async () => {
+    await expect(alarm("ACTIVATE", "CORRUPT")).rejects.toMatchObject({
+      code: 3,
+      details: expect.stringContaining("Cannot ACTIVATE the alarm CORRUPT") as string,
+    });
+    await expect(alarm("ACTIVATE", "NOSPACE", "7")).rejects.toMatchObject({ code: 5 });
+    expect(await alarm("GET", "NONE")).toEqual([]);
   });
 });
 

@@ -1,6 +1,7 @@
 import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
 import type { Access } from "../../machine/access/accesses.ts";
-import type { NodeInfo } from "../../runtime/node-api.ts";
+import type { NodeInfo, RequestOptions } from "../../runtime/node-api.ts";
+import type { Principal } from "../../service/principal.ts";
 import type { EtcdCalls, UnaryHandlers } from "./calls.ts";
 import { ETCD_API_VERSION, ETCD_STORAGE_VERSION } from "./version.ts";
 import type { AlarmRequest, DowngradeRequest, HashKvRequest, MoveLeaderRequest } from "./messages.ts";
@@ -8,7 +9,6 @@ import { hexId, natural } from "./requests.ts";
 import { decimalId } from "./responses.ts";
 
 const OPERATE: readonly Access[] = [{ type: "operate" }];
-const ALARM_ACTIONS: Readonly<Record<string, "set" | "clear">> = { ACTIVATE: "set", DEACTIVATE: "clear" };
 
 /** With or without a patch level. */
 const VERSION = /^\d+\.\d+(\.\d+)?$/;
@@ -42,31 +42,11 @@ export function maintenanceMethods(
       };
     }),
 
-    Alarm: calls.unary<AlarmRequest>(async (request, principal, requestOptions) => {
-      const { authority, maintenance } = calls.services;
-      if (request.action === "GET")
-        return {
-          header: calls.header(),
-          alarms: alarmMessages(await calls.services.cluster.info(principal), request.alarm),
-        };
-      calls.refuseLearner();
-      const action = ALARM_ACTIONS[request.action];
-      if (action === undefined || (request.alarm !== "NOSPACE" && !(action === "clear" && request.alarm === "NONE"))) {
-        throw new ConcordError("CONCORD_INVALID_ARGUMENT", "Only the alarm NOSPACE can be activated or deactivated");
-      }
-      const member = hexId(request.memberID);
-      // Deactivating for member 0 means every member, which is what `etcdctl alarm disarm` sends.
-      const members = member !== "" ? [member] : (await maintenance.alarms(principal)).map((each) => each.member);
-      // With auth on, the answer to somebody who may not disarm must not depend on whether there is an alarm.
-      if (members.length === 0 && authority.mode === "on") await authority.authorize(principal, OPERATE);
-      let revision: number | undefined;
-      for (const each of members) {
-        revision = (await maintenance.setAlarm(principal, action, each, requestOptions)).revision;
-      }
-      return {
-        header: calls.header(revision),
-        alarms: members.map((each) => ({ memberID: decimalId(each), alarm: "NOSPACE" })),
-      };
+    Alarm: calls.unary<AlarmRequest>(async (request, principal, options) => {
+      if (request.action !== "GET") return changeAlarms(calls, request, principal, options);
+      const alarms = await calls.services.maintenance.alarms(principal, options);
+      const listed = request.alarm === "NONE" || request.alarm === "NOSPACE" ? alarms : [];
+      return { header: calls.header(), alarms: listed.map(({ member }) => alarmMessage(member)) };
     }),
 
     Defragment: calls.unary(async (_request, principal) => {
@@ -125,9 +105,38 @@ function shortHash(hash: string): number {
   return Number.parseInt(hash.slice(-8), 16);
 }
 
-function alarmMessages(info: NodeInfo, wanted: string | number): readonly object[] {
-  if (wanted !== "NONE" && wanted !== "NOSPACE") return [];
-  return info.alarms.map(({ member }) => ({ memberID: decimalId(member), alarm: "NOSPACE" }));
+async function changeAlarms(
+  calls: EtcdCalls,
+  { action, alarm, memberID }: AlarmRequest,
+  principal: Principal,
+  options: RequestOptions,
+): Promise<object> {
+  const { authority, maintenance } = calls.services;
+  calls.refuseLearner();
+  const member = hexId(memberID);
+  if (action === "ACTIVATE" && alarm === "NOSPACE") {
+    // Every stored alarm belongs to a member, so the one that receives the request stands in for member 0.
+    const { revision } = await maintenance.setAlarm(principal, "set", member || calls.info().memberId, options);
+    return { header: calls.header(revision), alarms: [alarmMessage(member)] };
+  }
+  if (action !== "DEACTIVATE" || typeof alarm !== "string") {
+    const message = `Cannot ${action} the alarm ${alarm}: Concord only has NOSPACE. Use ACTIVATE or DEACTIVATE with that alarm`;
+    throw new ConcordError("CONCORD_INVALID_ARGUMENT", message);
+  }
+  const active = alarm === "CORRUPT" ? [] : await maintenance.alarms(principal, options);
+  // Member 0 means every member, which is what `etcdctl alarm disarm` sends.
+  const cleared = active.map((each) => each.member).filter((id) => member === "" || id === member);
+  // With auth on, the response to a user who may not disarm must not depend on whether there is an alarm.
+  if (cleared.length === 0 && authority.mode === "on") await authority.authorize(principal, OPERATE);
+  let revision: number | undefined;
+  // A named member's alarm is cleared even if it is not listed here, because this member may be behind.
+  for (const id of member === "" || alarm === "CORRUPT" ? cleared : [member])
+    ({ revision } = await maintenance.setAlarm(principal, "clear", id, options));
+  return { header: calls.header(revision), alarms: cleared.map(alarmMessage) };
+}
+
+function alarmMessage(member: string): object {
+  return { memberID: decimalId(member), alarm: "NOSPACE" };
 }
 
 function statusErrors(info: NodeInfo): readonly string[] {

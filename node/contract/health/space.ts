@@ -31,8 +31,10 @@ export function spaceAdvice(
   const command = `concord compact ${revision}`;
   const use = `${shareText(databaseBytes, quotaBytes)} of its quota`;
   if (quotaBytes === 0 || databaseBytes < NEARLY * quotaBytes) {
-    const message = `Writes are refused (NOSPACE): the volume of ${name} has no room for its data, ${use}`;
-    return { message, next: "Make the volume larger, or delete keys and then drop their history", command };
+    const message = `Writes are refused (NOSPACE): the volume of ${name} has no room for its data, ${use}, or a client raised the alarm`;
+    const next =
+      "If a client raised it, run concord alarm disarm. Otherwise make the volume larger, or delete keys and then drop their history";
+    return { message, next, command };
   }
   const isHistory = historyBytes > 0.2 * databaseBytes;
   const filledBy = isHistory ? `${sizeText(historyBytes)} of it old revisions` : "nearly all of it keys that are there";

@@ -1,4 +1,5 @@
 import { spaceAdvice } from "../../contract/health/space.ts";
+import { NONE } from "../../raft/types.ts";
 import { lookPeriodically } from "./periodic.ts";
 import type { Replica } from "../replica/replica.ts";
 
@@ -8,12 +9,17 @@ const TIMEOUT_MS = 5_000;
 /**
  * Raises the NOSPACE alarm through the log when this member's machine holds more than its quota, or more than its
  * volume has room to checkpoint. From then on writes are rejected everywhere; reads, deletes and compaction still work.
- * Once there is room again, the alarm is cleared.
+ * Once there is room again, the alarm is cleared. An alarm that a client raised stays until a client clears it or this
+ * member restarts: the state does not record who raised an alarm.
  */
 export class QuotaGuard {
   readonly #replica: Replica;
   readonly stop: () => void;
   #asking = false;
+  #lackedRoom = false;
+  /** The alarm may date from before the start. That is assumed until the member has caught up. */
+  #isInherited = true;
+  #catchUp: "due" | "running" | "done" = "due";
 
   constructor(replica: Replica) {
     this.#replica = replica;
@@ -21,20 +27,40 @@ export class QuotaGuard {
     // Clients can write many times a small quota within one period, so the leader does not wait for the timer.
     // Followers do: they may be replaying a state that is long past.
     const stopListening = replica.onAdvance(() => {
+      this.#checkInherited();
       if (replica.inOffice && replica.machine.overQuota) this.#look();
     });
+    replica.onLeadershipChange(() => this.#checkInherited());
     this.stop = () => {
       stopTimer();
       stopListening();
     };
   }
 
-  #look(): void {
+  get #isRaised(): boolean {
     const { machine, memberId } = this.#replica;
-    const raised = machine.alarms.some(({ member }) => member === memberId);
-    const crowded = this.#fillsItsVolume();
-    if (!raised && (crowded || machine.overQuota)) this.#say("set");
-    else if (raised && machine.hasRoom && !crowded) this.#say("clear");
+    return machine.alarms.some(({ member }) => member === memberId);
+  }
+
+  #look(): void {
+    this.#checkInherited();
+    const { machine } = this.#replica;
+    if (this.#fillsItsVolume() || machine.overQuota) {
+      this.#lackedRoom = true;
+      if (!this.#isRaised) this.#say("set");
+    } else if (this.#isRaised && machine.hasRoom && (this.#lackedRoom || this.#isInherited)) this.#say("clear");
+  }
+
+  /** After one linearizable read, every alarm from before the start has been applied. */
+  #checkInherited(): void {
+    const { core, machine } = this.#replica;
+    // A new member cannot reach the leader before it has the member list.
+    if (this.#catchUp !== "due" || core.leader === NONE || machine.members().length === 0) return;
+    this.#catchUp = "running";
+    this.#replica.barrier(TIMEOUT_MS, ({ ok }) => {
+      this.#catchUp = ok ? "done" : "due";
+      if (ok) this.#isInherited = this.#isRaised;
+    });
   }
 
   /** The cluster is not to suffer from what somebody else has put on the volume of one member. */
@@ -52,8 +78,13 @@ export class QuotaGuard {
     this.#replica.propose({ type: "alarm", action, alarm: "noSpace", member: memberId }, TIMEOUT_MS, (result) => {
       this.#asking = false;
       if (!result.ok || !result.value.ok) return;
-      if (action === "clear") logger.info("There is room again; writes are taken", { code: "space" });
-      else this.#tellWhy();
+      if (action === "set") {
+        this.#tellWhy();
+        return;
+      }
+      this.#lackedRoom = false;
+      this.#isInherited = this.#catchUp !== "done";
+      logger.info("There is room again; writes are taken", { code: "space" });
     });
   }
 

@@ -14,14 +14,7 @@ export const ENDPOINTS: readonly (Step | string)[] = [
   "endpoint status",
   "endpoint status -w table",
   "endpoint hashkv",
-  {
-    line: "endpoint hashkv --endpoints={endpoints} -w json",
-    differs: {
-      because:
-        "the hash is the same before and after a compaction, so those of members that have swept can be compared",
-      says: /"compact_revision": (\d+),\s+"hash_revision": \1\b/,
-    },
-  },
+  "endpoint hashkv --endpoints={endpoints} -w json",
   "endpoint hashkv --rev={rev} -w fields",
   "endpoint hashkv --rev={rev+1000}",
   "endpoint hashkv --rev=1",
