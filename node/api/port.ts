@@ -9,7 +9,7 @@ import { bindHost } from "../transport/tcp/address.ts";
 import { cameThroughFile, connectionFacts, inspectConnection } from "./connection.ts";
 import { placeOf, Places } from "./places.ts";
 import { RefusalLog, refuseConnection } from "./refused.ts";
-import { removeStaleSocket } from "./socket-file.ts";
+import { removeStaleSocket } from "../transport/tcp/socket-file.ts";
 import { until } from "./until.ts";
 
 export interface PortOptions {

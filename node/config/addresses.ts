@@ -1,6 +1,6 @@
 import { ConcordError } from "../contract/errors.ts";
 import type { Settings } from "./schema.ts";
-import { BadValue, isOfThisMachine, listenAddress, url } from "./values.ts";
+import { BadValue, isOfThisMachine, listenAddress, parseSetting } from "./values.ts";
 
 export interface InitialMember {
   readonly name: string;
@@ -14,13 +14,7 @@ export function parseInitialCluster(text: string): readonly InitialMember[] {
   for (const pair of text.split(",")) {
     const separator = pair.indexOf("=");
     const name = pair.slice(0, Math.max(separator, 0)).trim();
-    let peerUrl: string;
-    try {
-      peerUrl = url(pair.slice(separator + 1));
-    } catch (error) {
-      if (error instanceof BadValue) peerUrl = "";
-      else throw error;
-    }
+    const peerUrl = peerUrlOf(pair.slice(separator + 1));
     if (name === "" || peerUrl === "") {
       throw invalid(`--initial-cluster contains "${pair}", expected name=url like a=https://host:2380`);
     }
@@ -29,6 +23,17 @@ export function parseInitialCluster(text: string): readonly InitialMember[] {
     byName.set(name, [...(byName.get(name) ?? []), peerUrl]);
   }
   return [...byName].map(([name, peerUrls]) => ({ name, peerUrls }));
+}
+
+/** Returns the URL in the form that `--initial-advertise-peer-urls` gives it, or "" if it is invalid. */
+function peerUrlOf(text: string): string {
+  try {
+    const [peerUrl = ""] = parseSetting("initialAdvertisePeerUrls", [text]) as readonly string[];
+    return peerUrl;
+  } catch (error) {
+    if (error instanceof BadValue) return "";
+    throw error;
+  }
 }
 
 /** In a form in which equal lists are equal texts. */

@@ -7,8 +7,8 @@ import { Type, type Static } from "typebox";
  *
  * Precedence: flag > environment > file > default.
  */
-const urls = (what: string, fallback: readonly string[], format: "client-url" | "peer-url" = "client-url") =>
-  Type.Array(Type.String({ format }), {
+const urls = (what: string, fallback: readonly string[]) =>
+  Type.Array(Type.String({ format: "client-url" }), {
     description: what,
     default: [...fallback],
     maxItems: 8,
@@ -91,11 +91,12 @@ const ADDRESSES = {
     "Addresses that clients are told to use. Default: those of --listen-client-urls that other machines can reach; for 0.0.0.0 the name of this machine",
     [],
   ),
-  listenPeerUrls: urls("Addresses for the other members", ["http://localhost:2380"], "peer-url"),
+  listenPeerUrls: urls("Addresses for the other members; unix:///path is a socket for members on this machine", [
+    "http://localhost:2380",
+  ]),
   initialAdvertisePeerUrls: urls(
     "Addresses at which the other members reach this one. Default: --listen-peer-urls; for 0.0.0.0 what --initial-cluster has, or an address of this machine",
     [],
-    "peer-url",
   ),
   enableGrpcGateway: yesNo("Serve etcd's JSON gateway, POST /v3/*, on the client addresses", true),
   listenMetricsUrls: urls(

@@ -185,7 +185,8 @@ export function requirePeerUrls(urls: readonly string[]): void {
     throw new ConcordError("CONCORD_MEMBER_URLS_INVALID");
 }
 
-/** As etcd's: a scheme, a host and a port, and nothing behind it. */
+/** As etcd's: a scheme, a host and a port, and nothing behind it; or a Unix socket. */
 function isPeerUrl(text: string): boolean {
+  if (/^unixs?:(\/\/)?(?!\/\/$)[^\0?#]{1,103}$/.test(text)) return true;
   return /^https?:\/\/[^/?#@\s]+:\d+$/.test(text) && URL.canParse(text);
 }

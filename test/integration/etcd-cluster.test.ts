@@ -30,6 +30,7 @@ describe("Cluster", () => {
   test.each<[string, readonly string[], number, string]>([
     ["no URL", [], 3, "etcdserver: given member URLs are invalid"],
     ["a URL with a path", ["http://127.0.0.1:1/x"], 3, "etcdserver: given member URLs are invalid"],
+    ["a socket without a path", ["unix://"], 3, "etcdserver: given member URLs are invalid"],
     ["a URL without a scheme", ["127.0.0.1:1"], 3, "etcdserver: given member URLs are invalid"],
     ["a URL of a member", ["http://127.0.0.1:2380"], 9, "etcdserver: Peer URLs already exists"],
   ])("%s is not added", async (_name, urls, code, details) => {

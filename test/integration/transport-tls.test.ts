@@ -74,10 +74,15 @@ function source(pair: KeyPair, trusted = peers.certificate) {
   return { tls, at };
 }
 
-async function start(number: number, tls: PeerCredentials, limits: Partial<TransportLimits> = {}): Promise<Member> {
+async function start(
+  number: number,
+  tls: PeerCredentials,
+  limits: Partial<TransportLimits> = {},
+  url = "https://127.0.0.1:0",
+): Promise<Member> {
   const create = (given: ReturnType<typeof identity>) =>
     new TcpTransport({
-      listenUrls: ["https://127.0.0.1:0"],
+      listenUrls: [url],
       identity: given,
       tls,
       logger,
@@ -104,6 +109,20 @@ it("plain etcd-style certificates connect by host name", async () => {
   const b = await start(2, source(await leaf("m2", plain)).tls);
   a.transport.setPeers([peerOf(b)]);
   await connected(a, b);
+});
+
+it("members connect over unixs, where a plain certificate has to be for localhost", async () => {
+  const atSocket = async (number: number, host: string): Promise<Member> => {
+    const { tls } = source(await leaf(`m${number}`, { uris: [], dnsNames: [host] }));
+    return start(number, tls, {}, `unixs://${directory}/m${number}.sock`);
+  };
+  const [a, b, c] = [await atSocket(1, "localhost"), await atSocket(2, "localhost"), await atSocket(3, "elsewhere")];
+  a.transport.setPeers([peerOf(b)]);
+  await connected(a, b);
+  expect(await probe(a.transport, c.urls)).toMatchObject({
+    state: "refused",
+    reason: 'the certificate is not for the host "localhost"',
+  });
 });
 
 // Each row: the certificate of m2, which then dials m1 and is dialled by it.

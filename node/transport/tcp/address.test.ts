@@ -8,6 +8,9 @@ describe("peer URLs", () => {
     ["http://[::1]:80/", { secure: false, host: "::1", port: 80 }],
     ["https://localhost", { secure: true, host: "localhost", port: 2380 }],
     ["http://[fe80::1%eth0]:0", { secure: false, host: "fe80::1%eth0", port: 0 }],
+    ["unix:///run/peers.sock", { secure: false, host: "localhost", port: 0, path: "/run/peers.sock" }],
+    ["unix:peers.sock", { secure: false, host: "localhost", port: 0, path: "peers.sock" }],
+    ["unixs://node-1:2380", { secure: true, host: "node-1", port: 0, path: "node-1:2380" }],
   ])("%s", (url, address) => {
     expect(parsePeerUrl(url)).toEqual(address);
     expect(parsePeerUrl(formatPeerUrl(address))).toEqual(address);
@@ -16,7 +19,8 @@ describe("peer URLs", () => {
   it.each([
     "",
     "localhost:2380",
-    "unix://x:1",
+    "unix://",
+    "unix:///run/a.sock?b",
     "http://",
     "http://a:65536",
     "http://a:1/path",

@@ -5,19 +5,28 @@ export const DEFAULT_PEER_PORT = 2380;
 
 /** Where a peer listens, or where this member does. */
 export interface PeerAddress {
-  /** `https`: TLS. */
+  /** `https` or `unixs`: TLS. */
   readonly secure: boolean;
-  /** A name, an IPv4 address, or an IPv6 address without brackets. */
+  /** A name, an IPv4 address, or an IPv6 address without brackets. For a Unix socket, the name in the peer's certificate. */
   readonly host: string;
   readonly port: number;
+  /** The file of a Unix socket. */
+  readonly path?: string;
 }
 
 /**
- * Reads a peer URL as etcd writes them: `http://host:2380` or `https://[::1]:2380`, nothing behind the port.
+ * Reads a peer URL as etcd writes them: `http://host:2380` or `https://[::1]:2380` with nothing after the port, or
+ * `unix:///run/peers.sock` and `unixs://…` for a Unix socket.
  *
  * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` for anything else.
  */
 export function parsePeerUrl(text: string): PeerAddress {
+  const [, unixScheme, path] = /^(unixs?):(?:\/\/)?(?!\/\/$)([^\0?#]+)$/.exec(text) ?? [];
+  if (path !== undefined) {
+    // As in etcd, `unixs://name:2380` is a file in the working directory, and its certificate is for that name.
+    const host = /^([\w.-]+):\d+$/.exec(path)?.[1] ?? "localhost";
+    return { secure: unixScheme === "unixs", host, port: 0, path };
+  }
   // The WHATWG parser drops a port that is its scheme's default one; here 80 and 443 are ports like any other.
   const match = /^(https?):\/\/(\[[0-9A-Fa-f:.]+(?:%[^\]/]+)?\]|[^\s:/?#@[\]]+)(?::(\d{1,5}))?\/?$/.exec(text);
   const [, scheme, host = "", digits] = match ?? [];
@@ -25,13 +34,14 @@ export function parsePeerUrl(text: string): PeerAddress {
   if (match === null || port > 65_535)
     throw new ConcordError(
       "CONCORD_CONFIGURATION_INVALID",
-      `"${text}" is not a peer URL, wanted "http://host:port" or "https://host:port"`,
+      `"${text}" is not a peer URL, expected "http://host:port", "https://host:port" or "unix:///path"`,
     );
   return { secure: scheme === "https", host: host.replace(/^\[|\]$/g, ""), port };
 }
 
 /** The URL of an address. */
 export function formatPeerUrl(address: PeerAddress): string {
+  if (address.path !== undefined) return `${address.secure ? "unixs" : "unix"}://${address.path}`;
   const host = address.host.includes(":") ? `[${address.host}]` : address.host;
   return `${address.secure ? "https" : "http"}://${host}:${address.port}`;
 }

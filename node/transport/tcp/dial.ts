@@ -106,12 +106,9 @@ function open(
   } catch (error) {
     return error as Error;
   }
-  const target = {
-    host: address.host,
-    port: address.port,
-    lookup: lookupWith(context.resolver),
-    autoSelectFamily: true,
-  };
+  const { host, port, path } = address;
+  const target =
+    path === undefined ? { host, port, lookup: lookupWith(context.resolver), autoSelectFamily: true } : { host, path };
   if (!address.secure) {
     const socket = connectPlain(target, () => ready(undefined, socket));
     return socket;
@@ -124,11 +121,11 @@ function open(
     {
       ...target,
       ...credentials.clientMaterial(),
-      ...(isIP(address.host) === 0 ? { servername: address.host.replace(/\.$/, "") } : {}),
+      ...(isIP(host) === 0 ? { servername: host.replace(/\.$/, "") } : {}),
       ALPNProtocols: [PEER_PROTOCOL],
       rejectUnauthorized: !credentials.acceptsAnyone,
-      checkServerIdentity: (host, certificate) => {
-        const verdict = credentials.judgePeer(new X509Certificate(certificate.raw), "server", host);
+      checkServerIdentity: (name, certificate) => {
+        const verdict = credentials.judgePeer(new X509Certificate(certificate.raw), "server", name);
         if (!verdict.ok) return new CertificateError(verdict.reason);
         certificateName = verdict.memberName;
         return undefined;

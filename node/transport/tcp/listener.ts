@@ -4,6 +4,7 @@ import { decodeHello, encodeHelloAnswer, type Hello, type HelloAnswer } from "..
 import { ConcordError } from "../../contract/errors.ts";
 import { certificateFault, tlsFailure } from "../../certificates/tls-failure.ts";
 import type { TransportLogger } from "../logger.ts";
+import { acceptedSocket } from "./accepted-socket.ts";
 import { bindHost, formatPeerUrl, parsePeerUrl, type PeerAddress } from "./address.ts";
 import { Connection } from "./connection.ts";
 import type { PeerCredentials } from "../credentials.ts";
@@ -11,6 +12,7 @@ import { PEER_PROTOCOL } from "./dial.ts";
 import type { FrameKind } from "./frame.ts";
 import type { TransportLimits } from "./limits.ts";
 import { answerStranger, strangerOf } from "./misdirected.ts";
+import { removeStaleSocket } from "./socket-file.ts";
 
 export interface ListenerContext {
   readonly limits: TransportLimits;
@@ -35,8 +37,8 @@ export class Listener {
   readonly #events: ListenerEvents;
   readonly #address: PeerAddress;
   readonly #server: Server;
-  /** Every open connection without a session, oldest first, by the addresses of its ends. */
-  readonly #pending = new Map<string, { readonly socket: Socket; readonly timer: NodeJS.Timeout }>();
+  /** Every open connection without a session, oldest first, with the timer that closes it. */
+  readonly #pending = new Map<Socket, NodeJS.Timeout>();
   readonly #refusals = new Map<string, string>();
   #closed = false;
   #material: unknown;
@@ -70,16 +72,24 @@ export class Listener {
   }
 
   listen(done: (error: Error | undefined) => void): void {
-    const { host, port } = this.#address;
+    const { host, port, path } = this.#address;
     const onError = (cause: Error): void => {
       const message = `Cannot listen for peers at "${formatPeerUrl(this.#address)}": ${cause.message}`;
       done(new ConcordError("CONCORD_CONFIGURATION_INVALID", message, { cause }));
     };
-    this.#server.once("error", onError);
-    this.#server.listen({ host: bindHost(host), port }, () => {
-      this.#server.off("error", onError);
-      done(undefined);
-    });
+    const bind = (): void => {
+      if (this.#closed) {
+        done(new ConcordError("CONCORD_STOPPED"));
+        return;
+      }
+      this.#server.once("error", onError);
+      this.#server.listen(path === undefined ? { host: bindHost(host), port } : { path }, () => {
+        this.#server.off("error", onError);
+        done(undefined);
+      });
+    };
+    if (path === undefined) bind();
+    else removeStaleSocket(path).then(bind, onError);
   }
 
   /** Stops accepting and ends what has not become a session. */
@@ -87,7 +97,7 @@ export class Listener {
     this.#closed = true;
     if (this.#server.listening) this.#server.close(() => done());
     else process.nextTick(done);
-    for (const { socket } of this.#pending.values()) socket.destroy();
+    for (const socket of this.#pending.keys()) socket.destroy();
   }
 
   #createPlain(): Server {
@@ -132,27 +142,24 @@ export class Listener {
   /** Bounds connections without a handshake in number and time. The oldest gives way: an honest one takes milliseconds. */
   #admitPending(socket: Socket): boolean {
     socket.on("error", () => undefined);
-    const key = endsOf(socket);
-    if (this.#closed || key === undefined) {
+    if (this.#closed) {
       socket.destroy();
       return false;
     }
     const timer = setTimeout(() => socket.destroy(), this.#context.limits.handshakeTimeoutMs);
-    this.#pending.set(key, { socket, timer });
-    socket.once("close", () => this.#settlePending(key, socket));
+    this.#pending.set(socket, timer);
+    socket.once("close", () => this.#settlePending(socket));
     if (this.#pending.size > this.#context.limits.pendingHandshakesMax) {
-      const [oldest] = this.#pending;
-      oldest?.[1].socket.destroy();
-      if (oldest !== undefined) this.#settlePending(oldest[0], oldest[1].socket);
+      const [oldest = socket] = this.#pending.keys();
+      oldest.destroy();
+      this.#settlePending(oldest);
     }
     return true;
   }
 
-  #settlePending(key: string, socket?: Socket): boolean {
-    const entry = this.#pending.get(key);
-    if (entry === undefined || (socket !== undefined && entry.socket !== socket)) return false;
-    clearTimeout(entry.timer);
-    return this.#pending.delete(key);
+  #settlePending(accepted: Socket): boolean {
+    clearTimeout(this.#pending.get(accepted));
+    return this.#pending.delete(accepted);
   }
 
   /** Proceeds with a connection once its first bytes show that it is not a client dialling the peer address. */
@@ -197,12 +204,12 @@ export class Listener {
   }
 
   #handshake(socket: Socket, certificateName: string | undefined, rejection: string | undefined): void {
-    const key = endsOf(socket);
+    const accepted = acceptedSocket(socket);
     const connection: Connection = new Connection(socket, this.#context.groupId, this.#context.limits, {
       onFrame: (kind, payload) => {
         const { hello, answer } = this.#answer(kind, payload, certificateName, rejection);
         connection.send("answer", [encodeHelloAnswer(answer)]);
-        if (answer.type === "accepted" && hello !== undefined && key !== undefined && this.#settlePending(key)) {
+        if (answer.type === "accepted" && hello !== undefined && this.#settlePending(accepted)) {
           connection.protocolVersion = answer.protocolVersion;
           this.#events.onSession(hello, connection);
           return;
@@ -211,7 +218,7 @@ export class Listener {
       },
       onEnd: () => undefined,
     });
-    if (key === undefined) connection.destroy("the peer is gone");
+    if (socket.destroyed) connection.destroy("the peer is gone");
   }
 
   #answer(
@@ -248,9 +255,3 @@ export class Listener {
 }
 
 const remoteOf = (socket: Socket): string => `${socket.remoteAddress ?? "?"}:${socket.remotePort ?? 0}`;
-
-/** Names a connection on both of its sockets, the plain one and the TLS one around it. */
-function endsOf(socket: Socket): string | undefined {
-  if (socket.remoteAddress === undefined) return undefined;
-  return `${socket.remoteAddress}|${socket.remotePort ?? 0}|${socket.localAddress ?? ""}|${socket.localPort ?? 0}`;
-}

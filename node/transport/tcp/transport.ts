@@ -27,7 +27,7 @@ import {
 } from "./statistics.ts";
 
 export interface TcpTransportOptions {
-  /** `http://host:port` or `https://host:port`; port 0 takes a free one, see `urls`. */
+  /** `http://host:port`, `https://host:port`, `unix:///path` or `unixs:///path`; port 0 takes a free one, see `urls`. */
   readonly listenUrls: readonly string[];
   readonly identity: TransportIdentity;
   /** Own peer certificate and the judgement of others'. Needed as soon as one URL, own or a peer's, is `https`. */
