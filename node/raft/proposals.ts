@@ -46,11 +46,14 @@ function changeRefusal(state: CoreState, leadership: Leadership, change: Configu
   return isOverloaded(state, leadership, 1, ENTRY_OVERHEAD_BYTES) ? "tooManyUncommitted" : undefined;
 }
 
+/** Caps how long a learner has to keep up, so that a request to promote it can wait that long. */
+const PROMOTION_TICKS_MAX = 100;
+
 /** The match stayed within `promotionLagEntries` of the commit index for one election timeout; for one tick in a founding. */
 export function isCaughtUp(state: CoreState, leadership: Leadership, member: MemberId): boolean {
   const { electionTimeoutTicks, isFounding } = state.options;
   const ticks = leadership.peers.get(member)?.caughtUpTicks ?? 0;
-  return ticks >= electionTimeoutTicks || (ticks > 0 && isFounding());
+  return ticks >= Math.min(electionTimeoutTicks, PROMOTION_TICKS_MAX) || (ticks > 0 && isFounding());
 }
 
 function isPeerActive(state: CoreState, leadership: Leadership, member: MemberId): boolean {

@@ -12,6 +12,7 @@ import { FreshnessTracker } from "./freshness.ts";
 import { Inspector } from "./inspection/inspector.ts";
 import { restoredMachine } from "./restored-machine.ts";
 import type { Member } from "./member/member.ts";
+import { isListed } from "./member/publisher.ts";
 import { headerOf, infoOf } from "./node-info.ts";
 import type { MembershipAnswer } from "./replica/membership-requests.ts";
 import type {
@@ -320,7 +321,9 @@ export class ConcordNode implements NodeApi {
       if (this.#member.state === "running") {
         try {
           await this.barrier({ ...options, timeoutMs: Math.max(1, deadline - environment.now()) });
-          return;
+          if (isListed(this.#replica(), this.#member.options)) return;
+          if (environment.now() >= deadline)
+            throw new ConcordError("CONCORD_TIMEOUT", "The member list lacks this member's name or client URLs so far");
         } catch (error) {
           // Refused at once while no majority is there, which may come before the time is over.
           if (!ConcordError.is(error) || error.code !== "CONCORD_NO_LEADER" || environment.now() >= deadline)

@@ -3,16 +3,22 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileS
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { ETCD_API_VERSION } from "../../node/api/etcd/version.ts";
 import { packagePath } from "../../node/package.ts";
 import { etcdBinary } from "./binaries.ts";
 
-// etcd's own tests of auth, users and roles, unchanged, with `concord node` in the place of the program `etcd`. Go fetches
-// them as a module. Their members listen on fixed ports from 20000 on, so only one run fits on a machine.
+// etcd's own tests of auth, users, roles and membership, unchanged, with `concord node` in the place of the program `etcd`.
+// Go fetches them as a module. Their members listen on fixed ports from 20000 on, so only one run fits on a machine.
 
 const MODULE = "go.etcd.io/etcd/tests/v3";
 /** `integration` is missing because it links etcd's server into the tests. */
 const PACKAGES = ["common", "e2e"];
 const FILES = /(auth|user|role).*_test\.go$/;
+const MEMBERSHIP: Readonly<Record<string, readonly string[]>> = {
+  e2e: ["TestClusterVersion", "TestMemberReplace", "TestReproduce20340"],
+};
+/** The tests expect the server to report their own version, so the linker sets that to the one that Concord reports. */
+const LINKER_FLAGS = `-ldflags=-s -X go.etcd.io/etcd/api/v3/version.Version=${ETCD_API_VERSION}`;
 const BUILD_TIMEOUT_MS = 900_000;
 
 /** The tests that are known to fail, each with the words of its failure, so that it cannot fail for another reason. */
@@ -32,7 +38,7 @@ let programs: string;
 beforeAll(() => {
   programs = mkdtempSync(join(tmpdir(), "concord-etcd-suite-"));
   const packages = PACKAGES.map((name) => `${MODULE}/${name}`);
-  go("test", "-c", "-tags=e2e", "-vet=off", "-trimpath", "-ldflags=-s", "-o", programs, ...packages);
+  go("test", "-c", "-tags=e2e", "-vet=off", "-trimpath", LINKER_FLAGS, "-o", programs, ...packages);
   const script = `#!/bin/sh\nexec "${process.execPath}" "${packagePath("node/cli/concord.js")}" node "$@"\n`;
   writeFileSync(join(programs, "etcd"), script, { mode: 0o755 });
   for (const name of ["etcdctl", "etcdutl"] as const) symlinkSync(etcdBinary(name), join(programs, name));
@@ -40,7 +46,7 @@ beforeAll(() => {
 afterAll(() => rmSync(programs, { recursive: true, force: true }));
 
 describe.each(PACKAGES)("etcd's tests/%s", (folder) => {
-  for (const name of testsIn(join(sources, folder))) {
+  for (const name of [...testsIn(join(sources, folder)), ...(MEMBERSHIP[folder] ?? [])]) {
     const failure = OTHERWISE[name];
     test(failure === undefined ? name : `${name} fails, as is known`, async ({ skip }) => {
       const output = await run(folder, name);

@@ -8,6 +8,7 @@ import { loadConfiguration } from "../../node/config/load.ts";
 import { ConfigurationSource } from "../../node/config/source.ts";
 import { NodeServer } from "../../node/server.ts";
 import { freePort } from "../support/free-port.ts";
+import { STEADY_LEADER } from "../support/server-cluster.ts";
 
 // Members come and go as runbooks and scripts for etcd have it.
 
@@ -49,7 +50,11 @@ async function place(name: string): Promise<Place> {
   return { name, client: `http://127.0.0.1:${await freePort()}`, peer: `http://127.0.0.1:${await freePort()}` };
 }
 
-async function start({ name, client, peer }: Place, list: readonly Place[], flags: readonly string[]): Promise<void> {
+async function start(
+  { name, client, peer }: Place,
+  list: readonly Place[],
+  flags: readonly string[],
+): Promise<NodeServer> {
   const all = [
     `--name=${name}`,
     `--data-dir=${join(directory, name)}`,
@@ -61,6 +66,7 @@ async function start({ name, client, peer }: Place, list: readonly Place[], flag
   const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(all, {})), LOGGER_OFF);
   open.push(server);
   await server.start();
+  return server;
 }
 
 async function call({ client }: Place, method: string, request: object): Promise<Answer> {
@@ -125,6 +131,32 @@ test("a member that is added as a voter never answers as a learner, as one that 
   await vi.waitFor(async () => expect(await put(c)).toMatchObject({ message: refusal }), WAIT);
 });
 
+test("a learner is in the member list once it is ready, and is promoted by the first request", async () => {
+  const [a, b] = [await place("a"), await place("b")];
+  await (await start(a, [a], [STEADY_LEADER])).ready();
+  const { member } = await call(a, "cluster/member/add", { peerURLs: [b.peer], isLearner: true });
+  expect(await call(a, "cluster/member/promote", { ID: member?.ID })).toMatchObject({
+    message: "etcdserver: can only promote a learner member which is in sync with leader",
+  });
+  await (await start(b, [a, b], [STEADY_LEADER, "--initial-cluster-state=existing"])).ready();
+  expect(await listed(a)).toContainEqual(expect.objectContaining({ name: "b", clientURLs: [b.client] }));
+  const { members } = await call(a, "cluster/member/promote", { ID: member?.ID });
+  expect(members?.map(({ isLearner = false }) => isLearner)).toEqual([false, false]);
+});
+
+test("members bootstrap a cluster and join it over Unix sockets", async () => {
+  const atSocket = async (name: string): Promise<Place> => ({
+    ...(await place(name)),
+    peer: `unix://${directory}/${name}.sock`,
+  });
+  const [a, b, c] = [await atSocket("a"), await atSocket("b"), await atSocket("c")];
+  await Promise.all([a, b].map(async (each) => (await start(each, [a, b], [STEADY_LEADER])).ready()));
+  await call(b, "cluster/member/add", { peerURLs: [c.peer] });
+  await (await start(c, [a, b, c], [STEADY_LEADER, "--initial-cluster-state=existing"])).ready();
+  expect(await put(c)).toHaveProperty("header");
+  expect((await listed(c)).flatMap(({ peerURLs }) => peerURLs).sort()).toEqual([a.peer, b.peer, c.peer]);
+});
+
 test("a member that waits joins a cluster with a token of its own", async () => {
   const [a, b] = [await place("a"), await place("b")];
   await start(a, [a], ["--initial-cluster-token=of-the-founding"]);
@@ -137,11 +169,14 @@ test("a member that waits joins a cluster with a token of its own", async () => 
 
 test("the leader is removed, asked by itself and by another, and the answer has the new list", async () => {
   const places = [await place("a"), await place("b"), await place("c")];
-  await Promise.all(places.map((each) => start(each, places, [])));
-  const [first] = places as [Place];
-  await vi.waitFor(async () => expect(await put(first)).toHaveProperty("header"), WAIT);
-  // Who has not told its name yet has none.
-  await vi.waitFor(async () => expect((await listed(first)).filter(({ name }) => name)).toHaveLength(3), WAIT);
+  await Promise.all(
+    places.map(async (each) => {
+      await (await start(each, places, [])).ready();
+      expect(await listed(each)).toContainEqual(
+        expect.objectContaining({ name: each.name, clientURLs: [each.client] }),
+      );
+    }),
+  );
   const remaining = new Map(places.map((each) => [each.name, each]));
   for (const asksItself of [false, true]) {
     const leader = await vi.waitFor(async () => {

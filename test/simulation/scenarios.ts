@@ -89,7 +89,7 @@ const changeBeforeCommit: Scenario = {
     stage.heal();
     stage.isolate(second);
     const rival = yield* stage.leader([third, ...others], termOf(second));
-    const settled = yield* stage.until(() => (rival?.replica?.core.applied ?? 0) > index);
+    const settled = yield* stage.until(() => (rival?.replica?.core.applied ?? 0) >= index);
     return accepted || settled;
   },
 };

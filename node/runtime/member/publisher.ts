@@ -1,41 +1,58 @@
+import type { Member } from "../../machine/commands.ts";
 import type { MemberOptions } from "./member-options.ts";
 import type { Replica } from "../replica/replica.ts";
 
 const RETRY_MS = 500;
 const TIMEOUT_MS = 5_000;
 
-/** Tells the cluster this member's name and URLs, at its start and until the cluster has them. */
+type Published = Pick<MemberOptions, "name" | "peerUrls" | "clientUrls">;
+
+/** Whether the member list, as far as this member has applied it, has its name and client URLs. */
+export function isListed({ machine, memberId }: Replica, { name, clientUrls }: Published): boolean {
+  const own = machine.members().find(({ id }) => id === memberId);
+  return own !== undefined && own.joined && own.name === name && same(own.clientUrls, clientUrls);
+}
+
+/**
+ * Publishes this member's name and URLs whenever the member list lacks them. The member is not ready before that. Peer URLs
+ * are published only once after a start, because an administrator may update them while the member runs.
+ */
 export class Publisher {
   readonly #replica: Replica;
-  readonly #options: Pick<MemberOptions, "name" | "peerUrls" | "clientUrls" | "environment">;
+  readonly #options: Published;
+  readonly #stopListening: () => void;
   #cancel: () => void;
+  #checked: readonly Member[] = [];
+  #hasPeerUrls = false;
+  #isBusy = true;
 
-  constructor(replica: Replica, options: Pick<MemberOptions, "name" | "peerUrls" | "clientUrls" | "environment">) {
+  constructor(replica: Replica, options: Published) {
     this.#replica = replica;
     this.#options = options;
-    this.#cancel = options.environment.timer(0, () => this.#publish());
+    this.#cancel = replica.environment.timer(0, () => this.#publish());
+    this.#stopListening = replica.onAdvance(() => {
+      if (!this.#isBusy && replica.machine.members() !== this.#checked) this.#publish();
+    });
   }
 
   stop(): void {
     this.#cancel();
+    this.#stopListening();
   }
 
   #publish(): void {
-    if (this.#replica.stopped) return;
-    const { name, peerUrls, clientUrls, environment } = this.#options;
-    const again = (): void => {
-      if (!this.#replica.stopped) this.#cancel = environment.timer(RETRY_MS, () => this.#publish());
-    };
-    const own = this.#replica.machine.members().find(({ id }) => id === this.#replica.memberId);
-    if (own === undefined) {
-      again();
-      return;
-    }
-    const known = own.joined && own.name === name && same(own.peerUrls, peerUrls) && same(own.clientUrls, clientUrls);
-    if (known) return;
-    const command = { type: "publish", member: own.id, name, peerUrls, clientUrls } as const;
-    this.#replica.propose(command, TIMEOUT_MS, (result) => {
-      if (!result.ok || !result.value.ok) again();
+    const replica = this.#replica;
+    const { name, peerUrls, clientUrls } = this.#options;
+    this.#isBusy = false;
+    this.#checked = replica.machine.members();
+    const own = this.#checked.find(({ id }) => id === replica.memberId);
+    if (own === undefined || replica.stopped) return;
+    this.#hasPeerUrls ||= same(own.peerUrls, peerUrls) && own.joined;
+    if (this.#hasPeerUrls && isListed(replica, this.#options)) return;
+    this.#isBusy = true;
+    replica.propose({ type: "publish", member: own.id, name, peerUrls, clientUrls }, TIMEOUT_MS, (result) => {
+      if (result.ok && result.value.ok) this.#isBusy = false;
+      else if (!replica.stopped) this.#cancel = replica.environment.timer(RETRY_MS, () => this.#publish());
     });
   }
 }

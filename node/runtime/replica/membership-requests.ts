@@ -18,6 +18,7 @@ export interface MembershipAnswer {
 
 interface Request {
   readonly request: AdminRequest;
+  readonly receivedAt: number;
   readonly deadline: number;
   readonly done: Done<MembershipAnswer>;
   /** It came from another member, and is not forwarded again. */
@@ -49,6 +50,8 @@ const PAUSE_MS = 30;
 const GREETING_MS = 1_000;
 /** A leader that is to be removed hands over first, and waits this long for it. */
 const TRANSFER_MS = 1_500;
+/** A promotion waits this long for a running learner to show that it keeps up, and at most half of its own time. */
+const KEEPING_UP_MS = 2_000;
 
 const REFUSALS: Readonly<Record<Refusal, ErrorCode>> = {
   notLeader: "CONCORD_NOT_LEADER",
@@ -91,14 +94,17 @@ export class MembershipRequests {
   }
 
   request(request: AdminRequest, timeoutMs: number, done: Done<MembershipAnswer>): void {
-    this.#submit({ request, deadline: this.#environment.now() + timeoutMs, done, forwarded: false, again: false });
+    const receivedAt = this.#environment.now();
+    this.#submit({ request, receivedAt, deadline: receivedAt + timeoutMs, done, forwarded: false, again: false });
   }
 
   /** A request that another member hands on. */
   serve(from: MemberId, message: Extract<PeerMessage, { type: "forwardAdmin" }>): void {
+    const receivedAt = this.#environment.now();
     this.#submit({
       request: message.request,
-      deadline: this.#environment.now() + message.deadlineMs,
+      receivedAt,
+      deadline: receivedAt + message.deadlineMs,
       forwarded: true,
       again: false,
       done: (result) => {
@@ -330,7 +336,8 @@ export class MembershipRequests {
       const code = REFUSALS[result.reason];
       if (request.again && this.#isDone(change)) request.done(succeeded(this.#answer()));
       else if (code === "CONCORD_NOT_LEADER") this.#retry(request, code);
-      else if (code === "CONCORD_CHANGE_IN_PROGRESS" || this.#isGreeting(result.reason)) this.#wait(request, code);
+      else if (code === "CONCORD_CHANGE_IN_PROGRESS" || this.#isTooEarly(result.reason, request, change))
+        this.#wait(request, code);
       else request.done(failed(code));
       return;
     }
@@ -341,8 +348,13 @@ export class MembershipRequests {
     this.#replica.schedule();
   }
 
-  #isGreeting(reason: Refusal): boolean {
-    return reason === "wouldLoseQuorum" && this.#environment.now() < this.#leaderSince + GREETING_MS;
+  /** Whether the change was rejected only because this leader has not yet observed its peers for long enough. */
+  #isTooEarly(reason: Refusal, { receivedAt, deadline }: Request, { member }: ConfigurationChange): boolean {
+    const now = this.#environment.now();
+    const isGreeting = now < this.#leaderSince + GREETING_MS;
+    if (reason !== "learnerBehind") return reason === "wouldLoseQuorum" && isGreeting;
+    const isRunning = isGreeting || this.#replica.status.peers.some(({ id, active }) => id === member && active);
+    return isRunning && now < receivedAt + Math.min(KEEPING_UP_MS, (deadline - receivedAt) / 2);
   }
 
   #isDone({ type, member: id }: ConfigurationChange): boolean {

@@ -186,7 +186,7 @@ export class Replica {
     return this.#leadership.onChange(listener);
   }
 
-  /** Calls `listener` once in every turn that applied entries. Returns a function that removes it. */
+  /** Calls `listener` once in every turn that applied entries, and after a snapshot. Returns a function that removes it. */
   onAdvance(listener: () => void): () => void {
     this.#advanceListeners.add(listener);
     return () => this.#advanceListeners.delete(listener);
@@ -274,6 +274,7 @@ export class Replica {
     this.#setPeers();
     this.watches.replaced(old);
     this.queries.replaced();
+    for (const listener of this.#advanceListeners) listener();
   }
 
   fatal(error: Error): void {
