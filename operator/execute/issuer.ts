@@ -43,8 +43,7 @@ export async function copyIssuer(
     await put(otherUrls.length === 0 ? wanted : { ...wanted, otherUrls });
   } catch (error) {
     // Members of version 0.1.0 do not know `otherUrls`. They still need the new URL and keys.
-    if (stored?.otherUrls !== undefined || !ConcordError.is(error) || error.code !== "CONCORD_INVALID_ARGUMENT")
-      throw error;
+    if (!ConcordError.is(error) || error.code !== "CONCORD_INVALID_ARGUMENT") throw error;
     await put(wanted);
   }
   return undefined;
