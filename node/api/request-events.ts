@@ -25,11 +25,7 @@ export class RequestEvents {
     this.#node = node;
   }
 
-  begin(
-    door: ApiRequest["door"],
-    operation: string,
-    options: RequestOptions = {},
-  ): OpenRequest {
+  begin(door: ApiRequest["door"], operation: string, options: RequestOptions = {}): OpenRequest {
     if (!CHANNELS.started.hasSubscribers && !CHANNELS.finished.hasSubscribers) return UNHEARD;
     const { service = "", kind = "unary", headers = {} } = options;
     const { traceparent = options.traceparent, tracestate } = headers;

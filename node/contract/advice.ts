@@ -21,7 +21,7 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   CONCORD_PEER_UNREACHABLE:
     "start it with --initial-cluster-state=existing, and give the peer URL where the others reach it",
   CONCORD_CREDENTIALS_MISSING: "send a token (--token-file), or log in: concord login",
-  CONCORD_TOKEN_INVALID: "unless it is a JWT, log in again (concord login) or create a token: concord token create",
+  CONCORD_TOKEN_INVALID: "for a login or an API token, get a new one: concord login, or concord token create",
   CONCORD_LOGIN_FAILED: "check name and password; an administrator can set a new one: concord user passwd",
   CONCORD_AUTH_NOT_ENABLED: "go on without credentials, or turn auth on: concord auth enable",
   CONCORD_USER_NOT_FOUND: "see which users there are: concord user list",

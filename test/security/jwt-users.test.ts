@@ -1,9 +1,15 @@
 /** JWTs that match several users, and JWTs that are bound to a client certificate. */
 import { generateKeyPairSync } from "node:crypto";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { SignJWT } from "jose";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { FileSink } from "../../node/audit/file-sink.ts";
+import { AuditLog } from "../../node/audit/log.ts";
 import type { AccessObject, Role, User } from "../../node/machine/access/objects.ts";
 import { putOf, rangeOf } from "../../node/machine/operations.ts";
+import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { authSetting, newUser, putting } from "../../node/service/access/changes.ts";
 import { newIssuer } from "../../node/service/access/issuers.ts";
 import type { Principal } from "../../node/service/principal.ts";
@@ -93,6 +99,22 @@ test("a write does not overtake an earlier one that needs several users", async 
     first.kv.put(both, putAt("a1")),
   ]);
   expect(put.revision).toBe(txn.revision + 1);
+});
+
+test("the audit log names the user that a write acted as, and the others", async () => {
+  const { leader, both } = await cluster();
+  const directory = mkdtempSync(join(tmpdir(), "concord-jwt-audit-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const log = new AuditLog("a", new FileSink(directory, { bytesMax: 1 << 20, reserveBytes: 0 }), SILENT_LOGGER);
+  const record = vi.spyOn(log, "record");
+  const { kv } = servicesOf(leader, { log, settings: { audit: "writes", auditKeys: "plain" } });
+  await kv.put(both, putAt("b1"));
+  await kv.txn(both, txnAt("a1", "b1"), "strong");
+  await log.close(60_000);
+  expect(record.mock.calls.flat().filter(({ event }) => event === "write")).toMatchObject([
+    { user: "b", subject: "id:b", otherUsers: ["a"] },
+    { user: "a", subject: "id:a", otherUsers: ["b"] },
+  ]);
 });
 
 test("a tenant's limits hold for writes that need its user", async () => {

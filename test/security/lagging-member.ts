@@ -1,6 +1,7 @@
 /** The services in front of a leader, and of a follower that lags as far as Raft allows. */
 import type { Command, Outcome } from "../../node/machine/commands.ts";
 import type { ProposeOptions } from "../../node/runtime/node-api.ts";
+import type { AuditOptions } from "../../node/service/audit/auditor.ts";
 import { Services } from "../../node/service/services.ts";
 import { LocalNode } from "../support/local-node.ts";
 
@@ -47,10 +48,14 @@ export const codeOf = async (request: Promise<unknown>): Promise<string> =>
     () => "ok",
     (error: unknown) => (error as { code: string }).code,
   );
-export const servicesOf = (node: LocalNode): Services =>
-  new Services(node, {
-    name: "a",
-    clusterUid: "",
-    idempotency: { ttlMs: 3_600_000, budgetBytes: 1 << 20 },
-    maxRequestBytes: 1 << 20,
-  });
+export const servicesOf = (node: LocalNode, audit?: AuditOptions): Services =>
+  new Services(
+    node,
+    {
+      name: "a",
+      clusterUid: "",
+      idempotency: { ttlMs: 3_600_000, budgetBytes: 1 << 20 },
+      maxRequestBytes: 1 << 20,
+    },
+    audit,
+  );

@@ -1,6 +1,8 @@
 /** A tenant has used up its rate limit. Its clients must keep what they hold, and get nothing else. */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { AdminClient, connect } from "../../node/client/index.ts";
+import { RequestRates } from "../../node/service/access/usage.ts";
+import { FaultProxy } from "../support/fault-proxy.ts";
 import { etcdClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
 
 const LIMITED = 429;
@@ -24,8 +26,8 @@ async function exhaust(): Promise<void> {
   expect(await status("GET", "kv/shop/a")).toBe(LIMITED);
 }
 
-async function client(transport: "session" | "rest") {
-  const store = await connect({ endpoints: [doors.url], transport, credentials: { token }, timeoutMs: 60_000 });
+async function client(transport: "session" | "rest", url = doors.url) {
+  const store = await connect({ endpoints: [url], transport, credentials: { token }, timeoutMs: 60_000 });
   onTestFinished(() => store.close());
   return store;
 }
@@ -62,6 +64,23 @@ test.each(["session", "rest"] as const)("a %s client connects, renews, resumes a
   await leadership.resign();
   expect(await lease.revoke()).toBe(0);
   await expect(lease.renew()).rejects.toMatchObject({ code: "CONCORD_LEASE_NOT_FOUND" });
+});
+
+test("a watch that is rejected after a reconnect resumes when the limit allows", async () => {
+  const proxy = await FaultProxy.open(() => doors.port);
+  onTestFinished(() => proxy.close());
+  const store = await client("session", proxy.url);
+  const changes = store.watch({ prefix: "shop/" }, { fromRevision: 1 })[Symbol.asyncIterator]();
+  await store.put("shop/a", "1");
+  await changes.next();
+  await exhaust();
+  const count = vi.spyOn(RequestRates.prototype, "count");
+  proxy.cut();
+  await expect.poll(() => count.mock.results[0]?.type, { timeout: 60_000 }).toBe("throw");
+  vi.restoreAllMocks();
+  await admin.access.putTenant("shop", { prefix: "shop/" });
+  const { revision } = await store.put("shop/b", "1");
+  expect((await changes.next()).value).toMatchObject({ revision });
 });
 
 test("a client of etcd renews, resumes a watch, and releases as the concurrency package does", async () => {
