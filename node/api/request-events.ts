@@ -14,7 +14,6 @@ interface RequestOptions {
   readonly kind?: ApiRequest["kind"];
   /** HTTP headers or gRPC metadata, which may carry a trace context. */
   readonly headers?: Readonly<Record<string, unknown>>;
-  readonly traceparent?: unknown;
 }
 
 /** Tells of the requests at the doors of one node. */
@@ -28,7 +27,7 @@ export class RequestEvents {
   begin(door: ApiRequest["door"], operation: string, options: RequestOptions = {}): OpenRequest {
     if (!CHANNELS.started.hasSubscribers && !CHANNELS.finished.hasSubscribers) return UNHEARD;
     const { service = "", kind = "unary", headers = {} } = options;
-    const { traceparent = options.traceparent, tracestate } = headers;
+    const { traceparent, tracestate } = headers;
     const request: ApiRequest = {
       node: this.#node,
       door,

@@ -27,6 +27,7 @@ import { SpanSender, type SpanSenderOptions } from "./span-sender.ts";
 
 /** gRPC codes that are the server's fault, by the conventions of OpenTelemetry. */
 const GRPC_FAULTS: ReadonlySet<number> = new Set([2, 4, 12, 13, 14, 15]);
+const STATES_MAX = 4096;
 const propagator = new W3CTraceContextPropagator();
 
 /**
@@ -37,7 +38,10 @@ const propagator = new W3CTraceContextPropagator();
 export class Tracing {
   readonly #sender: SpanSender;
   readonly #requests = new WeakMap<ApiRequest, Span>();
-  /** By span id, for requests in flight. The log carries no `tracestate`, so other members do not know it. */
+  /**
+   * By span id, for the latest requests: a follower may apply a write after it has responded.
+   * The log carries no `tracestate`, so other members do not know it.
+   */
   readonly #states = new Map<string, TraceState>();
   /** By index: in the leader's log, and not committed yet. */
   readonly #proposals = new Map<number, Span>();
@@ -83,6 +87,7 @@ export class Tracing {
     if (!span.isRecording()) return;
     const { traceId, spanId, traceState } = span.spanContext();
     if (traceState !== undefined) this.#states.set(spanId, traceState);
+    if (this.#states.size > STATES_MAX) this.#states.delete(this.#states.keys().next().value ?? "");
     request.trace = { traceId, spanId };
     this.#requests.set(request, span);
   }
@@ -90,7 +95,6 @@ export class Tracing {
   #finished({ request, status }: RequestFinished): void {
     const span = this.#requests.get(request);
     if (span === undefined) return;
-    this.#states.delete(span.spanContext().spanId);
     const grpc = request.service !== "";
     span.setAttribute(grpc ? "rpc.grpc.status_code" : "http.response.status_code", status);
     if (grpc ? GRPC_FAULTS.has(status) : status >= 500) span.setStatus({ code: SpanStatusCode.ERROR });
