@@ -4,7 +4,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { localMembers, type LocalMember, requireFreePorts, startMember } from "../../node/cli/local-cluster.ts";
+import { localMembers, type LocalMember, startMember } from "../../node/cli/local-cluster.ts";
+import { reservePort } from "../support/free-port.ts";
 import { EtcdClient, type EndpointStatus } from "./etcd-client.ts";
 
 /** `fetch` refuses some ports below 7,000 and 10,080, as browsers do. */
@@ -136,11 +137,9 @@ export async function freeMembers(directory: string, size: number): Promise<Loca
   for (let tries = 1; ; tries += 1) {
     const port = PORT_MIN + 2 * Math.floor((Math.random() * PORT_RANGE) / 2);
     const members = localMembers({ directory, members: size, port });
-    try {
-      await requireFreePorts(members);
-      return members;
-    } catch (error) {
-      if (tries >= PORT_TRIES) throw error;
-    }
+    const urls = members.flatMap(({ clientUrl, peerUrl }) => [clientUrl, peerUrl]);
+    const reserved = await Promise.all(urls.map(async (url) => reservePort(Number(new URL(url).port))));
+    if (!reserved.includes(false)) return members;
+    if (tries >= PORT_TRIES) throw new Error(`Found no free ports for ${size} members in ${PORT_TRIES} attempts`);
   }
 }

@@ -73,7 +73,7 @@ export function etcd3Client(endpoints: readonly string[]): SteadyClient {
 }
 
 export async function sessionClient(endpoints: readonly string[]): Promise<SteadyClient> {
-  const client = await connect({ endpoints, transport: "session" });
+  const client = await connect({ endpoints, transport: "session", timeoutMs: REQUEST_TIMEOUT_MS });
   return {
     name: "session",
     put: async (key, value) => {

@@ -1,22 +1,34 @@
 import { randomInt } from "node:crypto";
+import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 
-/**
- * Below the ports that systems give to connections by themselves (from 32 768 on Linux, 49 152 elsewhere), and above
- * those that the tests of local clusters count up from: nobody takes one between the look and its use by chance.
- */
+/** Below the ports that systems assign to connections by themselves: from 32 768 on Linux, and 49 152 elsewhere. */
 const FIRST = 13_000;
 const LAST = 32_000;
-const given = new Set<number>();
 
-/** A port of loopback that nobody listens on, for a server whose address must be known before it is started. */
+/** Returns a loopback port for a server whose address must be known before it starts. No other test gets the same one. */
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = randomInt(FIRST, LAST);
-    if (given.has(port) || !(await isFree(port))) continue;
-    given.add(port);
-    return port;
+    if (await reservePort(port)) return port;
   }
+}
+
+/**
+ * Reserves a TCP port until this process exits, also while no server listens on it: before a member starts, and while it
+ * is down. The reservation is a UDP socket with the same number, which every test process sees.
+ *
+ * @returns false if the port is reserved or in use
+ */
+export async function reservePort(port: number): Promise<boolean> {
+  const socket = createSocket("udp4").unref();
+  const isReserved = await new Promise<boolean>((resolve) => {
+    socket.once("error", () => resolve(false));
+    socket.bind(port, "127.0.0.1", () => resolve(true));
+  });
+  if (isReserved && (await isFree(port))) return true;
+  socket.close();
+  return false;
 }
 
 function isFree(port: number): Promise<boolean> {

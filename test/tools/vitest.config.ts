@@ -30,6 +30,7 @@ export const SHARED = {
   experimental: { viteModuleRunner: false },
   isolate: false,
   env: { CONCORD_TEST_RIGHTS: rights, ...WITHOUT_AWS },
+  setupFiles: [tool("file-setup.ts")],
   globalSetup: [tool("fresh-program.ts"), tool("rights-directory.ts")],
 } satisfies ViteUserConfig["test"];
 
