@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import type { AdminClient } from "../../client/admin-client.ts";
 import type { MembersAnswer, MemberStatus } from "../../contract/admin.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import { commaList } from "../access.ts";
 import { addClientOptions, atAnyEndpoint, type ClientOptions, type CommandIo } from "../context.ts";
 import { print, table } from "../output.ts";
 
@@ -21,7 +22,7 @@ export function registerCluster(program: Command, io: CommandIo): void {
   addClientOptions(members.command("add <name> <peer-urls>"), io)
     .description("add a waiting member as a learner, by its peer URLs (url,...); promote it when it has caught up")
     .action(async (name: string, peerUrls: string, options: ClientOptions) => {
-      const request = { name, peerUrls: peerUrls.split(",") };
+      const request = { name, peerUrls: commaList(peerUrls) };
       await change(options, io, `${name} is added as a learner`, (admin) => admin.addLearner(request));
     });
 
