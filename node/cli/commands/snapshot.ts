@@ -234,7 +234,9 @@ async function sourceOf(name: string, flags: TargetFlags, io: CommandIo): Promis
     return member ?? placeOf(name, io, seal);
   }
   const { pointInTime } = await import("../../backup/point-in-time.ts");
-  return pointInTime(await folderAt(name, flags, io, seal), target ?? {});
+  const source = await pointInTime(await folderAt(name, flags, io, seal), target ?? {});
+  if (source.warning !== undefined) io.stderr(`Warning: ${source.warning}\n`);
+  return source;
 }
 
 type Facts = SnapshotFacts & Partial<Pick<FolderFacts, "ranges" | "gaps">>;
