@@ -17,7 +17,7 @@ export async function listFolder(prefix: string | Uint8Array, options: FolderFla
   const { separator, consistency } = options;
   const wanted = optionalNumber("--limit", options.limit, 1) ?? Infinity;
   const entries: Entry[] = [];
-  const { keys, bytes, revision } = await withStore(options, async (store) => {
+  const { keys, bytes, revision, cursor } = await withStore(options, async (store) => {
     let page: Folder | undefined;
     do {
       const limit = Math.min(LIST_LIMIT_MAX, wanted - entries.length);
@@ -26,7 +26,7 @@ export async function listFolder(prefix: string | Uint8Array, options: FolderFla
     } while (page.cursor !== undefined && entries.length < wanted);
     return page;
   });
-  print(io, options.output, { entries, keys, bytes, revision }, () =>
+  print(io, options.output, { entries, keys, bytes, revision, ...(cursor !== undefined && { more: true }) }, () =>
     table([["KEYS", "BYTES", "NAME"], ...entries.map(cellsOf)]),
   );
 }
