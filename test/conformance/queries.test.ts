@@ -110,7 +110,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (door) =>
   });
 
   test("a row that cannot be judged is counted, and neither returned nor changed", async () => {
-    await store.put(key("e"), '{"port": 9007199254740993}');
+    await store.put(key("e"), JSON.stringify({ port: Array<number>(10_001).fill(10_000) }));
     const high = { where: { "/port": { gt: 9999 } } };
     expect(await store.page(all, { ...high, explain: true })).toMatchObject({
       rows: [],

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { applyPatch, parsePatch } from "../../node/query/merge-patch.ts";
-import { encodeScalar, isWithin, type Scalar } from "../../node/query/order.ts";
+import { encodeScalar, isWithin, type Scalar, textOf } from "../../node/query/order.ts";
 import { compilePattern, PATTERN_SIZE_MAX, sizeOf } from "../../node/query/pattern.ts";
 import { parsePointer } from "../../node/query/pointer.ts";
 import { parseWhere, Subject } from "../../node/query/where.ts";
@@ -160,18 +160,22 @@ function checkPaths(bytes: Uint8Array): void {
     if (pointer === undefined) continue;
     const values = valuesAt(json, names);
     const all = values.flatMap(scalarsIn);
-    const judged = all.filter((each) => typeof each !== "number" || Math.abs(each) < 2 ** 53);
     const { exists, scalars, isIncomplete } = subject.at(pointer);
     assert.deepEqual(
-      { path, exists, scalars: scalars.toSorted(), isIncomplete },
+      { path, exists, scalars: scalars.map(rounded).sort(), isIncomplete },
       {
         path,
         exists: values.length > 0,
-        scalars: judged.map(encodeScalar).sort(),
-        isIncomplete: judged.length < all.length,
+        scalars: all.map(encodeScalar).map(rounded).sort(),
+        isIncomplete: false,
       },
     );
   }
+}
+
+/** `JSON.parse` rounds long numbers, so only the double at the start of their encoding can be compared. */
+function rounded(encoded: string): string {
+  return textOf(encoded) === undefined ? encoded.slice(0, encodeScalar(0).length) : encoded;
 }
 
 function pathsIn(json: Json | undefined): string[][] {

@@ -7,6 +7,7 @@ import { Machine } from "../../node/machine/machine.ts";
 import { putOf } from "../../node/machine/operations.ts";
 import type { WatchCursor } from "../../node/runtime/watches/watch-cursor.ts";
 import { WatchHub } from "../../node/runtime/watches/watch-hub.ts";
+import { TOO_LONG } from "./query/plain-filter.ts";
 
 const OPTIONS = {
   limits: { keyBytesMax: 100, valueBytesMax: 1 << 20, operationsMax: 10, nestingMax: 1 },
@@ -15,7 +16,7 @@ const OPTIONS = {
 };
 const MEMBER = { id: "0000000000000001", name: "n", peerUrls: [], clientUrls: [], learner: false, joined: true };
 const ALL = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
-/** No `where` can judge it. */
+/** Stands for `TOO_LONG`, which no `where` can evaluate. */
 const HUGE = 1e20;
 
 const step = fc.record({
@@ -50,7 +51,7 @@ class World {
 
   put({ keys, value, choice }: Step): void {
     // A long value uses up a slice, so its revision comes in parts.
-    const plain = Buffer.from(String(value).padEnd(choice === 0 ? 300_000 : 0));
+    const plain = Buffer.from((value === HUGE ? TOO_LONG : String(value)).padEnd(choice === 0 ? 300_000 : 0));
     const stored =
       choice === 1
         ? ({ value: compressedValue(plain.length, zstdCompressSync(plain, COMPRESSION)), compressed: true } as const)

@@ -37,7 +37,7 @@ describe("a user who may read one prefix", () => {
       await keepUsers(doors.node, "on")
     )();
     for (const key of ["hidden", "k", "secret"]) await ask(ROOT, `PUT /kv/${key}`, { a: 1 });
-    await ask(ROOT, "PUT /kv/unreadable", { a: 2 ** 60 });
+    await ask(ROOT, "PUT /kv/unreadable", { a: Array<number>(10_001).fill(1) });
     // So many that an index is better than a scan.
     const items = Array.from({ length: 40 }, (_, at) => ({ keyText: `k${at}`, valueText: "{}" }));
     await ask(ROOT, "POST /bulk/put", { items });
