@@ -76,8 +76,8 @@ const CASES: Readonly<Record<string, Case>> = {
   "a write with most sorting": (api, url) =>
     sender(api, url, withWrite(nested([3], () => list("small/", { sortTarget: "value", limit: 1 })))),
   "100 reads of 1.4 MB at once": (api, url) => sender(api, url, txn([get("large")]), 100),
-  "50 puts of 1 MB at once": (api, url) =>
-    api === "session" ? undefined : sender(api, url, txn([put("uploaded", randomBytes(1_000_000))]), 50),
+  "25 puts of 1 MB at once": (api, url) =>
+    api === "session" ? undefined : sender(api, url, txn([put("uploaded", randomBytes(1_000_000))]), 25),
   "100 gzip messages of 2 MB": (api, url) => {
     const unknownFields = Buffer.alloc(2_000_000, Buffer.of(0x78, 0));
     return api === "gRPC"

@@ -1,6 +1,13 @@
 import protobuf from "protobufjs/light.js";
 import { PREFIX_BYTES, writePrefix } from "../grpc/framing.ts";
-import { embeddedLength, keyValueLength, Output, writeKeyValue } from "./message-writer.ts";
+import {
+  embeddedLength,
+  keyValueLength,
+  Output,
+  VALUE_TAG,
+  writeKeyValue,
+  writeKeyValueFields,
+} from "./message-writer.ts";
 import type { KeyValueMessage } from "./messages.ts";
 
 /** A step ends after this many bytes or parts, whichever comes first. */
@@ -9,6 +16,7 @@ const STEP_PARTS = 1000;
 /** Shorter pieces are joined, because each piece becomes at least one HTTP/2 frame. */
 const JOINED_BYTES_MAX = 16 * 1024;
 const SIZED = 2;
+const NO_VALUE = new Uint8Array(0);
 
 type Steps<T> = Generator<undefined, T, undefined>;
 
@@ -56,14 +64,33 @@ function* encodeRows(
 ): Steps<void> {
   let [from, bytes] = [0, 0];
   for (const [at, row] of rows.entries()) {
+    if (isLong(row)) {
+      pieces.push(...longRow(tag, row));
+      from = at + 1;
+      if (spend(step, 1)) yield;
+      continue;
+    }
     bytes += embeddedLength(keyValueLength(row));
-    if (bytes < STEP_BYTES && at + 1 - from < STEP_PARTS && at + 1 < rows.length) continue;
+    const next = rows[at + 1];
+    if (bytes < STEP_BYTES && at + 1 - from < STEP_PARTS && next !== undefined && !isLong(next)) continue;
     const output = new Output(bytes);
     for (const each of rows.slice(from, at + 1)) writeKeyValue(output, tag, each);
     pieces.push(output.finish().subarray(PREFIX_BYTES));
     if (spend(step, at + 1 - from + (bytes / STEP_BYTES) * STEP_PARTS)) yield;
     [from, bytes] = [at + 1, 0];
   }
+}
+
+const isLong = ({ value }: KeyValueMessage): boolean => value.length > JOINED_BYTES_MAX;
+
+/** A long value is sent from where it lies, as the last field of its row. */
+function longRow(tag: number, row: KeyValueMessage): Buffer[] {
+  const { buffer, byteOffset, length } = row.value;
+  const head = new Output(embeddedLength(keyValueLength(row)) - length);
+  head.embedded(tag, keyValueLength(row));
+  writeKeyValueFields(head, { ...row, value: NO_VALUE });
+  head.embedded(VALUE_TAG, length);
+  return [head.finish().subarray(PREFIX_BYTES), Buffer.from(buffer, byteOffset, length)];
 }
 
 /** @returns whether the step is over. */

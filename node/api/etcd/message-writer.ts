@@ -35,11 +35,17 @@ export function keyValueLength(row: KeyValueMessage): number {
 /** @param tag - of the field that it is */
 export function writeKeyValue(output: Output, tag: number, row: KeyValueMessage): void {
   output.embedded(tag, keyValueLength(row));
+  writeKeyValueFields(output, row);
+}
+
+export const VALUE_TAG = 0x2a;
+
+export function writeKeyValueFields(output: Output, row: KeyValueMessage): void {
   output.bytes(0x0a, row.key);
   output.integer(0x10, row.create_revision);
   output.integer(0x18, row.mod_revision);
   output.integer(0x20, row.version);
-  output.bytes(0x2a, row.value);
+  output.bytes(VALUE_TAG, row.value);
   if (!isZero(row.lease)) output.raw(0x30, idBytes(String(row.lease)));
 }
 

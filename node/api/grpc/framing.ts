@@ -73,9 +73,11 @@ export class MessageReader {
     }
     const end = PREFIX_BYTES + length;
     if (this.#length < end) return undefined;
+    const isJoined = (this.#chunks[0]?.length ?? 0) < end;
     const whole = this.#first(end);
+    const message = whole.subarray(PREFIX_BYTES, end);
     // A chunk shares the memory of everything that came with it; a request may be kept much longer than that.
-    const bytes = Buffer.from(whole.subarray(PREFIX_BYTES, end));
+    const bytes = isJoined && whole.length === end && end > Buffer.poolSize ? message : Buffer.from(message);
     if (whole.length === end) this.#chunks.shift();
     else this.#chunks[0] = whole.subarray(end);
     this.#length -= end;

@@ -45,8 +45,14 @@ function* writeInSteps(output: Pieces, reply: SessionReply): Steps<void> {
 function* writeRows(output: Pieces, tag: number, rows: readonly KeyValue[]): Steps<void> {
   let [from, bytes] = [0, 0];
   for (const [at, row] of rows.entries()) {
+    if (isLong(row)) {
+      yield* output.sized(new WireWriter().u8(tag), () => writeLongRow(output, row));
+      from = at + 1;
+      continue;
+    }
     bytes += row.key.length + row.value.length + ROW_FIELDS_BYTES;
-    if (bytes < STEP_BYTES && at + 1 - from < STEP_PARTS && at + 1 < rows.length) continue;
+    const next = rows[at + 1];
+    if (bytes < STEP_BYTES && at + 1 - from < STEP_PARTS && next !== undefined && !isLong(next)) continue;
     const batch = rows.slice(from, at + 1);
     output.write((fields) => batch.forEach((each) => fields.nested(tag, (inner) => writeRow(inner, each))), bytes);
     if (output.spend(batch.length)) yield;
@@ -54,6 +60,18 @@ function* writeRows(output: Pieces, tag: number, rows: readonly KeyValue[]): Ste
   }
 }
 
+const isLong = ({ value }: KeyValue): boolean => value.length > LONG_VALUE_BYTES;
+
+/** A long value is sent from where it lies, between the key and the other fields of its row. */
+function* writeLongRow(output: Pieces, row: KeyValue): Steps<void> {
+  const none = new Uint8Array(0);
+  output.write((fields) => fields.bytes(1, row.key).u8(2).varint(row.value.length));
+  output.add(row.value);
+  output.write((fields) => writeRow(fields, { ...row, key: none, value: none }));
+  if (output.spend(1)) yield;
+}
+
+const LONG_VALUE_BYTES = 64 * 1024;
 /** Enough for the other fields of most rows, so that the writer need not grow. */
 const ROW_FIELDS_BYTES = 64;
 
@@ -66,8 +84,12 @@ class Pieces {
   write(write: (fields: WireWriter) => unknown, capacity = 32): void {
     const writer = new WireWriter(capacity);
     write(writer);
-    this.pieces.push(writer.finish());
-    this.#length += writer.length;
+    this.add(writer.finish());
+  }
+
+  add(piece: Uint8Array): void {
+    this.pieces.push(piece);
+    this.#length += piece.length;
   }
 
   /** Writes `head` and the length of what `write` adds before it. */

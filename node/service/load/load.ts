@@ -23,6 +23,7 @@ const STALL_BYTES = 256 * 1024;
 const STALL_CHECK_MS = 1_000;
 /** The rows of a response and their encoded form are in memory together, beside the store. */
 const RESPONSE_SHARE_OF_MEMORY = 1 / 4;
+const UPLOAD_SHARE_OF_MEMORY = 1 / 8;
 
 /** A client's connection. */
 export interface Client {
@@ -39,7 +40,7 @@ interface ResponseReservation extends Reservation {
 
 /** Bounds the memory and processor time that the requests of all clients take together, on every network API. */
 export class Load {
-  readonly uploads = new Uploads(UPLOAD_POOL_BYTES);
+  readonly uploads: Uploads;
   readonly requests = new Pool(REQUEST_POOL_BYTES);
   readonly responses = new Pool<ResponseReservation>(RESPONSE_POOL_BYTES);
   readonly pacer = new Pacer();
@@ -51,6 +52,7 @@ export class Load {
 
   /** @param memoryBytes - what the process may use */
   constructor(memoryBytes = availableMemory()) {
+    this.uploads = new Uploads(Math.min(UPLOAD_POOL_BYTES, Math.floor(memoryBytes * UPLOAD_SHARE_OF_MEMORY)));
     this.responseBytesMax = Math.max(2 * RESPONSE_POOL_BYTES, Math.floor(memoryBytes * RESPONSE_SHARE_OF_MEMORY));
   }
 
