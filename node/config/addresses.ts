@@ -11,7 +11,7 @@ export interface InitialMember {
 export function parseInitialCluster(text: string): readonly InitialMember[] {
   const byName = new Map<string, string[]>();
   const seen = new Set<string>();
-  for (const pair of text.split(",")) {
+  for (const pair of text.split(",").filter((each) => each.trim() !== "")) {
     const separator = pair.indexOf("=");
     const name = pair.slice(0, Math.max(separator, 0)).trim();
     const peerUrl = peerUrlOf(pair.slice(separator + 1));
