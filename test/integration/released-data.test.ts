@@ -1,8 +1,10 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { expect, test } from "vitest";
+import { connect } from "../../node/client/connect.ts";
+import { bearer, CONSUMED, PASSWORD, type Secrets } from "../compat/released/access.ts";
 import { askHttp, type HttpAnswer, type HttpRequest } from "../compat/released/doors.ts";
-import { put } from "../compat/released/http-requests.ts";
+import { type Headers, put } from "../compat/released/http-requests.ts";
 import { Release } from "../compat/released/release.ts";
 import { changesSince } from "../compat/released/replay.ts";
 import { TodaysMember } from "../compat/released/todays-member.ts";
@@ -22,10 +24,10 @@ const restore = (release: Release, name: string, flags: readonly string[]) => as
   expect(result).toMatchObject({ status: 0, err: "" });
 };
 
-async function changes(release: Release, url: string, file: string): Promise<readonly string[]> {
+async function changes(release: Release, url: string, file: string, headers: Headers = {}): Promise<readonly string[]> {
   const exchanges = release.exchanges<HttpRequest, HttpAnswer>(`data/${file}.jsonl`);
   expect(exchanges.length).toBeGreaterThan(5);
-  return changesSince(exchanges, url, (request) => askHttp(url, request));
+  return changesSince(exchanges, url, (request) => askHttp(url, request), headers);
 }
 
 const releases = Release.all();
@@ -57,4 +59,35 @@ test.each(
 )("the backup $name of $release.version, $flags", async ({ release, name, state, flags }) => {
   await using member = await TodaysMember.start(restore(release, name, flags));
   expect(await changes(release, member.url, state)).toEqual([]);
+});
+
+test.each(
+  releases
+    .filter(({ machineVersion }) => machineVersion >= 2)
+    .flatMap((release) => {
+      const key = [`--seal-key-file=${release.path("backups/seal-key.txt")}`];
+      return [
+        { release, name: "a data directory", fill: unpack(release, "access") },
+        { release, name: "an encrypted backup", fill: restore(release, "sealed.snap.zst", key) },
+        { release, name: "an encrypted continuous backup", fill: restore(release, "sealed-shipped", key) },
+      ];
+    }),
+)("users, tenants, counters, indexes and durable watches in $name of $release.version", async ({ release, fill }) => {
+  await using member = await TodaysMember.start(fill);
+  const { root } = release.json("data/secrets.json") as Secrets;
+  expect(await changes(release, member.url, "access", bearer(root))).toEqual([]);
+
+  const options = { endpoints: [member.url], timeoutMs: 60_000 };
+  await using web = await connect({ ...options, credentials: { user: "web", password: PASSWORD } });
+  const { explanation } = await web.page({ prefix: "services/" }, { where: CONSUMED.where, explain: true });
+  expect(explanation).toMatchObject({ index: "env", matched: 2 });
+
+  await using store = await connect({ ...options, credentials: { token: root } });
+  expect((await store.add("counter", 2)).sum).toBe(9_007_199_254_740_993n);
+  const resumed: string[] = [];
+  for await (const batch of store.consume("deploy", { prefix: "services/" }, CONSUMED)) {
+    expect(batch.resync).toBe(false);
+    if (resumed.push(...batch.changes.map(({ key }) => key)) >= 2) break;
+  }
+  expect(resumed).toEqual(["services/api", "services/cache"]);
 });

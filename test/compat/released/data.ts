@@ -75,15 +75,11 @@ export function writesOf(round: 1 | 2): readonly HttpRequest[] {
   ];
 }
 
-/**
- * A checkpoint follows 32 MiB of log. These take their place in it and do nothing, as no such key is there.
- */
-export const FILLER: readonly HttpRequest[] = Array.from({ length: 30 }, () =>
-  post("/api/v1/txn?compress=false", {
-    compare: [{ keyText: "nothing", target: "exists", exists: true }],
-    success: [{ put: { keyText: "nothing", valueText: "to see here. ".repeat(100_000) } }],
-  }),
-);
+/** Takes 1.3 MB in the log and changes nothing, because its key does not exist. */
+export const FILLER: HttpRequest = post("/api/v1/txn?compress=false", {
+  compare: [{ keyText: "nothing", target: "exists", exists: true }],
+  success: [{ put: { keyText: "nothing", valueText: "to see here. ".repeat(100_000) } }],
+});
 
 export const compactAt = (revision: number): HttpRequest => post("/api/v1/compact", { revision });
 

@@ -1,6 +1,6 @@
 import type { HttpRequest } from "./doors.ts";
 
-type Headers = Readonly<Record<string, string>>;
+export type Headers = Readonly<Record<string, string>>;
 
 export const get = (path: string, headers: Headers = {}): HttpRequest => ({ method: "GET", path, headers });
 

@@ -4,7 +4,7 @@ import type { Exchange } from "./replay.ts";
 
 const FOLDER = import.meta.dirname;
 
-/** What a release has left behind: a folder named by its version. */
+/** The recorded data and responses of a release. Its folder is named by its version, plus the commit if that is ambiguous. */
 export class Release {
   readonly version: string;
 
@@ -15,6 +15,11 @@ export class Release {
   static all(): readonly Release[] {
     const folders = readdirSync(FOLDER, { withFileTypes: true }).filter((entry) => entry.isDirectory());
     return folders.map(({ name }) => new Release(name));
+  }
+
+  /** The newest machine version that the release runs. */
+  get machineVersion(): number {
+    return (this.json("release.json") as { readonly machineVersion?: number }).machineVersion ?? 1;
   }
 
   path(...parts: readonly string[]): string {

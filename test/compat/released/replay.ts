@@ -1,5 +1,5 @@
 import { askHttp } from "./doors.ts";
-import { get } from "./http-requests.ts";
+import { get, type Headers } from "./http-requests.ts";
 
 /** A request with the answer of the release, a line of a `.jsonl` file. */
 export interface Exchange<Request, Answer> {
@@ -18,9 +18,10 @@ export class Names {
     this.#placeholders = placeholders;
   }
 
-  /** @param url - of the member that is asked */
-  static async at(url: string): Promise<Names> {
-    const { clusterId, id, version, members } = (await askHttp(url, get("/admin/v1/status"))).body as MemberStatus;
+  /** @param headers - credentials, if the member at `url` has auth on */
+  static async at(url: string, headers: Headers = {}): Promise<Names> {
+    const status = await askHttp(url, get("/admin/v1/status", headers));
+    const { clusterId, id, version, members } = status.body as MemberStatus;
     const decimal = (hex: string): string => BigInt(`0x${hex}`).toString();
     return new Names(url, [
       ...[clusterId, decimal(clusterId)].map((name) => [name, "<cluster>"] as const),
@@ -57,8 +58,9 @@ export async function changesSince<Request, Answer>(
   exchanges: readonly Exchange<Request, Answer>[],
   url: string,
   ask: (request: Request) => Promise<Answer>,
+  headers: Headers = {},
 ): Promise<readonly string[]> {
-  const names = await Names.at(url);
+  const names = await Names.at(url, headers);
   const changes: string[] = [];
   for (const { request, answer } of exchanges) {
     const today = names.hidden(await ask(await names.filled(request)));
