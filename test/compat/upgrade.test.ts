@@ -2,6 +2,8 @@ import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { memberId } from "../../node/cli/commands/cluster.ts";
+import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
 import { directory, found, type Host, hosts, listOf, newHost, PATIENT, sum, today } from "./hosts.ts";
 import { checkOut } from "./released/checkout.ts";
@@ -9,16 +11,23 @@ import { ReleasedProgram, until } from "./released/program.ts";
 import { Release } from "./released/release.ts";
 import { type Put, Writers } from "./writers.ts";
 
-// Today's program in one cluster with the real 0.1.0, which runs machine version 1 only.
+// The current program in one cluster with each real release. `old` runs machine version 1, and `previous` version 2.
 
 const TIMEOUT_MS = 600_000;
 const TRANSPORTS = ["session", "rest"] as const;
 let old: ReleasedProgram;
 let oldClient: { readonly connect: typeof connect };
+let previous: ReleasedProgram;
+let previousClient: typeof oldClient;
+
+async function checkedOut(version: string): Promise<[ReleasedProgram, typeof oldClient]> {
+  const program = new ReleasedProgram(checkOut(new Release(version), join(directory, version)));
+  return [program, (await import(join(program.checkout, "node/client/connect.ts"))) as typeof oldClient];
+}
 
 beforeAll(async () => {
-  old = new ReleasedProgram(checkOut(new Release("0.1.0"), join(directory, "release")));
-  oldClient = (await import(join(old.checkout, "node/client/connect.ts"))) as typeof oldClient;
+  [old, oldClient] = await checkedOut("0.1.0");
+  [previous, previousClient] = await checkedOut("0.1.0+fb79ad9");
 }, TIMEOUT_MS);
 afterEach(() => Promise.all(hosts.splice(0).map((host) => host.stop("SIGKILL"))));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -32,6 +41,8 @@ async function expectNoWayBack(host: Host): Promise<void> {
   expect(host.contents()).toEqual(before);
 }
 
+const credentialsOf = (token: string | undefined) => (token === undefined ? {} : { credentials: { token } });
+
 /** Applications that write until they are disposed of: one for each transport and each member to begin with. */
 async function applications(writers: Writers, open: typeof connect, token?: string): Promise<AsyncDisposableStack> {
   await using stack = new AsyncDisposableStack();
@@ -40,8 +51,7 @@ async function applications(writers: Writers, open: typeof connect, token?: stri
   for (const transport of TRANSPORTS) {
     for (const first of urls) {
       const endpoints = [first, ...urls.filter((url) => url !== first)];
-      const credentials = token === undefined ? {} : { credentials: { token } };
-      const store = stack.use(await open({ endpoints, transport, ...credentials, ...PATIENT }));
+      const store = stack.use(await open({ endpoints, transport, ...credentialsOf(token), ...PATIENT }));
       puts.push((key, value) => store.put(key, value));
     }
   }
@@ -56,17 +66,19 @@ async function install(program: ReleasedProgram, on: readonly Host[], writers: W
   }
 }
 
-async function upgradeWithRollback(all: readonly [Host, Host, Host], writers: Writers): Promise<void> {
-  const [a, b, c] = all;
+async function upgradeWithRollback(release: ReleasedProgram, all: readonly Host[], writers: Writers, token?: string): Promise<void> {
   await install(today, all, writers);
   // So much log that each member writes a checkpoint, which the old release must read.
-  await using store = await connect({ endpoints: all.map(({ url }) => url), ...PATIENT });
+  await using store = await connect({ endpoints: all.map(({ url }) => url), ...credentialsOf(token), ...PATIENT });
   for (let count = 0; count < 40; count += 1) await store.put("large", randomBytes(1_000_000));
   await writers.endPhase("upgrade");
 
-  await install(old, all, writers);
+  await install(release, all, writers);
   await writers.endPhase("rollback");
+}
 
+async function upgradeAndRaise(all: readonly [Host, Host, Host], writers: Writers): Promise<void> {
+  const [a, b, c] = all;
   await install(today, [a, b], writers);
   for (const leader of [b, c]) {
     await a.succeeds(`members transfer-leadership ${leader.name}`);
@@ -85,14 +97,14 @@ async function upgradeWithRollback(all: readonly [Host, Host, Host], writers: Wr
   await writers.endPhase("raise, rollback refused");
 }
 
-/** @returns the token of the applications */
-async function createUsers(host: Host): Promise<string> {
+/** @returns the tokens of root and of the applications */
+async function createUsers(host: Host): Promise<{ readonly root: string; readonly token: string }> {
   await host.succeeds("user add root --no-password --roles root");
-  await host.succeeds("token create root");
+  const root = await host.succeeds("token create root");
   await host.succeeds("role add load");
   await host.succeeds(`role grant-permission load read,write ${Writers.PREFIX} --prefix`);
   await host.succeeds("user add app --no-password --roles load");
-  return host.succeeds("token create app");
+  return { root, token: await host.succeeds("token create app") };
 }
 
 /** Acknowledged writes that this member lacks, and those that it has applied more than once. */
@@ -107,6 +119,18 @@ async function damageAt({ url }: Host, token: string, writers: Writers): Promise
   return { lost: lost.size, repeated };
 }
 
+async function expectNoDamage(release: string, token: string, writers: Writers): Promise<void> {
+  const damage = await Promise.all(hosts.map((host) => damageAt(host, token, writers)));
+  const [lost, repeated] = [sum(damage.map((each) => each.lost)), sum(damage.map((each) => each.repeated))];
+  const { acknowledged, failures, phases } = writers;
+  console.table(phases);
+  console.log(
+    `Upgrade from ${release}: ${acknowledged.length} writes acknowledged, ${failures.length} failed, ${lost} lost, ` +
+      `${repeated} applied twice`,
+  );
+  expect({ failures, lost, repeated }).toEqual({ failures: [], lost: 0, repeated: 0 });
+}
+
 /** A client of the old release cannot send a token, so it must at least learn why it is refused. */
 async function expectOldClientsRefused({ url }: Host): Promise<void> {
   const put = async (transport: (typeof TRANSPORTS)[number]): Promise<void> => {
@@ -117,17 +141,18 @@ async function expectOldClientsRefused({ url }: Host): Promise<void> {
     await expect(put(transport)).rejects.toMatchObject({ code: "CONCORD_UNAUTHENTICATED" });
 }
 
-test("no write fails or is lost on the way from the old release to auth", { timeout: TIMEOUT_MS }, async () => {
+test("no write fails or is lost on the way from 088451d to auth", { timeout: TIMEOUT_MS }, async () => {
   const all = await found(old, old, old);
   const [a] = all;
   const wouldDeny = async (): Promise<number> => sum(await Promise.all(all.map((host) => host.wouldDeny())));
   const writers = new Writers();
   await using anonymous = await applications(writers, oldClient.connect);
   await writers.endPhase("old release");
-  await upgradeWithRollback(all, writers);
+  await upgradeWithRollback(old, all, writers);
+  await upgradeAndRaise(all, writers);
 
   // The steps of docs/enabling-auth.md.
-  const token = await createUsers(a);
+  const { token } = await createUsers(a);
   await writers.endPhase("users created");
   await a.succeeds("auth observe");
   await until(async () => (await wouldDeny()) > 0);
@@ -143,16 +168,31 @@ test("no write fails or is lost on the way from the old release to auth", { time
   await install(today, all, writers);
   await withToken.disposeAsync();
   await writers.endPhase("auth on, members restarted");
+  await expectNoDamage("088451d", token, writers);
+});
 
-  const damage = await Promise.all(all.map((host) => damageAt(host, token, writers)));
-  const [lost, repeated] = [sum(damage.map((each) => each.lost)), sum(damage.map((each) => each.repeated))];
-  const { acknowledged, failures, phases } = writers;
-  console.table(phases);
-  console.log(
-    `${acknowledged.length} writes acknowledged, ${failures.length} failed, ${lost} lost, ${repeated} applied twice; ` +
-      `${observed} requests without credentials observed`,
-  );
-  expect({ failures, lost, repeated }).toEqual({ failures: [], lost: 0, repeated: 0 });
+test("no write fails or is lost in an upgrade from fb79ad9 with auth on", { timeout: TIMEOUT_MS }, async () => {
+  const all = await found(previous, previous, previous);
+  const [a, b, c] = all;
+  const { root, token } = await createUsers(a);
+  await a.succeeds("auth enable --yes");
+  const writers = new Writers();
+  await using stack = new AsyncDisposableStack();
+  for (const open of [previousClient.connect, connect]) stack.use(await applications(writers, open, token));
+  await writers.endPhase("previous release");
+  await upgradeWithRollback(previous, all, writers, root);
+
+  await install(today, [a, b], writers);
+  await using admin = new AdminClient(a.url, { ...credentialsOf(root), ...PATIENT });
+  for (const leader of [b, c, a]) {
+    await admin.transfer(memberId(await admin.status(), leader.name));
+    await writers.progress();
+  }
+  await writers.endPhase("mixed versions, each member leads");
+  await install(today, [c], writers);
+  await stack.disposeAsync();
+  await writers.endPhase("second upgrade");
+  await expectNoDamage("fb79ad9", token, writers);
 });
 
 test("a founding with members of both releases begins at version 1", { timeout: TIMEOUT_MS }, async () => {

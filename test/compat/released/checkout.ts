@@ -11,6 +11,7 @@ export function checkOut(release: Release, directory: string): string {
   mkdirSync(directory);
   const input = execFileSync("git", ["archive", commit], { cwd: ROOT, maxBuffer: 1 << 28 });
   execFileSync("tar", ["-x"], { cwd: directory, input });
-  execFileSync("npm", ["ci", "--omit=dev", "--ignore-scripts", "--prefer-offline", "--no-audit"], { cwd: directory });
+  // Releases that bundle their dependencies list them as development dependencies, so all are needed to run the sources.
+  execFileSync("npm", ["ci", "--include=dev", "--ignore-scripts", "--prefer-offline", "--no-audit"], { cwd: directory });
   return directory;
 }

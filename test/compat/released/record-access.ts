@@ -1,7 +1,16 @@
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
-import { accessChanges, accessQuestions, accessSetup, bearer, consumerOf, JWT_CLAIMS, type Secrets, TOKEN_REQUESTS } from "./access.ts";
+import {
+  accessChanges,
+  accessQuestions,
+  accessSetup,
+  bearer,
+  consumerOf,
+  JWT_CLAIMS,
+  type Secrets,
+  TOKEN_REQUESTS,
+} from "./access.ts";
 import { askHttp } from "./doors.ts";
 import { json, post, remove } from "./http-requests.ts";
 import { ReleasedMember, type ReleasedProgram } from "./program.ts";
@@ -26,7 +35,13 @@ export async function recordAccess(program: ReleasedProgram, recorder: Recorder,
   const keyFlags = [`--seal-key-file=${release.path("backups/seal-key.txt")}`];
   const stopShipping = await ship(program, release.path("backups/sealed-shipped"), flags, keyFlags);
   await writeAll(url, accessChanges(secrets));
-  const saved = await program.concord(["snapshot", "save", release.path("backups/sealed.snap.zst"), ...flags, ...keyFlags]);
+  const saved = await program.concord([
+    "snapshot",
+    "save",
+    release.path("backups/sealed.snap.zst"),
+    ...flags,
+    ...keyFlags,
+  ]);
   if (saved.status !== 0) throw new Error(saved.err);
   await stopShipping(await revisionAt(url, asRoot));
 

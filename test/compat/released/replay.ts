@@ -81,7 +81,8 @@ interface MemberStatus {
 const VARYING = new Set([
   ...["term", "raft_term", "raftTerm", "concord-term", "lastLogTerm", "stalenessMs", "concord-staleness-ms"],
   ...["commitIndex", "appliedIndex", "matchIndex", "lastLogIndex", "raftIndex", "raftAppliedIndex", "machineVersion"],
-  ...["databaseBytes", "databaseBytesInUse", "dbSize", "dbSizeInUse", "dbSizeQuota", "hash", "detail"],
+  ...["databaseBytes", "databaseBytesInUse", "dbSize", "dbSizeInUse", "dbSizeQuota", "hash"],
+  ...["health", "detail", "next"],
 ]);
 /** What is left of a time to live may differ by so much of it. */
 const TTL_TOLERANCE = 0.01;
