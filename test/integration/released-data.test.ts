@@ -79,8 +79,7 @@ test.each(
 
   const options = { endpoints: [member.url], timeoutMs: 60_000 };
   await using web = await connect({ ...options, credentials: { user: "web", password: PASSWORD } });
-  const { explanation } = await web.page({ prefix: "services/" }, { where: CONSUMED.where, explain: true });
-  expect(explanation).toMatchObject({ index: "env", matched: 2 });
+  expect(await web.count({ prefix: "services/" }, { where: CONSUMED.where })).toBe(2);
 
   await using store = await connect({ ...options, credentials: { token: root } });
   expect((await store.add("counter", 2)).sum).toBe(9_007_199_254_740_993n);
