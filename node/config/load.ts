@@ -8,6 +8,7 @@ import { derive, type Configuration } from "./configuration.ts";
 import { etcdVariableNames, etcdWarnings, type Given, isSwitch, OTHER_ETCD_FLAGS } from "./etcd-flags.ts";
 import { type ReadFile, readSettingsFile, type SettingsFile } from "./file.ts";
 import { availableMemory } from "./memory.ts";
+import { withQuotedVariables } from "./quoted-variables.ts";
 import {
   flagName,
   isReloadable,
@@ -77,6 +78,14 @@ export function configurationFrom(
   flags: Readonly<Record<string, unknown>>,
   env: Readonly<Record<string, string | undefined>>,
   options: LoadOptions = {},
+): Configuration {
+  return withQuotedVariables(env, (variables) => readConfiguration(flags, variables, options));
+}
+
+function readConfiguration(
+  flags: Readonly<Record<string, unknown>>,
+  env: Readonly<Record<string, string | undefined>>,
+  options: LoadOptions,
 ): Configuration {
   refuseUnknownVariables(env);
   const path = [flags["configFile"] as string | undefined, env["CONCORD_CONFIG_FILE"], env["ETCD_CONFIG_FILE"]].find(

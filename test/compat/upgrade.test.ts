@@ -66,7 +66,12 @@ async function install(program: ReleasedProgram, on: readonly Host[], writers: W
   }
 }
 
-async function upgradeWithRollback(release: ReleasedProgram, all: readonly Host[], writers: Writers, token?: string): Promise<void> {
+async function upgradeWithRollback(
+  release: ReleasedProgram,
+  all: readonly Host[],
+  writers: Writers,
+  token?: string,
+): Promise<void> {
   await install(today, all, writers);
   // So much log that each member writes a checkpoint, which the old release must read.
   await using store = await connect({ endpoints: all.map(({ url }) => url), ...credentialsOf(token), ...PATIENT });

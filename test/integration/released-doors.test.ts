@@ -11,13 +11,17 @@ import { runCommand } from "../support/command.ts";
 // What programs of a release say to a member, and what they are told, is as it was. One member for all doors, in the order in
 // which they were recorded: revisions are compared too.
 
-/** Answers that were wrong. */
-const CORRECTED = [
-  // Members that had compacted at different revisions could not be compared.
-  /^.*(\/admin\/v1\/hash|"HashKV"|"hash").*: answer\.\S*(compactRevision|compact_revision) is \S+, was \S+$/,
-  // It is 1 too when members answer and something is wrong, such as a disk that is slow: here that may be.
-  /^\{"argv":\["status","-o","json"\]\}: answer\.status is 1, was 0$/,
-];
+/** Responses that were wrong, by release. */
+const CORRECTED: Readonly<Partial<Record<string, readonly RegExp[]>>> = {
+  "0.1.0+fb79ad9": [
+    // A hash named the hashed revision instead of the compacted one.
+    /^.*(\/admin\/v1\/hash|"HashKV"|"hash").*: answer\.\S*(compactRevision|compact_revision) is \S+, was \S+$/,
+  ],
+};
+/** `concord status` also exits with 1 for a slow disk, which a busy test machine may have. */
+const DEGRADED = /^\{"argv":\["status","-o","json"\]\}: answer\.status is 1, was 0$/;
+/** Parts of a request that now take any JSON, so the OpenAPI document no longer lists their fields. */
+const FREE_FORM = "PUT /admin/v1/issuers/{name} takes.keys[].";
 
 test.each([
   ["an answer as it was, and more", { a: 1, b: ["x"] }, { a: 1, b: ["x"], c: null }, 0],
@@ -46,7 +50,8 @@ describe.each(Release.all())("a program of $version", (release) => {
     const exchanges = release.exchanges<never, unknown>(`doors/${door}.jsonl`);
     expect(exchanges.length).toBeGreaterThan(10);
     const found = await changesSince(exchanges, member.url, ask);
-    return found.filter((change) => !CORRECTED.some((each) => each.test(change)));
+    const expected = [DEGRADED, ...(CORRECTED[release.version] ?? [])];
+    return found.filter((change) => !expected.some((each) => each.test(change)));
   }
 
   test.each(["rest", "admin", "gateway"])("at the door %s", async (door) => {
@@ -76,7 +81,7 @@ describe.each(Release.all())("a program of $version", (release) => {
     };
     const ask = async (path: string) => (await askHttp(member.url, get(path))).body;
     const http = new Set(httpNames((await ask("/api/openapi.json")) as object));
-    expect(names.http.filter((name) => !http.has(name))).toEqual([]);
+    expect(names.http.filter((name) => !http.has(name) && !name.startsWith(FREE_FORM))).toEqual([]);
     const metrics = new Set(metricNames((await ask("/metrics")) as readonly string[]));
     expect(names.metrics.filter((name) => !metrics.has(name))).toEqual([]);
   });

@@ -22,6 +22,9 @@ const NOT_EQUAL = 1;
 /** Of `alarm disarm`: it is set again at once. */
 const STILL_FULL = 1;
 
+/** Hashes are comparable only if they cover the same history. Members before 0.2.0 report that as `compactRevision`. */
+const hashedFrom = (answer: HashAnswer): number => answer.hashedFrom ?? answer.compactRevision;
+
 /** `concord compact`, `hash`, `alarm list`, `alarm disarm`, `raise-version`. */
 export function registerMaintenance(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   addClientOptions(program.command("compact <revision>"), io)
@@ -103,7 +106,7 @@ async function compare(options: ClientOptions): Promise<Compared> {
     const revision = Math.min(...statuses.flatMap(({ answer }) => (answer === undefined ? [] : [answer.revision])));
     const hashes = await Promise.all(known.map((member) => ask(options, member, (admin) => admin.hash({ revision }))));
     const answers = hashes.flatMap(({ answer }) => (answer === undefined ? [] : [answer]));
-    const compacted = new Set(answers.map(({ compactRevision }) => compactRevision));
+    const compacted = new Set(answers.map(hashedFrom));
     const whole = answers.length === hashes.length;
     if (whole && compacted.size > 1 && round < HASH_ROUNDS) continue;
     const equal = whole && compacted.size === 1 && new Set(answers.map(({ hash }) => hash)).size === 1;
@@ -131,7 +134,7 @@ function comparedText({ equal, revision, members }: Compared): string {
   const rows = members.map(({ name, endpoint, answer, error }) => [name, endpoint, answer?.hash ?? "-", error ?? ""]);
   const differ = members.some(({ answer }) => answer === undefined)
     ? "Not every member answered"
-    : new Set(members.map(({ answer }) => answer?.compactRevision)).size > 1
+    : new Set(members.map(({ answer }) => answer && hashedFrom(answer))).size > 1
       ? "Members of different versions cannot be compared"
       : "The members differ";
   const verdict = equal ? `All ${members.length} members are equal` : differ;

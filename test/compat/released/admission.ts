@@ -39,7 +39,10 @@ function brokenRules(value: unknown, schema: Schema, path: string): readonly str
 function holds(rule: string, self: unknown): boolean {
   const script = rule
     .replace(/\br"([^"]*)"/g, (_, text: string) => JSON.stringify(text))
-    .replace(/([\w.?]+)\.orValue\((\w+)\)/g, (_, path: string, or: string) => `(${path.replaceAll(".?", "?.")} ?? ${or})`)
+    .replace(
+      /([\w.?]+)\.orValue\((\w+)\)/g,
+      (_, path: string, or: string) => `(${path.replaceAll(".?", "?.")} ?? ${or})`,
+    )
     .replace(/([\w.]+) in (\[[^\]]*\])/g, "$2.includes($1)")
     .replace(/\.filter\((\w+), /g, ".filter(($1) => ");
   const functions = `

@@ -12,6 +12,8 @@ export function checkOut(release: Release, directory: string): string {
   const input = execFileSync("git", ["archive", commit], { cwd: ROOT, maxBuffer: 1 << 28 });
   execFileSync("tar", ["-x"], { cwd: directory, input });
   // Releases that bundle their dependencies list them as development dependencies, so all are needed to run the sources.
-  execFileSync("npm", ["ci", "--include=dev", "--ignore-scripts", "--prefer-offline", "--no-audit"], { cwd: directory });
+  execFileSync("npm", ["ci", "--include=dev", "--ignore-scripts", "--prefer-offline", "--no-audit"], {
+    cwd: directory,
+  });
   return directory;
 }
