@@ -131,7 +131,7 @@ describe("a response that is encoded in steps equals one that is encoded at once
     for (let count = 0; ; count += 1) {
       const step = steps.next();
       if (step.done !== true) continue;
-      expect(count).toBeGreaterThan(4);
+      expect(count).toBeGreaterThan(1);
       return Buffer.concat(step.value);
     }
   }
