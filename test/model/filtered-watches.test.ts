@@ -19,7 +19,7 @@ test(`watches with where report what enters, changes and leaves, ${RUNS} runs`, 
 test.each(IS_DEEP ? MUTANTS : [])("finds the mutant in which %s", async (name, file, find, replace) => {
   const program = `import { checkFilteredWatches } from "./test/model/filtered-watches.ts"; checkFilteredWatches(${RUNS});`;
   const mutant = { name, file: `node/runtime/watches/${file}.ts`, find, replace };
-  const copied = ["node", "test/model/filtered-watches.ts", "package.json"];
+  const copied = ["node", "test/model", "package.json"];
   expect(await runMutant(mutant, copied, ["--input-type=module", "--eval", program])).toMatch(
     /Property failed[^]*AssertionError/,
   );
