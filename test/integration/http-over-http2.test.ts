@@ -126,8 +126,8 @@ describe("bad requests", () => {
   });
 
   test("a body that is cut short or late writes nothing, and fails only its own request", async () => {
-    fakeTimers("setTimeout", "clearTimeout");
     const { client } = await open();
+    fakeTimers("setTimeout", "clearTimeout");
     const [cancelled, late] = [client.open("PUT /api/v1/kv/k"), client.open("PUT /api/v1/kv/k")];
     const short = client.open("PUT /api/v1/kv/k", { "content-length": 10 }).end("part");
     for (const stream of [cancelled, late]) stream.write("part");
@@ -135,10 +135,22 @@ describe("bad requests", () => {
     cancelled.destroy(new Error("The client gives up"));
     const result = resultOf(late);
     await vi.advanceTimersByTimeAsync(60_000);
-    vi.useRealTimers();
     expect((await result).status).toBe(408);
+    await once(late.end("rest"), "close");
     expect(short.rstCode).toBe(constants.NGHTTP2_PROTOCOL_ERROR);
     expect((await client.send("GET /api/v1/kv/k")).status).toBe(404);
+  });
+
+  test("a client that is still sending gets its rejection first, and is told to stop later", async () => {
+    const { client } = await open({ maxRequestBytes: 1000 });
+    fakeTimers("setTimeout", "clearTimeout");
+    const upload = client.open("PUT /api/v1/kv/k", { "content-length": 3_000_000 });
+    expect((await resultOf(upload)).status).toBe(413);
+    await client.roundTrip();
+    expect(upload.closed).toBe(false);
+    vi.advanceTimersByTime(1000);
+    await once(upload, "close");
+    expect(upload.rstCode).toBe(constants.NGHTTP2_NO_ERROR);
   });
 
   test("a filter in a body without a length is not ignored", async () => {

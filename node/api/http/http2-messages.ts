@@ -23,7 +23,7 @@ export function http2Messages(
   socket: Socket,
 ): { readonly request: Http2Request; readonly response: HttpResponse } {
   const request = new Http2Request(stream, headers, socket);
-  const response = new Http2Response(stream, request.method === "HEAD");
+  const response = new Http2Response(stream, request);
   stream.receiver = {
     received: (bytes) => request.receive(bytes),
     ended: () => request.endBody(),
@@ -73,16 +73,18 @@ class Http2Response extends Writable implements RelayedResponse {
   statusCode = 200;
   headersSent = false;
   readonly #stream: Stream;
+  readonly #request: Http2Request;
   readonly #headers: Record<string, string> = {};
   #hasBody: boolean;
   /** Completes the write that waits for the client, or the end of the response. */
   #pending: (() => void) | undefined;
   #ending = false;
 
-  constructor(stream: Stream, isHead: boolean) {
+  constructor(stream: Stream, request: Http2Request) {
     super();
     this.#stream = stream;
-    this.#hasBody = !isHead;
+    this.#request = request;
+    this.#hasBody = request.method !== "HEAD";
     // The stream is reset then, which is all that the client can be told.
     this.on("error", () => undefined);
   }
@@ -135,6 +137,8 @@ class Http2Response extends Writable implements RelayedResponse {
 
   override _final(done: () => void): void {
     if (!this.headersSent) this.writeHead(this.statusCode, {});
+    // A body that completes after its rejection must not be processed.
+    this.#request.abort();
     this.#ending = true;
     this.#pending = done;
     this.#stream.end();

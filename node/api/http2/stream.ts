@@ -26,6 +26,8 @@ export interface StreamOptions {
 
 /** Bytes waiting on a stream from which on `write` asks for a break. */
 const WAITING_BYTES_MAX = 65_536;
+/** curl discards a response that arrives together with a reset, so the client gets this long to end its body itself. */
+const LINGER_MS = 1_000;
 
 /** A request of a client and the answer to it: RFC 9113, section 5. */
 export class Stream {
@@ -54,6 +56,7 @@ export class Stream {
   /** The response ends after the waiting data, with the trailers if there are any. */
   #ending = false;
   #trailers: Buffer | undefined;
+  #linger: NodeJS.Timeout | undefined;
   #answering = false;
   #inputEnded = false;
   #outputEnded = false;
@@ -115,8 +118,8 @@ export class Stream {
   }
 
   /**
-   * Ends the response after what was written. Without trailers, a client that is still sending its body is then told to
-   * stop (RFC 9113, section 8.1).
+   * Ends the response after what was written. Without trailers, a client that keeps sending its body is told to stop a
+   * moment later (RFC 9113, section 8.1).
    */
   end(trailers?: Buffer): void {
     if (this.#closed || this.#outputEnded) return;
@@ -159,7 +162,8 @@ export class Stream {
 
   endInput(): void {
     if (this.#closed) return;
-    if (this.#expected > 0 && Number.isFinite(this.#expected)) {
+    // A client that has its response may cut its body short.
+    if (this.#expected > 0 && Number.isFinite(this.#expected) && !this.#outputEnded) {
       this.reset(REASON.protocol);
       return;
     }
@@ -206,6 +210,7 @@ export class Stream {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
+    if (this.#linger !== undefined) clearTimeout(this.#linger);
     this.#waiting.length = 0;
     this.resume();
     this.#connection.forget(this);
@@ -223,7 +228,8 @@ export class Stream {
     if (trailers === undefined) this.#connection.sendEnd(this.id);
     else this.#connection.sendHeaders(this.id, trailers, true);
     this.#endOutput();
-    if (trailers === undefined && this.hasBody) this.reset(REASON.none);
+    if (trailers === undefined && this.hasBody && !this.#closed)
+      this.#linger = setTimeout(() => this.reset(REASON.none), LINGER_MS).unref();
   }
 
   #endOutput(): void {
