@@ -2,11 +2,14 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import { Writable } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
+import { cutText } from "../../text/cut-text.ts";
+import { clientOf } from "../client-connection.ts";
 import type { Exchange } from "../http/exchange.ts";
 import type { HttpRequest, HttpResponse, RelayedResponse } from "../http/messages.ts";
 import { RelayedRequest } from "../http/relayed-request.ts";
 import { outputOf } from "../socket-internals.ts";
 import { checkHandshake, type Upgrade } from "../ws/handshake.ts";
+import { countPartialMessages } from "../ws/partial-messages.ts";
 import { gatewayRoute } from "./routes.ts";
 
 /** The POST request that a WebSocket stands for. */
@@ -23,7 +26,10 @@ const JSON_EXPANSION_MAX = 3;
 /** While this much is unsent, writers wait and pings are ignored. */
 const BUFFERED_BYTES_MAX = 64 * 1024;
 const NEWLINE = 0x0a;
+/** Close codes, and the longest reason that fits into a close frame (RFC 6455, section 5.5). */
 const NORMAL_CLOSURE = 1000;
+const TRY_AGAIN_LATER = 1013;
+const REASON_BYTES_MAX = 123;
 
 /**
  * The JSON gateway over WebSocket, as etcd has it. A socket is one POST request to its path: the client's messages are the
@@ -76,6 +82,11 @@ function relay(exchange: Exchange, headers: IncomingHttpHeaders, webSocket: WebS
     request.abort();
     response.destroy();
   };
+  countPartialMessages(webSocket, socket, exchange.services.load.begin(clientOf(socket)), (error) => {
+    webSocket.close(TRY_AGAIN_LATER, cutText(error.message, REASON_BYTES_MAX));
+    // Waiting for the client's close frame would keep the incomplete message in memory.
+    webSocket.terminate();
+  });
   webSocket.on("message", (data: Buffer) => {
     request.receive(data);
     // A WebSocket cannot be half closed, so the only request of a method ends the body.

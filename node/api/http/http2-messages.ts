@@ -125,7 +125,7 @@ class Http2Response extends Writable implements RelayedResponse {
   }
 
   streamClosed(): void {
-    if (this.#ending && this.#stream.output.waitingBytes === 0) this.proceed();
+    if (this.#isSent) this.proceed();
     else this.destroy();
   }
 
@@ -145,8 +145,12 @@ class Http2Response extends Writable implements RelayedResponse {
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    // A reset tells the client that the response is incomplete. It does nothing to a stream that has closed.
-    this.#stream.reset(REASON.internal);
+    // A reset tells the client that the response is incomplete.
+    if (!this.#isSent) this.#stream.reset(REASON.internal);
     done(error);
+  }
+
+  get #isSent(): boolean {
+    return this.#ending && this.#stream.output.waitingBytes === 0;
   }
 }
