@@ -78,7 +78,8 @@ test("a cluster is founded from a backup at the member that was meant, and once"
   expect(await found(filledUp)).toMatchObject({ status: 0, err: "" });
   expect((await found(file)).err).toContain(`belongs to cluster ${CLUSTER_ID}`);
   await using store = await connect({ endpoints: [first.client], timeoutMs: 500 });
-  await expect(store.put("new", "v")).rejects.toMatchObject({ code: "CONCORD_FOUNDING" });
+  // If the time ends while an attempt is in flight, the outcome is unknown instead.
+  await expect.poll(() => store.put("new", "v").catch((error: unknown) => error)).toMatchObject({ code: "CONCORD_FOUNDING" });
 
   await admin.addLearner({ name: "b", peerUrls: [second.peer] });
   // It is promoted once it has caught up, and then the founding is complete.
@@ -103,10 +104,12 @@ test("a member whose cluster is lost gives all that it has, the end that nobody 
     const leader = statuses.findIndex(({ role }) => role === "leader");
     const url = lost.urls[leader] ?? "";
     const others = lost.servers.filter((_, at) => at !== leader);
+    // Connected beforehand, so that the short timeout below does not end before the write is sent.
+    await using alone = await connect({ endpoints: [url] });
+    await alone.read("confirmed");
     await Promise.all(others.map((server) => server.stop()));
     // It has the write and nobody else does: the client cannot know what became of it.
-    await using alone = await connect({ endpoints: [url], timeoutMs: 200 });
-    await expect(alone.put("unconfirmed", "v")).rejects.toMatchObject({ outcome: "unknown" });
+    await expect(alone.put("unconfirmed", "v", { timeoutMs: 200 })).rejects.toMatchObject({ outcome: "unknown" });
     await expect.poll(async () => (await statusAt(url)).leaderId).toBe("");
 
     const { client } = await start("a", "--start-mode=wait");

@@ -47,7 +47,7 @@ test("Ctrl-C ends a local cluster that is still starting, and other members than
       "dev",
       ...["--directory", directory, "--port", port, "--members", members],
     ]);
-    return { child, ended: once(child, "exit") as Promise<[number | null]> };
+    return { child, ended: once(child, "close") as Promise<[number | null]> };
   };
   const { child, ended } = run("3");
   try {

@@ -62,19 +62,18 @@ describe("the operator on a bad day of the API server", () => {
     await fake.until("Ready", () => fake.isReady("demo"));
     const deleted: string[] = [];
     fake.server.storage.onEvent(({ type, resource, object }) => {
-      if (resource === "/pods" && type === "DELETED") deleted.push(object.metadata.name);
+      if (resource !== "/pods" || type !== "DELETED") return;
+      // From the first one on, the caches show nothing new: the operator must wait instead of deleting the next.
+      if (deleted.push(object.metadata.name) === 1) fake.server.silenceWatches();
     });
     fake.patchCluster("demo", { metadata: { annotations: { "concord.io/restarted-at": "1" } } });
     await fake.until("the first pod to be deleted", () => deleted.length >= 1);
-    // From here on the caches show nothing new: the operator must wait instead of deleting the next.
-    fake.server.silenceWatches();
-    const before = deleted.length;
     let looks = 0;
     fake.members.hook = (when, call) => {
       if (when === "after" && call === "GET /admin/v1/status") looks += 1;
     };
     await fake.until("the operator to look at its members a few times", () => looks >= 9);
-    expect(deleted.length).toBe(before);
+    expect(deleted).toHaveLength(1);
     fake.server.endWatches();
     await fake.until("all pods to be new", () => deleted.length === 3 && fake.isReady("demo"));
     expect(new Set(deleted).size).toBe(3);

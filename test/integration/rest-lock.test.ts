@@ -65,7 +65,8 @@ describe("locks over REST", () => {
   test("whoever gives up in the middle of the queue lets nobody pass the holder", async () => {
     const first = await lock({ ttlSeconds: 60 });
     const second = rest.refusal("POST", "/api/v1/locks/l", { ttlSeconds: 60, waitMs: 100 });
-    await expect.poll(contenders).toBe(2);
+    // Its key exists only for a moment, but the revision that created it stays.
+    await expect.poll(() => doors.node.info().revision, { interval: 1 }).toBeGreaterThan(first.fencingToken);
     const third = lock({ ttlSeconds: 60, waitMs: 10_000 });
     expect((await second).code).toBe("CONCORD_LOCK_HELD");
     await expect.poll(contenders).toBe(2);
