@@ -99,7 +99,7 @@ export class ServiceManager implements Disposable {
   #sendByProgram(state: string): void {
     const env = { ...process.env, NOTIFY_SOCKET: this.#socket };
     execFile("systemd-notify", state.split("\n"), { env }, (error) => {
-      if (error !== null) this.#logger.warn("The service manager cannot be told", { state, reason: error.message });
+      if (error !== null) this.#logger.warn("Cannot notify the service manager", { state, reason: error.message });
     });
   }
 }

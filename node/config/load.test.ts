@@ -264,6 +264,12 @@ describe("etcd's own flags and variables", () => {
     );
   });
 
+  test("a list of members may have empty entries, as templates leave them", () => {
+    const { initialMembers } = load(["--name=a", "--initial-cluster=,a=http://localhost:2380, "]);
+    expect(initialMembers).toEqual([{ name: "a", peerUrls: ["http://localhost:2380"] }]);
+    expect(refusal(["--name=a", "--initial-cluster=,"])).toContain("does not contain this member's name");
+  });
+
   test("its flags of tracing are settings, where they fit; OpenTelemetry's variables say the same", () => {
     const argv = ["--distributed-tracing-sampling-rate=500", "--enable-distributed-tracing=true", "--name=m"];
     const env = { OTEL_EXPORTER_OTLP_ENDPOINT: "https://collector:4318/", OTEL_SERVICE_NAME: "store" };

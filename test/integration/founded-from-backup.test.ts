@@ -79,7 +79,9 @@ test("a cluster is founded from a backup at the member that was meant, and once"
   expect((await found(file)).err).toContain(`belongs to cluster ${CLUSTER_ID}`);
   await using store = await connect({ endpoints: [first.client], timeoutMs: 500 });
   // If the time ends while an attempt is in flight, the outcome is unknown instead.
-  await expect.poll(() => store.put("new", "v").catch((error: unknown) => error)).toMatchObject({ code: "CONCORD_FOUNDING" });
+  await expect
+    .poll(() => store.put("new", "v").catch((error: unknown) => error))
+    .toMatchObject({ code: "CONCORD_FOUNDING" });
 
   await admin.addLearner({ name: "b", peerUrls: [second.peer] });
   // It is promoted once it has caught up, and then the founding is complete.

@@ -49,7 +49,10 @@ test("a write waits for the founding, at every door", async () => {
     message: "the cluster is being founded: not every founding member votes yet (1 of 2)",
   };
   // If the time ends while an attempt is in flight, the outcome is unknown instead.
-  await vi.waitFor(() => expect(session.put("session", "v", { timeoutMs: 2_000 })).rejects.toMatchObject(founding), WAIT_MS);
+  await vi.waitFor(
+    () => expect(session.put("session", "v", { timeoutMs: 2_000 })).rejects.toMatchObject(founding),
+    WAIT_MS,
+  );
   const etcd = new EtcdClient(first.client);
   const gateway = (method: string, body: object): Promise<unknown> =>
     fetch(`${first.client}/v3/kv/${method}`, { method: "POST", body: JSON.stringify(body) }).then((it) => it.json());
