@@ -12,7 +12,7 @@ import {
   type StoreBackend,
 } from "./store/backend.ts";
 import { type Bytes, checkedOptions, checkedRequest, checkedWatch } from "./store/checks.ts";
-import { lenientOptions } from "./store/lenient.ts";
+import { bound, CONVERTERS, lenientOptions } from "./store/lenient.ts";
 import { RANGE_OPTIONS } from "./store/operations.ts";
 import type { Row } from "./store/row.ts";
 import { KeyValueStore } from "./store/store.ts";
@@ -43,7 +43,7 @@ export class Client extends KeyValueStore {
    * this client has already seen.
    */
   async get(key: Bytes, options: RequestOptions & { readonly revision?: number } = {}): Promise<Row | undefined> {
-    const given = lenientOptions("get", options, GET_OPTIONS);
+    const given = lenientOptions("get", options, GET_OPTIONS, { ...CONVERTERS, revision: bound });
     return (await this.list({ key }, { ...given, consistency: "eventual" }))[0];
   }
 

@@ -7,6 +7,7 @@ import { Concord, op, when } from "../../node/index.ts";
 import { openServer } from "../conformance/doors/member.ts";
 import { sized } from "../support/depth.ts";
 import { Prng } from "../support/prng.ts";
+import { collectWarnings } from "../support/warnings.ts";
 
 // Programs in JavaScript give a store whatever they have. A member in their process must refuse what one elsewhere refuses, with
 // the same words, and go on.
@@ -20,6 +21,8 @@ beforeAll(async () => {
   server = await openServer();
   session = await connect({ endpoints: [server.url], transport: "session" });
 });
+
+beforeAll(() => collectWarnings()[Symbol.dispose]);
 
 afterAll(async () => {
   await session.close();
@@ -255,7 +258,7 @@ async function outcome(store: KeyValueStore, { run }: Call, given: Arguments): P
 
 /** A time that is nearly over is met by one and missed by the other. */
 const isRace = (name: string, value: unknown): boolean =>
-  name === "timeoutMs" && typeof value === "number" && value < 60_000;
+  name === "timeoutMs" && ["number", "bigint", "string"].includes(typeof value) && Number(value) < 60_000;
 
 async function expectAlike(name: string, call: Call, given: Arguments): Promise<string> {
   const here = await outcome(embedded, call, given);

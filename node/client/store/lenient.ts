@@ -44,8 +44,12 @@ export function textual(name: string, value: unknown): unknown {
     const text = new TextDecoder("utf-8", { ignoreBOM: true }).decode(value);
     return text.includes("\ufffd") ? value : convertedTo("a string", name, text);
   }
-  const text: unknown = (value as { toString?: () => unknown }).toString?.();
-  return typeof text === "string" && !text.startsWith("[object ") ? convertedTo("a string", name, text) : value;
+  try {
+    const text = (value as { toString(): string }).toString();
+    return text.startsWith("[object ") ? value : convertedTo("a string", name, text);
+  } catch {
+    return value;
+  }
 }
 
 /** The name of a lock or an election. */

@@ -1,5 +1,5 @@
 /** Option names can come from data, so the number of remembered warnings is bounded. */
-const WARNINGS_MAX = 256;
+const WARNINGS_MAX = 1024;
 const emitted = new Set<string>();
 
 /**

@@ -1,3 +1,4 @@
+import { createRequire } from "node:module";
 import { join } from "node:path";
 import ts from "typescript";
 
@@ -15,6 +16,8 @@ export function libraryNames(checkout: string): readonly string[] {
   });
   const checker = program.getTypeChecker();
   return Object.keys(ENTRIES).map((entry, at) => {
+    // A class or a constant may be exported as a type only.
+    const values = createRequire(join(checkout, "package.json"))(entry) as object;
     const source = program.getSourceFile(files[at]!)!;
     const exported = checker.getExportsOfModule(checker.getSymbolAtLocation(source)!).map((symbol) => ({
       name: symbol.name,
@@ -29,7 +32,7 @@ export function libraryNames(checkout: string): readonly string[] {
         : []),
     ]);
     return [
-      `import { ${exported.map(({ name, target }) => `${isType(target) ? "type " : ""}${name}`).join(", ")} } from "${entry}";`,
+      `import { ${exported.map(({ name }) => `${name in values ? "" : "type "}${name}`).join(", ")} } from "${entry}";`,
       "",
       "type Has<T, Name extends T extends unknown ? keyof T : never> = Name;",
       "",
@@ -42,8 +45,6 @@ export function libraryNames(checkout: string): readonly string[] {
 /** Its members are those of its arguments: that it is imported has to do. */
 const isGeneric = ({ declarations = [] }: ts.Symbol): boolean =>
   declarations.some((each) => ts.isTypeAliasDeclaration(each) && each.typeParameters !== undefined);
-
-const isType = ({ flags }: ts.Symbol): boolean => (flags & ts.SymbolFlags.Value) === 0;
 
 const has = (type: string, members: readonly string[]): string =>
   members.length === 0 ? type : `Has<${type}, ${members.map((name) => JSON.stringify(name)).join(" | ")}>`;
