@@ -22,7 +22,7 @@ export interface CoreOptions {
   readonly uncommittedBytesMax: number;
   /** @default 20 000 */
   readonly uncommittedEntriesMax: number;
-  /** A learner is promoted only when its match stayed this close to the commit index for one election timeout. @default 1000 */
+  /** A learner is promoted only when its match stayed this close to the commit index for one election timeout, at most 100 ticks. @default 1000 */
   readonly promotionLagEntries: number;
   /** Whether the group is being founded: nobody but its members writes yet, so that learners need not show for long that they keep up. @default never */
   readonly isFounding: () => boolean;

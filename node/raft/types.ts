@@ -267,7 +267,7 @@ export interface PeerStatus {
   readonly state: "probe" | "replicate" | "snapshot";
   /** Heard from within an election timeout. CheckQuorum counts these. */
   readonly active: boolean;
-  /** The match stayed within `promotionLagEntries` of the commit index for one election timeout. */
+  /** The match stayed within `promotionLagEntries` of the commit index for one election timeout, at most 100 ticks. */
   readonly caughtUp: boolean;
 }
 
