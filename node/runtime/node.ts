@@ -93,11 +93,16 @@ export class ConcordNode implements NodeApi {
   }
 
   async propose(command: Command, options: ProposeOptions = {}): Promise<Outcome> {
-    const beganAt = this.#member.options.environment.now();
+    const { environment } = this.#member.options;
+    let beganAt = environment.now();
     const packed = this.#values.pack(command, options.compress);
     const proposed = packed instanceof Promise ? await packed : packed;
     const admitted = options.memory && admitWrite(this.#replica(), proposed, options);
-    if (admitted !== undefined) await admitted;
+    if (admitted !== undefined) {
+      await admitted;
+      // Time spent waiting for memory does not count, or the write would be proposed with no time left.
+      beganAt = environment.now();
+    }
     const outcome = await this.#write(command, options, beganAt, (replica, leftMs, done) =>
       replica.propose(proposed, leftMs, done, originOf(options)),
     );

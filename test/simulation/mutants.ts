@@ -154,8 +154,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "outcome-of-another-entry",
     file: "node/runtime/replica/proposals.ts",
-    find: "if (waiting.term === term && outcome !== undefined)",
-    replace: "if (outcome !== undefined)",
+    find: "if (waiting.term !== term || outcome === undefined)",
+    replace: "if (outcome === undefined)",
     why: "A write is answered with what became of the entry that took its place",
     seed: 29,
   },
