@@ -128,6 +128,8 @@ test("a flag without effect gets a warning, and a cut result says so", async () 
     err: "Warning: --limit is ignored with --count, which counts all matching keys\n",
   });
   expect((await run("get i/a --sort mod")).err).toContain("--sort is ignored for a single key");
+  expect((await run("list i/ --limit 1 --limit 2")).err).toContain("--limit is given more than once");
+  expect(await json("list i/ --separator / --limit 1")).toMatchObject({ more: true });
   expect(await json("list i/ --limit 1")).toMatchObject({ more: true });
   const txn = JSON.stringify({ success: [{ get: { keyText: "i/", prefix: true, limit: 1 } }] });
   expect(await out("txn", txn)).toContain("get: 2 found, showing the first 1");
