@@ -26,7 +26,8 @@ test("h2spec finds HTTP/2 as its standard has it", async () => {
     execFileSync("go", ["build", "-C", MODULE, "-o", program, PROGRAM], { stdio: "inherit" });
     await cluster.healthy();
     const { port } = new URL((await cluster.leader()).clientUrl);
-    const { stdout } = spawnSync(program, ["--port", port, "--junit-report", report], { encoding: "utf8" });
+    // The cases about flow control need a response with a body.
+    const { stdout } = spawnSync(program, ["--port", port, "--path", "/version", "--junit-report", report], { encoding: "utf8" });
     console.log(stdout.trim().split("\n").at(-1));
     const cases = readFileSync(report, "utf8").split("<testcase ").slice(1);
     const named = (mark: string): string[] =>
