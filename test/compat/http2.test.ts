@@ -27,7 +27,9 @@ test("h2spec finds HTTP/2 as its standard has it", async () => {
     await cluster.healthy();
     const { port } = new URL((await cluster.leader()).clientUrl);
     // The cases about flow control need a response with a body.
-    const { stdout } = spawnSync(program, ["--port", port, "--path", "/version", "--junit-report", report], { encoding: "utf8" });
+    const { stdout } = spawnSync(program, ["--port", port, "--path", "/version", "--junit-report", report], {
+      encoding: "utf8",
+    });
     console.log(stdout.trim().split("\n").at(-1));
     const cases = readFileSync(report, "utf8").split("<testcase ").slice(1);
     const named = (mark: string): string[] =>

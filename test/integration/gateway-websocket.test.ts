@@ -34,8 +34,9 @@ async function call(url: string, first: object | string, options: ClientOptions 
   return { socket, send, next, closed };
 }
 
-async function watchCount({ metricsUrl }: OpenDoors): Promise<string | undefined> {
-  return /^concord_watches_open (\d+)/m.exec(await (await fetch(`${metricsUrl}/metrics`)).text())?.[1];
+async function metric({ metricsUrl }: OpenDoors, name: string): Promise<number> {
+  const text = await (await fetch(`${metricsUrl}/metrics`)).text();
+  return Number(new RegExp(`^${name} (\\d+)`, "m").exec(text)?.[1]);
 }
 
 describe("methods", () => {
@@ -48,7 +49,7 @@ describe("methods", () => {
     watch.send(WATCH_K);
     expect(await watch.next()).toMatchObject({ result: { created: true, watch_id: "1" } });
     watch.socket.close();
-    await expect.poll(() => watchCount(doors)).toBe("0");
+    await expect.poll(() => metric(doors, "concord_watches_open")).toBe(0);
   });
 
   test("leases, elections and snapshots stream too, and a unary method responds once", async () => {
@@ -123,6 +124,16 @@ describe("access and limits", () => {
     const [{ url, metricsUrl }, without] = [await open(), await open({ enableGrpcGateway: false })];
     for (const each of [`${url}/v3/nothing`, `${metricsUrl}/v3/watch`, `${without.url}/v3/watch`])
       await expect(call(each, WATCH_K)).rejects.toThrow("404");
+  });
+
+  test("an incomplete message counts against the memory for requests until its socket closes", async () => {
+    const doors = await open();
+    const { socket } = await call(`${doors.url}/v3/watch`, WATCH_K);
+    const used = (): Promise<number> => metric(doors, "concord_request_memory_bytes");
+    socket.send(" ".repeat(1_000_000), { fin: false });
+    await expect.poll(used).toBeGreaterThan(800_000);
+    socket.terminate();
+    await expect.poll(used).toBe(0);
   });
 
   test("a message that is invalid or too large ends its socket", async () => {
