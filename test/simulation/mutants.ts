@@ -79,7 +79,7 @@ export const MUTANTS: readonly Mutant[] = [
     find: "mayVoteFor(state, from, message) && state.log.isUpToDate(message.lastIndex, message.lastTerm);",
     replace: "mayVoteFor(state, from, message);",
     why: "A candidate whose log lacks committed entries can win (paper, 5.4.1)",
-    seed: 18,
+    seed: 19,
   },
   {
     name: "commits-older-terms",
@@ -116,7 +116,7 @@ export const MUTANTS: readonly Mutant[] = [
 `,
     replace: "",
     why: "A change of the membership begins while it is undecided whether there is another one (Ongaro, 2015)",
-    seed: 4,
+    seed: 10,
     scenario: "change-before-commit",
   },
   {
@@ -141,7 +141,7 @@ export const MUTANTS: readonly Mutant[] = [
     find: "const commit: Index = Math.min(state.log.commit, progress.match);",
     replace: "const commit: Index = state.log.commit;",
     why: "A follower commits entries of its own that the leader never had",
-    seed: 35,
+    seed: 48,
   },
   {
     name: "read-before-apply",
@@ -149,7 +149,7 @@ export const MUTANTS: readonly Mutant[] = [
     find: "if (confirmed.index > index) rest.push(confirmed);",
     replace: "if (confirmed.index > index + 1) rest.push(confirmed);",
     why: "A confirmed read is answered one entry too early",
-    seed: 44,
+    seed: 61,
   },
   {
     name: "outcome-of-another-entry",
@@ -157,7 +157,7 @@ export const MUTANTS: readonly Mutant[] = [
     find: "if (waiting.term !== term || outcome === undefined)",
     replace: "if (outcome === undefined)",
     why: "A write is answered with what became of the entry that took its place",
-    seed: 29,
+    seed: 32,
   },
   {
     name: "request-numbers-restart",
@@ -191,7 +191,7 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "known: nowSeconds < 5 ? records.find(key, nowSeconds) : undefined",
     why: "A key is not looked up once the cluster is some seconds old",
     settings: { keyedClients: 3 },
-    seed: 2,
+    seed: 19,
   },
   {
     name: "acknowledged-write-done-again",
@@ -285,7 +285,7 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "? unrecorded : unrecorded",
     why: "A merge is reported as failed, and another attempt at it succeeds",
     settings: CONDITIONAL_WRITES,
-    seed: 1,
+    seed: 2,
   },
   {
     name: "add-not-recorded",
@@ -336,7 +336,7 @@ export const MUTANTS: readonly Mutant[] = [
     find: "  leases.set(lasting(id, lease.ttlSeconds, nowMs));\n  return lease.ttlSeconds;",
     replace: "  return lease.ttlSeconds;",
     why: "A renewal is answered and forgotten",
-    seed: 1,
+    seed: 4,
   },
   {
     name: "installed-snapshot-without-log",
