@@ -1,4 +1,4 @@
-/* eslint-disable @typescript-eslint/no-explicit-any, @typescript-eslint/no-unsafe-return, @typescript-eslint/no-unsafe-call, @typescript-eslint/no-unsafe-member-access, @typescript-eslint/no-unsafe-argument, @typescript-eslint/no-unsafe-assignment -- these arguments come from JavaScript programs and do not match the types */
+/* eslint-disable @typescript-eslint/no-explicit-any, @typescript-eslint/no-unsafe-return, @typescript-eslint/no-unsafe-call, @typescript-eslint/no-unsafe-member-access, @typescript-eslint/no-unsafe-argument -- these arguments come from JavaScript programs and do not match the types */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { AdminClient, connect, type KeyValueStore, type Row } from "../../node/client/index.ts";
 import { Concord, op } from "../../node/index.ts";
@@ -29,7 +29,7 @@ const AB = [65, 66];
 
 /** Each call finds `k/a` = 2 and `k/b` = 1. */
 const CALLS: readonly (readonly [form: string, call: (store: Loose) => unknown, result: unknown])[] = [
-  ["an index in place of options", async (s) => texts(await Promise.all(["k/b", "k/a"].map(s.read.bind(s)))), "12"],
+  ["an index in place of options", async (s) => texts(await Promise.all(["k/b", "k/a"].map<Promise<Row>>(s.read.bind(s)))), "12"],
   ["options of list for read", async (s) => (await s.read("k/a", { keysOnly: true })).text(), ""],
   ["inherited options", async (s) => texts(await s.list({ prefix: "k/" }, Object.create({ limit: 1 }))), "2"],
   ["a selection with another field", async (s) => texts(await s.list({ prefix: "k/", label: "x" })), "21"],

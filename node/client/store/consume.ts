@@ -3,7 +3,7 @@ import { RESERVED_PREFIX, WATCH_LOCK_PREFIX } from "../../contract/reserved-keys
 import type { Change as WireChange, WatchRequest } from "../../contract/wire/types.ts";
 import type { BackendWatch, StoreBackend } from "./backend.ts";
 import { type Names, optionsOf, signalOf, wholeNumber } from "./checks.ts";
-import { type Lock, type LockOptions } from "./contest.ts";
+import type { Lock, LockOptions } from "./contest.ts";
 import { keyRange, type Selection } from "./operations.ts";
 import { checkWatchName, digestOf, KEEP_SECONDS } from "./position-row.ts";
 import { type Change, changeOf } from "./row.ts";

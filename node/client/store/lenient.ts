@@ -26,7 +26,8 @@ export function numeric(name: string, value: unknown): unknown {
 export function numberOrNothing(name: string, value: unknown): number | undefined {
   const number = numeric(name, value);
   if (typeof number === "number" && !Number.isNaN(number)) return number;
-  return value === null ? undefined : ignored(name, "a number");
+  if (value !== null) ignored(name, "a number");
+  return undefined;
 }
 
 /** Rounds a number down, and clamps it to the safe integers from `minimum`. */
