@@ -151,9 +151,15 @@ export class HttpConnection {
       if (answer.statusCode !== 400 || !hasNameInQuery(path)) return answer;
       throw errorOf(answer.statusCode, await collect(answer.body), call, this.url);
     };
+    const get = async (path: string): Promise<void> => {
+      const probe = { method: "GET", path } as const;
+      const answer = await this.#sendWithToken(probe, signal);
+      const body = await collect(answer.body);
+      if (answer.statusCode >= 400) throw errorOf(answer.statusCode, body, probe, this.url);
+    };
     return sendNamed(call.path, {
       send,
-      get: (path) => this.call({ method: "GET", path }, { signal }),
+      get,
       hasLargeBody: !isStream(call.body) && (call.body?.length ?? 0) > SMALL_BODY_BYTES_MAX,
     });
   }

@@ -48,7 +48,7 @@ export function namedPath(route: string, name: Uint8Array | string, query = ""):
 
 export const hasNameInQuery = (path: string): boolean => NAME_IN_QUERY.test(path);
 
-/** The two requests that `sendNamed` needs. Both reject with the member's ConcordError. */
+/** The two requests that `sendNamed` needs. Both use the path as it is, and reject with the member's ConcordError. */
 export interface NamedRequest<T> {
   readonly send: (path: string) => Promise<T>;
   readonly get: (path: string) => Promise<unknown>;

@@ -110,6 +110,14 @@ describe("with a member that takes names only in the path", () => {
     await (await store.lock("jobs/nightly")).release();
   });
 
+  test("a large value is sent only in the form that the member takes", async () => {
+    const paths: string[] = [];
+    await using proxy = await olderMember((path) => (paths.push(path), path));
+    await using store = await viaRest(proxy.url);
+    await store.put("/a", "x".repeat(100_000));
+    expect(paths.filter((path) => path.startsWith("/api/v1/kv"))).toEqual(["/api/v1/kv/%2Fa"]);
+  });
+
   test("a name that the proxy would change is rejected, and the others work", async () => {
     await using proxy = await olderMember(PATH_REWRITES.nginx);
     await using store = await viaRest(proxy.url);
@@ -122,7 +130,6 @@ describe("with a member that takes names only in the path", () => {
     }
     expect(rejected).toEqual(["/a", "a//b", "x/../a", "./a", ".", ".."]);
     await expect(store.lock("a/")).rejects.toThrow("Upgrade the member");
-    await expect(store.put("/a", "x".repeat(900_000))).rejects.toThrow("Upgrade the member");
     await direct.put("/a", "1");
     await direct.put("a", "1");
     await store.delete("/a");
