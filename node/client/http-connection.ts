@@ -35,11 +35,21 @@ export interface Call {
   readonly body?: Uint8Array | string | Readable | undefined;
 }
 
+/** Each method consumes the body of a response. */
+export interface BodyReaders {
+  bytes(): Promise<Uint8Array<ArrayBuffer>>;
+  text(): Promise<string>;
+  json(): Promise<unknown>;
+  arrayBuffer(): Promise<ArrayBuffer>;
+  /** Discards the body. */
+  dump(): Promise<void>;
+}
+
 /** What a server says, of whatever status. Its body is read or destroyed. */
 export interface Answer {
   readonly statusCode: number;
   readonly headers: IncomingHttpHeaders;
-  readonly body: Readable;
+  readonly body: Readable & BodyReaders;
 }
 
 export interface SlowCallOptions extends CallOptions {
@@ -234,7 +244,7 @@ export class HttpConnection {
       request.on("error", reject);
       request.once("response", (message: IncomingMessage) => {
         const { statusCode = 0, headers } = message;
-        resolve({ statusCode, headers, body: message });
+        resolve({ statusCode, headers, body: Object.assign(message, readersOf(message)) });
       });
       const { body } = call;
       if (!isStream(body)) request.end(body);
@@ -271,6 +281,18 @@ export class HttpConnection {
       details,
     });
   }
+}
+
+function readersOf(body: Readable): BodyReaders {
+  const bytes = async (): Promise<Uint8Array<ArrayBuffer>> => new Uint8Array(await collect(body, Infinity));
+  const text = async (): Promise<string> => new TextDecoder().decode(await bytes());
+  return {
+    bytes,
+    text,
+    json: async () => JSON.parse(await text()) as unknown,
+    arrayBuffer: async () => (await bytes()).buffer,
+    dump: async () => void (await bytes()),
+  };
 }
 
 function isStream(body: Call["body"]): body is Readable {
