@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import type { Client } from "../service/load/load.ts";
-import { acceptedSocket, outputOf } from "./socket-internals.ts";
+import { acceptedSocket } from "../transport/tcp/accepted-socket.ts";
+import { outputOf } from "./socket-internals.ts";
 
 const clients = new WeakMap<Socket, Client>();
 

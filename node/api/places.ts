@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { acceptedSocket } from "./socket-internals.ts";
+import { acceptedSocket } from "../transport/tcp/accepted-socket.ts";
 
 /** What an open connection has shown so far. The doors and `Authority` write it; it is read only at the limit. */
 export interface Place {

@@ -1,14 +1,9 @@
 /** What Node.js knows of a socket and has no public name for. Tests with real connections notice when that changes. */
 import type { Socket } from "node:net";
+import { acceptedSocket } from "../transport/tcp/accepted-socket.ts";
 
 interface Internals {
-  readonly _parent?: Socket | null;
   readonly _handle?: { readonly bytesWritten: number; readonly writeQueueSize: number } | null;
-}
-
-/** The socket that was accepted: this one, or the one below its TLS. */
-export function acceptedSocket(socket: Socket): Socket {
-  return (socket as Internals)._parent ?? socket;
 }
 
 /** What the system has taken of all that was written, and what it has not. The public counters move only by whole writes. */

@@ -190,8 +190,8 @@ export const CASES: Catalogue = {
     88: {
       what: "A body that comes slowly, or an answer that is read slowly",
       differs:
-        "An answer over HTTP/1.1 is cut only when it makes no progress for a minute. Watches, other streams, downloads " +
-        "of backups and calls over gRPC wait for their reader without a time limit.",
+        "An HTTP response is aborted only when it makes no progress for a minute and 4 newer ones are stalled too. " +
+        "Watches, other streams, downloads of backups and calls over gRPC wait for their reader without a time limit.",
     },
     89: {
       what: "Idle connections in bulk",

@@ -68,7 +68,15 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
       {
         what: "Time in which an HTTP client reads nothing of its response",
         bound: `${STALLED_ANSWER_MS / 1000} seconds`,
-        beyond: "The connection is closed. Watches, other streams and downloads of backups wait without a limit.",
+        beyond:
+          "The newest 4 such responses keep waiting, and older ones are aborted. Watches, other streams and downloads of backups wait without a limit.",
+        metrics: ["concord_connections_open"],
+      },
+      {
+        what: "Requests that an HTTP/2 client cancels within a second, before their response",
+        bound: "10000 at once and 330 a second, or a tenth of that if they are cancelled as they are sent",
+        beyond:
+          "The client gets GOAWAY, and its requests in flight complete. Each response allows one more cancellation.",
         metrics: ["concord_connections_open"],
       },
       {
