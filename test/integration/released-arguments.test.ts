@@ -1,6 +1,6 @@
 /* eslint-disable @typescript-eslint/no-explicit-any, @typescript-eslint/no-unsafe-return, @typescript-eslint/no-unsafe-call, @typescript-eslint/no-unsafe-member-access, @typescript-eslint/no-unsafe-argument -- these arguments come from JavaScript programs and do not match the types */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { AdminClient, connect, type KeyValueStore, type Row } from "../../node/client/index.ts";
+import { AdminClient, connect, HttpConnection, type KeyValueStore, type Row } from "../../node/client/index.ts";
 import { Concord, op } from "../../node/index.ts";
 import { openServer } from "../conformance/doors/member.ts";
 import { freePort } from "../support/free-port.ts";
@@ -29,7 +29,11 @@ const AB = [65, 66];
 
 /** Each call finds `k/a` = 2 and `k/b` = 1. */
 const CALLS: readonly (readonly [form: string, call: (store: Loose) => unknown, result: unknown])[] = [
-  ["an index in place of options", async (s) => texts(await Promise.all(["k/b", "k/a"].map<Promise<Row>>(s.read.bind(s)))), "12"],
+  [
+    "an index in place of options",
+    async (s) => texts(await Promise.all(["k/b", "k/a"].map<Promise<Row>>(s.read.bind(s)))),
+    "12",
+  ],
   ["options of list for read", async (s) => (await s.read("k/a", { keysOnly: true })).text(), ""],
   ["inherited options", async (s) => texts(await s.list({ prefix: "k/" }, Object.create({ limit: 1 }))), "2"],
   ["a selection with another field", async (s) => texts(await s.list({ prefix: "k/", label: "x" })), "21"],
@@ -166,6 +170,18 @@ test("connect accepts URL objects, converts numbers, and ignores what it does no
   await using client = await connect({ endpoints: [new URL(server.url)], ...options } as Loose);
   expect(client.transport).toBe("session");
   expect(warnings.take().join()).not.toContain("s3cret");
+});
+
+test("the body of a raw response can be read as JSON or text", async () => {
+  const connection = new HttpConnection(server.url);
+  const body = async () =>
+    (await connection.send({ method: "GET", path: "/api/v1/status" }, new AbortController().signal)).body;
+  try {
+    expect(await (await body()).json()).toHaveProperty("revision");
+    expect(await (await body()).text()).toContain('"revision"');
+  } finally {
+    await connection.close();
+  }
 });
 
 test("TLS settings have the forms of node:tls", async () => {

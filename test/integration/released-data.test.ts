@@ -9,6 +9,8 @@ import { Release } from "../compat/released/release.ts";
 import { changesSince } from "../compat/released/replay.ts";
 import { TodaysMember } from "../compat/released/todays-member.ts";
 import { runCommand } from "../support/command.ts";
+import { sized } from "../support/depth.ts";
+import { sized } from "../support/depth.ts";
 
 // What a released program has stored opens whole, and says the same.
 
@@ -32,7 +34,15 @@ async function changes(release: Release, url: string, file: string, headers: Hea
 
 const releases = Release.all();
 
-test.each(releases.flatMap((release) => ["stopped", "killed"].map((state) => ({ release, state }))))(
+/** From machine version 2 on, the test with users below also opens the directory of a killed member. */
+const statesOf = ({ machineVersion }: Release): readonly string[] =>
+  machineVersion >= sized(2, Infinity) ? ["stopped"] : ["stopped", "killed"];
+
+/** From machine version 2 on, the test with users below also opens the directory of a killed member. */
+const statesOf = ({ machineVersion }: Release): readonly string[] =>
+  machineVersion >= sized(2, Infinity) ? ["stopped"] : ["stopped", "killed"];
+
+test.each(releases.flatMap((release) => statesOf(release).map((state) => ({ release, state }))))(
   "the data of a member of $release.version that was $state",
   async ({ release, state }) => {
     await using member = await TodaysMember.start(unpack(release, state));
@@ -50,7 +60,7 @@ test.each(
   releases.flatMap((release) => {
     const { stopped } = release.json("data/revisions.json") as { readonly stopped: number };
     return [
-      { release, name: "whole.snap", state: "killed", flags: [] },
+      ...sized([], [{ release, name: "whole.snap", state: "killed", flags: [] }]),
       { release, name: "whole.snap.zst", state: "killed", flags: [] },
       { release, name: "shipped", state: "killed", flags: [] },
       { release, name: "shipped", state: "stopped", flags: [`--to-revision=${stopped}`] },

@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { loadAll } from "js-yaml";
-import { describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { buildCrds } from "../../operator/api/v1alpha1/crd.ts";
 import type { ConcordClusterSpec } from "../../operator/api/v1alpha1/cluster.ts";
 import { conditionOf } from "../../operator/plan/status/status.ts";
@@ -80,6 +80,12 @@ const run = promisify(execFile);
 const CONCORD = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.url));
 const outputOf = async (...argv: readonly string[]) => (await run(process.execPath, [CONCORD, ...argv])).stdout;
 
+let commands: readonly string[];
+beforeAll(async () => {
+  const flags = flagNames(await outputOf("operator", "--help")).map((flag) => `concord operator ${flag}`);
+  commands = [...commandNames(await outputOf("completion", "bash")), ...flags];
+});
+
 describe.each(Release.all())("what was written for $version", (release) => {
   const resources = loadAll(release.text("resources.yaml")) as readonly Resource[];
   const names = release.json("names.json") as {
@@ -91,10 +97,9 @@ describe.each(Release.all())("what was written for $version", (release) => {
     admitted(resource);
   });
 
-  test("every field, command and flag is there", async () => {
+  test("every field, command and flag is there", () => {
     expect(missing(names.resources, resourceNames(DEFINITIONS))).toEqual([]);
-    const flags = flagNames(await outputOf("operator", "--help")).map((flag) => `concord operator ${flag}`);
-    expect(missing(names.commands, [...commandNames(await outputOf("completion", "bash")), ...flags])).toEqual([]);
+    expect(missing(names.commands, commands)).toEqual([]);
   });
 
   test("the configuration of a member is accepted", async () => {
