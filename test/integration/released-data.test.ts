@@ -10,7 +10,6 @@ import { changesSince } from "../compat/released/replay.ts";
 import { TodaysMember } from "../compat/released/todays-member.ts";
 import { runCommand } from "../support/command.ts";
 import { sized } from "../support/depth.ts";
-import { sized } from "../support/depth.ts";
 
 // What a released program has stored opens whole, and says the same.
 
@@ -38,10 +37,6 @@ const releases = Release.all();
 const statesOf = ({ machineVersion }: Release): readonly string[] =>
   machineVersion >= sized(2, Infinity) ? ["stopped"] : ["stopped", "killed"];
 
-/** From machine version 2 on, the test with users below also opens the directory of a killed member. */
-const statesOf = ({ machineVersion }: Release): readonly string[] =>
-  machineVersion >= sized(2, Infinity) ? ["stopped"] : ["stopped", "killed"];
-
 test.each(releases.flatMap((release) => statesOf(release).map((state) => ({ release, state }))))(
   "the data of a member of $release.version that was $state",
   async ({ release, state }) => {
@@ -60,7 +55,7 @@ test.each(
   releases.flatMap((release) => {
     const { stopped } = release.json("data/revisions.json") as { readonly stopped: number };
     return [
-      ...sized([], [{ release, name: "whole.snap", state: "killed", flags: [] }]),
+      { release, name: "whole.snap", state: "killed", flags: [] },
       { release, name: "whole.snap.zst", state: "killed", flags: [] },
       { release, name: "shipped", state: "killed", flags: [] },
       { release, name: "shipped", state: "stopped", flags: [`--to-revision=${stopped}`] },
