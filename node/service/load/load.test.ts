@@ -74,7 +74,7 @@ describe("uploads beyond the limit", () => {
 
   test("are rejected while the others are recent, and replace those that stay incomplete", () => {
     vi.useFakeTimers();
-    const load = new Load(2 ** 33);
+    const load = new Load(2 ** 40);
     const [complete, stalled] = [upload(load, UPLOAD_POOL_BYTES / 3), upload(load, UPLOAD_POOL_BYTES / 3)];
     complete.request.arrived();
     expect(upload(load, UPLOAD_POOL_BYTES / 2).error?.code).toBe("CONCORD_TOO_MANY_REQUESTS");
@@ -82,11 +82,17 @@ describe("uploads beyond the limit", () => {
     expect(upload(load, UPLOAD_POOL_BYTES / 2).error).toBeUndefined();
     expect([complete.error, stalled.error?.code]).toEqual([undefined, "CONCORD_TOO_MANY_REQUESTS"]);
   });
+
+  test("are rejected sooner when the process is short of memory, but one alone never is", () => {
+    const load = new Load(1);
+    expect(upload(load, UPLOAD_POOL_BYTES / 4).error).toBeUndefined();
+    expect(upload(load, 1).error?.code).toBe("CONCORD_TOO_MANY_REQUESTS");
+  });
 });
 
 test("a client that does not read its response is disconnected only while another one waits for the memory", () => {
   vi.useFakeTimers();
-  const load = new Load(2 ** 33);
+  const load = new Load(2 ** 40);
   const [stalled, reading] = [client(), client()];
   for (const each of [stalled, reading]) load.begin(each).settle(RESPONSE_POOL_BYTES / 2);
   const pass = (): void => {
@@ -104,7 +110,7 @@ test("a client that does not read its response is disconnected only while anothe
 });
 
 test("a request that waits for memory is cancelled when its client leaves, and holds nothing", async () => {
-  const load = new Load(2 ** 33);
+  const load = new Load(2 ** 40);
   const [holder, waiter] = [load.begin(client()), load.begin(client())];
   holder.settle(RESPONSE_POOL_BYTES);
   const waiting = waiter.reserve(RESPONSE_POOL_BYTES);

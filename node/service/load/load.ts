@@ -23,7 +23,8 @@ const STALL_BYTES = 256 * 1024;
 const STALL_CHECK_MS = 1_000;
 /** The rows of a response and their encoded form are in memory together, beside the store. */
 const RESPONSE_SHARE_OF_MEMORY = 1 / 4;
-const UPLOAD_SHARE_OF_MEMORY = 1 / 8;
+/** An upload is copied several times on its way into the log and the store. */
+const UPLOAD_SHARE_OF_FREE_MEMORY = 1 / 4;
 
 /** A client's connection. */
 export interface Client {
@@ -52,7 +53,10 @@ export class Load {
 
   /** @param memoryBytes - what the process may use */
   constructor(memoryBytes = availableMemory()) {
-    this.uploads = new Uploads(Math.min(UPLOAD_POOL_BYTES, Math.floor(memoryBytes * UPLOAD_SHARE_OF_MEMORY)));
+    this.uploads = new Uploads(() => {
+      const share = Math.floor((memoryBytes - process.memoryUsage.rss()) * UPLOAD_SHARE_OF_FREE_MEMORY);
+      return Math.min(UPLOAD_POOL_BYTES, Math.max(REQUEST_POOL_BYTES, share));
+    });
     this.responseBytesMax = Math.max(2 * RESPONSE_POOL_BYTES, Math.floor(memoryBytes * RESPONSE_SHARE_OF_MEMORY));
   }
 

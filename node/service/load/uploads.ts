@@ -2,6 +2,8 @@ import { ConcordError } from "../../contract/errors.ts";
 
 /** When memory runs out, an upload that began this long ago and is still incomplete gives way to a newer one. */
 const SLOW_MS = 2_000;
+/** Measuring the memory of the process takes a system call, so a result is used for this long. */
+const MEASURE_MS = 20;
 
 /** The bytes of one request that a member has received. */
 export interface Upload {
@@ -15,13 +17,15 @@ export interface Upload {
  * share a flow-control window, so paused uploads would block the one that is allowed to finish.
  */
 export class Uploads {
-  readonly #capacity: number;
+  readonly #capacityNow: () => number;
+  #capacity = 0;
+  #measuredAt = -Infinity;
   /** When each began, oldest first. */
   readonly #incomplete = new Map<Upload, number>();
   #used = 0;
 
-  constructor(capacity: number) {
-    this.#capacity = capacity;
+  constructor(capacityNow: () => number) {
+    this.#capacityNow = capacityNow;
   }
 
   get used(): number {
@@ -31,6 +35,7 @@ export class Uploads {
   /** Aborts this upload or slow ones if there is not enough memory. One upload alone always fits. */
   add(upload: Upload, bytes: number): void {
     const now = performance.now();
+    if (now - this.#measuredAt >= MEASURE_MS) [this.#capacity, this.#measuredAt] = [this.#capacityNow(), now];
     if (!this.#incomplete.has(upload)) this.#incomplete.set(upload, now);
     upload.bytes += bytes;
     this.#used += bytes;

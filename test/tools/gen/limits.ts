@@ -218,7 +218,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
     limits: [
       {
         what: "Received bytes of unfinished requests",
-        bound: `an eighth of the member's memory, and at most ${UPLOAD_POOL_BYTES / MIB} MiB`,
+        bound: `a quarter of the member's free memory, from ${REQUEST_POOL_BYTES / MIB} to ${UPLOAD_POOL_BYTES / MIB} MiB`,
         beyond:
           "Uploads that have been incomplete for 2 seconds are rejected with `CONCORD_TOO_MANY_REQUESTS`, or else the " +
           "new one is; a session is closed instead. Requests of up to 4 KiB are not affected.",
