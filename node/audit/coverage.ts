@@ -67,7 +67,8 @@ export class Coverage {
       if (gap < 0) repeated += Math.min(last.seq, joined.last.seq) - first.seq + 1;
       if (gap > 0 && this.#overlaps(joined.last, first)) {
         const lines = gap === 1 ? "1 line is" : `${gap} lines are`;
-        this.#warnings.missing(`${memberOf(first)}: ${lines} missing between ${joined.last.time} and ${first.time}`);
+        // People also pass lines that they have filtered, and their scripts must not fail for that.
+        this.#warnings.note(`${memberOf(first)}: ${lines} missing between ${joined.last.time} and ${first.time}`);
       }
       if (last.seq > joined.last.seq) joined.last = last;
     }

@@ -65,6 +65,7 @@ test.each<[string, string, Call["headers"], string | undefined]>([
   [`POST /leases/${LEASE}/keepalive`, "{}", {}, undefined],
   [`POST /leases/${LEASE}/keepalive`, '{"ttlSeconds":60}', {}, "body was ignored"],
   [`POST /leases/${LEASE}/keepalive`, "", { "idempotency-key": "k" }, "Idempotency-Key header was ignored"],
+  [`POST /leases/${LEASE}/keepalive`, "", { "if-none-match": "*" }, "If-None-Match header was ignored"],
   ["GET /kv", "prefix=a", {}, "body was ignored"],
   ["GET /kv/a", "", { "if-match": '"9"' }, "If-Match header was ignored"],
   ["GET /kv/a", "", { "if-none-match": '"2"' }, undefined],

@@ -22,6 +22,8 @@ export type UrlParameters = Readonly<Partial<Record<string, Buffer>>>;
 export function checkUnusedHeaders(endpoint: Endpoint, exchange: Exchange): void {
   const { headers } = exchange.request;
   const isWrite = endpoint.method !== "GET" && !READING_POSTS.includes(endpoint.path);
+  // Granting, renewing or acquiring overwrites nothing, so a condition has nothing to protect.
+  const isHolding = endpoint.method === "POST" && /^\/api\/v1\/(leases|locks|elections)/.test(endpoint.path);
   const takesETags = endpoint.headers.includes("If-Match");
   // If-Match overrides If-Unmodified-Since (RFC 9110, section 13.1.4). A full response satisfies If-None-Match of a read.
   const conditions = [
@@ -33,7 +35,8 @@ export function checkUnusedHeaders(endpoint: Endpoint, exchange: Exchange): void
     const value = headers[name.toLowerCase()]?.toString();
     if (value === undefined) continue;
     // Some clients send `If-Match: *` with every write to mean that it is unconditional.
-    if (!isWrite || (name === "If-Match" && value === "*")) exchange.warn(`The ${name} header was ignored`);
+    if (!isWrite || isHolding || (name === "If-Match" && value === "*"))
+      exchange.warn(`The ${name} header was ignored`);
     else throw badRequest(`${nameOf(endpoint)} cannot check ${name}: ${printable(value)}. ${adviceFor(endpoint)}`);
   }
   if (isWrite && headers["content-range"] !== undefined && !coversBody(headers["content-range"]))
