@@ -291,7 +291,7 @@ function readersOf(body: Readable): BodyReaders {
     text,
     json: async () => JSON.parse(await text()) as unknown,
     arrayBuffer: async () => (await bytes()).buffer,
-    dump: async () => void (await bytes()),
+    dump: () => bytes().then(() => undefined),
   };
 }
 

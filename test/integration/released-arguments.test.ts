@@ -103,6 +103,13 @@ describe.each(["embedded", "session", "rest"] as const)("%s", (transport) => {
     ]);
   });
 
+  test("a misspelled where is rejected, because ignoring it would delete every key", async () => {
+    await store.put("kept", "1");
+    for (const name of ["wher", "Where", "wehre"])
+      await expect(store.delete({ prefix: "kept" }, { [name]: { "/n": 2 } })).rejects.toThrow(name);
+    expect(await store.read("kept")).toBeDefined();
+  });
+
   test("a row or a change selects its own key, also one that is not UTF-8", async () => {
     const binary = Uint8Array.of(0x72, 0xff);
     for (const key of [binary, "r\ufffd", "r1"]) await store.put(key, "v");

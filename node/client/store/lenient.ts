@@ -11,6 +11,8 @@ export type Converter = (name: string, value: unknown) => unknown;
 export type Converters = Readonly<Partial<Record<string, Converter>>>;
 
 const NAME_SHOWN_MAX = 64;
+/** Matches `where` and its misspellings, which no program for version 0.1.0 had a reason to pass. */
+const LIKE_WHERE = /^w[her]{3,5}s?$/i;
 
 export function ignored(name: string, expected: string): undefined {
   warnOnce(`${name} is not ${expected} and was ignored. Correct or remove it`);
@@ -128,7 +130,7 @@ export function warnOfOthers(what: string, given: object, names: Readonly<Record
     const value = (given as Readonly<Record<string, unknown>>)[name];
     if (value === undefined) continue;
     const known = Object.keys(names).join(", ");
-    if (name === "where") throw unknownName(what, name, value, names);
+    if (LIKE_WHERE.test(name)) throw unknownName(what, name, value, names);
     warnOnce(`${what} has no "${name.slice(0, NAME_SHOWN_MAX)}", so it was ignored. Expected ${known}`);
   }
   return hasOthers;
