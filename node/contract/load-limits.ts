@@ -7,7 +7,9 @@ export const UPLOAD_POOL_BYTES = 128 * MIB;
 /** Estimated memory of all requests that are being decoded and handled. */
 export const REQUEST_POOL_BYTES = 6 * MIB;
 /** Estimated memory of the rows in all responses that are being built or sent. */
-export const RESPONSE_POOL_BYTES = 64 * MIB;
+export const RESPONSE_POOL_BYTES = 32 * MIB;
+/** A member with little memory still allows a response of this size, when it is the only one. */
+export const RESPONSE_BYTES_LEAST = 128 * MIB;
 
 /** Fields of one protobuf message, or values of one JSON body. A transaction of 500 puts has about 2,000. */
 export const FIELDS_MAX = 32_768;

@@ -11,6 +11,8 @@ export interface EntryContext {
   readonly idempotency?: Idempotency | undefined;
   /** Needed while auth is on. */
   readonly actor?: Actor | undefined;
+  /** Nobody at this member waits for the reply, so it need not have rows. */
+  readonly skipsRows?: boolean;
 }
 
 /**

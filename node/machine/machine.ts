@@ -362,7 +362,7 @@ export class Machine {
 
   #begin(command: Command, context: EntryContext): Sliced<Outcome> {
     this.#store.nowMs = this.#timeOf(context);
-    this.#budget.reply = meterOfWrite(this.#store);
+    this.#budget.reply = meterOfWrite(this.#store, context.skipsRows === true);
     // Before idempotency: a replayed outcome contains rows too.
     const denied = denial(this.#store, command, context);
     const work = this.#execute(command, context, denied);

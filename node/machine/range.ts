@@ -11,6 +11,7 @@ export type RangeReply = Extract<Reply, { type: "range" }>;
 
 /** Reads a range from a view. The view's root must not change meanwhile. */
 export function* readRange(store: Store, view: View, operation: RangeOperation, budget: Budget): Sliced<RangeReply> {
+  if (budget.reply.skipsRows) return { type: "range", rows: [], count: 0, more: false };
   if (isSingleKey(operation)) return readSingle(store, view, operation, budget);
   if (operation.countOnly) {
     const count = yield* countRange(store, view, operation, budget);
@@ -112,7 +113,7 @@ export function passesAllKeys(operation: RangeOperation): boolean {
   return operation.revision > 0 || (!operation.countOnly && (!isInKeyOrder(operation) || hasFilters(operation)));
 }
 
-function isInKeyOrder({ sortTarget, sortOrder }: RangeOperation): boolean {
+export function isInKeyOrder({ sortTarget, sortOrder }: RangeOperation): boolean {
   return sortTarget === "key" && sortOrder !== "descend";
 }
 

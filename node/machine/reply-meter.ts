@@ -15,6 +15,8 @@ export class ReplyMeter {
   bytes = 0;
   /** Rows were left out, so the reply must not reach a client. */
   isIncomplete = false;
+  /** Nobody will read the reply, so it gets no rows and its ranges are not read. */
+  skipsRows = false;
   readonly #allows: (bytes: number) => boolean;
 
   /** @param allows - decides whether the reply may grow to this size */
@@ -24,6 +26,7 @@ export class ReplyMeter {
 
   /** @returns whether the caller may allocate the bytes. */
   add(bytes: number): boolean {
+    if (this.skipsRows) return false;
     this.bytes += bytes;
     this.isIncomplete ||= !this.#allows(this.bytes);
     return !this.isIncomplete;
@@ -41,7 +44,9 @@ export function replyBytesMax({ bytes, versions }: Store): number {
 }
 
 /** The estimate before a write is proposed can be outdated when it is applied, so every member applies this limit too. */
-export function meterOfWrite(store: Store): ReplyMeter {
+export function meterOfWrite(store: Store, skipsRows: boolean): ReplyMeter {
   const bytesMax = replyBytesMax(store);
-  return new ReplyMeter((bytes) => bytes <= bytesMax);
+  const meter = new ReplyMeter((bytes) => bytes <= bytesMax);
+  meter.skipsRows = skipsRows;
+  return meter;
 }

@@ -4,13 +4,15 @@ import { plainLength } from "./compressed-value.ts";
 import { countWhile } from "./count-while.ts";
 import { compareBytes, EMPTY, isOpenEnd, isSingleKey } from "./key-range.ts";
 import { PinnedTask } from "./pinned-task.ts";
-import { passesAllKeys } from "./range.ts";
+import { isInKeyOrder, passesAllKeys } from "./range.ts";
 import { replyBytesMax, ROW_BYTES, rowBytes } from "./reply-meter.ts";
 import type { Store, View } from "./store.ts";
 import { KeyCursor } from "./tables/tree-node.ts";
 
 /** Keys that a write may visit in addition to two passes over the whole store. */
-export const REPEATED_VISITS_MAX = 50_000;
+export const REPEATED_VISITS_MAX = 20_000;
+/** Sorting a key takes about as long as returning this many. */
+const SORTED_VISITS = 2;
 
 /** What applying a write is expected to take, along its most expensive branches. */
 export interface WriteCost {
@@ -95,7 +97,8 @@ class Estimate {
         const rows = countOnly ? 0 : limit > 0 ? limit : Infinity;
         const own = this.#own(operation);
         const stored = yield* this.#stored(operation, rows, keysOnly ? 0 : Infinity, !passesAllKeys(operation));
-        return sum(stored, countOnly || keysOnly ? { visits: own.visits, replyBytes: 0 } : own);
+        const cost = sum(stored, countOnly || keysOnly ? { visits: own.visits, replyBytes: 0 } : own);
+        return isInKeyOrder(operation) ? cost : { ...cost, visits: SORTED_VISITS * cost.visits };
       }
       case "txn": {
         const compares = yield* this.#all(operation.compares, (compare) =>

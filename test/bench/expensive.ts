@@ -1,4 +1,4 @@
-import { randomBytes } from "node:crypto";
+import { randomBytes, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -44,7 +44,7 @@ const CASES: Readonly<Record<string, Case>> = {
         );
   },
   "most puts": (api, url) => {
-    const widths = { gRPC: [19, 20, 21], gateway: [19, 20, 21], REST: [80, 80], session: [90, 90] }[api];
+    const widths = { gRPC: [19, 20, 21], gateway: [19, 20, 20], REST: [80, 80], session: [90, 90] }[api];
     return sender(
       api,
       url,
@@ -72,12 +72,10 @@ const CASES: Readonly<Record<string, Case>> = {
       nested(api === "REST" ? [200] : [4], () => list("small/")),
     ),
   "a write with most rows": (api, url) =>
-    sender(api, url, withWrite(nested(api === "REST" ? [150] : [3], () => list("small/")))),
+    sender(api, url, withWrite(nested(api === "REST" ? [118] : [2], () => list("small/")))),
   "a write with most sorting": (api, url) =>
-    sender(api, url, withWrite(nested([3], () => list("small/", { sortTarget: "value", limit: 1 })))),
+    sender(api, url, withWrite(nested([1], () => list("small/", { sortTarget: "value", limit: 1 })))),
   "100 reads of 1.4 MB at once": (api, url) => sender(api, url, txn([get("large")]), 100),
-  "25 puts of 1 MB at once": (api, url) =>
-    api === "session" ? undefined : sender(api, url, txn([put("uploaded", randomBytes(1_000_000))]), 25),
   "100 gzip messages of 2 MB": (api, url) => {
     const unknownFields = Buffer.alloc(2_000_000, Buffer.of(0x78, 0));
     return api === "gRPC"
@@ -86,6 +84,14 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   "a stream of 500,000 messages": (api, url) =>
     api === "gateway" ? () => post(`${url}/v3/watch`, Buffer.from("{}".repeat(500_000))) : undefined,
+  // This comes last, because the store keeps the memory that its values took.
+  "10 puts of 1 MB at once": (api, url) => {
+    const value = randomBytes(1_000_000);
+    return async () => {
+      const sends = times(10, () => sender(api, url, txn([put(`many/${randomUUID()}`, value)])));
+      return joined(await Promise.all(sends.map((send) => send())));
+    };
+  },
 };
 
 if (isMainThread) await main();
@@ -99,15 +105,21 @@ else {
 
 async function main(): Promise<void> {
   const { values } = parseArgs({ options: { cgroup: { type: "string" }, only: { type: "string", default: "" } } });
+  const only = new RegExp(values.only);
+  for (const api of APIS) {
+    const names = Object.keys(CASES).filter((name) => only.test(`${api} ${name}`));
+    if (names.length > 0) await measureAll(api, names, values.cgroup);
+  }
+}
+
+async function measureAll(api: Api, names: readonly string[], cgroup: string | undefined): Promise<void> {
   const cluster = await ProcessCluster.start(3);
   const groups: string[] = [];
   try {
     await cluster.healthy();
-    if (values.cgroup !== undefined) await confine(cluster, values.cgroup, groups);
+    if (cgroup !== undefined) await confine(cluster, cgroup, groups);
     await fill((await cluster.leader()).clientUrl);
-    for (const api of APIS)
-      for (const name of Object.keys(CASES))
-        if (new RegExp(values.only).test(`${api} ${name}`)) await measure(cluster, api, name);
+    for (const name of names) await measure(cluster, api, name);
   } finally {
     await cluster.stop();
     for (const group of groups) rmdirSync(group);

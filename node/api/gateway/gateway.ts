@@ -87,8 +87,11 @@ export class Gateway {
   async #unary(exchange: Exchange, route: GatewayRoute, method: UnaryMethod, facts: CallFacts): Promise<number> {
     const body = await exchange.body(this.#jsonBytesMax);
     if (body.length > UNSCREENED_BYTES_MAX) await method.screen?.(facts);
-    await admitJson(body, facts.load);
+    const admitted = admitJson(body, facts.load);
+    if (admitted !== undefined) await admitted;
     const request = this.#read(route, method.codec, utf8Text(body));
+    // Converting a large request takes as long as handling it, so each has a turn of its own.
+    if (admitted !== undefined) await facts.load.turn();
     const late = facts.deadlineAt <= Date.now();
     const answer = late ? undefined : await beforeDeadline(method.handle(request, facts), facts.deadlineAt);
     if (answer === undefined) {

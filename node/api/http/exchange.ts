@@ -73,7 +73,7 @@ export class Exchange {
   /** What this request holds of the member's memory. It is released when the response closes. */
   get load(): RequestLoad {
     if (this.#load !== undefined) return this.#load;
-    const load = (this.#load = this.services.load.begin(clientOf(this.request.socket)));
+    const load = (this.#load = this.services.load.begin(clientOf(this.request.socket), "json"));
     if (this.response.destroyed) load.close();
     else this.response.once("close", () => load.close());
     return load;

@@ -44,10 +44,12 @@ export async function sendPieces(
     if (text.length < PIECE_LENGTH) continue;
     load.handled();
     if (!response.headersSent) exchange.begin(headers);
-    if (!response.write(text) && !response.destroyed) await drained(response);
+    // One long value makes a long text. As bytes it takes less memory while it waits for the client.
+    const bytes = Buffer.from(text);
+    text = "";
+    if (!response.write(bytes) && !response.destroyed) await drained(response);
     await load.turn();
     if (response.destroyed) return;
-    text = "";
   }
   if (response.headersSent) response.end(text);
   else exchange.sendBytes(Buffer.from(text), headers);

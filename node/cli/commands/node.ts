@@ -7,9 +7,11 @@ import { ConcordError, exitStatus } from "../../contract/errors.ts";
 import { PatientTimeout } from "../../client/patient-timeout.ts";
 import { type Configuration, STOP_MAX_MS } from "../../config/configuration.ts";
 import { addConfigurationOptions, configurationFrom } from "../../config/load.ts";
+import { availableMemory } from "../../config/memory.ts";
 import { ConfigurationSource } from "../../config/source.ts";
 import { jsonLogger, type Logger } from "../../observability/log.ts";
 import type { CommandIo } from "../context.ts";
+import { collectUnderPressure } from "../memory-pressure.ts";
 import type { Registration } from "../program.ts";
 import { ServiceManager } from "../service-manager.ts";
 import { surviveSignals } from "../signals.ts";
@@ -99,6 +101,7 @@ async function runUntilSignal(
   }
   // Not before: what a start reads stays, and to look for garbage among it is in vain.
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
+  using _collector = collectUnderPressure(availableMemory());
   // Scripts that start etcd wait for this sentence.
   void node.ready().then(() => {
     logger.info("ready to serve client requests", { urls: configuration.advertiseClientUrls });

@@ -21,8 +21,8 @@ const CAPACITY_BYTES = 32_768;
 
 /** Writes the fields of pages and of the meta. */
 export class PageWriter extends FieldWriter {
-  constructor() {
-    super(CAPACITY_BYTES);
+  constructor(capacity = CAPACITY_BYTES) {
+    super(capacity);
   }
 
   strings(values: readonly string[]): void {

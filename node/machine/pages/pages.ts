@@ -2,7 +2,7 @@ import type { Bytes } from "../commands.ts";
 import { PLAIN_LENGTH_BYTES, plainLength } from "../compressed-value.ts";
 import { EMPTY } from "../key-range.ts";
 import { LIMIT_CEILINGS } from "../limits.ts";
-import { PageReader, type PageWriter } from "./page-bytes.ts";
+import { PageReader, PageWriter } from "./page-bytes.ts";
 import { reachableVersions } from "../reachable.ts";
 import type { FrozenEnds } from "../tables/row-ends.ts";
 import { PAGE_KEY_BYTES, PAGE_VERSION_BYTES, type Store } from "../store.ts";
@@ -35,15 +35,19 @@ export interface PageMoment extends RevisionBounds {
 }
 
 /** The page of a leaf as it is at a moment. A key that cannot be reached is left out. */
-export function encodePage(store: Store, leaf: Leaf, moment: PageMoment, writer: PageWriter): Uint8Array {
+export function encodePage(store: Store, leaf: Leaf, moment: PageMoment, shared: PageWriter): Uint8Array {
+  // A page has all versions of its keys. Growing the shared buffer for a long history would copy it several times.
+  const writer = leaf.weight > OWN_BUFFER_BYTES ? new PageWriter(leaf.weight + OWN_BUFFER_BYTES) : shared;
   writer.u8(PAGE_FORMAT_VERSION);
   const countAt = writer.length;
   writer.u32(0);
   let count = 0;
   for (const slot of leaf.keys.slots) if (encodeKey(store, slot, moment, writer)) count += 1;
   writer.patchU32(countAt, count);
-  return writer.take();
+  return writer === shared ? writer.take() : writer.view();
 }
+
+const OWN_BUFFER_BYTES = 1024 * 1024;
 
 /** @returns false for a key that cannot be reached; nothing is written then. */
 function encodeKey(store: Store, slot: number, moment: PageMoment, writer: PageWriter): boolean {

@@ -9,6 +9,8 @@ import type { Provenance } from "../inspection/provenance.ts";
 export interface AppliedHandler {
   /** Notes who made each revision. */
   readonly provenance?: Provenance;
+  /** Whether a client waits for the outcome of this entry here. Without it, replies have no rows. */
+  isAwaited?(entry: Entry): boolean;
   /** `result` is undefined for entries that carry no command. */
   applied(entry: Entry, result: AppliedCommand | undefined): void;
   /** A configuration entry took effect in the machine. The core must hear of it before the next entry is applied. */
@@ -110,6 +112,7 @@ export class ApplyQueue {
           wallTimeMs: header.wallTimeMs,
           idempotency: header.idempotency,
           actor: header.actor,
+          skipsRows: this.#handler.isAwaited?.(entry) !== true,
         },
         command,
       );

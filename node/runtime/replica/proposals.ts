@@ -125,6 +125,10 @@ export class Proposals {
     this.#sent.take(requestId);
   }
 
+  isAwaited(index: number): boolean {
+    return this.#inLog.get(index) !== undefined;
+  }
+
   /** An entry was applied. An entry of another term at this place means that ours will never be. */
   applied(index: number, term: number, outcome: Outcome | undefined): void {
     const waiting = this.#inLog.take(index);

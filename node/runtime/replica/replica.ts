@@ -97,6 +97,7 @@ export class Replica {
     this.watches = new WatchHub(machine, options.environment);
     this.#applyQueue = new ApplyQueue(machine, {
       provenance: this.provenance,
+      isAwaited: ({ index }) => this.proposals.isAwaited(index),
       applied: (entry, result) => this.#onApplied(entry, result),
       configurationApplied: (entry) => this.#onConfigurationApplied(entry),
     });

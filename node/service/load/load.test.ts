@@ -34,9 +34,9 @@ describe("a pool", () => {
   });
 
   test("grants a small request of another client while it is full", () => {
-    const pool = new Pool(320);
+    const pool = new Pool(160);
     const busy = {};
-    pool.tryReserve({ client: busy, bytes: 0 }, 320);
+    pool.tryReserve({ client: busy, bytes: 0 }, 160);
     expect(pool.tryReserve({ client: busy, bytes: 0 }, 10)).toBe(false);
     expect(pool.tryReserve({ client: {}, bytes: 0 }, 11)).toBe(false);
     expect(pool.tryReserve({ client: {}, bytes: 0 }, 10)).toBe(true);

@@ -1,6 +1,11 @@
 import { availableMemory } from "../../config/memory.ts";
 import { ConcordError } from "../../contract/errors.ts";
-import { RESPONSE_POOL_BYTES, REQUEST_POOL_BYTES, UPLOAD_POOL_BYTES } from "../../contract/load-limits.ts";
+import {
+  RESPONSE_BYTES_LEAST,
+  RESPONSE_POOL_BYTES,
+  REQUEST_POOL_BYTES,
+  UPLOAD_POOL_BYTES,
+} from "../../contract/load-limits.ts";
 import type { ResponseMemory } from "../../runtime/response-memory.ts";
 import { Pacer } from "./pacer.ts";
 import { Pool, type Reservation } from "./pool.ts";
@@ -25,6 +30,11 @@ const STALL_CHECK_MS = 1_000;
 const RESPONSE_SHARE_OF_MEMORY = 1 / 4;
 /** An upload is copied several times on its way into the log and the store. */
 const UPLOAD_SHARE_OF_FREE_MEMORY = 1 / 4;
+
+/** JSON is made one value at a time, so a response also holds up to this much twice more: as a string and as its bytes. */
+const JSON_PIECE_BYTES = 2 * 1024 * 1024;
+
+type Format = "binary" | "json";
 
 /** A client's connection. */
 export interface Client {
@@ -57,7 +67,7 @@ export class Load {
       const share = Math.floor((memoryBytes - process.memoryUsage.rss()) * UPLOAD_SHARE_OF_FREE_MEMORY);
       return Math.min(UPLOAD_POOL_BYTES, Math.max(REQUEST_POOL_BYTES, share));
     });
-    this.responseBytesMax = Math.max(2 * RESPONSE_POOL_BYTES, Math.floor(memoryBytes * RESPONSE_SHARE_OF_MEMORY));
+    this.responseBytesMax = Math.max(RESPONSE_BYTES_LEAST, Math.floor(memoryBytes * RESPONSE_SHARE_OF_MEMORY));
   }
 
   get usedBytes(): number {
@@ -65,8 +75,8 @@ export class Load {
   }
 
   /** The caller closes the result when the response is sent or the client is gone. */
-  begin(client: Client): RequestLoad {
-    return new RequestLoad(this, client);
+  begin(client: Client, format: Format = "binary"): RequestLoad {
+    return new RequestLoad(this, client, format);
   }
 
   /** Checks for stalled readers for as long as a request waits for response memory. */
@@ -101,6 +111,7 @@ export class Load {
 export class RequestLoad implements ResponseMemory {
   readonly #load: Load;
   readonly #client: Client;
+  readonly #format: Format;
   #upload: Upload | undefined;
   #request: Reservation | undefined;
   #response: ResponseReservation | undefined;
@@ -108,7 +119,8 @@ export class RequestLoad implements ResponseMemory {
   #streamedBytes = 0;
   #isClosed = false;
 
-  constructor(load: Load, client: Client) {
+  constructor(load: Load, client: Client, format: Format) {
+    this.#format = format;
     this.#load = load;
     this.#client = client;
   }
@@ -194,13 +206,13 @@ export class RequestLoad implements ResponseMemory {
 
   tryReserve(bytes: number): boolean {
     if (bytes <= FREE_BYTES) return true;
-    return !this.#isClosed && this.#load.responses.tryReserve(this.#responseReservation(), bytes);
+    return !this.#isClosed && this.#load.responses.tryReserve(this.#responseReservation(), this.#costOf(bytes));
   }
 
   async reserve(bytes: number): Promise<void> {
     this.#checkOpen();
     this.#load.watchReaders();
-    await this.#load.responses.reserve(this.#responseReservation(), bytes);
+    await this.#load.responses.reserve(this.#responseReservation(), this.#costOf(bytes));
     await this.turn();
     this.#checkOpen();
   }
@@ -209,7 +221,7 @@ export class RequestLoad implements ResponseMemory {
     if (this.#isClosed || (this.#response === undefined && bytes <= FREE_BYTES)) return;
     const response = this.#responseReservation();
     response.isSending = true;
-    this.#load.responses.resize(response, bytes);
+    this.#load.responses.resize(response, this.#costOf(bytes));
   }
 
   inOrder(prepare: () => Promise<void> | undefined): Promise<void> | undefined {
@@ -253,6 +265,10 @@ export class RequestLoad implements ResponseMemory {
       this.#load.uploads.keep((this.#upload ??= { bytes: 0, abort: () => undefined }), request.bytes);
       this.releaseAdmission();
     }, DECODED_MS_MAX).unref();
+  }
+
+  #costOf(responseBytes: number): number {
+    return responseBytes + (this.#format === "json" ? 2 * Math.min(responseBytes, JSON_PIECE_BYTES) : 0);
   }
 
   #requestReservation(): Reservation {

@@ -1,7 +1,7 @@
 /** Small reservations may exceed the capacity by this share of it, so that one busy client cannot block the others. */
 const HEADROOM_SHARE = 1 / 2;
 /** The largest reservation that may use the headroom, as a share of the capacity. */
-const SMALL_SHARE = 1 / 32;
+const SMALL_SHARE = 1 / 16;
 
 interface Waiter {
   readonly reservation: Reservation;

@@ -12,6 +12,7 @@ import {
 import {
   FIELDS_MAX,
   REQUEST_POOL_BYTES,
+  RESPONSE_BYTES_LEAST,
   RESPONSE_POOL_BYTES,
   UPLOAD_POOL_BYTES,
 } from "../../../node/contract/load-limits.ts";
@@ -131,12 +132,13 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
       {
         what: "Keys that the ranges of one write pass, all together",
         bound: `${REPEATED_VISITS_MAX} more than twice the keys in the store`,
-        beyond: "Rejected with `CONCORD_REQUEST_TOO_LARGE`, because all later writes would wait for it.",
+        beyond:
+          "Rejected with `CONCORD_REQUEST_TOO_LARGE`, because all later writes would wait for it. A key that is sorted counts twice.",
         metrics: [REQUESTS],
       },
       {
         what: "Memory of one response",
-        bound: `a quarter of the member's memory, and at least ${(2 * RESPONSE_POOL_BYTES) / MIB} MiB`,
+        bound: `a quarter of the member's memory, and at least ${RESPONSE_BYTES_LEAST / MIB} MiB`,
         beyond:
           `Rejected with \`CONCORD_REQUEST_TOO_LARGE\`. Each key counts with its value and ${ROW_BYTES} bytes. A transaction ` +
           `can return at most ${REPEATED_BYTES_MAX / MIB} MiB more than the store holds. A write is checked before it is ` +
@@ -316,6 +318,14 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         beyond:
           "By default one hour is kept, or everything if an `--initial-cluster` flag is given. Older history is discarded: reads and watches that begin there are refused with `CONCORD_COMPACTED`.",
         metrics: ["concord_store_revision", "concord_store_compact_revision"],
+      },
+      {
+        what: "History of one key",
+        bound: "none, but keep it below 20 MiB",
+        beyond:
+          "A checkpoint writes it in one step, which pauses every member and takes several times its size in memory. " +
+          "At 100 MiB that can cause an election. If you rewrite a large value often, compact more often.",
+        metrics: ["concord_store_bytes"],
       },
       {
         what: "History for watches that are open when it is discarded",

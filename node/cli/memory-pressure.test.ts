@@ -1,0 +1,24 @@
+import { afterEach, expect, test, vi } from "vitest";
+import { collectUnderPressure } from "./memory-pressure.ts";
+
+const MIB = 2 ** 20;
+afterEach(() => vi.useRealTimers());
+
+test.each([
+  { memory: 512, resident: 400, garbage: 40, collections: 1 },
+  { memory: 512, resident: 400, garbage: 20, collections: 0 },
+  { memory: 512, resident: 200, garbage: 100, collections: 0 },
+  { memory: 4096, resident: 4000, garbage: 1000, collections: 0 },
+])("$resident of $memory MiB with $garbage MiB of new garbage causes $collections collections", (row) => {
+  vi.useFakeTimers();
+  let [garbage, collections] = [0, 0];
+  using _collector = collectUnderPressure(row.memory * MIB, {
+    residentBytes: () => row.resident * MIB,
+    allocatedBytes: () => (100 + garbage) * MIB,
+    collect: () => void ([garbage, collections] = [0, collections + 1]),
+  });
+  vi.advanceTimersByTime(1000);
+  garbage = row.garbage;
+  vi.advanceTimersByTime(1000);
+  expect(collections).toBe(row.collections);
+});

@@ -1,0 +1,53 @@
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+
+const CHECK_MS = 25;
+/** Above this much memory, a few large responses cannot use up what the quota leaves free. */
+const SMALL_MEMORY_BYTES = 2 * 1024 ** 3;
+/** Garbage is collected when the process uses more than this share of its memory, and has grown by the next one. */
+const PRESSURE_SHARE = 1 / 2;
+const GROWTH_SHARE = 1 / 16;
+
+export interface Heap {
+  residentBytes(): number;
+  /** The bytes of objects and buffers, including garbage. */
+  allocatedBytes(): number;
+  collect(): void;
+}
+
+/**
+ * Collects garbage early in a process that is near a small memory limit. V8 paces its collections by the JavaScript heap
+ * and does not know what else the process holds, so the remains of a few large responses could exceed the limit.
+ */
+export function collectUnderPressure(memoryBytes: number, heap: Heap = v8Heap()): Disposable {
+  let lowestBytes = Infinity;
+  const check = (): void => {
+    const allocatedBytes = heap.allocatedBytes();
+    lowestBytes = Math.min(lowestBytes, allocatedBytes);
+    if (allocatedBytes - lowestBytes < memoryBytes * GROWTH_SHARE) return;
+    if (heap.residentBytes() < memoryBytes * PRESSURE_SHARE) return;
+    heap.collect();
+    lowestBytes = heap.allocatedBytes();
+  };
+  const timer = memoryBytes <= SMALL_MEMORY_BYTES ? setInterval(check, CHECK_MS).unref() : undefined;
+  return { [Symbol.dispose]: () => clearInterval(timer) };
+}
+
+function v8Heap(): Heap {
+  let collect: (() => void) | undefined;
+  return {
+    residentBytes: () => process.memoryUsage.rss(),
+    allocatedBytes: () => {
+      const { used_heap_size: objects, external_memory: buffers } = getHeapStatistics();
+      return objects + buffers;
+    },
+    collect: () => {
+      if (collect === undefined) {
+        // The flag takes effect only in contexts that are created after it is set.
+        setFlagsFromString("--expose-gc");
+        collect = runInNewContext("gc") as () => void;
+      }
+      collect();
+    },
+  };
+}
