@@ -104,10 +104,10 @@ describe.each(["embedded", "session", "rest"] as const)("%s", (transport) => {
   });
 
   test("a misspelled where is rejected, because ignoring it would delete every key", async () => {
-    await store.put("kept", "1");
+    await store.put("a-kept", "1");
     for (const name of ["wher", "Where", "wehre"])
-      await expect(store.delete({ prefix: "kept" }, { [name]: { "/n": 2 } })).rejects.toThrow(name);
-    expect(await store.read("kept")).toBeDefined();
+      await expect(store.delete({ prefix: "a-kept" }, { [name]: { "/n": 2 } })).rejects.toThrow(name);
+    expect(await store.read("a-kept")).toBeDefined();
   });
 
   test("a row or a change selects its own key, also one that is not UTF-8", async () => {
