@@ -133,11 +133,11 @@ async function dataCall(
 
 async function leaseCall(
   request: Extract<SessionRequest, { readonly type: `lease${string}` }>,
-  { idempotencyKey, sessionWrite, timeoutMs, signal }: CallSettings,
+  { idempotencyKey, sessionWrite, timeoutMs, signal, memory }: CallSettings,
   { services, principal }: CallContext,
 ): Promise<Done> {
   const { lease } = services;
-  const options = { idempotencyKey, sessionWrite, timeoutMs, signal };
+  const options = { idempotencyKey, sessionWrite, timeoutMs, signal, memory };
   switch (request.type) {
     case "leaseGrant":
       if (request.ttlSeconds === 0) throw badRequest("ttlSeconds is 0, expected at least 1");

@@ -84,7 +84,10 @@ function* timeToLive(
     type: "leaseTimeToLive",
     ttlSeconds: Math.max(0, Math.floor((lease.deadlineMs - nowMs) / 1000)),
     grantedSeconds: lease.ttlSeconds,
-    keys: keys ? (yield* sortedKeys(store, id, budget)).map((slot) => store.keys.read(slot)) : [],
+    keys:
+      keys && !budget.reply.skipsRows
+        ? (yield* sortedKeys(store, id, budget)).map((slot) => store.keys.read(slot))
+        : [],
   };
 }
 

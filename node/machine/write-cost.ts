@@ -35,6 +35,12 @@ export class WriteCosts {
     return { visits: REPEATED_VISITS_MAX + 2 * this.#store.keys.count, replyBytes: replyBytesMax(this.#store) };
   }
 
+  /** Listing the keys of a lease goes through the log, and sorts them. */
+  ofLeaseKeys(id: bigint): WriteCost {
+    const count = this.#store.leases.keyCount(id);
+    return { visits: SORTED_VISITS * count, replyBytes: ROW_BYTES * count };
+  }
+
   /** Works on the current state, and stops early once the cost exceeds `max`. */
   estimate(operation: Operation): PinnedTask<WriteCost> {
     const store = this.#store;

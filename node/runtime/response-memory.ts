@@ -36,6 +36,8 @@ interface Host {
 const GROWTH = 4;
 /** The rows of a write are built by every member while later writes wait, so fewer such writes run at a time. */
 const WRITE_WEIGHT = 4;
+/** A list of this length takes about a millisecond, and need not wait. */
+const SHORT_LIST_ITEMS = 500;
 
 /** What an attempt returns when it was denied memory. It must be repeated once `bytes` are reserved. */
 export class MemoryDenied {
@@ -94,21 +96,34 @@ export function readWithinMemory(
 export function admitWrite(host: Host, command: Command, options: MemoryOptions): Promise<void> | undefined {
   const { memory } = options;
   return memory?.inOrder(() => {
-    if (!isOperation(command) || !needsEstimate(command)) return undefined;
     const { machine, turns } = host;
-    const reserve = ({ visits, replyBytes }: WriteCost): Promise<void> | undefined => {
-      const max = machine.costs.max;
+    if (command.type === "leaseTimeToLive" && command.keys)
+      return reserveForWrite(memory, machine.costs.ofLeaseKeys(command.id));
+    if (!isOperation(command) || !needsEstimate(command)) return undefined;
+    const reserve = (cost: WriteCost): Promise<void> | undefined => {
+      const { max } = machine.costs;
       const bytesMax = Math.min(max.replyBytes, memory.bytesMax);
-      if (replyBytes > bytesMax) throw responseTooLarge(bytesMax);
-      if (visits > max.visits) throw tooManyVisits(max.visits);
-      const bytes = WRITE_WEIGHT * Math.max(replyBytes, ROW_BYTES * visits);
-      if (!memory.tryReserve(bytes)) return memory.reserve(bytes).then(() => memory.settle(bytes));
-      memory.settle(bytes);
-      return undefined;
+      if (cost.replyBytes > bytesMax) throw responseTooLarge(bytesMax);
+      if (cost.visits > max.visits) throw tooManyVisits(max.visits);
+      return reserveForWrite(memory, cost);
     };
     const cost = finish(turns, machine.costs.estimate(command), options, (result) => result);
     return cost instanceof Promise ? cost.then(reserve) : reserve(cost);
   });
+}
+
+function reserveForWrite(memory: ResponseMemory, { visits, replyBytes }: WriteCost): Promise<void> | undefined {
+  const bytes = WRITE_WEIGHT * Math.max(replyBytes, ROW_BYTES * visits);
+  if (!memory.tryReserve(bytes)) return memory.reserve(bytes).then(() => memory.settle(bytes));
+  memory.settle(bytes);
+  return undefined;
+}
+
+/** Waits for memory and a turn before a list of `count` small items is built in one step. */
+export async function admitList(count: number, { memory }: MemoryOptions = {}): Promise<void> {
+  if (count <= SHORT_LIST_ITEMS) return;
+  await memory?.reserve(ROW_BYTES * count);
+  memory?.settle(ROW_BYTES * count);
 }
 
 /** Advances a task until `check` returns something, and closes it. Most tasks need no promise. */

@@ -1,4 +1,5 @@
 import type { NodeApi, RequestOptions } from "../runtime/node-api.ts";
+import { admitList } from "../runtime/response-memory.ts";
 import type { Authority } from "./access/authority.ts";
 import type { IdempotencyKeys, WriteOptions } from "./idempotency.ts";
 import type { Principal } from "./principal.ts";
@@ -77,6 +78,7 @@ export class LeaseService {
     const accesses = [{ type: "leaseKeys", verb: "read", id: "all" }] as const;
     await this.#authority.reading(principal, accesses, () => this.#node.barrier(options));
     this.#authority.audit.looked(principal, "listLeases", accesses);
+    await admitList(this.#node.info().leases, options);
     return this.#node.leases().map(({ id }) => id);
   }
 }

@@ -95,6 +95,15 @@ describe("a member", () => {
     expect([deleted.reply, written.revision]).toMatchObject([{ deleted: 400 }, deleted.revision + 1]);
   });
 
+  test("lists the keys of a large lease for many requests at once", async () => {
+    await session.answer({ type: "leaseGrant", id: 7n, ttlSeconds: 3600 });
+    await session.answer(nested([4, 250], (at) => put(`leased/${at}`, "", { lease: 7n })));
+    const answers = await Promise.all(times(20, () => session.answer({ type: "leaseTimeToLive", id: 7n, keys: true })));
+    expect(answers.map(({ reply }) => reply.type === "leaseTimeToLive" && reply.keys.length)).toEqual(
+      times(20, () => 1000),
+    );
+  });
+
   test("applies a write whose rows have outgrown their estimate, and reports that the response is lost", async () => {
     const { revision: large } = await session.answer(put("shrunk", randomBytes(LARGE_BYTES)));
     await session.answer(put("shrunk", ""));

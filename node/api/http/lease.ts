@@ -36,7 +36,7 @@ const list = endpoint({
   answers: [json("The leases", LeaseList)],
   problems: PROBLEMS_OF_CLUSTER,
   async handle(exchange) {
-    const ids = await exchange.services.lease.list(exchange.principal());
+    const ids = await exchange.services.lease.list(exchange.principal(), { memory: exchange.load });
     exchange.send({ leases: ids.map((id) => ({ id: leaseText(id) })) } satisfies LeaseList);
   },
 });
@@ -51,7 +51,9 @@ const show = endpoint({
   problems: PROBLEMS,
   async handle(exchange, { path, query: { keys = false } }) {
     const id = idOf(path.id);
-    const { reply } = await exchange.services.lease.timeToLive(exchange.principal(), id, keys);
+    const { reply } = await exchange.services.lease.timeToLive(exchange.principal(), id, keys, {
+      memory: exchange.load,
+    });
     if (reply.ttlSeconds < 0) throw new ConcordError("CONCORD_LEASE_NOT_FOUND");
     exchange.send({
       id: leaseText(id),
