@@ -5,7 +5,7 @@ const CHECK_MS = 25;
 /** Above this much memory, a few large responses cannot use up what the quota leaves free. */
 const SMALL_MEMORY_BYTES = 2 * 1024 ** 3;
 /** Garbage is collected when the process uses more than this share of its memory, and has grown by the next one. */
-const PRESSURE_SHARE = 1 / 2;
+const PRESSURE_SHARE = 5 / 8;
 const GROWTH_SHARE = 1 / 16;
 
 export interface Heap {
