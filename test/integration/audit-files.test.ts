@@ -182,7 +182,8 @@ describe("what cannot be read is reported, with status 1", () => {
     expect(await audit("export", directory)).toMatchObject({ status: 1, err });
     const verified = await audit("verify", directory);
     expect(verified).toMatchObject({ status: 1, err });
-    expect(verified.out).not.toContain("OK");
+    // The hashes are random, so they can contain these letters too.
+    expect(verified.out).not.toMatch(/^OK/m);
   });
 
   test("a missing file, but only if it affects the period", async () => {
