@@ -8,7 +8,7 @@ import { importedPath, mayImport, ROOMS } from "./import-table.ts";
 
 /** The rules of this repository that no compiler knows. Each failure lists the offenders. */
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const FOLDERS = ["node", "operator", "charts", "crds", "docs", "test", ".ci"];
+const FOLDERS = ["node", "operator", "hub", "charts", "crds", "docs", "test", ".ci"];
 const listed = (...flags: string[]): string[] =>
   execFileSync("git", ["ls-files", ...flags], { cwd: ROOT })
     .toString()

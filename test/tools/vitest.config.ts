@@ -42,7 +42,7 @@ export default defineConfig({
         extends: true,
         test: {
           name: "all",
-          include: ["node/**/*.test.ts", "operator/**/*.test.ts", "test/**/*.test.ts"],
+          include: ["node/**/*.test.ts", "operator/**/*.test.ts", "hub/**/*.test.ts", "test/**/*.test.ts"],
           exclude: [...ELSEWHERE, LAST],
           // Not 0: with a single worker, files of that group run behind all others.
           sequence: { groupOrder: 1 },

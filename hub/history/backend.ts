@@ -1,0 +1,92 @@
+import type {
+  Conversation,
+  FileInfo,
+  HistoryEvent,
+  ListOptions,
+  Message,
+  MessagePage,
+  MessagePatch,
+  NewMessage,
+  Page,
+  PageOptions,
+  PersonInfo,
+  SqlQuery,
+} from "./schema.ts";
+
+export interface AppendOptions {
+  /** Derives the ids of messages that have none, so that a retry with the same key adds nothing. */
+  readonly idempotencyKey?: string | undefined;
+  /** What happens to a message whose id is known with other content. @default "reject" */
+  readonly onConflict?: "reject" | "skip" | undefined;
+}
+
+export interface Appended {
+  /** One for each input, in order. For a known id, this is the message as it is now. */
+  readonly messages: Message[];
+  /** How many of them are new. */
+  readonly added: number;
+}
+
+export interface FollowOptions {
+  /** Starts with every message that changed after this number. By default, only later changes are delivered. */
+  readonly after?: number | undefined;
+  /** Ends the iteration without an error. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface Following extends AsyncIterable<HistoryEvent> {
+  /** Resolves with the number after which no change is missed. It rejects if the subscription cannot start. */
+  readonly started: Promise<number>;
+}
+
+export interface UploadOptions {
+  readonly name: string;
+  /** @default "application/octet-stream" */
+  readonly type?: string | undefined;
+}
+
+export interface Download extends FileInfo {
+  readonly content: AsyncIterable<Uint8Array>;
+}
+
+export type SqlFormat = "json" | "arrow";
+
+/**
+ * The operations of a history. `Engine` runs them in this process, and `RemoteBackend` sends them to a hub. Both
+ * validate every argument and reject with a `ConcordError`. An unknown person has an empty history.
+ */
+export interface Backend {
+  append(person: string, messages: readonly NewMessage[], options?: AppendOptions): Promise<Appended>;
+  /** Returns undefined for an unknown or deleted message. */
+  get(person: string, id: string): Promise<Message | undefined>;
+  list(person: string, options?: ListOptions): Promise<MessagePage>;
+  update(person: string, id: string, patch: MessagePatch): Promise<Message>;
+  /** Succeeds for a message that is already deleted, and rejects an unknown one. */
+  delete(person: string, id: string): Promise<void>;
+  conversations(person: string, options?: PageOptions): Promise<Page<Conversation>>;
+  deleteConversation(person: string, conversation: string): Promise<void>;
+  follow(person: string, options?: FollowOptions): Following;
+  /** Returns the encoded result: the JSON of `SqlResult`, or an Arrow IPC stream. */
+  sql(person: string, query: SqlQuery, format: SqlFormat, signal?: AbortSignal): Promise<Uint8Array>;
+  upload(person: string, content: AsyncIterable<Uint8Array>, options: UploadOptions): Promise<FileInfo>;
+  download(person: string, id: string): Promise<Download>;
+  deleteFile(person: string, id: string): Promise<void>;
+  /** Returns the bytes of a ZIP archive. */
+  export(person: string): AsyncIterable<Uint8Array>;
+  erase(person: string): Promise<void>;
+  people(options?: PageOptions): Promise<Page<PersonInfo>>;
+  close(): Promise<void>;
+}
+
+/** One person's messages, as SQL and exports read them. */
+export interface MessageSource {
+  /** Differs between people, and changes when messages disappear without a change, as they do when they expire. */
+  readonly cacheKey: string;
+  /** The number of the last change before the source was opened. */
+  readonly changed: number;
+  /**
+   * Yields the JSON of every message that changed after this number, in batches ordered by position. Each message
+   * appears once, at least as new as `changed`. Deleted messages appear with the status `deleted`.
+   */
+  read(after: number): AsyncIterable<readonly string[]>;
+}

@@ -1,0 +1,46 @@
+import type { ColumnSource } from "hyparquet-writer";
+import type { Message } from "../schema.ts";
+
+/** The columns that are never encrypted, so that any engine can count and group messages. */
+export function publicColumns(messages: readonly Message[]): ColumnSource[] {
+  const column = columnsOf(messages);
+  return [
+    column("id", "STRING", ({ id }) => id),
+    column("conversation", "STRING", ({ conversation }) => conversation),
+    // Only messages on a channel have an account and a direction.
+    column("account", "STRING", () => undefined),
+    column("direction", "STRING", () => undefined),
+    column("status", "STRING", ({ status }) => status),
+    column("role", "STRING", ({ role }) => role),
+    column("position", "INT64", ({ position }) => BigInt(position)),
+    column("changed", "INT64", ({ changed }) => BigInt(changed)),
+    column("time", "TIMESTAMP", ({ time }) => new Date(time)),
+    column("metadata", "JSON", ({ metadata }) => metadata),
+  ];
+}
+
+/** The columns with personal data. Encrypted files have the one column `encrypted` in their place. */
+export function contentColumns(messages: readonly Message[]): ColumnSource[] {
+  const column = columnsOf(messages);
+  return [
+    column("sender", "STRING", ({ sender }) => sender),
+    column("text", "STRING", ({ text }) => text),
+    column("content", "JSON", ({ content }) => content),
+    column("message", "JSON", (message) => message),
+  ];
+}
+
+function columnsOf(messages: readonly Message[]) {
+  return (
+    name: string,
+    type: NonNullable<ColumnSource["type"]>,
+    pick: (message: Message) => unknown,
+  ): ColumnSource => ({
+    name,
+    type,
+    data: messages.map((message) => pick(message) ?? null),
+    // Statistics would copy whole JSON values into the footer.
+    statistics: type !== "JSON",
+    offsetIndex: false,
+  });
+}
