@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -41,12 +41,12 @@ const ENTRIES = Object.entries(PACKAGE.exports).map(([subpath, { types }]) => ({
 
 const EXAMPLES: readonly Example[] = [
   ...DOCUMENTS.flatMap(fencedExamples),
-  ...FILES.filter((path) => /^(node|operator)\/.*(?<!\.test)\.ts$/.test(path)).flatMap(commentExamples),
+  ...FILES.filter((path) => /^(node|operator|hub)\/.*(?<!\.test)\.ts$/.test(path)).flatMap(commentExamples),
 ];
 const titleOf = ({ path, line }: Example): string => `${path}:${line}`;
 
 test("the entry points have sources", () => {
-  expect(ENTRIES.map(({ name }) => name)).toEqual(["concord-kv", "concord-kv/client"]);
+  expect(ENTRIES.map(({ name }) => name)).toEqual(["concord-kv", "concord-kv/client", "concord-kv/history"]);
   expect(ENTRIES.filter(({ source }) => !FILES.includes(source))).toEqual([]);
 });
 
@@ -97,6 +97,9 @@ test("examples compile", () => {
 
 const directory = mkdtempSync(join(tmpdir(), "concord-examples-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+// Examples may use other packages, such as AI frameworks. Node.js finds them in the parent of a program's folder.
+symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
 
 /** A program's folder, with the package installed: its entry points lead to the sources. */
 function programDirectory(name: string): string {

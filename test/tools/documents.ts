@@ -92,7 +92,8 @@ export function headings(path: string): readonly string[] {
 /** Paths of this repository that a document names in code, from the top or from the document's own folder. */
 export function namedPaths(path: string): readonly string[] {
   const named = commandLines(path).flatMap(
-    (line) => line.match(/(?<![\w./@-])(?:node|operator|charts|crds|docs|test)\/[\w./-]*[\w/]/g) ?? [],
+    (line) => line.match(/(?<![\w./@-])(?:node|operator|hub|charts|crds|docs|test)\/[\w./-]*[\w/]/g) ?? [],
   );
-  return [...new Set(named)];
+  // Keys in the store, such as `hub/person/ann`, look like paths of the hub.
+  return [...new Set(named)].filter((each) => !/^hub\/(person|account|admin|data)\b/.test(each));
 }

@@ -67,7 +67,7 @@ export default tseslint.config(
     },
   },
   {
-    files: ["node/**", "operator/**"],
+    files: ["node/**", "operator/**", "hub/**"],
     ignores: ["**/*.test.ts", "**/*.js"],
     plugins: { concord: { rules: { "import-table": importTable } } },
     rules: { "concord/import-table": "error" },

@@ -5,7 +5,14 @@ import { buildConsole } from "./console-build.ts";
 import { buildProgram } from "./program.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const SOURCES = ["node", "operator", "package-lock.json", "test/tools/program.ts", "test/tools/console-build.ts"];
+const SOURCES = [
+  "node",
+  "operator",
+  "hub",
+  "package-lock.json",
+  "test/tools/program.ts",
+  "test/tools/console-build.ts",
+];
 
 /** Before the tests: the executable that they start, and the console that it serves, are those of the sources. */
 export async function setup(): Promise<void> {

@@ -17,7 +17,10 @@ export interface Room {
 
 const ANY = "";
 
-/** The only import table: ESLint and `tidy.test.ts` check it, and the maps in both ARCHITECTURE.md are made from it. */
+/** The modules of the store that every layer of the hub may use. Each layer lists what it needs beyond these. */
+const HUB_BASE = ["node/index.ts", "node/client/", "node/contract/", "node/text/", "node/observability/"];
+
+/** The only import table: ESLint and `tidy.test.ts` check it, and the map in each ARCHITECTURE.md is made from it. */
 export const ROOMS: readonly Room[] = [
   {
     folder: "node/raft/",
@@ -284,6 +287,40 @@ export const ROOMS: readonly Room[] = [
     ],
     packages: [ANY],
   })),
+  {
+    folder: "hub/journal/",
+    what: "`Journal`: numbered entries in partitions, which hold every change until it is in a file.",
+    imports: HUB_BASE,
+    packages: ["node:"],
+  },
+  {
+    folder: "hub/history/",
+    what:
+      "The export `concord-kv/history`: people, keys, following and attachments. `parquet/` has the files, `sql/` the " +
+      "queries, and `transfer/` export and import.",
+    imports: ["hub/journal/", ...HUB_BASE, "node/backup/", "node/storage/", "node/config/values.ts"],
+    packages: [ANY],
+  },
+  {
+    folder: "hub/api/",
+    what:
+      "REST, Server-Sent Events and WebSocket. `access/` has tokens, permissions, rate limits and the audit log, and " +
+      "`observability/` the request log, metrics and traces.",
+    imports: ["hub/history/", ...HUB_BASE, "node/audit/", "node/security/", "node/config/values.ts", "node/package.ts"],
+    packages: [ANY],
+  },
+  {
+    folder: "hub/cli/",
+    what: "`concord hub` and its commands.",
+    imports: ["hub/", ...HUB_BASE, "node/cli/", "node/config/values.ts", "node/storage/root-token-file.ts"],
+    packages: ["node:", "commander"],
+  },
+  {
+    folder: "hub/",
+    what: "`main.ts` is the executable, and `server.ts` assembles a hub.",
+    imports: [...HUB_BASE, "node/main.ts", "node/cli/", "node/security/tls.ts", "node/storage/root-token-file.ts"],
+    packages: ["node:"],
+  },
 ];
 
 /** The room of a source file: the innermost one that it lies in. */
@@ -294,7 +331,7 @@ export const roomOf = (path: string): Room | undefined =>
 export function mayImport(from: string, to: string): boolean {
   const room = roomOf(from);
   if (room === undefined) return true;
-  if (!/^(node|operator|test)\//.test(to)) return room.packages.some((name) => to.startsWith(name));
+  if (!/^(node|operator|hub|test)\//.test(to)) return room.packages.some((name) => to.startsWith(name));
   return [room.folder, ...room.imports].some((place) =>
     place.endsWith("/*") ? `${posix.dirname(to)}/*` === place : to.startsWith(place),
   );
@@ -327,8 +364,8 @@ export const importTable: Rule.RuleModule = {
   },
 };
 
-/** The map of `node` or `operator` in its ARCHITECTURE.md. */
-export function mapOf(top: "node" | "operator"): string {
+/** The map of a top-level folder in its ARCHITECTURE.md. */
+export function mapOf(top: "node" | "operator" | "hub"): string {
   const name = (place: string): string => `\`${place.replace(`${top}/`, "").replace(/\/$/, "")}\``;
   return ROOMS.filter(({ folder }) => folder.startsWith(`${top}/`))
     .map(({ folder, what, pure, imports, packages }) => {

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type Plugin, type RenderedChunk } from "rolldown";
 
@@ -8,8 +8,8 @@ import { build, type Plugin, type RenderedChunk } from "rolldown";
 // command loads those that it needs, and nothing to install for those who embed a store but its storage engine.
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-/** Its native code lies beside it. */
-export const OUTSIDE: readonly string[] = ["classic-level"];
+/** Packages with native code, which they load from their own folders. */
+export const OUTSIDE: readonly string[] = ["classic-level", "@duckdb/node-api"];
 const BUILTIN = "\0node:";
 /** Commander could start programs as commands. None of ours is one, and the module costs a start 15 ms. */
 const LAZY_SPAWN = "\0lazy-spawn";
@@ -59,6 +59,22 @@ const followedRequires: Plugin = {
     if (id.includes("/@opentelemetry/otlp-grpc-exporter-base/"))
       return code.replaceAll('__require("@grpc/grpc-js")', 'require("@grpc/grpc-js")');
     return null;
+  },
+};
+
+/** Matches the URL by which a source file names a sibling that it starts as a worker thread or a child process. */
+export const STARTED_FILE = /new URL\(\s*"(\.\/[a-z-]+\.ts)",\s*import\.meta\.url,?\s*\)/g;
+
+/** Makes each started file an entry of the bundle. All files of a bundle are in one folder, so the URL stays relative. */
+const startedFiles: Plugin = {
+  name: "started-files",
+  transform(code, id) {
+    if (!id.startsWith(join(ROOT, "hub/"))) return null;
+    return code.replace(STARTED_FILE, (_, path: string) => {
+      const fileName = `${basename(path, ".ts")}.js`;
+      this.emitFile({ type: "chunk", id: join(dirname(id), path), fileName });
+      return `new URL("./${fileName}", import.meta.url)`;
+    });
   },
 };
 
@@ -118,7 +134,7 @@ async function bundle(
     platform: "node",
     external: [...OUTSIDE],
     treeshake: { moduleSideEffects: (id) => !id.includes("/node_modules/@kubernetes/client-node/") },
-    plugins: [quickBuiltins, followedRequires, whole],
+    plugins: [quickBuiltins, followedRequires, startedFiles, whole],
     // Node.js 20 has to be able to read it, up to the sentence that says which one is needed.
     transform: { target: "es2023" },
     output: {

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { MUTANTS } from "../simulation/mutants.ts";
 import { importedPath, mayImport, ROOMS } from "./import-table.ts";
+import { STARTED_FILE } from "./program.ts";
 
 /** The rules of this repository that no compiler knows. Each failure lists the offenders. */
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -32,14 +33,15 @@ const SOURCES = CODE.filter((path) => !isTest(path));
 function imports(path: string): { readonly to: string; readonly typeOnly: boolean; readonly later: boolean }[] {
   const from = (to: string): string => importedPath(path, to);
   const found = text(path).matchAll(/^(?:import|export)\s+(type\s+)?([^"';]*?from\s+)?"([^"]+)"/gm);
-  const later = text(path).matchAll(/\bimport\("([^"]+)"\)/g);
+  // A worker thread or a child process is started by the URL of its source.
+  const later = [/\bimport\("([^"]+)"\)/g, STARTED_FILE].flatMap((each) => [...text(path).matchAll(each)]);
   return [
     ...[...found].map(([, type, names = "", to = ""]) => ({
       to: from(to),
       typeOnly: type !== undefined || /^\{\s*type [^,}]*(,\s*type [^,}]*)*,?\s*\}/.test(names),
       later: false,
     })),
-    ...[...later].map(([, to = ""]) => ({ to: from(to), typeOnly: false, later: true })),
+    ...later.map(([, to = ""]) => ({ to: from(to), typeOnly: false, later: true })),
   ];
 }
 
@@ -74,6 +76,10 @@ test("the import table refuses what goes up, and packages that a room does not n
   expect(mayImport("node/runtime/replica/replica.ts", "node/storage/log-store.ts")).toBe(true);
   expect(mayImport("operator/execute/apply.ts", "node/runtime/node.ts")).toBe(false);
   expect(mayImport("node/client/connect.ts", "express")).toBe(false);
+  expect(mayImport("node/main.ts", "hub/main.ts")).toBe(false);
+  expect(mayImport("hub/history/engine.ts", "hub/api/server.ts")).toBe(false);
+  expect(mayImport("hub/journal/journal.ts", "hub/history/schema.ts")).toBe(false);
+  expect(mayImport("hub/api/server.ts", "node/runtime/node.ts")).toBe(false);
 });
 
 test("every room of the import table has files", () => {
@@ -98,7 +104,12 @@ test("no file imports itself by way of others", () => {
 });
 
 test("the libraries of tracing are loaded by nobody who did not switch it on", () => {
-  const tracing = ["node/observability/span-sender.ts", "node/observability/tracing.ts", "operator/runtime/tracing.ts"];
+  const tracing = [
+    "node/observability/span-sender.ts",
+    "node/observability/tracing.ts",
+    "operator/runtime/tracing.ts",
+    "hub/api/observability/tracing.ts",
+  ];
   const wrong = SOURCES.filter((path) =>
     imports(path).some(
       ({ to, typeOnly, later }) =>
@@ -109,7 +120,8 @@ test("the libraries of tracing are loaded by nobody who did not switch it on", (
 });
 
 test("express is loaded by what serves web pages or metrics, once it does", () => {
-  const wrong = SOURCES.filter((path) =>
+  // The hub's API is loaded only by `concord hub`, which always serves it.
+  const wrong = SOURCES.filter((path) => !path.startsWith("hub/api/")).filter((path) =>
     imports(path).some(
       ({ to, typeOnly, later }) =>
         to === "express" && !typeOnly && (!later || !/^(operator|node\/cli\/console)\//.test(path)),
@@ -126,6 +138,8 @@ test("every source file is used", () => {
     "node/cli/concord.js",
     "node/console/main.tsx",
     "operator/main.ts",
+    "hub/main.ts",
+    "hub/history/index.ts",
   ];
   const used = new Set(CODE.flatMap((path) => imports(path).map(({ to }) => to)));
   expect(SOURCES.filter((path) => !used.has(path) && !roots.includes(path))).toEqual([]);
@@ -166,6 +180,8 @@ const TOOLS: Readonly<Record<string, string>> = {
   "@types/express": "types of express",
   "@types/node": "types of Node.js",
   "@types/ws": "types of ws",
+  "@types/yauzl": "types of yauzl",
+  "@vitest/coverage-v8": "measures the coverage of the history",
   node: "runs the scripts on Node.js 24 whatever is installed",
   typescript: "for ESLint, and what reads TypeScript in tests",
   "typescript-7": "builds and checks, in a fifth of the time",
