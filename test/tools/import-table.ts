@@ -306,7 +306,16 @@ export const ROOMS: readonly Room[] = [
     what:
       "REST, Server-Sent Events and WebSocket. `access/` has tokens, permissions, rate limits and the audit log, and " +
       "`observability/` the request log, metrics and traces.",
-    imports: ["hub/history/", ...HUB_BASE, "node/audit/", "node/security/", "node/config/values.ts", "node/package.ts"],
+    imports: [
+      "hub/history/",
+      ...HUB_BASE,
+      "node/api/http/",
+      "node/api/gateway/json.ts",
+      "node/audit/",
+      "node/security/",
+      "node/config/values.ts",
+      "node/package.ts",
+    ],
     packages: [ANY],
   },
   {

@@ -10,8 +10,11 @@ import { FILES, ROOT, textOf } from "./documents.ts";
 import { NODE_CHECK, OUTSIDE } from "./program.ts";
 
 test("who installs the package installs what the build leaves out, and types", () => {
-  const { dependencies } = JSON.parse(textOf("package.json")) as { dependencies: Record<string, string> };
-  expect(Object.keys(dependencies).toSorted()).toEqual([...OUTSIDE, "typebox"].toSorted());
+  const { dependencies, optionalDependencies } = JSON.parse(textOf("package.json")) as Record<string, object>;
+  expect(Object.keys(dependencies!)).toEqual(["classic-level", "typebox"]);
+  // An install succeeds on platforms for which these have no build.
+  expect(Object.keys(optionalDependencies!)).toEqual(["@duckdb/node-api", "node-unix-socket"]);
+  expect(Object.keys({ ...dependencies, ...optionalDependencies })).toEqual(expect.arrayContaining([...OUTSIDE]));
 });
 
 /** Packages that use these, if they are there. */
@@ -24,7 +27,7 @@ test("the executable asks for no package that is not installed with it", () => {
     [...text.matchAll(/(?:(?:require|import)\(|^import .* from )"([^"./][^"]*)"/gm)].map(([, name = ""]) => name),
   );
   const outside = new Set(asked.filter((name) => !isBuiltin(name) && !OPTIONAL.includes(name)));
-  expect([...outside]).toEqual(["classic-level"]);
+  expect([...outside].toSorted()).toEqual(OUTSIDE.toSorted());
 });
 
 test("the library names the Node.js that it needs", () => {

@@ -192,9 +192,12 @@ const TOOLS: Readonly<Record<string, string>> = {
 };
 
 test("every dependency is used", () => {
-  const { dependencies, devDependencies } = JSON.parse(text("package.json")) as Record<string, Record<string, string>>;
+  const { dependencies, devDependencies, optionalDependencies } = JSON.parse(text("package.json")) as Record<
+    string,
+    object
+  >;
   const imported = CODE.flatMap((path) => text(path).match(/"[^"\n]+"/g) ?? []).map((each) => each.slice(1, -1));
-  const unused = Object.keys({ ...dependencies, ...devDependencies }).filter(
+  const unused = Object.keys({ ...dependencies, ...devDependencies, ...optionalDependencies }).filter(
     (name) => !(name in TOOLS) && !imported.some((each) => each === name || each.startsWith(`${name}/`)),
   );
   expect(unused).toEqual([]);
