@@ -32,7 +32,7 @@ export interface SpanSenderOptions {
 }
 
 /** What a process is called that nobody has named: variables may say otherwise. */
-const SERVICE_NAMES: readonly string[] = ["concord", "concord-operator"];
+const SERVICE_NAMES: readonly string[] = ["concord", "concord-hub", "concord-operator"];
 /** When a process stops, the last spans are given this long to leave. */
 const CLOSE_MS = 1_000;
 

@@ -1,0 +1,171 @@
+import type { KeyObject } from "node:crypto";
+import type { IncomingMessage } from "node:http";
+import { ConcordError } from "../../../node/contract/errors.ts";
+import type { Logger } from "../../../node/observability/log.ts";
+import { isAuthRefusal } from "../../../node/service/access/denials.ts";
+import type { Message } from "../../history/schema.ts";
+import { type Action, Audit } from "./audit.ts";
+import { ADMIN_KEY, type Caller, type Permission, personKey, VERBS } from "./caller.ts";
+import { type PersonIssuer, type PersonToken, PersonTokens, type TokenRequest } from "./person-tokens.ts";
+import { Rate } from "./rates.ts";
+import { Users } from "./users.ts";
+
+export interface AccessOptions {
+  readonly auth: "on" | "off";
+  /** Where the store responds to `GET /api/v1/me`. */
+  readonly storeUrl: string;
+  /** The start of the keys on which permissions are granted, such as `hub/`. */
+  readonly prefix: string;
+  readonly secrets: { secret(purpose: string): KeyObject };
+  readonly auditDir: string;
+  readonly personIssuer?: PersonIssuer | undefined;
+  /** Requests a minute. 0 or undefined means no limit. */
+  readonly personRate?: number | undefined;
+  readonly userRate?: number | undefined;
+  readonly totalRate?: number | undefined;
+  readonly logger: Logger;
+}
+
+/** What a request wants to do. */
+export interface Demand {
+  /** The id of the route. */
+  readonly operation: string;
+  readonly permission: Permission;
+  readonly person?: string | undefined;
+  /** The parameter `token` of the URL. */
+  readonly queryToken?: string | undefined;
+}
+
+/** A request that was admitted. */
+export interface Admission extends Action, Demand {
+  readonly caller: Caller;
+  readonly headerToken: string | undefined;
+}
+
+const EVERYBODY: Caller = { may: () => true };
+const BEARER = /^bearer +([!-~]+)$/i;
+
+/** Decides which requests the hub serves, and keeps the audit log. Every rejection is a `ConcordError`. */
+export class Access {
+  readonly isOff: boolean;
+  readonly audit: Audit;
+  readonly #prefix: string;
+  readonly #users: Users;
+  readonly #personTokens: PersonTokens;
+  readonly #rates: Readonly<Record<"person" | "user" | "total", Rate>>;
+
+  constructor(options: AccessOptions) {
+    const { secrets, logger } = options;
+    this.isOff = options.auth === "off";
+    this.audit = new Audit(options.auditDir, secrets.secret("pseudonyms"), logger);
+    this.#prefix = options.prefix;
+    this.#users = new Users(options.storeUrl, options.prefix);
+    this.#personTokens = new PersonTokens(secrets.secret("person-tokens"), options.personIssuer, logger);
+    this.#rates = {
+      person: new Rate("--person-rate", options.personRate),
+      user: new Rate("--user-rate", options.userRate),
+      total: new Rate("--total-rate", options.totalRate),
+    };
+  }
+
+  /** Authenticates a request, checks its permission, and counts it against the rate limits. */
+  async admit(request: IncomingMessage, demand: Demand): Promise<Admission> {
+    const headerToken = BEARER.exec(request.headers.authorization ?? "")?.[1];
+    const admission = await this.#authorize({ ...demand, headerToken, from: request.socket.remoteAddress });
+    // The caller's own limit comes first, so that a caller who exceeds it cannot use up the total.
+    const { person, user } = admission.caller;
+    if (person !== undefined) await this.#rates.person.count(person);
+    if (user !== undefined) await this.#rates.user.count(user);
+    await this.#rates.total.count("");
+    return admission;
+  }
+
+  /** Rejects if the token of a stream has expired or lost its permission. It counts against no rate limit. */
+  async recheck(admission: Admission): Promise<void> {
+    await this.#authorize(admission);
+  }
+
+  /** Throws unless the caller may write to the history of every member in a `copyTo`. */
+  checkCopies(admission: Admission, members: readonly string[]): void {
+    for (const person of members) {
+      if (admission.caller.person !== undefined)
+        this.#deny({ ...admission, person }, "A person's token cannot use copyTo");
+      this.#require({ ...admission, person }, "write");
+    }
+  }
+
+  /** Removes the content from a stored message unless the caller may read it. A write must not serve as a read. */
+  visible({ caller }: Admission, message: Message): Message {
+    if (caller.may("read", personKey(message.person))) return message;
+    const { id, person, conversation, position, changed, time, status } = message;
+    return { id, person, conversation, position, changed, time, status };
+  }
+
+  /** Issues a person's token with no verb that the caller lacks. The request must match `TokenRequest`. */
+  async createToken(admission: Admission, person: string, request: TokenRequest): Promise<PersonToken> {
+    const verbs = VERBS.filter((verb) => (request.verbs ?? ["read"]).includes(verb));
+    for (const verb of verbs) this.#require({ ...admission, person }, verb);
+    const { id, token, expiresAt } = await this.#personTokens.issue(person, verbs, request.ttlSeconds);
+    this.audit.record(admission, { target: { token: id, verbs, expiresAt } });
+    return { token, expiresAt };
+  }
+
+  /** Runs an export, an erasure or a backup, and records its outcome in the audit log. */
+  async audited<Result>(admission: Admission, work: () => Promise<Result>): Promise<Result> {
+    try {
+      const result = await work();
+      this.audit.record(admission);
+      return result;
+    } catch (error) {
+      this.audit.record(admission, { error });
+      throw error;
+    }
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#users.close(), this.audit.close()]);
+  }
+
+  async #authorize(request: Omit<Admission, "caller">): Promise<Admission> {
+    const caller = await this.#authenticate(request).catch((error: unknown) => {
+      if (isAuthRefusal(error)) this.audit.denied(request, error);
+      throw error;
+    });
+    const admission = { ...request, caller };
+    this.#require(admission, request.permission);
+    return admission;
+  }
+
+  async #authenticate({ headerToken, queryToken }: Omit<Admission, "caller">): Promise<Caller> {
+    if (this.isOff) return EVERYBODY;
+    const token = headerToken ?? queryToken ?? "";
+    if (token === "")
+      throw new ConcordError(
+        "CONCORD_CREDENTIALS_MISSING",
+        'The request has no token. Send "Authorization: Bearer <token>"',
+      );
+    const person = await this.#personTokens.verify(token);
+    if (person !== undefined) return person;
+    if (headerToken !== undefined) return this.#users.resolve(headerToken);
+    // URLs end up in the logs of proxies, where a token for many histories would do the most harm.
+    const message = "Only a person's token may be sent as ?token=. Send others in the Authorization header";
+    throw new ConcordError("CONCORD_TOKEN_INVALID", message);
+  }
+
+  #require(admission: Admission, permission: Permission): void {
+    const { caller, person = "" } = admission;
+    if (permission === "token" && caller.person !== undefined)
+      this.#deny(admission, "A person's token cannot create tokens");
+    const key = permission === "admin" ? ADMIN_KEY : personKey(person);
+    const verbs = permission === "token" ? VERBS : [permission === "admin" ? "read" : permission];
+    if (verbs.some((verb) => caller.may(verb, key))) return;
+    const who = caller.user === undefined ? "The person's token" : `The user ${JSON.stringify(caller.user)}`;
+    this.#deny(admission, `${who} lacks the permission to ${verbs.join(" or ")} ${JSON.stringify(this.#prefix + key)}`);
+  }
+
+  #deny(action: Action, message: string): never {
+    const error = new ConcordError("CONCORD_PERMISSION_DENIED", message);
+    this.audit.denied(action, error);
+    throw error;
+  }
+}

@@ -1,0 +1,63 @@
+import { createHmac, type KeyObject } from "node:crypto";
+import { FileSink, fileSizes } from "../../../node/audit/file-sink.ts";
+import type { AuditEvent } from "../../../node/audit/line.ts";
+import { AuditLog } from "../../../node/audit/log.ts";
+import { fileSystemBytes } from "../../../node/config/load.ts";
+import { ConcordError } from "../../../node/contract/errors.ts";
+import type { Logger } from "../../../node/observability/log.ts";
+import type { Caller } from "./caller.ts";
+
+/** Who did what to whose history. */
+export interface Action {
+  readonly operation: string;
+  readonly person?: string | undefined;
+  readonly caller?: Caller | undefined;
+  /** The client's IP address. */
+  readonly from?: string | undefined;
+}
+
+/** The hub's audit log, in Concord's format. People appear in it only under a pseudonym. */
+export class Audit {
+  readonly #log: AuditLog;
+  readonly #key: KeyObject;
+
+  constructor(directory: string, key: KeyObject, logger: Logger) {
+    this.#log = new AuditLog("hub", new FileSink(directory, fileSizes(fileSystemBytes(directory))), logger);
+    this.#key = key;
+  }
+
+  get counts(): Readonly<AuditLog["counts"]> {
+    return this.#log.counts;
+  }
+
+  /** It is keyed because a plain hash of a phone number can be reversed by trying all numbers. */
+  pseudonym(person: string): string {
+    return `ps_${createHmac("sha256", this.#key).update(person).digest("hex").slice(0, 32)}`;
+  }
+
+  /** @param target - further details, which must not contain personal data */
+  record(action: Action, result: { readonly error?: unknown; readonly target?: object } = {}): void {
+    this.#log.record({ event: "admin", ...this.#fields(action), ...outcomeOf(result.error), target: result.target });
+  }
+
+  /** Equal denials within a minute share a line, because any client can repeat them. */
+  denied(action: Action, { code }: ConcordError): void {
+    this.#log.recordFolded({ event: "refusal", ...this.#fields(action), outcome: "denied", code });
+  }
+
+  close(): Promise<void> {
+    return this.#log.close();
+  }
+
+  #fields({ operation, person, caller, from }: Action): Omit<AuditEvent, "event"> {
+    const subject = caller?.person === undefined ? undefined : this.pseudonym(caller.person);
+    const keys = person === undefined ? undefined : [this.pseudonym(person)];
+    return { operation, user: caller?.user, token: caller?.tokenId, subject, from, keys };
+  }
+}
+
+function outcomeOf(error: unknown): Pick<AuditEvent, "outcome" | "code"> {
+  if (error === undefined) return { outcome: "ok" };
+  const { outcome, code } = ConcordError.is(error) ? error : new ConcordError("CONCORD_INTERNAL");
+  return { outcome, code };
+}

@@ -1,0 +1,120 @@
+import { type KeyObject, randomBytes } from "node:crypto";
+import { createRemoteJWKSet, customFetch, decodeJwt, errors, type JWTPayload, jwtVerify, SignJWT } from "jose";
+import { type Static, Type } from "typebox";
+import { ConcordError } from "../../../node/contract/errors.ts";
+import type { Logger } from "../../../node/observability/log.ts";
+import { downloadKeys, downloadUrlOf, type Environment } from "../../../node/security/jwks-download.ts";
+import { type Caller, personKey, type Verb, VERBS } from "./caller.ts";
+
+const OWN_ISSUER = "concord-hub";
+const TTL_SECONDS = 3600;
+/** A single token cannot be revoked, so its lifetime is bounded. */
+const TTL_SECONDS_MAX = 7 * 24 * 3600;
+const DOWNLOAD_TIMEOUT_MS = 5_000;
+/** Tokens with an unknown key cause at most one download in this time. */
+const DOWNLOAD_PAUSE_MS = 5_000;
+const PROVIDER_CLOCK_TOLERANCE_SECONDS = 5;
+
+export const TokenRequest = Type.Object(
+  {
+    verbs: Type.Optional(
+      Type.Array(Type.Enum(VERBS), { minItems: 1, description: "What the token permits. The default is `read`." }),
+    ),
+    ttlSeconds: Type.Optional(
+      Type.Integer({ minimum: 1, maximum: TTL_SECONDS_MAX, description: "The lifetime. The default is an hour." }),
+    ),
+  },
+  { additionalProperties: false },
+);
+export type TokenRequest = Static<typeof TokenRequest>;
+
+export const PersonToken = Type.Object({
+  token: Type.String({ description: "A JWT that opens only this person's history." }),
+  expiresAt: Type.String({ description: "When the token expires, in UTC." }),
+});
+export type PersonToken = Static<typeof PersonToken>;
+
+/** An OpenID provider whose tokens name a person in `sub`. */
+export interface PersonIssuer {
+  readonly url: string;
+  readonly audience: string;
+  /** Provides `HTTPS_PROXY` and `NO_PROXY`. */
+  readonly env: Environment;
+}
+
+/** Issues and verifies the JWTs of people. */
+export class PersonTokens {
+  readonly #key: KeyObject;
+  readonly #provider: (PersonIssuer & { readonly keys: ReturnType<typeof createRemoteJWKSet> }) | undefined;
+
+  constructor(key: KeyObject, issuer: PersonIssuer | undefined, logger: Logger) {
+    this.#key = key;
+    this.#provider = issuer && { ...issuer, keys: keysOf(issuer, logger) };
+  }
+
+  async issue(person: string, verbs: readonly Verb[], ttlSeconds = TTL_SECONDS): Promise<PersonToken & { id: string }> {
+    const id = randomBytes(6).toString("hex");
+    const exp = Math.ceil(Date.now() / 1000) + ttlSeconds;
+    const claims = { iss: OWN_ISSUER, sub: person, verbs, exp, jti: id };
+    const token = await new SignJWT(claims).setProtectedHeader({ alg: "HS256" }).sign(this.#key);
+    return { id, token, expiresAt: new Date(1000 * exp).toISOString() };
+  }
+
+  /** Returns undefined for a token that does not claim to be a person's, and rejects an invalid one that does. */
+  async verify(token: string): Promise<Caller | undefined> {
+    const { iss, aud } = unverifiedClaims(token);
+    const provider = this.#provider;
+    const requiredClaims = ["sub", "exp"];
+    try {
+      if (iss === OWN_ISSUER) {
+        const { payload } = await jwtVerify(token, this.#key, { algorithms: ["HS256"], requiredClaims });
+        return callerOf(payload, payload.jti);
+      }
+      // The same provider may also issue access tokens for applications. Those have another audience.
+      if (provider === undefined || iss !== provider.url || ![aud].flat().includes(provider.audience)) return undefined;
+      const options = { requiredClaims, clockTolerance: PROVIDER_CLOCK_TOLERANCE_SECONDS };
+      return callerOf((await jwtVerify(token, provider.keys, options)).payload);
+    } catch (error) {
+      if (ConcordError.is(error)) throw error;
+      const reason = error instanceof errors.JWTExpired ? "has expired" : `is invalid (${(error as Error).message})`;
+      throw new ConcordError("CONCORD_TOKEN_INVALID", `The person's token ${reason}. Request a new one`);
+    }
+  }
+}
+
+function unverifiedClaims(token: string): JWTPayload {
+  if (!token.startsWith("eyJ")) return {};
+  try {
+    return decodeJwt(token);
+  } catch {
+    return {};
+  }
+}
+
+function callerOf({ sub: person, exp = 0, verbs = ["read"] }: JWTPayload, tokenId?: string): Caller {
+  if (typeof person !== "string" || !Array.isArray(verbs)) throw new Error("sub must be a string, and verbs an array");
+  return {
+    person,
+    tokenId,
+    expiresAtMs: 1000 * exp,
+    may: (verb, key) => key === personKey(person) && verbs.includes(verb),
+  };
+}
+
+/** jose caches the keys. The download is Concord's, which does discovery, requires TLS and follows no redirects. */
+function keysOf({ url, env }: PersonIssuer, logger: Logger): ReturnType<typeof createRemoteJWKSet> {
+  let keys: readonly unknown[] | undefined;
+  return createRemoteJWKSet(downloadUrlOf({ url }), {
+    cooldownDuration: DOWNLOAD_PAUSE_MS,
+    [customFetch]: async () => {
+      try {
+        keys = await downloadKeys({ url }, { env, timeoutMs: DOWNLOAD_TIMEOUT_MS });
+      } catch (error) {
+        logger.warn("The keys of --person-issuer cannot be downloaded", { reason: (error as Error).message });
+        // The last known keys stay in use, so an outage of the provider does not lock people out.
+        if (keys === undefined) throw new ConcordError("CONCORD_ISSUER_UNREACHABLE");
+      }
+      return Response.json({ keys });
+    },
+  });
+}

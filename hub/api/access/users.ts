@@ -1,0 +1,60 @@
+import { hash } from "node:crypto";
+import { LRUCache } from "lru-cache";
+import { jsonCaller } from "../../../node/client/admin-call.ts";
+import { bearerHeader } from "../../../node/client/credentials.ts";
+import { HttpConnection } from "../../../node/client/http-connection.ts";
+import { prefixRange } from "../../../node/client/store/prefix-range.ts";
+import { Caller as Me, type Permission } from "../../../node/contract/access.ts";
+import { ConcordError } from "../../../node/contract/errors.ts";
+import { Rights, rightsOfRole } from "../../../node/machine/access/rights.ts";
+import type { Caller } from "./caller.ts";
+
+const CACHE_MS = 5_000;
+const CACHED_TOKENS = 10_000;
+const NO_BYTES = new Uint8Array(0);
+
+/** Resolves API tokens and OAuth access tokens to Concord users by asking the store. */
+export class Users {
+  readonly #connection: HttpConnection;
+  readonly #cache: LRUCache<string, Caller, string>;
+
+  constructor(storeUrl: string, prefix: string) {
+    const connection = new HttpConnection(storeUrl, { connectionsMax: 16 });
+    const call = jsonCaller(connection);
+    this.#connection = connection;
+    // Rejections are not cached, so invalid tokens cannot evict valid ones, and a new token works at once.
+    this.#cache = new LRUCache({
+      max: CACHED_TOKENS,
+      ttl: CACHE_MS,
+      ignoreFetchAbort: true,
+      fetchMethod: async (_hash, _stale, { context: token }) =>
+        callerOf(await call(Me, { method: "GET", path: "/api/v1/me", headers: bearerHeader(token) }), prefix),
+    });
+  }
+
+  resolve(token: string): Promise<Caller> {
+    return this.#cache.forceFetch(hash("sha256", token), { context: token });
+  }
+
+  close(): Promise<void> {
+    return this.#connection.close();
+  }
+}
+
+function callerOf({ user, tokenId, permissions }: Me, prefix: string): Caller {
+  // A store whose authentication was switched off responds to every token, but that must not open the hub.
+  if (user === undefined) throw new ConcordError("CONCORD_TOKEN_INVALID", "The token is unknown, expired or revoked");
+  const ranges = permissions.map((permission) => ({ verbs: permission.verbs, ...rangeOf(permission) }));
+  const rights = new Rights([rightsOfRole({ kind: "role", name: "", permissions: ranges, capabilities: [] })]);
+  return { user, tokenId, may: (verb, key) => rights.rangeAround(verb, Buffer.from(prefix + key)) !== undefined };
+}
+
+function rangeOf({ key, keyText, rangeEnd, rangeEndText, prefix }: Permission): ReturnType<typeof prefixRange> {
+  const start = bytesOf(keyText, key);
+  return prefix === true ? prefixRange(start) : { key: start, rangeEnd: bytesOf(rangeEndText, rangeEnd) };
+}
+
+function bytesOf(text: string | undefined, base64: string | undefined): Uint8Array {
+  if (text !== undefined) return Buffer.from(text);
+  return base64 === undefined ? NO_BYTES : Buffer.from(base64, "base64");
+}

@@ -1,0 +1,65 @@
+import { Counter, Histogram, Registry } from "prom-client";
+import { addProcessMetrics } from "../../../node/observability/process-metrics.ts";
+import { addSeries } from "../../../node/observability/series.ts";
+import type { OperationEvent } from "../../history/telemetry.ts";
+import type { Audit } from "../access/audit.ts";
+import type { FinishedRequest } from "./observer.ts";
+
+export interface MetricSources {
+  readonly engine: { status(): object };
+  readonly audit: Pick<Audit, "counts">;
+}
+
+const SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10, 30];
+
+/** The hub's Prometheus metrics. Every label has a fixed set of values, none of which comes from a caller. */
+export class HubMetrics {
+  readonly #registry = new Registry();
+  readonly #requests = this.#counter("requests_total", "Finished requests and subscriptions", "operation", "status");
+  readonly #requestSeconds = this.#histogram("request_duration_seconds", "Duration of requests, except subscriptions");
+  readonly #operations = this.#counter("background_operations_total", "Finished background work", "operation", "code");
+  readonly #operationSeconds = this.#histogram("background_duration_seconds", "Duration of background work");
+  readonly #rows = this.#counter("rows_total", "Rows that requests and background work processed", "operation");
+  readonly #bytes = this.#counter("bytes_total", "Bytes that requests and background work processed", "operation");
+
+  constructor({ audit }: MetricSources) {
+    const registers = [this.#registry];
+    addProcessMetrics(registers);
+    const lines = { name: "concord_hub_audit_lines_total", help: "Audit lines, written or dropped" };
+    addSeries(registers, { ...lines, type: "counter", labelNames: ["result"] }, () =>
+      Object.entries(audit.counts).map(([result, value]) => ({ labels: { result }, value })),
+    );
+  }
+
+  requestFinished(event: FinishedRequest, isStream: boolean): void {
+    const { operation, status, durationMs } = event;
+    this.#requests.inc({ operation, status });
+    if (!isStream) this.#requestSeconds.observe({ operation }, durationMs / 1000);
+    this.#add(event);
+  }
+
+  operationFinished(event: OperationEvent): void {
+    const { operation, code = "OK", durationMs } = event;
+    this.#operations.inc({ operation, code });
+    this.#operationSeconds.observe({ operation }, durationMs / 1000);
+    this.#add(event);
+  }
+
+  async scrape(): Promise<{ readonly contentType: string; readonly text: string }> {
+    return { contentType: this.#registry.contentType, text: await this.#registry.metrics() };
+  }
+
+  #add({ operation, rows, bytes }: OperationEvent): void {
+    this.#rows.inc({ operation }, rows);
+    this.#bytes.inc({ operation }, bytes);
+  }
+
+  #counter(name: string, help: string, ...labelNames: string[]): Counter {
+    return new Counter({ name: `concord_hub_${name}`, help, labelNames, registers: [this.#registry] });
+  }
+
+  #histogram(name: string, help: string): Histogram {
+    const options = { labelNames: ["operation"], buckets: SECONDS, registers: [this.#registry] };
+    return new Histogram({ name: `concord_hub_${name}`, help, ...options });
+  }
+}

@@ -1,0 +1,130 @@
+import { randomUUID } from "node:crypto";
+import type { IncomingMessage } from "node:http";
+import { ConcordError } from "../../../node/contract/errors.ts";
+import type { Logger } from "../../../node/observability/log.ts";
+import { wantsTraces } from "../../../node/observability/otlp-endpoint.ts";
+import { withoutSecrets } from "../../../node/security/api-token.ts";
+import { type OperationEvent, OPERATIONS, STORAGE_CODES, type Tally } from "../../history/telemetry.ts";
+import { HubMetrics, type MetricSources } from "./metrics.ts";
+import type { HubTracing } from "./tracing.ts";
+
+export interface ObserverOptions extends MetricSources {
+  readonly logger: Logger;
+  /** Where OTLP is received. By default, the `OTEL_` variables of the process decide. */
+  readonly otlpEndpoint?: string | undefined;
+}
+
+/** A route of the API. Nothing in it comes from the request. */
+export interface ObservedRoute {
+  /** The name of the operation, such as `append`. */
+  readonly id: string;
+  /** The template, such as `/v1/people/{person}/messages`. */
+  readonly path: string;
+  /** Its duration is that of a subscription, so it stays out of the latency histogram. */
+  readonly isStream?: boolean | undefined;
+  /** Probes and scrapes are logged at the level `debug` unless they fail. */
+  readonly isProbe?: boolean | undefined;
+}
+
+/** One request or subscription. Set `route` once it is known, and add to `rows` and `bytes`. */
+export interface Observation extends Tally {
+  /** The caller's `X-Request-Id`, or a new one. */
+  readonly requestId: string;
+  route: ObservedRoute;
+  /** Only the first call counts. */
+  end(status: number, error?: unknown): void;
+}
+
+export interface FinishedRequest extends OperationEvent {
+  readonly method: string;
+  readonly route: string;
+  readonly status: number;
+}
+
+const NO_ROUTE: ObservedRoute = { id: "unknown", path: "unknown" };
+const REQUEST_ID = /^[\w.:=+/-]{1,128}$/;
+
+/** Turns requests and background work into log lines, metrics and spans, none of which has a name or content. */
+export class Observer {
+  readonly #logger: Logger;
+  readonly #metrics: HubMetrics;
+  readonly #tracing: HubTracing | undefined;
+  readonly #onOperation = (message: unknown): void => {
+    const event = message as OperationEvent;
+    // Requests are published on the same channel, and are measured when they end.
+    if ("route" in event) return;
+    this.#metrics.operationFinished(event);
+    this.#tracing?.operationFinished(event);
+  };
+
+  private constructor(options: ObserverOptions, tracing: HubTracing | undefined) {
+    this.#logger = options.logger;
+    this.#metrics = new HubMetrics(options);
+    this.#tracing = tracing;
+    OPERATIONS.subscribe(this.#onOperation);
+  }
+
+  static async open(options: ObserverOptions): Promise<Observer> {
+    const { env } = process;
+    const endpoint = options.otlpEndpoint ?? env["OTEL_EXPORTER_OTLP_ENDPOINT"] ?? "";
+    if (!wantsTraces(endpoint, env)) return new Observer(options, undefined);
+    const { HubTracing } = await import("./tracing.ts");
+    return new Observer(options, new HubTracing(endpoint, options.logger));
+  }
+
+  begin({ headers, method = "" }: IncomingMessage): Observation {
+    const startedMs = performance.now();
+    const span = this.#tracing?.requestStarted(headers);
+    const given = String(headers["x-request-id"] ?? "");
+    const requestId = REQUEST_ID.test(given) && withoutSecrets(given) === given ? given : randomUUID();
+    let hasEnded = false;
+    const observation: Observation = {
+      ...{ requestId, route: NO_ROUTE, rows: 0, bytes: 0 },
+      end: (status, error) => {
+        if (hasEnded) return;
+        hasEnded = true;
+        const { route, rows, bytes } = observation;
+        const durationMs = Math.round(1000 * (performance.now() - startedMs)) / 1000;
+        const failure =
+          error === undefined ? {} : { code: ConcordError.is(error) ? error.code : ("CONCORD_INTERNAL" as const) };
+        const event = {
+          operation: route.id,
+          requestId,
+          method,
+          route: route.path,
+          status,
+          durationMs,
+          rows,
+          bytes,
+          ...failure,
+        };
+        OPERATIONS.publish(event);
+        this.#metrics.requestFinished(event, route.isStream === true);
+        span?.end(event);
+        const level = status === 500 ? "error" : status > 500 ? "warn" : route.isProbe === true ? "debug" : "info";
+        this.#logger[level]("Request finished", { ...event, ...span?.logFields, ...safeDetails(error) });
+      },
+    };
+    return observation;
+  }
+
+  /** The response to `GET /metrics`. */
+  metrics(): Promise<{ readonly contentType: string; readonly text: string }> {
+    return this.#metrics.scrape();
+  }
+
+  async close(): Promise<void> {
+    OPERATIONS.unsubscribe(this.#onOperation);
+    await this.#tracing?.close();
+  }
+}
+
+/** The message of an error can quote the caller's input, so a bug is logged with its class and stack frames only. */
+function safeDetails(error: unknown): object {
+  if (ConcordError.is(error) && error.code !== "CONCORD_INTERNAL")
+    return STORAGE_CODES.has(error.code) ? { detail: error.message } : {};
+  if (!(error instanceof Error)) return {};
+  const { name, message, stack = "" } = error;
+  const start = stack.indexOf(`${message}\n    at `);
+  return { errorType: name, stack: start < 0 ? "" : stack.slice(start + message.length).trim() };
+}

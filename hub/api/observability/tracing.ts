@@ -1,0 +1,59 @@
+import type { IncomingHttpHeaders } from "node:http";
+import { hostname } from "node:os";
+import { defaultTextMapGetter, ROOT_CONTEXT, type Span, SpanKind, SpanStatusCode } from "@opentelemetry/api";
+import { W3CTraceContextPropagator } from "@opentelemetry/core";
+import type { Logger } from "../../../node/observability/log.ts";
+import { SpanSender } from "../../../node/observability/span-sender.ts";
+import { VERSION } from "../../../node/package.ts";
+import type { OperationEvent } from "../../history/telemetry.ts";
+import type { FinishedRequest } from "./observer.ts";
+
+export interface RequestSpan {
+  /** Link the request's log line to its trace. */
+  readonly logFields: object;
+  end(request: FinishedRequest): void;
+}
+
+const propagator = new W3CTraceContextPropagator();
+
+/** Sends one span for each request and for each piece of background work. */
+export class HubTracing {
+  readonly #sender: SpanSender;
+
+  constructor(endpoint: string, logger: Logger) {
+    const service = { serviceName: "concord-hub", instanceId: hostname(), version: VERSION };
+    this.#sender = new SpanSender({ endpoint, ...service, samplesPerMillion: () => 1e6, logger });
+  }
+
+  requestStarted(headers: IncomingHttpHeaders): RequestSpan | undefined {
+    const parent = propagator.extract(ROOT_CONTEXT, headers, defaultTextMapGetter);
+    const span = this.#sender.tracer.startSpan("request", { kind: SpanKind.SERVER }, parent);
+    if (!span.isRecording()) return undefined;
+    const { traceId, spanId } = span.spanContext();
+    return {
+      logFields: { trace_id: traceId, span_id: spanId },
+      end(request) {
+        const { method, route, status } = request;
+        // The conventions also ask for `url.path`, but that contains the person's name.
+        span.setAttributes({ "http.request.method": method, "http.route": route, "http.response.status_code": status });
+        finish(span.updateName(`${method} ${route}`), request, status >= 500);
+      },
+    };
+  }
+
+  operationFinished(event: OperationEvent): void {
+    const startTime = performance.now() - event.durationMs;
+    finish(this.#sender.tracer.startSpan(event.operation, { startTime }, ROOT_CONTEXT), event, "code" in event);
+  }
+
+  close(): Promise<void> {
+    return this.#sender.close();
+  }
+}
+
+function finish(span: Span, { operation, requestId, rows, bytes, code }: OperationEvent, hasFailed: boolean): void {
+  span.setAttributes({ "concord.operation": operation, "concord.request_id": requestId });
+  span.setAttributes({ "concord.rows": rows, "concord.bytes": bytes, "error.type": code });
+  if (hasFailed) span.setStatus({ code: SpanStatusCode.ERROR });
+  span.end();
+}
