@@ -1,0 +1,17 @@
+import type { ErrorCode } from "../../../node/contract/errors.ts";
+import type { SqlFormat } from "../backend.ts";
+import type { SqlQuery } from "../schema.ts";
+
+/** A request to a SQL process. `key` names the database of one person, which is created when it is first used. */
+export type SqlRequest =
+  | { readonly kind: "load"; readonly key: string; readonly lines: string; readonly replace: boolean }
+  | { readonly kind: "query"; readonly key: string; readonly query: SqlQuery; readonly format: SqlFormat }
+  | { readonly kind: "drop"; readonly key: string };
+
+/** A process responds once when it has started, and then to each request except `drop`. */
+export type SqlResponse =
+  | { readonly kind: "done"; readonly bytes: Uint8Array }
+  | { readonly kind: "failed"; readonly code: ErrorCode; readonly message: string };
+
+/** A SQL process ends itself with this signal when a query needs too much memory. It causes no core dump. */
+export const OUT_OF_MEMORY = "SIGUSR2";

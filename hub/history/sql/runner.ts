@@ -1,0 +1,68 @@
+import { ConcordError } from "../../../node/contract/errors.ts";
+import type { MessageSource, SqlFormat } from "../backend.ts";
+import { LIMITS } from "../limits.ts";
+import type { SqlQuery } from "../schema.ts";
+import { SqlWorker, type WorkerLimits } from "./worker.ts";
+
+const DEFAULT_LIMITS: WorkerLimits = { queryMs: LIMITS.sqlMs, keepMs: 60_000, historyBytes: 2 ** 30 };
+
+/**
+ * Runs SQL in child processes. Each process runs one query at a time, so a query that must be stopped, or that crashes
+ * DuckDB, takes no other query with it.
+ */
+export class SqlRunner {
+  readonly #limits: WorkerLimits;
+  readonly #workers = new Set<SqlWorker>();
+  #closed = false;
+
+  constructor(limits: Partial<WorkerLimits> = {}) {
+    this.#limits = { ...DEFAULT_LIMITS, ...limits };
+  }
+
+  /** Returns the JSON of a `SqlResult`, or an Arrow IPC stream. */
+  async query(source: MessageSource, query: SqlQuery, format: SqlFormat, signal?: AbortSignal): Promise<Uint8Array> {
+    const cancelled = (): ConcordError => new ConcordError("CONCORD_CANCELLED", "The query was cancelled");
+    if (this.#closed) throw closedError();
+    if (signal?.aborted) throw cancelled();
+    const worker = this.#idleWorker(source.cacheKey);
+    const cancel = (): void => worker.stop(cancelled());
+    signal?.addEventListener("abort", cancel);
+    try {
+      return await worker.query(source, query, format);
+    } finally {
+      signal?.removeEventListener("abort", cancel);
+    }
+  }
+
+  /** Drops every cached database with this key. */
+  forget(cacheKey: string): void {
+    for (const worker of this.#workers) worker.forget(cacheKey);
+  }
+
+  /** Rejects the running queries, and resolves when all processes have exited. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    for (const worker of this.#workers) worker.stop(closedError());
+    await Promise.all([...this.#workers].map(({ exited }) => exited));
+  }
+
+  #idleWorker(cacheKey: string): SqlWorker {
+    const running = [...this.#workers].filter(({ stopped }) => !stopped);
+    const idle = running.filter(({ busy }) => !busy);
+    const found = idle.find((worker) => worker.has(cacheKey)) ?? idle[0];
+    if (found !== undefined) return found;
+    if (running.length >= LIMITS.queries)
+      throw new ConcordError(
+        "CONCORD_TOO_MANY_REQUESTS",
+        `${LIMITS.queries} SQL queries are running, which is the limit. Retry when one has finished`,
+      );
+    const worker = new SqlWorker(this.#limits);
+    this.#workers.add(worker);
+    void worker.exited.then(() => this.#workers.delete(worker));
+    return worker;
+  }
+}
+
+function closedError(): ConcordError {
+  return new ConcordError("CONCORD_STOPPED", "The history is closed");
+}

@@ -1,0 +1,66 @@
+import { ConcordError } from "../../../node/contract/errors.ts";
+import { LIMITS } from "../limits.ts";
+import { Database } from "./database.ts";
+import { MemoryGuard } from "./memory-guard.ts";
+import type { SqlRequest, SqlResponse } from "./protocol.ts";
+
+// The entry file of a SQL process. It handles the requests of its parent in order, and never writes a log.
+
+const NOTHING = new Uint8Array();
+const databases = new Map<string, Database>();
+const guard = new MemoryGuard();
+
+async function handle(request: SqlRequest): Promise<void> {
+  if (request.kind === "drop") {
+    databases.get(request.key)?.close();
+    databases.delete(request.key);
+    return;
+  }
+  try {
+    const database = databases.get(request.key) ?? (await Database.create());
+    databases.set(request.key, database);
+    if (request.kind === "load") await database.load(request.lines, request.replace);
+    respond({ kind: "done", bytes: request.kind === "query" ? await run(database, request) : NOTHING });
+  } catch (error) {
+    // Other errors can quote messages, and the text of an internal error may be logged.
+    const { code, message } = ConcordError.is(error)
+      ? error
+      : new ConcordError("CONCORD_INTERNAL", `DuckDB failed during a ${request.kind}. Retry the query`);
+    respond({ kind: "failed", code, message });
+  }
+}
+
+async function run(database: Database, { query, format }: SqlRequest & { kind: "query" }): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  // Sorting or returning a whole history takes a copy of it, however simple the query is.
+  guard.limitGrowth(LIMITS.sqlBytes + 2 * database.size);
+  try {
+    for await (const part of database.query(query, format)) {
+      // A part of the result also leaves garbage behind.
+      guard.allow(3 * part.length);
+      parts.push(part);
+    }
+  } finally {
+    guard.limitGrowth(Infinity);
+  }
+  return Buffer.concat(parts);
+}
+
+function respond(response: SqlResponse): void {
+  process.send?.(response);
+}
+
+// DuckDB's client decodes strings with a TextDecoder, which would remove a byte order mark at their start.
+TextDecoder.prototype.decode = (bytes: Uint8Array): string =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
+
+// These signals often go to a whole process group, whose leader then finishes its running queries.
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => undefined);
+// An ordinary exit would wait for the running query.
+process.on("disconnect", () => process.kill(process.pid, "SIGKILL"));
+
+let queue = Promise.resolve();
+process.on("message", (request: SqlRequest) => {
+  queue = queue.then(() => handle(request));
+});
+respond({ kind: "done", bytes: NOTHING });

@@ -1,0 +1,108 @@
+import { pipeline, Readable } from "node:stream";
+import { constants, crc32, createDeflateRaw } from "node:zlib";
+import { Zip, type ZipInputFile } from "fflate";
+import { ByteWriter, type ColumnSource, ParquetWriter, schemaFromColumnData } from "hyparquet-writer";
+import type { Download, MessageSource } from "../backend.ts";
+import { contentColumns, publicColumns } from "../parquet/columns.ts";
+import type { Message } from "../schema.ts";
+import { evenBatches } from "../sql/batches.ts";
+
+type Bytes = AsyncIterable<Uint8Array>;
+
+interface Entry {
+  readonly name: string;
+  readonly content: Bytes;
+  readonly compress: boolean;
+}
+
+/** A history of up to this many batches is read once, so that both message files show the same moment. */
+const KEPT_BATCHES = 8;
+
+/** Yields a ZIP archive with a person's messages and attachments. It reads only as fast as the caller does. */
+export async function* exportArchive(source: MessageSource, files: AsyncIterable<Download>): Bytes {
+  const output: Uint8Array[] = [];
+  const zip = new Zip((error, bytes) => {
+    if (error !== null) throw error;
+    output.push(bytes);
+  });
+  for await (const { name, content, compress } of entries(source, files)) {
+    const file: ZipInputFile = { filename: name, size: 0, crc: 0, compression: 8 };
+    zip.add(file);
+    // Deflate without compression still marks the end of an entry, which readers of a stream need. Unlike fflate's
+    // compressor, zlib runs outside the main thread.
+    const level = compress ? constants.Z_DEFAULT_COMPRESSION : constants.Z_NO_COMPRESSION;
+    const input = Readable.from(measured(content, file), { objectMode: false });
+    for await (const bytes of pipeline(input, createDeflateRaw({ level, chunkSize: 2 ** 16 }), () => undefined)) {
+      file.ondata?.(null, bytes as Uint8Array<ArrayBuffer>, false);
+      yield* output.splice(0);
+    }
+    file.ondata?.(null, new Uint8Array(), true);
+  }
+  zip.end();
+  yield Buffer.concat(output);
+}
+
+async function* entries(source: MessageSource, files: AsyncIterable<Download>): AsyncGenerator<Entry> {
+  const first: Message[][] = [];
+  let batches = 0;
+  async function* firstRead(): AsyncGenerator<Message[]> {
+    for await (const messages of exportedMessages(source)) {
+      if (++batches <= KEPT_BATCHES) first.push(messages);
+      yield messages;
+    }
+  }
+  yield { name: "messages.parquet", content: parquet(firstRead()), compress: false };
+  const second = batches <= KEPT_BATCHES ? first : exportedMessages(source);
+  yield { name: "messages.jsonl", content: jsonLines(second), compress: true };
+  const list: object[][] = [];
+  for await (const { id, name, type, bytes, content } of files) {
+    yield { name: `files/${safeName(id)}/${safeName(name)}`, content, compress: false };
+    list.push([{ id, name, type, bytes }]);
+  }
+  yield { name: "files.jsonl", content: jsonLines(list), compress: true };
+}
+
+/** Leaves out deleted messages, and those that were added after the export began. */
+async function* exportedMessages(source: MessageSource): AsyncGenerator<Message[]> {
+  for await (const lines of evenBatches(source.read(0))) {
+    const messages = lines.map((line) => JSON.parse(line) as Message);
+    yield messages.filter(({ status, position }) => status !== "deleted" && position <= source.changed);
+  }
+}
+
+async function* parquet(batches: AsyncIterable<Message[]>): Bytes {
+  const columns = (messages: Message[]): ColumnSource[] => [...publicColumns(messages), ...contentColumns(messages)];
+  const buffer = new ByteWriter();
+  const writer = new ParquetWriter({ writer: buffer, schema: schemaFromColumnData({ columnData: columns([]) }) });
+  for await (const messages of batches) {
+    await writer.write({ columnData: columns(messages), rowGroupSize: messages.length });
+    yield buffer.getBytes().slice();
+    // The writer tracks the offset in the file separately, so its buffer can be reused.
+    buffer.index = 0;
+  }
+  await writer.finish();
+  yield buffer.getBytes();
+}
+
+async function* jsonLines(batches: AsyncIterable<object[]> | Iterable<object[]>): Bytes {
+  for await (const batch of batches) yield Buffer.from(batch.map((item) => `${JSON.stringify(item)}\n`).join(""));
+}
+
+async function* measured(content: Bytes, file: ZipInputFile): Bytes {
+  for await (const bytes of content) {
+    // zlib restarts the checksum when it is given no buffer.
+    if (bytes.length === 0) continue;
+    file.size += bytes.length;
+    file.crc = crc32(bytes, file.crc);
+    yield bytes;
+  }
+}
+
+/** Makes a name that every file system accepts, and that stays in its folder. `files.jsonl` has the original. */
+function safeName(name: string): string {
+  const characters = Array.from(name.replace(/[\p{Cc}\p{Bidi_Control}/\\:*?"<>|]/gu, "_")).slice(-200);
+  // The end of a long name has its extension.
+  while (Buffer.byteLength(characters.join("")) > 200) characters.shift();
+  const safe = characters.join("").replace(/[. ]$/, "_");
+  return /^((con|prn|aux|nul|com\d|lpt\d)(\.|$)|$)/i.test(safe) ? `_${safe}` : safe;
+}
