@@ -9,6 +9,7 @@ import { ConcordError } from "./contract/errors.ts";
 import { checkedShape } from "./api/embed/check-options.ts";
 import { checkOptions, type CheckedOptions, LOGGER_OFF, type OpenOptions } from "./api/embed/options.ts";
 import { foundingList } from "./founding-list.ts";
+import type { Listeners } from "./listeners.ts";
 import { Services } from "./service/services.ts";
 
 export { type BackupOptions, Store } from "./api/embed/store.ts";
@@ -50,11 +51,14 @@ export { ConcordError, ERROR_TABLE, type ErrorCode } from "./contract/errors.ts"
 export class Concord extends Store {
   /** Resolves with the reason when this member has to stop: a damaged or failed disk, its removal, or a bug. */
   readonly failed: Promise<Error>;
+  /** The addresses of `listenClientUrls`, with the real port in place of 0. */
+  readonly clientUrls: readonly string[];
 
   private constructor(
     assembled: Assembled,
     { name, idempotency, limits, quotaBytes }: CheckedOptions,
     failed: Promise<Error>,
+    listeners: Listeners | undefined,
   ) {
     const maxRequestBytes = limits.valueBytesMax;
     super(assembled.node, {
@@ -63,10 +67,12 @@ export class Concord extends Store {
       peers: assembled.peerStatistics,
       close: async () => {
         await assembled.node.handOver();
+        await listeners?.close();
         await assembled.close();
       },
     });
     this.failed = failed;
+    this.clientUrls = listeners?.urls ?? [];
   }
 
   /**
@@ -91,8 +97,8 @@ export class Concord extends Store {
     const failed = new Promise<Error>((resolve) => {
       fail = resolve;
     });
-    const assembled = await openMember({ ...checked, logger: given.logger ?? LOGGER_OFF, onFatal: fail });
-    const store = new Concord(assembled, checked, failed);
+    const { listenClientUrls = [], auth = "off", logger = LOGGER_OFF } = given;
+    const assembled = await openMember({ ...checked, logger, onFatal: fail });
     try {
       await Promise.race([
         assembled.node.ready({ timeoutMs: checked.readyTimeoutMs }),
@@ -100,7 +106,11 @@ export class Concord extends Store {
           throw ConcordError.is(error) ? error : new ConcordError("CONCORD_INTERNAL", error.message, { cause: error });
         }),
       ]);
-      return store;
+      if (listenClientUrls.length === 0 && auth === "off") return new Concord(assembled, checked, failed, undefined);
+      // The servers are most of the package, so only programs that ask for them load them.
+      const { openListeners } = await import("./listeners.ts");
+      const listeners = await openListeners(assembled, { ...checked, listenClientUrls, auth, logger });
+      return new Concord(assembled, checked, failed, listeners);
     } catch (error) {
       await assembled.close();
       throw error;

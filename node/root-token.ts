@@ -34,6 +34,15 @@ export class RootToken {
     return [newUser(ROOT, [ROOT]), token, authSetting("on")];
   }
 
+  /** Turns auth on in a running cluster, unless it is on. The file is durable first, so a crash cannot lock root out. */
+  async enableAuth({ access }: Cluster): Promise<void> {
+    await access.change(OWNER, (current) => {
+      if (current.mode === "on") return undefined;
+      const hasRoot = current.get("user", ROOT) !== undefined;
+      return putting(...this.firstUsers().filter(({ kind }) => kind !== "user" || !hasRoot));
+    });
+  }
+
   /**
    * For a member that has caught up with its cluster. Resolves after a first look at the file; further ones follow while
    * there is something to wait for.

@@ -127,10 +127,10 @@ export function url(given: unknown, expected = "URLs like https://host:2379"): s
 }
 
 /** The longest path of a socket, in bytes; Linux has one more, macOS four fewer. */
-const SOCKET_PATH_BYTES_MAX = 103;
+export const SOCKET_PATH_BYTES_MAX = 103;
 
 /** The same, or a socket in the file system: `unix:///run/concord.sock`, with TLS `unixs://`. */
-function clientUrl(given: unknown): string {
+export function clientUrl(given: unknown): string {
   // etcd's own tests write `unix://localhost:2379`: that is a file of this name in the working directory.
   const match = typeof given === "string" ? /^(unixs?):(?:\/\/)?([^\0?#]+)$/.exec(given.trim()) : null;
   if (match === null) return url(given, "URLs like https://host:2379 or unix:///run/concord.sock");

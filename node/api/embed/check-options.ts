@@ -14,6 +14,8 @@ const FORM = 'Expected either dataDir or memory: true, as in Concord.open({ data
 const CHECKS: Readonly<Partial<Record<keyof OpenOptions, (name: string, value: never) => unknown>>> = {
   name: textOf,
   cluster: checkCluster,
+  listenClientUrls: texts,
+  auth: (name, value: string) => oneOf(name, value, ["on", "off"]),
   logger: (name, value: unknown) => {
     const logger = objectFrom(name, value, "an object with debug, info, warn and error, such as console");
     for (const level of LEVELS)

@@ -20,6 +20,8 @@ const OPTIONS: Names<OpenOptions> = {
   memory: true,
   name: true,
   cluster: true,
+  listenClientUrls: true,
+  auth: true,
   logger: true,
   quotaBytes: true,
   maxRequestBytes: true,
@@ -49,6 +51,8 @@ const CLUSTER_CONVERTERS: Converters = {
 const CONVERTERS: Converters = {
   name: optional(textual),
   cluster: (name, value) => (isFields(value) ? lenientOptions(name, value, CLUSTER, CLUSTER_CONVERTERS) : value),
+  listenClientUrls: optional(unchanged),
+  auth: optional(unchanged),
   logger: optional(completeLogger),
   quotaBytes: optional((name, value) => {
     const bytes = numeric(name, value);

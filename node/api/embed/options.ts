@@ -47,6 +47,16 @@ interface CommonOptions {
   /** Unique in the cluster. @default "default", or this host's name where members are found by DNS */
   readonly name?: string;
   readonly cluster?: ClusterOptions;
+  /**
+   * Where this member also serves the command line and other clients, such as `unix:///run/app/concord.sock` or
+   * `http://127.0.0.1:2379`. There is no TLS, so only addresses of this machine are accepted. @default none
+   */
+  readonly listenClientUrls?: readonly string[];
+  /**
+   * `on` makes those clients authenticate, and writes root's token to `root-token` in `dataDir`. The setting is stored
+   * with the data, so `off` does not undo it. This program itself always has all permissions. @default "off"
+   */
+  readonly auth?: "on" | "off";
   /** @default no log */
   readonly logger?: EmbedLogger;
   /** Data size in bytes, history included, above which writes are rejected. @default 1 GiB */
@@ -105,6 +115,7 @@ export function checkOptions(options: OpenOptions, list: FoundingList): CheckedO
   const { cluster, memory, dataDir } = options;
   const { name, members, readyTimeoutMs } = list;
   if (name === "") throw invalid('name is "", expected a name');
+  if (options.auth === "on" && memory === true) throw invalid('auth is "on", expected a dataDir for the token of root');
   const heartbeatMs = options.heartbeatMs ?? 50;
   const electionTimeoutMs = options.electionTimeoutMs ?? 300;
   if (!(heartbeatMs >= 10 && electionTimeoutMs >= 3 * heartbeatMs))

@@ -1,0 +1,85 @@
+/** The client APIs of an embedded member, for `listenClientUrls` and `auth` of `Concord.open`. */
+import { chmod } from "node:fs/promises";
+import { join } from "node:path";
+import { Doors, type DoorsConfiguration } from "./api/doors.ts";
+import type { CheckedOptions } from "./api/embed/options.ts";
+import type { Assembled } from "./assembly.ts";
+import { FileSink, fileSizes } from "./audit/file-sink.ts";
+import { AuditLog } from "./audit/log.ts";
+import type { Configuration } from "./config/configuration.ts";
+import { configurationFrom } from "./config/load.ts";
+import { BadValue, clientUrl, isOfThisMachine, listenAddress } from "./config/values.ts";
+import { ConcordError } from "./contract/errors.ts";
+import type { Logger } from "./observability/log.ts";
+import { VERSION } from "./package.ts";
+import { RootToken } from "./root-token.ts";
+import { AUDIT_NAME } from "./storage/data-directory.ts";
+import { roomAt } from "./storage/volume.ts";
+
+export interface ListenerOptions extends CheckedOptions {
+  readonly listenClientUrls: readonly string[];
+  readonly auth: "on" | "off";
+  readonly logger: Logger;
+}
+
+export interface Listeners {
+  readonly urls: readonly string[];
+  close(): Promise<void>;
+}
+
+/**
+ * The member must be ready. Auth is on before the first client can connect.
+ *
+ * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` for an address that cannot be used
+ */
+export async function openListeners({ node, peerStatistics }: Assembled, options: ListenerOptions): Promise<Listeners> {
+  const { name, dataDir, logger } = options;
+  const settings = configurationOf(options);
+  const rootToken = dataDir === undefined ? undefined : new RootToken(dataDir, logger);
+  const sink = dataDir && new FileSink(join(dataDir, AUDIT_NAME), fileSizes(roomAt(dataDir).totalBytes));
+  const log = sink ? new AuditLog(name, sink, logger) : undefined;
+  const audit = log && { audit: { log, settings } };
+  const doors = new Doors(node, settings, {
+    ...audit,
+    logger,
+    tls: undefined,
+    version: VERSION,
+    peers: peerStatistics,
+  });
+  const close = async (): Promise<void> => {
+    rootToken?.close();
+    await doors.close();
+    await log?.close();
+  };
+  try {
+    if (options.auth === "on") await rootToken?.enableAuth(doors.services);
+    const { clientUrls } = await doors.open();
+    for (const { path } of clientUrls.map(listenAddress)) if (path !== undefined) await chmod(path, 0o600);
+    await rootToken?.open(doors.services, clientUrls[0] ?? "");
+    return { urls: clientUrls, close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+/** What the options do not set has the default of `concord node`. */
+function configurationOf(options: ListenerOptions): DoorsConfiguration & Pick<Configuration, "audit" | "auditKeys"> {
+  const { name, quotaBytes, electionTimeoutMs, idempotency, limits } = options;
+  const defaults = configurationFrom({ maxRequestBytes: String(limits.valueBytesMax) }, {});
+  const listenClientUrls = options.listenClientUrls.map(localUrl);
+  const given = { name, idempotency, quotaBackendBytes: quotaBytes, electionTimeout: electionTimeoutMs };
+  return { ...defaults, ...given, listenClientUrls, advertiseClientUrls: listenClientUrls };
+}
+
+function localUrl(given: string): string {
+  try {
+    const url = clientUrl(given);
+    const address = listenAddress(url);
+    if (isOfThisMachine(address) && !address.secure) return url;
+    throw new BadValue("unix:///path or http://127.0.0.1:port. To serve other machines, run concord node with TLS");
+  } catch (error) {
+    if (!(error instanceof BadValue)) throw error;
+    throw new ConcordError("CONCORD_CONFIGURATION_INVALID", `Cannot listen on "${given}": expected ${error.message}`);
+  }
+}
