@@ -1,0 +1,145 @@
+import { once } from "node:events";
+import { TLSSocket } from "node:tls";
+import type { Request, Response } from "express";
+import { badRequest, printable } from "../../node/api/http/exchange.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
+import { LIMITS } from "../history/limits.ts";
+import type { Tally } from "../history/telemetry.ts";
+import { decodeUtf8, readJson } from "./json.ts";
+import type { Overload } from "./overload.ts";
+import { problemHeaders, problemOf } from "./problem.ts";
+
+/** curl sends this type unless it is told otherwise, so it says nothing about the body. */
+export const CURL_DEFAULT_TYPE = "application/x-www-form-urlencoded";
+const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;\s*charset="?utf-?8"?\s*)?$/i;
+/** Unlike a file, a JSON body is held in memory, so it must not trickle in forever. */
+const JSON_BODY_MS = 120_000;
+/** Closing a connection with unread input resets it, and the client may then never see the response. */
+const DISCARD_MS = 10_000;
+
+/** One request and its response. */
+export class Exchange {
+  readonly request: Request;
+  readonly response: Response;
+  readonly requestId: string;
+  readonly tally: Tally;
+  readonly #overload: Overload;
+  #reservedBytes = 0;
+  #controller: AbortController | undefined;
+
+  constructor(request: Request, response: Response, requestId: string, tally: Tally, overload: Overload) {
+    this.request = request;
+    this.response = response;
+    this.requestId = requestId;
+    this.tally = tally;
+    this.#overload = overload;
+  }
+
+  /** Aborts when the client leaves, or with the reason that is given to `abort`. */
+  get signal(): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController();
+      if (this.request.socket.destroyed) this.abort(cancelled());
+      else this.response.on("close", () => this.abort(cancelled()));
+    }
+    return this.#controller.signal;
+  }
+
+  abort(reason: unknown): void {
+    this.#controller?.abort(reason);
+  }
+
+  /** Returns a header that may be given only once. */
+  header(name: string): string | undefined {
+    const [value, second] = this.request.headersDistinct[name.toLowerCase()] ?? [];
+    if (second !== undefined) throw badRequest(`The request has ${name} twice. Give it once`);
+    return value === undefined ? undefined : decodeUtf8(Buffer.from(value, "latin1"), name);
+  }
+
+  /** Checks the headers of the body at once. The body is requested from the client only when it is iterated. */
+  body(bytesMax: number): AsyncIterable<Buffer> {
+    const { "content-length": length, "content-encoding": encoding = "identity" } = this.request.headers;
+    if (Number(length) > bytesMax) throw tooLarge(bytesMax);
+    if (encoding !== "identity") throw unsupported(`Content-Encoding is "${printable(encoding)}". Send the body as it is`);
+    return this.#chunks(bytesMax);
+  }
+
+  /** Returns undefined if there is no body. */
+  async json(): Promise<unknown> {
+    const { "content-length": length = "0", "transfer-encoding": chunked, "content-type": type } = this.request.headers;
+    if (length === "0" && chunked === undefined) return undefined;
+    if (type !== undefined && type !== CURL_DEFAULT_TYPE && !JSON_TYPE.test(type))
+      throw unsupported(`Content-Type is "${printable(type)}", expected application/json in UTF-8`);
+    const deadline = performance.now() + JSON_BODY_MS;
+    const chunks: Buffer[] = [];
+    for await (const chunk of this.body(LIMITS.requestBytes)) {
+      this.#reservedBytes += chunk.length;
+      this.#overload.reserve(chunk.length, this.#reservedBytes);
+      if (performance.now() > deadline) throw new ConcordError("CONCORD_REQUEST_TOO_SLOW");
+      chunks.push(chunk);
+    }
+    return this.#reservedBytes === 0 ? undefined : readJson(Buffer.concat(chunks));
+  }
+
+  send(body: string | Uint8Array, type: string): void {
+    const length = Buffer.byteLength(body);
+    this.tally.bytes += length;
+    this.response.setHeader("Content-Type", type).setHeader("Content-Length", length).end(body);
+  }
+
+  /** Sends a download. Its headers wait for the first chunk, so that an early failure can still be a problem. */
+  async download(content: AsyncIterable<Uint8Array>, fileName: string, headers: Record<string, string>): Promise<void> {
+    const { response, signal } = this;
+    const start = (): void => {
+      if (!response.headersSent) response.attachment(fileName).writeHead(200, headers);
+    };
+    for await (const chunk of this.request.method === "HEAD" ? [] : content) {
+      start();
+      this.tally.bytes += chunk.length;
+      if (!response.write(chunk)) await once(response, "drain", { signal }).catch(() => signal.throwIfAborted());
+    }
+    start();
+    response.end();
+  }
+
+  /** Sends a problem. If the response has begun, it breaks the connection, so that a part is never taken for all. */
+  fail(error: unknown): void {
+    const { response } = this;
+    const { socket } = this.request;
+    if (response.writableEnded || response.statusCode === 101) return;
+    if (!response.headersSent) {
+      const problem = problemOf(error, this.requestId);
+      response.status(problem.status).set(problemHeaders(error));
+      this.send(JSON.stringify(problem), "application/problem+json");
+    } else if (socket instanceof TLSSocket) socket.destroy();
+    else socket.resetAndDestroy();
+  }
+
+  /** Releases the memory of the body, and discards what has not been read of it. */
+  finish(): void {
+    const { request } = this;
+    this.#overload.release(this.#reservedBytes);
+    request.resume();
+    if (!request.complete) setTimeout(() => request.complete || request.socket.destroy(), DISCARD_MS).unref();
+  }
+
+  async *#chunks(bytesMax: number): AsyncGenerator<Buffer> {
+    if (this.request.headers.expect !== undefined) this.response.writeContinue();
+    let bytes = 0;
+    try {
+      for await (const chunk of this.request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+        this.tally.bytes += chunk.length;
+        if ((bytes += chunk.length) > bytesMax) break;
+        yield chunk;
+      }
+    } catch {
+      throw cancelled();
+    }
+    if (bytes > bytesMax) throw tooLarge(bytesMax);
+  }
+}
+
+const cancelled = (): ConcordError => new ConcordError("CONCORD_CANCELLED", "The client closed the connection");
+export const unsupported = (message: string): ConcordError => new ConcordError("CONCORD_UNSUPPORTED_MEDIA_TYPE", message);
+const tooLarge = (bytesMax: number): ConcordError =>
+  new ConcordError("CONCORD_REQUEST_TOO_LARGE", `The body is larger than ${bytesMax / 2 ** 20} MiB. Send less at once`);

@@ -1,0 +1,43 @@
+import type { Request, Response } from "express";
+import { printable } from "../../node/api/http/exchange.ts";
+import { OwnPages } from "../../node/api/http/own-page.ts";
+import { originOf } from "../../node/config/values.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
+
+const EXPOSED_HEADERS = "Concord-Added, Concord-File, Concord-Replayed, Content-Disposition, Retry-After, X-Request-Id";
+
+/** Decides which web pages may use the hub. WebSockets need this too, because browsers do not apply CORS to them. */
+export class Origins {
+  readonly #pages: OwnPages;
+  readonly #isOpen: boolean;
+
+  /** @param isOpen - whether authentication is off, so that any page in a user's browser could reach the data */
+  constructor(allowed: readonly string[], isOpen: boolean) {
+    const wrong = allowed.find((origin) => originOf(origin) === undefined);
+    if (wrong !== undefined) {
+      const message = `--allow-origins has "${printable(wrong)}", expected an origin such as https://app.example.org`;
+      throw new ConcordError("CONCORD_CONFIGURATION_INVALID", message);
+    }
+    this.#pages = new OwnPages({ advertiseClientUrls: [], consoleOrigins: [...allowed] });
+    this.#isOpen = isOpen;
+  }
+
+  /** Rejects other pages, and sets the CORS headers for an allowed one. */
+  check({ method, headers }: Request, response: Response): void {
+    const { origin, host = "" } = headers;
+    // A page that embeds a URL sends no Origin. Neither does one whose DNS name was changed to point at this hub.
+    if (this.#isOpen) response.setHeader("Cross-Origin-Resource-Policy", "same-origin");
+    if (this.#pages.refusal({ host, origin, local: this.#isOpen }) !== undefined) {
+      const who = origin === undefined ? `The host name "${printable(host)}"` : `The origin "${printable(origin)}"`;
+      throw new ConcordError("CONCORD_PERMISSION_DENIED", `${who} is not allowed. Add it to --allow-origins`);
+    }
+    if (origin === undefined) return;
+    response.set({ "Access-Control-Allow-Origin": origin, "Access-Control-Expose-Headers": EXPOSED_HEADERS });
+    if (method !== "OPTIONS") return;
+    response.set({
+      "Access-Control-Allow-Methods": "GET, POST, PATCH, DELETE",
+      "Access-Control-Allow-Headers": headers["access-control-request-headers"] ?? "",
+      "Access-Control-Max-Age": "600",
+    });
+  }
+}

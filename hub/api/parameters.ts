@@ -1,0 +1,65 @@
+import type { TObject, TSchema } from "typebox";
+import { badRequest, printable } from "../../node/api/http/exchange.ts";
+
+/** Stands in the path for a name that is given in the query, where proxies and `fetch` leave it alone. */
+const NAME_IN_QUERY = "-";
+
+export interface Parameters {
+  /** The names of the path, such as `person`, wherever they were given. */
+  readonly names: Record<string, string>;
+  /** Converted to the types of the schema. The engine checks their ranges. */
+  readonly query: Record<string, unknown>;
+  readonly token: string | undefined;
+}
+
+/** Reads the parameters of a URL, and rejects those that the route would ignore. */
+export function readParameters(url: string, path: Record<string, string>, schema: TObject | undefined): Parameters {
+  const names = { ...path };
+  const query: Record<string, unknown> = {};
+  const known: Record<string, TSchema> = schema?.properties ?? {};
+  const given = readQuery(url);
+  for (const [name, value] of given) {
+    if (Object.hasOwn(known, name)) query[name] = convert(name, value, known[name]);
+    else if (Object.hasOwn(path, name)) {
+      if (path[name] !== NAME_IN_QUERY) throw badRequest(`${name} is in both the path and the query. Put - in the path`);
+      names[name] = value;
+    } else if (name !== "token") {
+      const expected = Object.keys(known).join(", ") || "none";
+      throw badRequest(`Unknown query parameter "${printable(name)}", expected ${expected}`);
+    }
+  }
+  return { names, query, token: given.get("token") };
+}
+
+/** `URLSearchParams` would replace invalid UTF-8, which turns one name into another. */
+function readQuery(url: string): Map<string, string> {
+  const given = new Map<string, string>();
+  for (const [, key = "", value = ""] of url.replace(/^[^?]*\??/, "").matchAll(/(?=[^&])([^&=]*)=?([^&]*)/g)) {
+    const name = decode(key);
+    if (given.has(name)) throw badRequest(`The query has "${printable(name)}" twice. Give it once`);
+    given.set(name, decode(value));
+  }
+  return given;
+}
+
+function decode(text: string): string {
+  try {
+    return decodeURIComponent(text.replaceAll("+", " "));
+  } catch {
+    throw invalidEncoding();
+  }
+}
+
+export const invalidEncoding = (): Error => badRequest("The URL is not percent-encoded UTF-8. Write % as %25");
+
+function convert(name: string, text: string, schema: { type?: unknown } | undefined): unknown {
+  if (schema?.type === "integer") return readInteger(name, text);
+  if (schema?.type !== "boolean") return text;
+  if (text !== "true" && text !== "false") throw badRequest(`${name} is "${printable(text)}", expected true or false`);
+  return text === "true";
+}
+
+export function readInteger(name: string, text: string): number {
+  if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
+  throw badRequest(`${name} is "${printable(text)}", expected an integer from 0 to ${Number.MAX_SAFE_INTEGER}`);
+}
