@@ -26,6 +26,8 @@ export class Exchange {
   readonly #overload: Overload;
   #reservedBytes = 0;
   #controller: AbortController | undefined;
+  #isClosed = false;
+  readonly #closed: Promise<void>;
 
   constructor(request: Request, response: Response, requestId: string, tally: Tally, overload: Overload) {
     this.request = request;
@@ -33,15 +35,28 @@ export class Exchange {
     this.requestId = requestId;
     this.tally = tally;
     this.#overload = overload;
+    // A pipelined response that is still waiting for its turn does not notice that the connection has closed.
+    const { socket } = request;
+    this.#closed = new Promise((resolve) => {
+      const onClose = (): void => {
+        socket.off("close", onClose);
+        this.#isClosed = true;
+        if (this.#controller !== undefined) this.abort(cancelled());
+        resolve();
+      };
+      response.on("close", onClose);
+      if (response.socket === null) socket.setMaxListeners(0).on("close", onClose);
+    });
+    // A connection may be silent while the hub is working, but not while it is the client's turn.
+    response.on("timeout", () => {
+      if (!request.complete || response.writableLength > 0) this.disconnect();
+    });
   }
 
   /** Aborts when the client leaves, or with the reason that is given to `abort`. */
   get signal(): AbortSignal {
-    if (this.#controller === undefined) {
-      this.#controller = new AbortController();
-      if (this.request.socket.destroyed) this.abort(cancelled());
-      else this.response.on("close", () => this.abort(cancelled()));
-    }
+    this.#controller ??= new AbortController();
+    if (this.#isClosed) this.abort(cancelled());
     return this.#controller.signal;
   }
 
@@ -60,7 +75,8 @@ export class Exchange {
   body(bytesMax: number): AsyncIterable<Buffer> {
     const { "content-length": length, "content-encoding": encoding = "identity" } = this.request.headers;
     if (Number(length) > bytesMax) throw tooLarge(bytesMax);
-    if (encoding !== "identity") throw unsupported(`Content-Encoding is "${printable(encoding)}". Send the body as it is`);
+    if (encoding !== "identity")
+      throw unsupported(`Content-Encoding is "${printable(encoding)}". Send the body as it is`);
     return this.#chunks(bytesMax);
   }
 
@@ -102,25 +118,30 @@ export class Exchange {
     response.end();
   }
 
-  /** Sends a problem. If the response has begun, it breaks the connection, so that a part is never taken for all. */
+  /** Sends a problem, or disconnects if the response has begun. */
   fail(error: unknown): void {
     const { response } = this;
-    const { socket } = this.request;
     if (response.writableEnded || response.statusCode === 101) return;
-    if (!response.headersSent) {
-      const problem = problemOf(error, this.requestId);
-      response.status(problem.status).set(problemHeaders(error));
-      this.send(JSON.stringify(problem), "application/problem+json");
-    } else if (socket instanceof TLSSocket) socket.destroy();
+    if (response.headersSent) return this.disconnect();
+    const problem = problemOf(error, this.requestId);
+    response.status(problem.status).set(problemHeaders(error));
+    this.send(JSON.stringify(problem), "application/problem+json");
+  }
+
+  /** A reset tells even an HTTP/1.0 proxy that the response is incomplete. TLS sockets cannot send one. */
+  disconnect(): void {
+    const { socket } = this.request;
+    if (socket instanceof TLSSocket || socket.destroyed) socket.destroy();
     else socket.resetAndDestroy();
   }
 
-  /** Releases the memory of the body, and discards what has not been read of it. */
-  finish(): void {
+  /** Releases the body and discards its unread part. Resolves when the response is sent or the client has left. */
+  finish(): Promise<void> {
     const { request } = this;
     this.#overload.release(this.#reservedBytes);
     request.resume();
     if (!request.complete) setTimeout(() => request.complete || request.socket.destroy(), DISCARD_MS).unref();
+    return this.#closed;
   }
 
   async *#chunks(bytesMax: number): AsyncGenerator<Buffer> {
@@ -140,6 +161,7 @@ export class Exchange {
 }
 
 const cancelled = (): ConcordError => new ConcordError("CONCORD_CANCELLED", "The client closed the connection");
-export const unsupported = (message: string): ConcordError => new ConcordError("CONCORD_UNSUPPORTED_MEDIA_TYPE", message);
+export const unsupported = (message: string): ConcordError =>
+  new ConcordError("CONCORD_UNSUPPORTED_MEDIA_TYPE", message);
 const tooLarge = (bytesMax: number): ConcordError =>
   new ConcordError("CONCORD_REQUEST_TOO_LARGE", `The body is larger than ${bytesMax / 2 ** 20} MiB. Send less at once`);

@@ -1,10 +1,15 @@
-import type { TObject, TSchema } from "typebox";
+import type { TSchema } from "typebox";
 import { badRequest, printable } from "../../node/api/http/exchange.ts";
 
 /** Stands in the path for a name that is given in the query, where proxies and `fetch` leave it alone. */
 const NAME_IN_QUERY = "-";
 
-export interface Parameters {
+export interface QuerySchema {
+  readonly properties: Readonly<Record<string, TSchema>>;
+  readonly required?: readonly string[] | undefined;
+}
+
+interface Parameters {
   /** The names of the path, such as `person`, wherever they were given. */
   readonly names: Record<string, string>;
   /** Converted to the types of the schema. The engine checks their ranges. */
@@ -13,15 +18,16 @@ export interface Parameters {
 }
 
 /** Reads the parameters of a URL, and rejects those that the route would ignore. */
-export function readParameters(url: string, path: Record<string, string>, schema: TObject | undefined): Parameters {
+export function readParameters(url: string, path: Record<string, string>, schema: QuerySchema | undefined): Parameters {
   const names = { ...path };
   const query: Record<string, unknown> = {};
-  const known: Record<string, TSchema> = schema?.properties ?? {};
+  const known = schema?.properties ?? {};
   const given = readQuery(url);
   for (const [name, value] of given) {
     if (Object.hasOwn(known, name)) query[name] = convert(name, value, known[name]);
     else if (Object.hasOwn(path, name)) {
-      if (path[name] !== NAME_IN_QUERY) throw badRequest(`${name} is in both the path and the query. Put - in the path`);
+      if (path[name] !== NAME_IN_QUERY)
+        throw badRequest(`${name} is in both the path and the query. Put - in the path`);
       names[name] = value;
     } else if (name !== "token") {
       const expected = Object.keys(known).join(", ") || "none";

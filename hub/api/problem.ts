@@ -11,7 +11,16 @@ export type Problem = Static<typeof Problem>;
 /** Unlike the store's problems, these have the exact code, and no advice about a cluster. */
 export function problemOf(error: unknown, requestId: string): Problem {
   const { type, title, status, code, detail, retryable, outcome } = storeProblemOf(error);
-  return { type, title, status, code: ConcordError.is(error) ? error.code : code, detail, retryable, outcome, requestId };
+  return {
+    type,
+    title,
+    status,
+    code: ConcordError.is(error) ? error.code : code,
+    detail,
+    retryable,
+    outcome,
+    requestId,
+  };
 }
 
 export function problemHeaders(error: unknown): Record<string, string> {
@@ -19,6 +28,7 @@ export function problemHeaders(error: unknown): Record<string, string> {
   if (!ConcordError.is(error)) return headers;
   if (error.retryable) headers["Retry-After"] = String(Number(error.details["retryAfterSeconds"] ?? 1));
   if (error.code === "CONCORD_CREDENTIALS_MISSING") headers["WWW-Authenticate"] = 'Bearer realm="concord"';
-  if (error.code === "CONCORD_TOKEN_INVALID") headers["WWW-Authenticate"] = 'Bearer realm="concord", error="invalid_token"';
+  if (error.code === "CONCORD_TOKEN_INVALID")
+    headers["WWW-Authenticate"] = 'Bearer realm="concord", error="invalid_token"';
   return headers;
 }

@@ -1,0 +1,46 @@
+import { badRequest } from "../../node/api/http/exchange.ts";
+import type { Exchange } from "./exchange.ts";
+import { readParameters } from "./parameters.ts";
+import { JSON_TYPE, type Route, type Services, statusOf } from "./route.ts";
+
+/** A write that ignored one of these would change more than its sender intended. */
+const CONDITIONS = ["If-Match", "If-None-Match", "If-Unmodified-Since", "Content-Range"];
+
+/** Runs one route: checks the caller, then reads the input, calls the handler and sends its result. */
+export async function dispatch(route: Route, services: Services, exchange: Exchange): Promise<void> {
+  const { request, response } = exchange;
+  const { names, query, token } = readParameters(request.url, request.params as Record<string, string>, route.query);
+  const { id: operation, permission } = route;
+  response.status(statusOf(route));
+  let result: unknown;
+  if (route.permission === "public") result = await route.handle({ ...services, exchange });
+  else {
+    const demand = { operation, permission: route.permission, person: names["person"], queryToken: token };
+    const admission = await services.access.admit(request, demand);
+    checkHeaders(route, exchange);
+    const body = await readBody(route, exchange);
+    result = await route.handle({ ...services, exchange, admission, names, query, body });
+  }
+  if (route.isStream === true || response.headersSent) return;
+  if (result === undefined) return void response.end();
+  const { items, messages } = result as Partial<Record<string, unknown[]>>;
+  if (permission !== "public") exchange.tally.rows += (items ?? messages)?.length ?? 1;
+  exchange.send(JSON.stringify(result), JSON_TYPE);
+}
+
+function checkHeaders({ method, path, headers = {} }: Route, { request, response }: Exchange): void {
+  if (method === "GET") return;
+  const condition = CONDITIONS.find((name) => request.get(name) !== undefined);
+  if (condition !== undefined) throw badRequest(`${method} ${path} does not support ${condition}. Remove the header`);
+  // Many clients add a key to every write, so this is not an error.
+  if (request.get("Idempotency-Key") !== undefined && !("Idempotency-Key" in headers))
+    response.setHeader("Warning", '299 - "The Idempotency-Key header was ignored: a retry runs this request again"');
+}
+
+async function readBody({ method, path, body }: Route, exchange: Exchange): Promise<unknown> {
+  if (body === "bytes") return undefined;
+  const json = await exchange.json();
+  // HTTP libraries send these when their caller passes no body.
+  if (body !== undefined || json === undefined || ["{}", "null"].includes(JSON.stringify(json))) return json;
+  throw badRequest(`${method} ${path} takes no body. Put parameters in the query`);
+}

@@ -1,0 +1,77 @@
+import type { Static, TSchema } from "typebox";
+import type { Backend } from "../history/backend.ts";
+import type { Access, Admission } from "./access/access.ts";
+import type { Permission } from "./access/caller.ts";
+import type { Exchange } from "./exchange.ts";
+import type { Followers } from "./followers.ts";
+import type { Observer } from "./observability/observer.ts";
+import type { Priority } from "./overload.ts";
+import type { QuerySchema } from "./parameters.ts";
+
+export const JSON_TYPE = "application/json";
+
+/** The parts of the hub that handlers use. */
+export interface Services {
+  readonly engine: Backend & { status(): object };
+  readonly access: Access;
+  readonly observer: Observer;
+  readonly followers: Followers;
+}
+
+type NamesOf<Path> = Path extends `${string}{${infer Name}}${infer Rest}` ? Name | NamesOf<Rest> : never;
+
+/** A request that was admitted. The engine validates its names, query and body. */
+export interface Call<Path = string, Query = Record<string, unknown>> extends Services {
+  readonly exchange: Exchange;
+  readonly admission: Admission;
+  readonly names: Readonly<Record<NamesOf<Path>, string>>;
+  readonly query: Query;
+  readonly body: unknown;
+}
+
+/** Describes an operation for the router and for the OpenAPI document. */
+interface Description {
+  readonly id: string;
+  readonly method: "GET" | "POST" | "PATCH" | "DELETE";
+  readonly path: string;
+  readonly summary: string;
+  /** Under overload, `query` is rejected first. */
+  readonly priority: Priority;
+  readonly query?: QuerySchema;
+  /** The descriptions of the request headers that the handler reads. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** The handler reads a body of `bytes` itself. */
+  readonly body?: TSchema | "bytes";
+  /** @default 200, or 204 without `response` */
+  readonly status?: number;
+  /** The schema for each media type. */
+  readonly response?: Readonly<Record<string, TSchema>>;
+  readonly responseHeaders?: Readonly<Record<string, string>>;
+  readonly isStream?: true;
+}
+
+/** A handler returns the JSON of the response, or responds through the exchange. */
+export interface ProtectedRoute extends Description {
+  readonly permission: Permission;
+  handle(call: Call): unknown;
+}
+
+export interface PublicRoute extends Description {
+  readonly permission: "public";
+  handle(call: Services & { readonly exchange: Exchange }): unknown;
+}
+
+export type Route = ProtectedRoute | PublicRoute;
+
+/** Derives the types of a handler's names and query from its path and schema. */
+export function route<Path extends string, Query extends QuerySchema>(
+  definition: Omit<ProtectedRoute, "handle" | "query"> & {
+    readonly path: Path;
+    readonly query?: Query;
+    handle(call: Call<Path, Static<Query>>): unknown;
+  },
+): Route {
+  return definition as Route;
+}
+
+export const statusOf = ({ status, response }: Route): number => status ?? (response === undefined ? 204 : 200);

@@ -1,0 +1,188 @@
+import { once } from "node:events";
+import { createServer, type IncomingMessage, ServerResponse } from "node:http";
+import { createServer as createSecureServer } from "node:https";
+import { type AddressInfo, isIPv6, type Socket } from "node:net";
+import express, { type NextFunction, type Request, type Response } from "express";
+import { printable } from "../../node/api/http/exchange.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
+import type { Logger } from "../../node/observability/log.ts";
+import type { TlsSource } from "../../node/security/tls.ts";
+import { dispatch } from "./dispatch.ts";
+import { Exchange } from "./exchange.ts";
+import { Followers, isWebSocket } from "./followers.ts";
+import { Origins } from "./origins.ts";
+import { Overload } from "./overload.ts";
+import { invalidEncoding } from "./parameters.ts";
+import { problemOf } from "./problem.ts";
+import type { Route, Services } from "./route.ts";
+import { ROUTES } from "./routes.ts";
+
+/** A transfer may take any time, but it is disconnected when it makes no progress for this long. */
+const STALLED_MS = 120_000;
+/** Longer than the minute for which load balancers commonly keep a connection. */
+const KEEP_ALIVE_MS = 75_000;
+const HEADERS_MS = 60_000;
+const GRACE_MS = 10_000;
+const BACKLOG = 4096;
+
+/** Responses contain what users wrote, so a browser must neither store nor run them. */
+const COMMON_HEADERS = new Map([
+  ["Cache-Control", "no-store"],
+  ["X-Content-Type-Options", "nosniff"],
+  ["Content-Security-Policy", "sandbox; default-src 'none'"],
+]);
+
+export interface ApiOptions extends Omit<Services, "followers"> {
+  readonly logger: Logger;
+  readonly host: string;
+  readonly port: number;
+  /** Its default protocol is TLS 1.3 only. The caller opens and closes it. */
+  readonly tls?: TlsSource | undefined;
+  readonly allowOrigins?: readonly string[] | undefined;
+  /** @internal Lets tests shorten times and report a lag. */
+  readonly testing?:
+    | { readonly tickMs?: number; readonly stalledMs?: number; readonly graceMs?: number; readonly overload?: Overload }
+    | undefined;
+}
+
+export interface Api {
+  readonly url: string;
+  /** Ends streams, lets requests finish for up to 10 seconds, and then closes all connections. */
+  close(): Promise<void>;
+}
+
+export async function serveApi(options: ApiOptions): Promise<Api> {
+  const { host, port, tls, logger, testing = {} } = options;
+  const router = new Router(options);
+  const settings = {
+    requestTimeout: 0,
+    headersTimeout: HEADERS_MS,
+    keepAliveTimeout: KEEP_ALIVE_MS,
+    // Clients such as Java's offer HTTP/2 with `Upgrade`. Their requests are ordinary ones.
+    shouldUpgradeCallback: isWebSocket,
+  };
+  const secure = tls && createSecureServer({ ...settings, ...tls.material() });
+  const server = secure ?? createServer(settings);
+  const sockets = new Set<Socket>();
+  server.timeout = testing.stalledMs ?? STALLED_MS;
+  server.on("connection", (socket: Socket) => sockets.add(socket.on("close", () => sockets.delete(socket))));
+  server.on("request", router.app).on("checkContinue", router.app);
+  server.on("upgrade", (request: IncomingMessage, socket: Socket) => {
+    // A handshake goes through the same checks as any request, and needs a response for its errors.
+    const response = new ServerResponse(request);
+    socket.on("error", () => undefined);
+    // Node.js before 24.9 reports every upgrade here, without its body. A pipelined one has no free socket.
+    if (!isWebSocket(request) || ("_httpMessage" in socket && socket._httpMessage !== null))
+      return void socket.destroy();
+    response.shouldKeepAlive = false;
+    response.on("finish", () => socket.destroySoon()).assignSocket(socket);
+    router.app(request, response);
+  });
+  try {
+    await once(server.listen({ host, port, backlog: BACKLOG }), "listening");
+  } catch (cause) {
+    router.stop();
+    const message = `Cannot listen on ${host}:${port} (${(cause as NodeJS.ErrnoException).code ?? "unknown cause"})`;
+    throw new ConcordError("CONCORD_CONFIGURATION_INVALID", `${message}. Choose another address with --listen`, {
+      cause,
+    });
+  }
+  server.on("error", ({ message }) => logger.error("A connection could not be accepted", { detail: message }));
+  const detachTls = secure && tls.attach(secure);
+
+  const disconnectAll = (): void => sockets.forEach((socket) => socket.destroy());
+  const close = async (): Promise<void> => {
+    detachTls?.();
+    const closed = once(server.close(), "close");
+    const timer = setTimeout(disconnectAll, testing.graceMs ?? GRACE_MS);
+    router.stop();
+    await router.finished();
+    clearTimeout(timer);
+    disconnectAll();
+    await closed;
+  };
+  let closing: Promise<void> | undefined;
+  const address = `${isIPv6(host) ? `[${host}]` : host}:${(server.address() as AddressInfo).port}`;
+  return { url: `${tls === undefined ? "http" : "https"}://${address}`, close: () => (closing ??= close()) };
+}
+
+/** Takes each request to its route, and turns every failure into a problem. */
+class Router {
+  readonly app = express();
+  readonly #services: Services;
+  readonly #origins: Origins;
+  readonly #overload: Overload;
+  readonly #stopMonitor: () => void;
+  readonly #running = new Set<Promise<void>>();
+  #stopped: ConcordError | undefined;
+
+  constructor({ engine, access, observer, allowOrigins = [], testing = {} }: ApiOptions) {
+    this.#origins = new Origins(allowOrigins, access.isOff);
+    this.#services = { engine, access, observer, followers: new Followers(access, testing.tickMs) };
+    this.#overload = testing.overload ?? new Overload();
+    this.#stopMonitor = testing.overload === undefined ? this.#overload.monitor() : () => undefined;
+    // `fetch` turns `DELETE /v1/people/ann/messages/..` into `DELETE /v1/people/ann/`, which must not erase Ann.
+    this.app.enable("strict routing").enable("case sensitive routing").disable("x-powered-by");
+    for (const [path, routes] of Map.groupBy(ROUTES, ({ path }) => path))
+      this.app.all(path.replace(/\{(\w+)\}/g, ":$1"), (request, response) => this.#start(request, response, routes));
+    this.app.use((request, response) => this.#start(request, response, notFound(request)));
+    // The router fails only on a path that it cannot decode. Express recognizes this handler by its four parameters.
+    // eslint-disable-next-line @typescript-eslint/no-unused-vars -- see above
+    this.app.use((_error: unknown, request: Request, response: Response, _next: NextFunction) =>
+      this.#start(request, response, invalidEncoding()),
+    );
+  }
+
+  stop(): void {
+    this.#stopped = new ConcordError("CONCORD_STOPPED", "The hub is shutting down. Retry later");
+    this.#stopMonitor();
+    this.#services.followers.close(this.#stopped);
+  }
+
+  async finished(): Promise<void> {
+    await Promise.all(this.#running);
+  }
+
+  #start(request: Request, response: Response, target: readonly Route[] | Error): void {
+    const running = this.#serve(request, response, target).finally(() => this.#running.delete(running));
+    this.#running.add(running);
+  }
+
+  async #serve(request: Request, response: Response, target: readonly Route[] | Error): Promise<void> {
+    const observation = this.#services.observer.begin(request);
+    const exchange = new Exchange(request, response, observation.requestId, observation, this.#overload);
+    response.setHeaders(COMMON_HEADERS).setHeader("X-Request-Id", observation.requestId);
+    let failure: unknown;
+    try {
+      this.#origins.check(request, response);
+      if (request.method === "OPTIONS" && request.headers.origin !== undefined) response.status(204).end();
+      else {
+        const route = routeOf(request, response, target);
+        const { id, path, isStream, permission } = route;
+        observation.route = { id, path, isStream, isProbe: permission === "public" };
+        if (this.#stopped !== undefined) throw this.#stopped;
+        this.#overload.admit(route.priority);
+        await dispatch(route, this.#services, exchange);
+      }
+    } catch (error) {
+      failure = error;
+      exchange.fail(error);
+    }
+    await exchange.finish();
+    observation.end(failure === undefined ? response.statusCode : problemOf(failure, "").status, failure);
+  }
+}
+
+function routeOf({ method }: Request, response: Response, target: readonly Route[] | Error): Route {
+  if (target instanceof Error) throw target;
+  const route = target.find((each) => each.method === (method === "HEAD" ? "GET" : method));
+  if (route !== undefined) return route;
+  const allowed = target.map((each) => each.method).join(", ");
+  response.setHeader("Allow", allowed);
+  throw new ConcordError("CONCORD_METHOD_NOT_ALLOWED", `This path does not support ${method}, only ${allowed}`);
+}
+
+function notFound({ method, path }: Request): ConcordError {
+  const hint = /\/(\/|$)/.test(path.slice(1)) ? "A name is missing, or the path was normalized" : "See /openapi.json";
+  return new ConcordError("CONCORD_NOT_FOUND", `There is no route ${method} ${printable(path)}. ${hint}`);
+}
