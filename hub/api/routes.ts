@@ -1,8 +1,8 @@
 import { type TSchema, Type } from "typebox";
-import { badRequest, printable } from "../../node/api/http/exchange.ts";
-import { firstMismatch, fits } from "../../node/api/http/schema-check.ts";
+import { badRequest } from "../../node/api/http/exchange.ts";
 import { isHeaderText } from "../../node/client/rest-call.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
+import { checked, checkedName } from "../history/input.ts";
 import { LIMITS } from "../history/limits.ts";
 import * as schema from "../history/schema.ts";
 import { PersonToken, TokenRequest } from "./access/person-tokens.ts";
@@ -94,8 +94,11 @@ export const ROUTES: readonly Route[] = [
     summary: "Edits a message, or extends or closes an open one",
     body: schema.MessagePatch,
     response: json(schema.Message),
-    handle: async ({ engine, access, admission, names, body }) =>
-      access.visible(admission, await engine.update(names.person, names.id, body as schema.MessagePatch)),
+    async handle({ engine, access, admission, names: { person, id }, body }) {
+      // An edit of a group's message also changes the copies of its members.
+      access.checkCopies(admission, (await engine.get(person, id))?.copyTo ?? []);
+      return access.visible(admission, await engine.update(person, id, body as schema.MessagePatch));
+    },
   }),
   route({
     id: "delete",
@@ -141,6 +144,7 @@ export const ROUTES: readonly Route[] = [
     }),
     headers: { "Last-Event-ID": "Takes the place of `after` when a client reconnects." },
     response: { "text/event-stream": schema.HistoryEvent },
+    responseHeaders: { "Concord-Changed": "The number after which the stream misses no change." },
     handle({ engine, followers, admission, exchange, names, query }) {
       const lastId = exchange.header("Last-Event-ID") ?? "";
       const after = lastId === "" ? query.after : readInteger("Last-Event-ID", lastId);
@@ -240,9 +244,7 @@ export const ROUTES: readonly Route[] = [
     status: 201,
     response: json(PersonToken),
     handle({ access, admission, names, body = {} }) {
-      if (fits(TokenRequest, body)) return access.createToken(admission, names.person, body);
-      const { instancePath = "", keyword, message = "" } = firstMismatch(TokenRequest, body) ?? {};
-      throw badRequest(`body${printable(instancePath)} ${keyword === "boolean" ? "is not a known field" : message}`);
+      return access.createToken(admission, checkedName("person", names.person), checked("body", TokenRequest, body));
     },
   }),
   route({

@@ -36,7 +36,7 @@ export interface ApiOptions extends Omit<Services, "followers"> {
   readonly logger: Logger;
   readonly host: string;
   readonly port: number;
-  /** Its default protocol is TLS 1.3 only. The caller opens and closes it. */
+  /** The caller opens and closes it. */
   readonly tls?: TlsSource | undefined;
   readonly allowOrigins?: readonly string[] | undefined;
   /** @internal Lets tests shorten times and report a lag. */
@@ -61,7 +61,7 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
     // Clients such as Java's offer HTTP/2 with `Upgrade`. Their requests are ordinary ones.
     shouldUpgradeCallback: isWebSocket,
   };
-  const secure = tls && createSecureServer({ ...settings, ...tls.material() });
+  const secure = tls && createSecureServer(settings);
   const server = secure ?? createServer(settings);
   const sockets = new Set<Socket>();
   server.timeout = testing.stalledMs ?? STALLED_MS;
@@ -88,7 +88,7 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
     });
   }
   server.on("error", ({ message }) => logger.error("A connection could not be accepted", { detail: message }));
-  const detachTls = secure && tls.attach(secure);
+  const detachTls = tls?.attach({ setSecureContext: (material) => secure?.setSecureContext({ ...material, minVersion: "TLSv1.3" }) });
 
   const disconnectAll = (): void => sockets.forEach((socket) => socket.destroy());
   const close = async (): Promise<void> => {
@@ -169,7 +169,9 @@ class Router {
       exchange.fail(error);
     }
     await exchange.finish();
-    observation.end(failure === undefined ? response.statusCode : problemOf(failure, "").status, failure);
+    const wasDelivered = response.writableFinished || observation.route.isStream === true;
+    const status = failure === undefined ? (wasDelivered ? response.statusCode : 499) : problemOf(failure, "").status;
+    observation.end(status, failure);
   }
 }
 

@@ -164,7 +164,8 @@ export class RemoteConnection {
     const response = await this.#exchange(request, call, progress, deadline - performance.now());
     const status = response.statusCode ?? 0;
     this.#wasReached = true;
-    if (status >= 200 && status < 300) return response;
+    // Every response of a hub has this header, which the page of a wrong server or a login portal lacks.
+    if (status < 300 && "x-request-id" in response.headers) return response;
     const body = (await this.bytes(response)).toString();
     if (!request.writableEnded) request.destroy();
     if (status === 401) this.#tokens?.refused(token);
