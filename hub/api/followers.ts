@@ -131,7 +131,11 @@ export const isWebSocket = ({ method, headers }: Pick<Request, "headers"> & { me
   method === "GET" && headers.upgrade?.toLowerCase() === "websocket" && /\bupgrade\b/i.test(headers.connection ?? "");
 
 function eventStream({ response }: Exchange, changed: number): Transport {
-  response.writeHead(200, { "Content-Type": "text/event-stream", "X-Accel-Buffering": "no", "Concord-Changed": changed });
+  response.writeHead(200, {
+    "Content-Type": "text/event-stream",
+    "X-Accel-Buffering": "no",
+    "Concord-Changed": changed,
+  });
   // An id without data dispatches no event, but a client that reconnects before the first one resumes from it.
   response.write(`id: ${changed}\n\n`);
   return new EventStreamTransport(response);

@@ -4,7 +4,8 @@ import { OwnPages } from "../../node/api/http/own-page.ts";
 import { originOf } from "../../node/config/values.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 
-const EXPOSED_HEADERS = "Concord-Added, Concord-Changed, Concord-File, Concord-Replayed, Content-Disposition, Retry-After, X-Request-Id";
+const EXPOSED_HEADERS =
+  "Concord-Added, Concord-Changed, Concord-File, Concord-Replayed, Content-Disposition, Retry-After, X-Request-Id";
 
 /** Decides which web pages may use the hub. WebSockets need this too, because browsers do not apply CORS to them. */
 export class Origins {

@@ -88,7 +88,9 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
     });
   }
   server.on("error", ({ message }) => logger.error("A connection could not be accepted", { detail: message }));
-  const detachTls = tls?.attach({ setSecureContext: (material) => secure?.setSecureContext({ ...material, minVersion: "TLSv1.3" }) });
+  const detachTls = tls?.attach({
+    setSecureContext: (material) => secure?.setSecureContext({ ...material, minVersion: "TLSv1.3" }),
+  });
 
   const disconnectAll = (): void => sockets.forEach((socket) => socket.destroy());
   const close = async (): Promise<void> => {

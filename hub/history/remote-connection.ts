@@ -62,12 +62,20 @@ export class RemoteConnection {
     const names = { url: true, token: true, tokenFile: true, tls: true, timeoutMs: true } as const;
     const { url = "", token, tokenFile, tls, timeoutMs = TIMEOUT_MS } = optionsOf("History.connect", options, names);
     const parsed = URL.parse(url);
-    if (parsed === null || !/^https?:$/.test(parsed.protocol) || parsed.username + parsed.password + parsed.search !== "")
+    if (
+      parsed === null ||
+      !/^https?:$/.test(parsed.protocol) ||
+      parsed.username + parsed.password + parsed.search !== ""
+    )
       throw invalid("url is not a hub's address, expected one like http://127.0.0.1:8480 without a user or query");
-    if (parsed.protocol === "http:" && hasTls(tls)) throw invalid("tls is given, but url starts with http://. Use https://");
-    if (token !== undefined && tokenFile !== undefined) throw invalid("Both token and tokenFile are given, expected one");
+    if (parsed.protocol === "http:" && hasTls(tls))
+      throw invalid("tls is given, but url starts with http://. Use https://");
+    if (token !== undefined && tokenFile !== undefined)
+      throw invalid("Both token and tokenFile are given, expected one");
     this.#url = parsed;
-    this.#tokens = tokenSourceOf(token === undefined ? (tokenFile === undefined ? undefined : { tokenFile }) : { token });
+    this.#tokens = tokenSourceOf(
+      token === undefined ? (tokenFile === undefined ? undefined : { tokenFile }) : { token },
+    );
     this.#timeoutMs = Math.min(wholeNumber("timeoutMs", timeoutMs, 1), TIMER_MS_MAX);
     // The agent closes an idle connection a little before the hub does, but only if it has a timeout of its own.
     const pool = { keepAlive: true, timeout: TIMEOUT_MS / 2 };
@@ -173,7 +181,12 @@ export class RemoteConnection {
     throw problemError(status, body, this.#url.origin) ?? this.#foreignResponse(status);
   }
 
-  #exchange(request: ClientRequest, { json, content }: RemoteCall, progress: Progress, leftMs: number): Promise<IncomingMessage> {
+  #exchange(
+    request: ClientRequest,
+    { json, content }: RemoteCall,
+    progress: Progress,
+    leftMs: number,
+  ): Promise<IncomingMessage> {
     const watch = (ms: number): PatientTimeout => new PatientTimeout(() => request.destroy(this.#timedOut()), ms);
     let timeout = watch(leftMs);
     let hasEnded = false;
@@ -220,7 +233,12 @@ export class RemoteConnection {
   #foreignResponse(status: number): ConcordError {
     const message = `${this.#url.origin} responded with status ${status}, but not as a hub. Check the URL and the proxy`;
     if (status >= 500) return new ConcordError("CONCORD_UNREACHABLE", message);
-    const code = status === 429 ? "CONCORD_TOO_MANY_REQUESTS" : status === 413 ? "CONCORD_REQUEST_TOO_LARGE" : "CONCORD_INVALID_ARGUMENT";
+    const code =
+      status === 429
+        ? "CONCORD_TOO_MANY_REQUESTS"
+        : status === 413
+          ? "CONCORD_REQUEST_TOO_LARGE"
+          : "CONCORD_INVALID_ARGUMENT";
     return new ConcordError(code, message, { details: { status } });
   }
 

@@ -4,10 +4,32 @@ import { createParser, type EventSourceMessage } from "eventsource-parser";
 import { problemError } from "../../node/client/refusals.ts";
 import { idempotencyHeader } from "../../node/client/rest-call.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
-import type { Appended, AppendOptions, Backend, Download, Following, FollowOptions, SqlFormat, UploadOptions } from "./backend.ts";
+import type {
+  Appended,
+  AppendOptions,
+  Backend,
+  Download,
+  Following,
+  FollowOptions,
+  SqlFormat,
+  UploadOptions,
+} from "./backend.ts";
 import { checked, checkedMessages, checkedName, checkedPatch } from "./input.ts";
 import { type ConnectOptions, pauseMs, type RemoteCall, RemoteConnection } from "./remote-connection.ts";
-import { type Conversation, type FileInfo, type HistoryEvent, ListOptions, type Message, type MessagePage, type MessagePatch, type NewMessage, type Page, PageOptions, type PersonInfo, SqlQuery } from "./schema.ts";
+import {
+  type Conversation,
+  type FileInfo,
+  type HistoryEvent,
+  ListOptions,
+  type Message,
+  type MessagePage,
+  type MessagePatch,
+  type NewMessage,
+  type Page,
+  PageOptions,
+  type PersonInfo,
+  SqlQuery,
+} from "./schema.ts";
 
 export type { ConnectOptions } from "./remote-connection.ts";
 
@@ -46,7 +68,12 @@ export class RemoteBackend implements Backend {
       return await this.#get<Message>(pathOf(`${P}/messages/{id}`, { person, id }));
     } catch (error) {
       // A wrong URL gives a 404 too, which must not look like a missing message.
-      if (ConcordError.is(error) && error.code === "CONCORD_NOT_FOUND" && !error.message.startsWith("There is no route")) return undefined;
+      if (
+        ConcordError.is(error) &&
+        error.code === "CONCORD_NOT_FOUND" &&
+        !error.message.startsWith("There is no route")
+      )
+        return undefined;
       throw error;
     }
   }
@@ -59,7 +86,9 @@ export class RemoteBackend implements Backend {
     const path = pathOf(`${P}/messages/{id}`, { person, id });
     const json = checkedPatch(patch);
     // Repeating a replacement could undo another client's edit.
-    const isRepeatable = Object.keys(json).every((field) => ["status", "offset"].includes(field) || (field === "delta" && "offset" in json));
+    const isRepeatable = Object.keys(json).every(
+      (field) => ["status", "offset"].includes(field) || (field === "delta" && "offset" in json),
+    );
     return this.#json({ method: "PATCH", path, json, effect: isRepeatable ? "repeatable" : "write" });
   }
 
@@ -97,7 +126,8 @@ export class RemoteBackend implements Backend {
     const call = { path: pathOf(`${P}/sql`, { person }), json: checked("query", SqlQuery, query), signal };
     const headers = { accept: ACCEPT[format] };
     // A copy has its own buffer, so that Arrow's columns are aligned.
-    const read = async (response: IncomingMessage): Promise<Uint8Array> => new Uint8Array(await this.#connection.bytes(response));
+    const read = async (response: IncomingMessage): Promise<Uint8Array> =>
+      new Uint8Array(await this.#connection.bytes(response));
     return this.#connection.call({ ...call, method: "POST", headers, effect: "read" }, read);
   }
 
@@ -138,7 +168,12 @@ export class RemoteBackend implements Backend {
   }
 
   /** Reconnects for as long as failures are temporary, and resumes after the last event that the caller has taken. */
-  async *#events(person: string, first: Promise<IncomingMessage>, started: Promise<number>, signal: AbortSignal): AsyncGenerator<HistoryEvent> {
+  async *#events(
+    person: string,
+    first: Promise<IncomingMessage>,
+    started: Promise<number>,
+    signal: AbortSignal,
+  ): AsyncGenerator<HistoryEvent> {
     let after: number | undefined;
     const hasEnded = (): boolean => signal.aborted || (after !== undefined && this.#connection.closed.aborted);
     for (let attempt = 0, isFirst = true; !hasEnded(); attempt += 1, isFirst = false) {
@@ -152,7 +187,8 @@ export class RemoteBackend implements Backend {
       } catch (error) {
         if (hasEnded()) return;
         // The token file may have a new token by now. If not, the next subscription is rejected with a status.
-        const hasExpired = ConcordError.is(error) && error.code === "CONCORD_TOKEN_INVALID" && error.details["status"] === 200;
+        const hasExpired =
+          ConcordError.is(error) && error.code === "CONCORD_TOKEN_INVALID" && error.details["status"] === 200;
         if (after === undefined || !ConcordError.is(error) || !(error.retryable || hasExpired)) throw error;
       }
       await this.#connection.pause(pauseMs(attempt), signal);
