@@ -51,7 +51,7 @@ const LINE_FEED = 0x0a;
 type Encoding = "utf-8" | "utf-16le" | "utf-16be" | "utf-32";
 
 /** By the mark at the beginning, or by the zero bytes of a first character from ASCII, as YAML 1.2 (§5.2) has it. */
-function encodingOf(bytes: Uint8Array): Encoding {
+export function encodingOf(bytes: Uint8Array): Encoding {
   const [a, b, c, d] = bytes;
   if (a === 0xff && b === 0xfe) return c === 0 && d === 0 ? "utf-32" : "utf-16le";
   if (a === 0xfe && b === 0xff) return "utf-16be";

@@ -1,0 +1,61 @@
+import { createHash } from "node:crypto";
+import type { NewMessage } from "../../schema.ts";
+
+/** A message that was read from a file. The backend validates it. */
+export interface Draft {
+  readonly where: string;
+  readonly message: NewMessage & { id: string };
+  /** Where the export keeps the content of each of `message.files`. */
+  readonly paths?: readonly (string | undefined)[];
+  /** Sorts the messages of a file that may be out of order. Without it, a message follows the one before. */
+  readonly rank?: number | undefined;
+}
+
+/** What a parser yields: a message, a problem with the number of messages that it cost, or a note for the report. */
+export type Item = Draft | { where: string; cause: string; skipped: number } | { note: string };
+
+export type Fields = Record<string, unknown>;
+
+export const isFields = (value: unknown): value is Fields =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+export const fieldsOf = (value: unknown): Fields => (isFields(value) ? value : {});
+export const listOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : []);
+export const textOf = (value: unknown): string | undefined =>
+  typeof value === "number" || (typeof value === "string" && value !== "") ? String(value) : undefined;
+export const skip = (where: string, cause: string, skipped = 1): Item => ({ where, cause, skipped });
+
+/** A title is repeated in every message of its chat, so a broken one must not make them all invalid. */
+export const titleOf = (value: unknown): string | undefined =>
+  textOf(value)
+    ?.slice(0, 1000)
+    .replace(/\p{Cs}/gu, "\ufffd");
+
+/** Leaves out undefined fields. The values come from a file, and the backend checks their types. */
+export const messageOf = (fields: Fields & { id: unknown }): Draft["message"] =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Draft["message"];
+
+/** Integers beyond 2^53 become strings, because a number would round them. */
+export const exactNumber = (source: string): number | string =>
+  /^-?\d+$/.test(source) && !Number.isSafeInteger(Number(source)) ? source : Number(source);
+
+/** Stored ids are derived from this. If it changes, importing a file again duplicates its messages. */
+export const digest = (...parts: unknown[]): string =>
+  createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 24);
+
+const COUNTED_MAX = 250_000;
+
+/** Returns a function that derives ids from content. Equal content gets a different id each time that it occurs. */
+export function contentIds(): (...content: unknown[]) => string {
+  const counts = new Map<number, number>();
+  let calls = 0;
+  return (...content) => {
+    const hash = digest(...content);
+    const key = parseInt(hash.slice(0, 13), 16);
+    const count = counts.get(key) ?? 0;
+    calls += 1;
+    // To bound memory, later content is told apart by its position, which is also stable while a file grows.
+    if (count === 0 && counts.size >= COUNTED_MAX) return `${hash}-at${calls}`;
+    counts.set(key, count + 1);
+    return count === 0 ? hash : `${hash}-${count}`;
+  };
+}

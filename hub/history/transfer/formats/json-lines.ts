@@ -1,0 +1,159 @@
+import { NewMessage } from "../../schema.ts";
+import {
+  contentIds,
+  digest,
+  exactNumber,
+  type Fields,
+  fieldsOf,
+  isFields,
+  type Item,
+  listOf,
+  messageOf,
+  skip,
+  textOf,
+} from "./draft.ts";
+import { isoOf, NO_TIME_NOTE, readTime, type Zone } from "./time.ts";
+
+const normalize = (name: string): string => name.toLowerCase().replace(/[\s_-]/g, "");
+const TIMES = [
+  "time",
+  "at",
+  "timestamp",
+  "timestampms",
+  "ts",
+  "createdat",
+  "created",
+  "createtime",
+  "sentat",
+  "datetime",
+  "date",
+];
+const STORED = ["person", "position", "changed", "edited", "group"];
+const KNOWN = new Map([...Object.keys(NewMessage.properties), ...STORED].map((name) => [normalize(name), name]));
+
+/** Returns the fields of a line, or the reason why it has none. */
+export function parseLine(line: string): Fields | string {
+  const exact = (_key: string, value: unknown, context?: { source: string }): unknown =>
+    typeof value === "number" && context ? exactNumber(context.source) : value;
+  try {
+    const value: unknown = JSON.parse(line.trim(), /\d{16}/.test(line) ? exact : undefined);
+    return isFields(value) ? value : "the line is not a JSON object";
+  } catch {
+    return "the line is not valid JSON, or is incomplete";
+  }
+}
+
+/** Separates the fields of a message, however their names are capitalized, from all others. */
+function split(line: Fields): { known: Fields; extra: Fields } {
+  const names = Object.keys(line).filter((name) => line[name] !== null);
+  const [time] = TIMES.flatMap((alias) => names.filter((name) => normalize(name) === alias));
+  const known: Fields = {};
+  const extra: [string, unknown][] = [];
+  for (const [name, value] of Object.entries(line)) {
+    const field = name === time ? "time" : KNOWN.get(normalize(name));
+    if (field === undefined || (field !== name && (field in known || (line[field] ?? null) !== null)))
+      extra.push([name, value]);
+    else if (value !== null || field === "content") known[field] = value;
+  }
+  return { known, extra: Object.fromEntries(extra) };
+}
+
+/** Names everyone whose messages a line has. */
+export const peopleOf = (line: Fields): string[] =>
+  [line, ...listOf(line["messages"])].flatMap((part) => textOf(split(fieldsOf(part)).known["person"]) ?? []);
+
+const sorted = (fields: Fields): unknown[] => Object.entries(fields).sort(([a], [b]) => (a < b ? -1 : 1));
+
+/** Reads lines that are one message, or a whole conversation as `{"messages": […]}`. */
+export class JsonLinesReader {
+  readonly #idOf = contentIds();
+  readonly #zone: Zone | undefined;
+  /** If it is set, the messages of everyone else are skipped. */
+  readonly #person: string | undefined;
+  #first: string | undefined;
+
+  constructor(zone: Zone | undefined, person: string | undefined) {
+    this.#zone = zone;
+    this.#person = person;
+  }
+
+  *read(line: Fields, where: string): Generator<Item> {
+    const { messages, ...header } = line;
+    if (!Array.isArray(messages)) return yield* this.#message(split(line), where);
+    if (messages.length === 0) return yield skip(where, 'the list "messages" is empty');
+    const { known, extra } = split(header);
+    const { id, person, conversation, time, ...rest } = known;
+    const key =
+      id === undefined
+        ? this.#idOf(
+            sorted(header),
+            messages.map((each) => sorted(fieldsOf(each))),
+          )
+        : digest(id);
+    const others = Object.keys({ ...rest, ...extra }).length > 0 ? { line: { ...rest, ...extra } } : {};
+    for (const [index, entry] of messages.entries()) {
+      const original = fieldsOf(entry);
+      const { role, content, text } = original;
+      const own = split(original);
+      const strings = [content].flat().flatMap((part) => textOf(isFields(part) ? part["text"] : part) ?? []);
+      // OpenAI's messages are kept complete in `content`, so that they can be sent to a model again.
+      const message =
+        role === undefined || text !== undefined
+          ? own
+          : {
+              known: {
+                ...own.known,
+                id: undefined,
+                status: undefined,
+                metadata: undefined,
+                text: textOf(strings.join("\n")),
+                content: original,
+              },
+              extra: {},
+            };
+      const fields = { person, time, conversation: conversation ?? id ?? `lines-${key}`, ...message.known };
+      const at = `${where}, message ${index + 1}`;
+      yield* this.#message(
+        { known: fields, extra: { ...message.extra, ...(index === 0 && others) } },
+        at,
+        `lines-${key}-${index}`,
+      );
+    }
+  }
+
+  *#message({ known, extra }: ReturnType<typeof split>, where: string, derivedId?: string): Generator<Item> {
+    const { person, position, changed, edited, group, copyTo, time: written, ...fields } = known;
+    if (this.#person !== undefined && textOf(person) !== this.#person)
+      return yield skip(where, "the message belongs to another person");
+    if (fields["status"] === "deleted") return yield skip(where, "the message was deleted");
+    if (["text", "content", "files", "metadata", "status"].every((name) => fields[name] === undefined)) {
+      return yield skip(
+        where,
+        `the message has neither "text" nor "content", only ${JSON.stringify(Object.keys({ ...known, ...extra }))}`,
+      );
+    }
+    const time = readTime(written, this.#zone);
+    if (written === undefined) yield NO_TIME_NOTE;
+    else if (time === undefined) {
+      const local = readTime(written, Number) !== undefined;
+      return yield skip(
+        where,
+        `the time ${JSON.stringify(written)} ${local ? "has no zone; set timeZone (--time-zone)" : "is neither ISO 8601 nor Unix time"}`,
+      );
+    }
+    for (const [name, value] of Object.entries({ edited, group, copyTo })) {
+      if (value !== undefined) yield { note: `The field "${name}" was not imported.` };
+    }
+    for (const name of Object.keys(extra)) yield { note: `The field ${JSON.stringify(name)} was kept in "content".` };
+    if (Object.keys(extra).length > 0) fields["content"] = { ...extra, content: fields["content"] };
+    for (const name of ["id", "conversation", "replyTo", "sender", "text"]) {
+      if (typeof fields[name] === "number") fields[name] = String(fields[name]);
+    }
+    // Without a time, equal lines of different files are different messages. The first line tells the files apart.
+    const origin = (): unknown => readTime(written, Number) ?? (this.#first ??= digest(sorted(fields)));
+    const id = fields["id"] ?? derivedId ?? `line-${this.#idOf(origin(), sorted(fields))}`;
+    // Stored messages keep the order of their history, which need not be that of their times.
+    const rank = typeof position === "number" && changed !== undefined ? position : time;
+    yield { where, rank, message: messageOf({ ...fields, id, time: isoOf(time) }) };
+  }
+}

@@ -1,0 +1,47 @@
+import { digest, type Fields, fieldsOf, isFields, type Item, messageOf, skip, textOf, titleOf } from "./draft.ts";
+import { isoOf, readTime, UTC_NOTE, type Zone } from "./time.ts";
+
+/** Reads one message of Telegram Desktop's result.json. `chat` has the `id`, `type` and `name` of its chat. */
+export function* readTelegram(entry: unknown, chat: Fields, where: string, zone?: Zone): Generator<Item> {
+  const { text, text_entities: entities, date, date_unixtime: unix, from, actor, ...rest } = fieldsOf(entry);
+  const id = textOf(rest["id"]);
+  if (id === undefined) return yield skip(where, 'the message has no "id"');
+  const exact = readTime(unix);
+  const time = exact ?? readTime(date, zone ?? ((wallClock) => wallClock));
+  if (time === undefined) return yield skip(where, 'the message has no readable "date"');
+  if (exact === undefined && zone === undefined) yield UTC_NOTE;
+  // Older exports write a date in 1970 for a message that was never edited.
+  if (/^19(69|70)/.test(textOf(rest["edited"]) ?? "")) delete rest["edited"];
+
+  // Users, basic groups and channels are numbered separately. A supergroup is a channel, and may become public.
+  const kind = /channel|supergroup/.test(textOf(chat["type"]) ?? "") ? "channel" : chat["type"];
+  const conversation = `telegram-${digest(kind, textOf(chat["id"] ?? chat["name"]))}`;
+  const parts = [text ?? entities].flat();
+  const reply = rest["reply_to_peer_id"] === undefined ? textOf(rest["reply_to_message_id"]) : undefined;
+  // A notice in parentheses takes the place of a file that was not exported.
+  const paths = ["photo", "file", "contact_vcard"]
+    .flatMap((field) => textOf(rest[field]) ?? [])
+    .filter((path) => !/^\(.*\)$/.test(path));
+  yield {
+    where,
+    paths,
+    rank: exact,
+    message: messageOf({
+      id: `${conversation}-${id}`,
+      conversation,
+      time: isoOf(time),
+      role: rest["type"] === "service" ? "notice" : undefined,
+      sender: textOf(from ?? actor),
+      text: textOf(parts.map((part) => textOf(isFields(part) ? part["text"] : part) ?? "").join("")),
+      replyTo: reply && `${conversation}-${reply}`,
+      content: {
+        title: titleOf(chat["name"]),
+        chatId: chat["id"],
+        message: { ...rest, text: parts.some(isFields) ? parts : undefined },
+      },
+      files: paths.map((path) =>
+        path === rest["file"] ? { name: textOf(rest["file_name"]), type: textOf(rest["mime_type"]) } : {},
+      ),
+    }),
+  };
+}
