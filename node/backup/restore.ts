@@ -69,7 +69,7 @@ export async function restoreMember(options: RestoreOptions): Promise<Restored> 
     const checkpoint = await writeCheckpoint(directory.path, machine);
     const identity = { groupId: GROUP_ID, clusterId: machine.clusterId, memberId, memberName: name };
     const hardState = { term: FIRST_TERM, vote: NONE, commit: RESTORED_INDEX };
-    await writeLog(join(directory.path, "log"), identity, machine.version, { hardState, checkpoint, resetLog: true });
+    await writeLog(join(directory.path, "log"), identity, machine.logFormat, { hardState, checkpoint, resetLog: true });
     if (rootToken?.member === name) rootToken = { member: name, file: requestRootToken(directory.path) };
     directory.finish();
   } finally {

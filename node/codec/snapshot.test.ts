@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { isPart, PageSplitter } from "../machine/pages/page-parts.ts";
 import { CodecError } from "./bytes.ts";
 import {
   SnapshotDecoder,
@@ -21,7 +22,8 @@ const HEADER: SnapshotHeader = {
   machine: Uint8Array.of(9, 8, 7),
 };
 
-const anyPages = fc.uniqueArray(fc.record({ number: fc.maxSafeNat(), bytes: fc.uint8Array({ maxLength: 200 }) }), {
+const anyNumber = fc.maxSafeNat().filter((number) => !isPart(number));
+const anyPages = fc.uniqueArray(fc.record({ number: anyNumber, bytes: fc.uint8Array({ maxLength: 200 }) }), {
   selector: (page) => page.number,
   maxLength: 12,
 });
@@ -122,7 +124,7 @@ describe("snapshot stream", () => {
   });
 
   it("says what it wanted of a newer format, of a page beyond the limit, and behind the end [C100]", () => {
-    const whole = join(encode([{ number: 1, bytes: new Uint8Array(1) }]));
+    const whole = join(encode([{ number: 2 ** 40, bytes: new Uint8Array(1) }]));
     expect(() => new SnapshotDecoder().push(whole.with(8, 2))).toThrow("format version 2, wanted 1");
     const header = join(encode([])).length - 29;
     const lying = whole.slice();
@@ -138,5 +140,42 @@ describe("snapshot stream", () => {
     const full = encoder.push([page]);
     expect(full.map((chunk) => chunk.length)).toEqual(Array<number>(5).fill(256 << 10));
     expect(decode([...full, ...encoder.finish()]).pages).toEqual([page]);
+  });
+});
+
+describe("a long page", () => {
+  const PAGE_BYTES_MAX = 40;
+  const page = { number: 7, bytes: Uint8Array.from({ length: 103 }, (_, at) => at) };
+  const after = { number: 8, bytes: Uint8Array.of(1) };
+  const parts = new PageSplitter(page.number, page.bytes.length, PAGE_BYTES_MAX).push(page.bytes);
+  const stream = join(encode([page, after]));
+
+  function split(bytes: Uint8Array, cut: number): SnapshotPage[] {
+    const decoder = new SnapshotDecoder({ pageBytesMax: PAGE_BYTES_MAX });
+    const pages: SnapshotPage[] = [];
+    for (let at = 0; at < bytes.length; at += cut) pages.push(...decoder.push(bytes.subarray(at, at + cut)));
+    decoder.finish();
+    return pages;
+  }
+
+  it("is written as one record, which older releases read", () => {
+    expect(join(encode([...parts, after]))).toEqual(stream);
+  });
+
+  it("is split again, however the stream is cut", () => {
+    for (let cut = 1; cut <= stream.length; cut += 1) expect(split(stream, cut)).toEqual([...parts, after]);
+  });
+
+  it("is rejected if a byte changes or the end is missing", () => {
+    for (let at = 0; at < stream.length; at += 1) {
+      expect(() => split(stream.with(at, stream[at]! ^ 1), 16)).toThrow(CodecError);
+      expect(() => split(stream.subarray(0, at), 16)).toThrow(CodecError);
+    }
+  });
+
+  it("stays in parts if it is too long for one record", () => {
+    const first = new PageSplitter(7, SNAPSHOT_PAGE_BYTES_MAX + 1, 1 << 18).push(new Uint8Array(1 << 15));
+    expect(first).toHaveLength(1);
+    expect(decode(encode(first, 4096)).pages).toEqual(first);
   });
 });

@@ -1,9 +1,10 @@
+import { isKeyPage, isPart, PAGE_BYTES_MAX, PageSplitter, readPart } from "../machine/pages/page-parts.ts";
 import type { SnapshotMeta } from "../raft/types.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import { ByteReader, ByteWriter, CodecError } from "./bytes.ts";
 import { crc32 } from "./crc.ts";
 import { copyBytes, readSnapshotMeta, writeSnapshotMeta } from "./message-fields.ts";
-import { fingerprint, PageSum } from "./page-hash.ts";
+import { fingerprint, type PageFingerprint, PageSum } from "./page-hash.ts";
 
 /**
  * A machine's state as a stream of bytes, for peers and backups:
@@ -15,12 +16,15 @@ import { fingerprint, PageSum } from "./page-hash.ts";
  *
  * Each CRC continues the one before it, so a record is only right in its place. The stream is cut into chunks anywhere;
  * chunks say nothing about records.
+ *
+ * The parts of a long page are joined into one record, which every release reads, and the decoder splits it again. A page
+ * that is too long for older releases stays in parts, with a record for each (adr/0041).
  */
 export const SNAPSHOT_VERSION = 1;
 
 /** Bytes in a chunk; the last one is shorter. */
 export const SNAPSHOT_CHUNK_BYTES = 256 << 10;
-/** A page holds at least one row, and a row's history may be long. Far above what the machine makes. */
+/** The longest page record that is written, because older releases reject longer ones. */
 export const SNAPSHOT_PAGE_BYTES_MAX = 64 << 20;
 /** What `etcdctl` makes of a snapshot has more behind its end: less than a page of zeros, and a SHA-256. */
 export const ETCDCTL_REST_BYTES_MAX = 8192 + 32;
@@ -50,6 +54,27 @@ const CRC_BYTES = 4;
 const PAGE_HEAD_BYTES = 1 + 8 + 4;
 const TRAILER_BYTES = 1 + 8 + 8 + 8;
 
+/** A page record whose bytes pass in pieces. */
+class PageRecord {
+  readonly number: number;
+  readonly generation = 0;
+  readonly length: number;
+  /** Checksum of the page's bytes so far. */
+  crc = 0;
+  remaining: number;
+
+  constructor(number: number, length: number) {
+    this.number = number;
+    this.length = length;
+    this.remaining = length;
+  }
+
+  add(bytes: Uint8Array): void {
+    this.crc = crc32(bytes, this.crc);
+    this.remaining -= bytes.length;
+  }
+}
+
 /** Pages in, chunks out. */
 export class SnapshotEncoder {
   readonly #chunkBytes: number;
@@ -58,6 +83,7 @@ export class SnapshotEncoder {
   #chunk: Uint8Array;
   #filled = 0;
   #ready: Uint8Array[] = [];
+  #open: PageRecord | undefined;
   #crc = 0;
   #pages = 0;
   #bytes = 0;
@@ -69,16 +95,17 @@ export class SnapshotEncoder {
     const body = new ByteWriter().u32(header.groupId).id(header.clusterId);
     writeSnapshotMeta(body, header.snapshot);
     body.bytes(header.machine);
-    this.#record([this.#writer.raw(MAGIC).u8(SNAPSHOT_VERSION).bytes(body.view()).view()]);
+    this.#write(this.#writer.raw(MAGIC).u8(SNAPSHOT_VERSION).bytes(body.view()).view());
+    this.#endRecord();
   }
 
-  /** Takes pages in any order. Returns the chunks that are full now, often none. */
+  /** Takes pages in any order, but the parts of a page in a row. Returns the chunks that are full now, often none. */
   push(pages: readonly SnapshotPage[]): Uint8Array[] {
-    for (const { number, bytes } of pages) {
-      this.#sum.add(fingerprint(number, 0, bytes));
-      this.#pages += 1;
-      this.#bytes += bytes.length;
-      this.#record([this.#writer.reset().u8(PAGE_TAG).u53(number).u32(bytes.length).view(), bytes]);
+    for (const page of pages) {
+      const part = isPart(page.number) ? readPart(page) : undefined;
+      if (part !== undefined && part.pageLength <= SNAPSHOT_PAGE_BYTES_MAX)
+        this.#writePage(part.page, part.pageLength, part.bytes);
+      else this.#writePage(page.number, page.bytes.length, page.bytes);
     }
     return this.#take();
   }
@@ -86,17 +113,35 @@ export class SnapshotEncoder {
   /** Ends the stream. Returns at least one chunk; the last of them is the last of the stream. */
   finish(): Uint8Array[] {
     const trailer = this.#writer.reset().u8(TRAILER_TAG).u53(this.#pages).u53(this.#bytes).u64(this.#sum.value);
-    this.#record([trailer.view()]);
+    this.#write(trailer.view());
+    this.#endRecord();
     if (this.#filled > 0) this.#ready.push(this.#chunk.subarray(0, this.#filled));
     this.#filled = 0;
     return this.#take();
   }
 
-  #record(parts: readonly Uint8Array[]): void {
-    for (const part of parts) {
-      this.#crc = crc32(part, this.#crc);
-      this.#append(part);
+  /** Writes the next bytes of a page that has `length` bytes in all. */
+  #writePage(number: number, length: number, bytes: Uint8Array): void {
+    if (this.#open === undefined) {
+      this.#open = new PageRecord(number, length);
+      this.#write(this.#writer.reset().u8(PAGE_TAG).u53(number).u32(length).view());
     }
+    this.#open.add(bytes);
+    this.#write(bytes);
+    if (this.#open.remaining > 0) return;
+    this.#endRecord();
+    this.#sum.add(this.#open);
+    this.#pages += 1;
+    this.#bytes += length;
+    this.#open = undefined;
+  }
+
+  #write(bytes: Uint8Array): void {
+    this.#crc = crc32(bytes, this.#crc);
+    this.#append(bytes);
+  }
+
+  #endRecord(): void {
     this.#append(this.#writer.reset().u32(this.#crc).view());
   }
 
@@ -121,20 +166,26 @@ export class SnapshotEncoder {
   }
 }
 
-/** Chunks in, pages out. A page is handed out when its own checksum held; the whole is only known by `finish`. */
+/**
+ * Chunks in, pages out. A page is handed out when its own checksum held, and the parts of a long one as they arrive. The
+ * whole is only known by `finish`.
+ */
 export class SnapshotDecoder {
   readonly #restBytesMax: number;
+  readonly #pageBytesMax: number;
   readonly #sum = new PageSum();
   readonly #queue = new ByteQueue(2 * SNAPSHOT_CHUNK_BYTES);
   #header: SnapshotHeader | undefined;
+  #long: { readonly record: PageRecord; readonly splitter: PageSplitter } | undefined;
   #ended = false;
   #failure: CodecError | undefined;
   #crc = 0;
   #pages = 0;
   #bytes = 0;
 
-  /** @param options `restBytesMax`: bytes that may stand behind the end. @default 0 */
-  constructor(options: { readonly restBytesMax?: number } = {}) {
+  /** @param options `restBytesMax`: bytes that may follow the end, by default none. `pageBytesMax`: see `MachineOptions` */
+  constructor(options: { readonly restBytesMax?: number; readonly pageBytesMax?: number | undefined } = {}) {
+    this.#pageBytesMax = options.pageBytesMax ?? PAGE_BYTES_MAX;
     this.#restBytesMax = options.restBytesMax ?? 0;
   }
 
@@ -187,13 +238,13 @@ export class SnapshotDecoder {
         throw new CodecError(`${available.length} bytes behind the end of the snapshot`);
       return false;
     }
+    if (this.#long !== undefined) return this.#advanceLong(this.#long.record, this.#long.splitter, pages);
+    if (this.#header !== undefined && this.#beginLong(available)) return true;
     const length = this.#header === undefined ? headerLength(available) : recordLength(available);
     if (length === undefined || available.length < length + CRC_BYTES) return false;
     const record = available.subarray(0, length);
     this.#crc = crc32(record, this.#crc);
-    const crc = new ByteReader(available.subarray(length, length + CRC_BYTES)).u32();
-    const what = this.#header === undefined ? "header" : `record behind page ${this.#pages}`;
-    if (crc !== this.#crc) throw new CodecError(`Snapshot is damaged: checksum of the ${what} does not hold`);
+    this.#checkCrc(available.subarray(length));
     if (this.#header === undefined) this.#header = readHeader(record);
     else if (record[0] === PAGE_TAG) pages.push(this.#readPage(record));
     else this.#readTrailer(record);
@@ -201,12 +252,50 @@ export class SnapshotDecoder {
     return true;
   }
 
+  /** Consumes the head of the next record if that is a page to be split. */
+  #beginLong(available: Uint8Array): boolean {
+    if (available[0] !== PAGE_TAG || available.length < PAGE_HEAD_BYTES) return false;
+    const head = available.subarray(0, PAGE_HEAD_BYTES);
+    const reader = new ByteReader(head.subarray(1));
+    const [number, length] = [reader.u53(), reader.u32()];
+    if (!isKeyPage(number) || length <= this.#pageBytesMax) return false;
+    const splitter = new PageSplitter(number, length, this.#pageBytesMax);
+    this.#long = { record: new PageRecord(number, length), splitter };
+    this.#crc = crc32(head, this.#crc);
+    this.#queue.drop(head.length);
+    return true;
+  }
+
+  #advanceLong(record: PageRecord, splitter: PageSplitter, pages: SnapshotPage[]): boolean {
+    const bytes = this.#queue.bytes.subarray(0, record.remaining);
+    this.#crc = crc32(bytes, this.#crc);
+    record.add(bytes);
+    pages.push(...splitter.push(bytes));
+    this.#queue.drop(bytes.length);
+    if (this.#queue.bytes.length < CRC_BYTES) return false;
+    this.#checkCrc(this.#queue.bytes);
+    this.#queue.drop(CRC_BYTES);
+    this.#count(record);
+    this.#long = undefined;
+    return true;
+  }
+
+  #checkCrc(stored: Uint8Array): void {
+    if (new ByteReader(stored).u32() === this.#crc) return;
+    const what = this.#header === undefined ? "header" : `record behind page ${this.#pages}`;
+    throw new CodecError(`Snapshot is damaged: checksum of the ${what} does not hold`);
+  }
+
+  #count(page: PageFingerprint): void {
+    this.#sum.add(page);
+    this.#pages += 1;
+    this.#bytes += page.length;
+  }
+
   #readPage(record: Uint8Array): SnapshotPage {
     const reader = new ByteReader(record.subarray(1));
     const page = { number: reader.u53(), bytes: copyBytes(reader.bytes()) };
-    this.#sum.add(fingerprint(page.number, 0, page.bytes));
-    this.#pages += 1;
-    this.#bytes += page.bytes.length;
+    this.#count(fingerprint(page.number, 0, page.bytes));
     return page;
   }
 

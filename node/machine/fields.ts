@@ -198,10 +198,15 @@ export abstract class FieldReader {
     if (this.remaining !== 0) this.fail(`${this.remaining} bytes behind the end`);
   }
 
+  /** Called instead of `fail` when a read goes past the end. */
+  protected truncated(reason: string): never {
+    return this.fail(reason);
+  }
+
   #take(length: number): number {
     const at = this.#offset;
     if (at + length > this.#bytes.length)
-      this.fail(`ends at byte ${this.#bytes.length}, wanted ${length} bytes at ${at}`);
+      this.truncated(`ends at byte ${this.#bytes.length}, wanted ${length} bytes at ${at}`);
     this.#offset = at + length;
     return at;
   }

@@ -1,7 +1,7 @@
 import type { Budget, Sliced } from "./budget.ts";
 import type { HashTask } from "./machine-types.ts";
 import { PinnedTask } from "./pinned-task.ts";
-import { reachableVersions } from "./reachable.ts";
+import { newestReachable, olderReachable } from "./reachable.ts";
 import { offsetOf } from "./tables/slab.ts";
 import type { Store } from "./store.ts";
 import type { RevisionBounds } from "./txn.ts";
@@ -27,11 +27,11 @@ function* hashLeaves(store: Store, cursor: LeafCursor, bounds: RevisionBounds, b
   let high = 0;
   for (let { leaf } = cursor; leaf !== undefined; leaf = cursor.leaf) {
     for (const slot of leaf.keys.slots)
-      for (const version of reachableVersions(store, slot, bounds)) {
-        row.hash(store, slot, version);
+      for (let at = newestReachable(store, slot, bounds); at !== 0; at = olderReachable(store, at, bounds)) {
+        row.hash(store, slot, at);
         low = (low + row.low) >>> 0;
         high = (high + row.high) >>> 0;
-        if (budget.spendBytes(store.versions.valueLength(version))) yield;
+        if (budget.spendBytes(store.versions.valueLength(at))) yield;
       }
     cursor.advance();
   }

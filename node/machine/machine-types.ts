@@ -52,6 +52,8 @@ export interface MachineOptions {
    * @default false
    */
   readonly checkValues?: boolean;
+  /** Longer pages are split into parts. Tests lower it. @default PAGE_BYTES_MAX */
+  readonly pageBytesMax?: number | undefined;
 }
 
 /** A read that was sliced off its caller: `advance` until it returns a reply. */
@@ -78,7 +80,7 @@ export type ReadResult =
       readonly compactRevision: number;
     };
 
-/** A page of the machine's state: a leaf of its tree, under a number that the leaf keeps for life. */
+/** A page of the machine's state: a leaf of its tree, under a number that the leaf keeps for life. Or a part of one. */
 export interface PageBytes {
   readonly number: number;
   readonly bytes: Bytes;
@@ -90,16 +92,19 @@ export interface FrozenState {
   readonly appliedIndex: number;
   /** Encoded meta: revisions, members, founding, alarms, machine version, cluster time. */
   readonly meta: Uint8Array;
-  /** Pages in key order, at most about `bytes` of them. `onlyDirty`: those changed since the last committed checkpoint. Undefined at the end. */
+  /**
+   * The next pages in key order, about `bytes` of them; with `onlyDirty`, those changed since the last committed
+   * checkpoint. Empty while a long history is being measured, and undefined at the end.
+   */
   nextPages(bytes: number): readonly PageBytes[] | undefined;
-  /** Page numbers that are gone since the last committed checkpoint. */
+  /** Page numbers that are gone since the last committed checkpoint. Complete once all pages were taken. */
   readonly removedPages: readonly number[];
   close(): void;
 }
 
 /** Builds a machine from the pages and meta of a frozen state. */
 export interface MachineLoader<M> {
-  /** Takes a page, in any order. @throws CorruptPageError */
+  /** Takes pages in any order, but the parts of a page one after the other. @throws CorruptPageError */
   page(number: number, bytes: Uint8Array): void;
   /** @throws CorruptPageError when pages and meta do not fit together. */
   finish(meta: Uint8Array): M;

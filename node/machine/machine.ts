@@ -9,7 +9,7 @@ import { ChangeHistory } from "./changes.ts";
 import { isReadOnly, versionOf } from "./command-kind.ts";
 import type { Command, Member, Outcome, RefusedReason, Reply, ReadOperation } from "./commands.ts";
 import { type EndedRow, endedRows, expireRows } from "./expire-rows.ts";
-import { ALL_CLEAN, FrozenStore, laterEpochs, NOTHING_CLEAN } from "./pages/frozen.ts";
+import { ALL_CLEAN, FrozenStore, hasLargePages, laterEpochs, NOTHING_CLEAN } from "./pages/frozen.ts";
 import { hashTask } from "./hash.ts";
 import { isKeyed, once } from "./idempotent.ts";
 import { checkStore } from "./invariants.ts";
@@ -71,7 +71,7 @@ export class Machine {
     checkLimits(options.limits);
     invariant(options.quotaBytes > 0, "Quota is not positive");
     this.#options = options;
-    this.#store = new Store(options.decompress);
+    this.#store = new Store(options.decompress, options.pageBytesMax);
   }
 
   /** Revision 1 in a fresh store. */
@@ -101,6 +101,11 @@ export class Machine {
   /** The version of the state machine in force. */
   get version(): number {
     return this.#version;
+  }
+
+  /** The format that a log needs before it names a checkpoint of this state. See storage/README.md. */
+  get logFormat(): number {
+    return Math.max(this.#version, hasLargePages(this.#store) ? 2 : 1);
   }
 
   /**
@@ -246,10 +251,7 @@ export class Machine {
     return new WriteCosts(this.#store);
   }
 
-  /**
-   * Checks limits and shape before a command is proposed; the same checks are made at apply, against the ceilings that
-   * are the same on all members.
-   */
+  /** Checks limits and shape before a command is proposed. Apply repeats this with ceilings that all members share. */
   check(command: Command): Outcome | undefined {
     if (command.type === "raiseVersion" && command.version > Machine.versionMax) return this.#refusal("unknownVersion");
     if (versionOf(command) > this.#version) return this.#refusal("unknownVersion");
@@ -312,10 +314,8 @@ export class Machine {
   checkpointed(frozen: FrozenState): void {
     if (!(frozen instanceof FrozenStore && frozen.isOf(this.#store)))
       throw new InvariantError("Frozen state is not of this machine");
-    invariant(frozen.isDrained, "Frozen state has pages that were not taken");
+    frozen.committed();
     this.#checkpointed = laterEpochs(this.#checkpointed, frozen.epochs);
-    this.#store.records.forgetRemoved(frozen.epochs.records);
-    this.#store.tree.forgetRemovedPages(frozen.epochs.tree);
   }
 
   /** Builds a machine from the pages and meta of a frozen state; its pages count as checkpointed. */

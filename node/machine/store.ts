@@ -5,6 +5,7 @@ import type { Bytes, KeyValue } from "./commands.ts";
 import { ChangeLog } from "./tables/change-log.ts";
 import type { Decompress } from "./compressed-value.ts";
 import { EMPTY } from "./key-range.ts";
+import { SplitPages } from "./pages/split-pages.ts";
 import { RowMaker } from "./row-maker.ts";
 import { KEY_OVERHEAD_BYTES, LEASE_BYTES, ROW_END_BYTES, VERSION_OVERHEAD_BYTES } from "./sizes.ts";
 import { KeyTable } from "./tables/keys.ts";
@@ -61,6 +62,7 @@ export class Store {
   readonly queues: Queues;
   readonly tree: Tree;
   readonly pins = new Pins();
+  readonly splitPages: SplitPages;
   readonly decompress: Decompress;
   readonly #rowMaker = new RowMaker(this);
   #committed: View;
@@ -76,7 +78,8 @@ export class Store {
   /** Keys out of the tree whose slots older roots may still name. */
   readonly #deadKeys: { readonly slot: number; readonly epoch: number }[] = [];
 
-  constructor(decompress: Decompress) {
+  constructor(decompress: Decompress, pageBytesMax?: number) {
+    this.splitPages = new SplitPages(pageBytesMax);
     this.decompress = decompress;
     this.keys = new KeyTable(this.slab);
     this.versions = new VersionTable(this.slab);

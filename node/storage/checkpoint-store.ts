@@ -31,7 +31,7 @@ export type LoadedCheckpoint =
 /** Completions come later than the call, one for each, in the order of the calls. */
 export interface CheckpointStore {
   /**
-   * Reads and verifies everything, in slices that do not hold the loop. `onPages` gets pages in any order, in batches;
+   * Reads and verifies everything, in slices that do not hold the loop. `onPages` gets pages by ascending number, in batches;
    * it owns them. The result is only known at the end: pages handed out before a `damaged` result must be thrown away.
    */
   load(onPages: (pages: readonly Page[]) => void, done: (result: LoadedCheckpoint) => void): void;

@@ -84,15 +84,18 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   "a stream of 500,000 messages": (api, url) =>
     api === "gateway" ? () => post(`${url}/v3/watch`, Buffer.from("{}".repeat(500_000))) : undefined,
-  // This comes last, because the store keeps the memory that its values took.
-  "10 puts of 1 MB at once": (api, url) => {
-    const value = randomBytes(1_000_000);
-    return async () => {
-      const sends = times(10, () => sender(api, url, txn([put(`many/${randomUUID()}`, value)])));
-      return joined(await Promise.all(sends.map((send) => send())));
-    };
-  },
+  // These come last, because the store keeps the memory that their values took.
+  "25 puts of 1 MB to one key": (api, url) => largePuts(api, url, () => "many/one"),
+  "25 puts of 1 MB at once": (api, url) => largePuts(api, url, () => `many/${randomUUID()}`),
 };
+
+function largePuts(api: Api, url: string, keyOf: () => string): () => Promise<Result> {
+  const value = randomBytes(1_000_000);
+  return async () => {
+    const sends = times(25, () => sender(api, url, txn([put(keyOf(), value)])));
+    return joined(await Promise.all(sends.map((send) => send())));
+  };
+}
 
 if (isMainThread) await main();
 else {

@@ -1,4 +1,4 @@
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
@@ -75,7 +75,7 @@ async function upgradeWithRollback(
   await install(today, all, writers);
   // So much log that each member writes a checkpoint, which the old release must read.
   await using store = await connect({ endpoints: all.map(({ url }) => url), ...credentialsOf(token), ...PATIENT });
-  for (let count = 0; count < 40; count += 1) await store.put("large", randomBytes(1_000_000));
+  for (let count = 0; count < 40; count += 1) await store.put(`large/${count}`, randomBytes(1_000_000));
   await writers.endPhase("upgrade");
 
   await install(release, all, writers);
@@ -198,6 +198,64 @@ test("no write fails or is lost in an upgrade from fb79ad9 with auth on", { time
   await stack.disposeAsync();
   await writers.endPhase("second upgrade");
   await expectNoDamage("fb79ad9", token, writers);
+});
+
+async function rewrite({ url }: Host, megabytes: number): Promise<void> {
+  await using store = await connect({ endpoints: [url], ...PATIENT });
+  for (let count = 0; count < megabytes; count += 1) await store.put("long", randomBytes(1_000_000));
+}
+
+/** Reads the history from the member's own state. */
+async function historyAt({ url }: Host, revision: number): Promise<string[]> {
+  await using store = await connect({ endpoints: [url], ...PATIENT });
+  const digests = [];
+  for (let at = revision - 11; at <= revision; at += 1) {
+    const row = await store.get("long", { revision: at });
+    digests.push(createHash("sha256").update(row!.value).digest("hex"));
+  }
+  return digests;
+}
+
+test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeout: TIMEOUT_MS }, async (commit) => {
+  const release = commit === "088451d" ? old : previous;
+  const [a, b, c] = await found(release, release, release);
+  await using store = await connect({ endpoints: [a.url, b.url], ...PATIENT });
+  /** Writes more log than a leader retains, so that a stopped member needs a snapshot. @returns the revision before */
+  const outrun = async (): Promise<number> => {
+    const { revision } = await store.page({ key: "long" }, { keysOnly: true });
+    for (let count = 0; count < 80; count += 1) await store.put(`other/${count}`, randomBytes(1_000_000));
+    return revision;
+  };
+  await rewrite(a, 12);
+  await c.stop("SIGTERM");
+  let revision = await outrun();
+  const history = await historyAt(a, revision);
+  // An older leader sends the page whole.
+  await c.run(today);
+  expect(await historyAt(c, revision)).toEqual(history);
+
+  // An upgraded member finds it whole in its checkpoint, and an upgraded leader sends it to an older member.
+  await b.run(today);
+  expect(await historyAt(b, revision)).toEqual(history);
+  await a.stop("SIGTERM");
+  await rewrite(b, 12);
+  revision = await outrun();
+  await a.run(release);
+  expect(await historyAt(a, revision)).toEqual(await historyAt(b, revision));
+
+  // The release rejects a checkpoint with parts, and leaves it intact.
+  if (release === old) await expectNoWayBack(c);
+  else {
+    await c.stop("SIGTERM");
+    expect(await previous.concord(c.argv)).toMatchObject({ status: 78 });
+  }
+  await c.run(today);
+  expect(await historyAt(c, revision)).toEqual(await historyAt(b, revision));
+  if (release === old) return;
+
+  await b.succeeds(`compact ${revision}`);
+  await outrun();
+  await c.run(previous);
 });
 
 test("a founding with members of both releases begins at version 1", { timeout: TIMEOUT_MS }, async () => {

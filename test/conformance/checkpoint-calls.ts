@@ -49,10 +49,12 @@ export const verify = (store: CheckpointStore): Promise<LoadedCheckpoint> =>
 /** Loads and checks that no page comes twice. */
 export async function load(store: CheckpointStore): Promise<{ result: LoadedCheckpoint; contents: Contents }> {
   const contents = new Map<number, string>();
+  let last = -1;
   const result = await new Promise<LoadedCheckpoint>((resolve) =>
     store.load((pages) => {
       for (const { number, bytes } of pages) {
-        if (contents.has(number)) throw new Error(`Page ${number} came twice`);
+        if (number <= last) throw new Error(`Page ${number} came after page ${last}`);
+        last = number;
         contents.set(number, new TextDecoder().decode(bytes));
       }
     }, resolve),

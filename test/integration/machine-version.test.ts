@@ -6,6 +6,7 @@ import { BACKUP_MACHINE } from "../../node/backup/snapshot-file.ts";
 import type { AdminRequest } from "../../node/codec/message.ts";
 import type { Role } from "../../node/machine/access/objects.ts";
 import type { Command, Outcome } from "../../node/machine/commands.ts";
+import { PAGE_BYTES_MAX } from "../../node/machine/pages/page-parts.ts";
 import { snapshotChunks } from "../../node/runtime/replica/snapshot-chunks.ts";
 import { restoredMachine } from "../../node/runtime/restored-machine.ts";
 import { ConcordNode } from "../../node/runtime/node.ts";
@@ -74,6 +75,22 @@ test("any member has the version raised, and logs and handshakes follow for good
   expectVersion(2, [a, b, c]);
   b.restart();
   expectVersion(2, [b]);
+});
+
+test("a checkpoint with a page in parts raises the format of the log, but not the version", () => {
+  const value = new Uint8Array(1 << 20);
+  const rewrite = (bytes: number): number[] => {
+    for (let written = 0; written < bytes; written += value.length)
+      a.replica.propose(put("k", value), 5_000, () => undefined);
+    runFor(5_000);
+    return [a, b, c].map(({ replica }) => replica.options.log.format);
+  };
+  expect(rewrite(PAGE_BYTES_MAX / 4)).toEqual([1, 1, 1]);
+  expect(rewrite((PAGE_BYTES_MAX * 3) / 4)).toEqual([2, 2, 2]);
+  b.restart();
+  runFor(2_000);
+  expect(b.replica.machine.version).toBe(1);
+  expect(b.replica.machine.stats()).toEqual(a.replica.machine.stats());
 });
 
 test("what an older release cannot decode is neither forwarded nor logged until the version is raised", () => {

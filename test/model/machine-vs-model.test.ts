@@ -11,7 +11,14 @@ import type {
   Outcome,
   RangeOperation,
 } from "../../node/machine/commands.ts";
-import { type FrozenState, type Idempotency, Machine, type ReadTask } from "../../node/machine/machine.ts";
+import {
+  type FrozenState,
+  type Idempotency,
+  Machine,
+  type MachineOptions,
+  type ReadTask,
+} from "../../node/machine/machine.ts";
+import { isPart } from "../../node/machine/pages/page-parts.ts";
 import { add as addOf, bytes, changesFrom, count, FOUND_NEWEST, named, put as putOf, txn } from "./machine-fixture.ts";
 import { NaiveMachine, plain, text } from "./naive-machine.ts";
 import { sized } from "../support/depth.ts";
@@ -257,7 +264,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 
 /** The machine and the model side by side, with a checkpoint as a store of pages would keep it. */
 class Pair {
-  machine = new Machine(OPTIONS);
+  machine: Machine;
+  readonly #options: MachineOptions;
   readonly model = new NaiveMachine();
   readonly #checkpoint = new Map<number, Uint8Array>();
   #meta: Uint8Array | undefined;
@@ -269,7 +277,9 @@ class Pair {
   /** Below it the client of a session has all answers. */
   readonly #acknowledgedBelow = [10, 10, 10];
 
-  constructor() {
+  constructor(pageBytesMax: number | undefined) {
+    this.#options = { ...OPTIONS, pageBytesMax };
+    this.machine = new Machine(this.#options);
     expect(this.machine.apply(this.#context(), FOUND_NEWEST).ok).toBe(true);
   }
 
@@ -487,8 +497,10 @@ class Pair {
   }
 
   #load(): Machine {
-    const loader = Machine.loader(OPTIONS);
-    for (const [number, page] of [...this.#checkpoint].reverse()) loader.page(number, page);
+    const loader = Machine.loader(this.#options);
+    const order = (number: number): number => (isPart(number) ? number : -number);
+    for (const [number, page] of [...this.#checkpoint].sort(([a], [b]) => order(a) - order(b)))
+      loader.page(number, page);
     return loader.finish(this.#meta!);
   }
 
@@ -560,11 +572,15 @@ function hashOf(machine: Machine): unknown {
 describe("machine against the model", () => {
   it("gives the same outcomes, rows, changes and checkpoints, however it is sliced", () => {
     fc.assert(
-      fc.property(fc.array(step, { maxLength: 120, size: "max" }), (steps) => {
-        const pair = new Pair();
-        for (const one of steps) pair.run(one);
-        pair.check();
-      }),
+      fc.property(
+        fc.array(step, { maxLength: 120, size: "max" }),
+        fc.constantFrom(undefined, 100, 5_000),
+        (steps, pageBytesMax) => {
+          const pair = new Pair(pageBytesMax);
+          for (const one of steps) pair.run(one);
+          pair.check();
+        },
+      ),
       {
         numRuns: sized(50, 5_000),
         seed: 20,

@@ -69,10 +69,12 @@ export class DiskFaults {
     return true;
   }
 
-  #damageCheckpoint({ checkpoints }: SimNode): boolean {
+  #damageCheckpoint(node: SimNode): boolean {
+    const { checkpoints } = node;
     const directories = checkpoints.factory().list();
     const directory = directories.at(-1);
     if (directory === undefined) return false;
+    node.hadCheckpointFault = true;
     const pages = checkpoints.pages(directory);
     const page = pages.length === 0 ? undefined : this.#random.pick(pages);
     const kind = this.#random.below(3);

@@ -1,4 +1,4 @@
-import { CONDITIONAL_WRITES, RESTLESS_FOUNDING, type Settings } from "./settings.ts";
+import { CONDITIONAL_WRITES, RESTLESS_FOUNDING, type Settings, SPLIT_PAGES } from "./settings.ts";
 
 /** Never, as JSON can say it. */
 const NEVER = 1e12;
@@ -259,6 +259,15 @@ export const MUTANTS: readonly Mutant[] = [
     why: "A write that was on its way when the right was revoked is applied",
     scenario: "changing-rights",
     seed: 1,
+  },
+  {
+    name: "obsolete-parts-stay",
+    file: "node/machine/pages/split-pages.ts",
+    find: "obsolete.push(partNumber(page, index));",
+    replace: ";",
+    why: "A checkpoint keeps parts of a page that has become shorter, and cannot be loaded",
+    settings: SPLIT_PAGES,
+    seed: 6,
   },
   {
     name: "delete-without-compare",

@@ -46,6 +46,8 @@ export class SimNode {
   removed = false;
   /** Incarnation in which its log, checkpoint or disk was lost, until it votes again on a whole one. */
   damagedIn: number | undefined;
+  /** A fault has damaged one of its checkpoints. Nothing else may make one unreadable. */
+  hadCheckpointFault = false;
   #disk: SimDisk;
   #checkpoints: MemoryCheckpoints;
   readonly #clock: SimClock;
@@ -168,7 +170,12 @@ export class SimNode {
       clusterUid: "",
       initialCluster: this.#spare ? [...this.#founding, { name: this.name, peerUrls: [this.address] }] : this.#founding,
       initialClusterState: this.#spare ? "existing" : "new",
-      machine: { limits: LIMITS, quotaBytes: QUOTA_BYTES, decompress: decompressValue },
+      machine: {
+        limits: LIMITS,
+        quotaBytes: QUOTA_BYTES,
+        decompress: decompressValue,
+        pageBytesMax: this.#settings.pageBytesMax,
+      },
       autoCompaction: { mode: "off" },
       core: { electionTimeoutTicks: 30, heartbeatTicks: 5, appendBytesMax: this.#settings.appendBytesMax },
       logEntriesKept: this.#settings.logEntriesKept,
@@ -248,6 +255,13 @@ export class SimNode {
   #logger(): ConstructorParameters<typeof Member>[0]["logger"] {
     const log = (message: string, fields: Readonly<Record<string, unknown>> = {}): void =>
       this.#events.log(this, message, fields);
-    return { debug: log, info: log, warn: log, error: log };
+    const error: typeof log = (message, fields) => {
+      log(message, fields);
+      if (message.startsWith("The checkpoint is damaged") && !this.hadCheckpointFault)
+        throw new Error(
+          `${this.name} cannot read a checkpoint that no fault has touched: ${String(fields?.["reason"])}`,
+        );
+    };
+    return { debug: log, info: log, warn: log, error };
   }
 }

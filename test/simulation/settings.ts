@@ -58,6 +58,8 @@ export interface Settings {
   readonly addedFirstProbability: number;
   /** Clients call, and processes are paused and killed, from the first moment on, while the cluster is being founded. */
   readonly restlessFounding: boolean;
+  /** Longer pages are split into parts. By default, no page of a run is that long. */
+  readonly pageBytesMax?: number;
 }
 
 /** Nothing happens by chance but delays: a scenario has the stage. */
@@ -81,6 +83,15 @@ export const RESTLESS_FOUNDING: Partial<Settings> = {
 
 /** Conditional clients contend for three rows, under the faults that the seed draws. */
 export const CONDITIONAL_WRITES: Partial<Settings> = { clients: 0, conditionalClients: 6, durationMs: 5_000 };
+
+/** Pages are split as histories grow, and become whole again after compactions. Lagging members get snapshots. */
+export const SPLIT_PAGES: Partial<Settings> = {
+  pageBytesMax: 1_000,
+  compactEveryMs: 1_000,
+  checkpointEntries: 10,
+  logEntriesKept: 20,
+  durationMs: 5_000,
+};
 
 export function drawSettings(random: Prng): Settings {
   const often = (mean: number, probability: number): number =>

@@ -17,6 +17,7 @@ interface Job {
   readonly first: number;
   readonly count: number;
   readonly step: number;
+  readonly settings: Partial<Settings>;
 }
 
 interface Report {
@@ -44,7 +45,8 @@ function runOne(seed: string, options: RunOptions = {}): Report {
 }
 
 function work(job: Job): void {
-  for (let at = 0; at < job.count; at += 1) parentPort?.postMessage(runOne(String(job.first + at * job.step)));
+  for (let at = 0; at < job.count; at += 1)
+    parentPort?.postMessage(runOne(String(job.first + at * job.step), { settings: job.settings }));
 }
 
 async function main(): Promise<void> {
@@ -86,7 +88,7 @@ async function main(): Promise<void> {
       Array.from({ length: workers }, async (_, position) => {
         const count = Math.ceil((seeds - position) / workers);
         const worker = new Worker(new URL(import.meta.url), {
-          workerData: { first: first + position, count, step: workers },
+          workerData: { first: first + position, count, step: workers, settings },
         });
         worker.on("message", take);
         await new Promise<void>((resolve, reject) => {

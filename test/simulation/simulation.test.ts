@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { readFileSync } from "node:fs";
 import { SCENARIOS } from "./scenarios.ts";
-import { CONDITIONAL_WRITES, RESTLESS_FOUNDING, type Settings } from "./settings.ts";
+import { CONDITIONAL_WRITES, RESTLESS_FOUNDING, type Settings, SPLIT_PAGES } from "./settings.ts";
 import { Simulation } from "./simulation.ts";
 import { sized } from "../support/depth.ts";
 
@@ -56,6 +56,10 @@ test(`conditional writes take effect once and only on rows that fit, seeds 1 to 
   expect([...outcomes]).toEqual(
     expect.arrayContaining(["add ok", "update ok", "update failed", "merge ok", "merge failed", "delete ok"]),
   );
+});
+
+test(`pages in parts survive crashes and snapshots, seeds 1 to ${FIXED_SEEDS}`, () => {
+  for (let seed = 1; seed <= FIXED_SEEDS; seed += 1) run(String(seed), SPLIT_PAGES);
 });
 
 // A log that is full waits for a checkpoint, and asks for one long before it would be due.

@@ -1,14 +1,14 @@
 import { AccessPages } from "./access-pages.ts";
 import { invariant } from "../assert.ts";
+import { encodeParts, RUN_VERSIONS } from "./large-page.ts";
 import { LeasePages } from "./lease-pages.ts";
 import type { FrozenLeases } from "../tables/leases.ts";
 import type { FrozenState, PageBytes } from "../machine-types.ts";
 import { type Meta, encodeMeta } from "./meta.ts";
 import { PageWriter } from "./page-bytes.ts";
-import { encodePage } from "./pages.ts";
+import { encodePage, type PageMoment } from "./pages.ts";
 import type { Pin } from "../tables/pins.ts";
-import type { FrozenEnds } from "../tables/row-ends.ts";
-import type { Store } from "../store.ts";
+import { PAGE_VERSION_BYTES, type Store } from "../store.ts";
 import { LeafCursor } from "../tables/tree-node.ts";
 import { RecordPages, recordPage } from "./write-record-pages.ts";
 import { SessionPages } from "./write-session-pages.ts";
@@ -35,6 +35,11 @@ export function laterEpochs(a: Epochs, b: Epochs): Epochs {
     sessions: Math.max(a.sessions, b.sessions),
     access: Math.max(a.access, b.access),
   };
+}
+
+/** Whether a checkpoint of the store may hold pages in parts. */
+export function hasLargePages({ tree, splitPages }: Store): boolean {
+  return tree.weightMax > splitPages.bytesMax || !splitPages.isEmpty;
 }
 
 /** The part of the meta that a store does not know. */
@@ -65,17 +70,21 @@ export class FrozenStore implements FrozenState {
   readonly revision: number;
   readonly appliedIndex: number;
   readonly meta: Uint8Array;
-  readonly removedPages: readonly number[];
+  readonly removedPages: number[];
   /** Changes up to these epochs are in the pages. */
   readonly epochs: Epochs;
   readonly #store: Store;
-  readonly #bounds: { readonly revision: number; readonly compactRevision: number };
+  readonly #moment: PageMoment;
+  /** Decided now, because the caller has prepared the log for this answer. Leaves may grow later. */
+  readonly #maySplit: boolean;
+  /** The number of parts of each page that is split now, or was before. */
+  readonly #partCounts = new Map<number, number>();
+  readonly #keyPages = this.#encodeLeaves();
   readonly #pin: Pin;
   readonly #cursor: LeafCursor;
   /** Leaves stamped in this epoch or before are left out. */
   readonly #cleanEpoch: number;
   readonly #writer = new PageWriter();
-  readonly #ends: FrozenEnds;
   readonly #leases: LeasePages;
   readonly #records: RecordPages;
   readonly #sessions: SessionPages;
@@ -86,14 +95,14 @@ export class FrozenStore implements FrozenState {
   constructor(store: Store, machine: MachineMeta, clean: Epochs) {
     const meta = metaOf(store, machine);
     this.#store = store;
-    this.#bounds = meta;
+    this.#maySplit = hasLargePages(store);
     this.revision = meta.revision;
     this.appliedIndex = meta.appliedIndex;
     this.meta = encodeMeta(meta);
     this.#cleanEpoch = clean.tree;
     this.#cursor = new LeafCursor(store.committed.root, store.keys);
     this.#pin = store.pinHistory();
-    this.#ends = store.ends.freeze();
+    this.#moment = { revision: meta.revision, compactRevision: meta.compactRevision, ends: store.ends.freeze() };
     const leases: FrozenLeases = store.leases.freeze();
     this.#leases = new LeasePages(leases, clean.leases, this.#writer);
     const records = store.records.freeze();
@@ -110,6 +119,7 @@ export class FrozenStore implements FrozenState {
     };
     const removed = store.tree.removedPages.filter(({ epoch }) => epoch <= this.epochs.tree);
     this.removedPages = [...removed.map(({ page }) => page), ...records.removed.map(recordPage)];
+    for (const { page } of removed) this.#noteParts(page, 0);
   }
 
   /** Whether all pages were taken. */
@@ -126,13 +136,11 @@ export class FrozenStore implements FrozenState {
     invariant(!this.#closed, "Frozen state was closed");
     const pages: PageBytes[] = [];
     let taken = 0;
-    for (let { leaf } = this.#cursor; leaf !== undefined && taken < bytes; leaf = this.#cursor.leaf) {
-      if (leaf.stamp > this.#cleanEpoch) {
-        const page = encodePage(this.#store, leaf, { ...this.#bounds, ends: this.#ends }, this.#writer);
-        pages.push({ number: leaf.page, bytes: page });
-        taken += page.length;
-      }
-      this.#cursor.advance();
+    while (taken < bytes) {
+      const { done, value: page } = this.#keyPages.next();
+      if (done === true) break;
+      if (page !== undefined) pages.push(page);
+      taken += page?.bytes.length ?? RUN_VERSIONS * PAGE_VERSION_BYTES;
     }
     while (taken < bytes) {
       const page = this.#leases.next() ?? this.#records.next() ?? this.#sessions.next() ?? this.#access.next();
@@ -146,5 +154,34 @@ export class FrozenStore implements FrozenState {
   close(): void {
     this.#closed = true;
     this.#pin.release();
+  }
+
+  /** All pages are durable, so the store may forget what the checkpoint no longer holds. */
+  committed(): void {
+    invariant(this.isDrained, "Frozen state has pages that were not taken");
+    this.#store.records.forgetRemoved(this.epochs.records);
+    this.#store.tree.forgetRemovedPages(this.epochs.tree);
+    for (const [page, count] of this.#partCounts) this.#store.splitPages.set(page, count);
+  }
+
+  /** Yields the pages and parts of the changed leaves, and undefined after a step that has produced nothing yet. */
+  *#encodeLeaves(): Generator<PageBytes | undefined, undefined> {
+    const store = this.#store;
+    for (let { leaf } = this.#cursor; leaf !== undefined; leaf = this.#cursor.leaf) {
+      const isDirty = leaf.stamp > this.#cleanEpoch;
+      const isLarge = isDirty && this.#maySplit && leaf.weight > store.splitPages.bytesMax;
+      const parts = isLarge ? yield* encodeParts(store, leaf, this.#moment) : 0;
+      this.#cursor.advance();
+      if (!isDirty) continue;
+      this.#noteParts(leaf.page, parts);
+      if (parts === 0) yield { number: leaf.page, bytes: encodePage(store, leaf, this.#moment, this.#writer) };
+    }
+  }
+
+  #noteParts(page: number, count: number): void {
+    const { splitPages } = this.#store;
+    if (count === 0 && !splitPages.has(page)) return;
+    this.#partCounts.set(page, count);
+    this.removedPages.push(...splitPages.replace(page, count));
   }
 }

@@ -7,7 +7,8 @@ import { decodeMeta, type Meta } from "./meta.ts";
 import { isLeasePage, loadLeasePage } from "./lease-pages.ts";
 import type { MachineOptions } from "../machine-types.ts";
 import { CorruptPageError } from "./page-bytes.ts";
-import { decodePage } from "./pages.ts";
+import { isPart, type PagePart, readPart } from "./page-parts.ts";
+import { PageDecoder } from "./pages.ts";
 import { decodeRecordPage, isRecordPage, loadRecords } from "./write-record-pages.ts";
 import type { RecordSegment } from "../tables/write-records.ts";
 import { finishSessions, isSessionPage, loadSessionPage } from "./write-session-pages.ts";
@@ -20,6 +21,16 @@ import { checkValues } from "./value-check.ts";
 interface KeyPage {
   readonly number: number;
   readonly slots: number[];
+  /** An older release stored it whole although it is long, so the next checkpoint splits it. */
+  readonly isOversized: boolean;
+}
+
+/** A page of which some parts have arrived. */
+interface OpenPage {
+  readonly number: number;
+  readonly decoder: PageDecoder;
+  parts: number;
+  remaining: number;
 }
 
 /**
@@ -34,30 +45,34 @@ export class StoreLoader {
   readonly #numbers = new Set<number>();
   readonly #revisionBump: number;
   readonly #checkValues: boolean;
+  #open: OpenPage | undefined;
   #liveBytes = 0;
 
   /** @param revisionBump - added to every revision of the pages; the meta has it already. @default 0 */
-  constructor({ decompress, checkValues = false }: MachineOptions, revisionBump = 0) {
-    this.#store = new Store(decompress);
+  constructor({ decompress, checkValues = false, pageBytesMax }: MachineOptions, revisionBump = 0) {
+    this.#store = new Store(decompress, pageBytesMax);
     this.#checkValues = checkValues;
     this.#revisionBump = revisionBump;
   }
 
   page(number: number, bytes: Bytes): void {
-    if (!Number.isSafeInteger(number) || number < 1) throw new CorruptPageError(`Page number ${number} is no number`);
-    if (this.#numbers.has(number)) throw new CorruptPageError(`Page ${number} is there twice`);
-    this.#numbers.add(number);
-    if (isLeasePage(number)) loadLeasePage(this.#store.leases, number, bytes);
+    this.#claim(number);
+    if (isPart(number)) this.#part(readPart({ number, bytes }));
+    else if (isLeasePage(number)) loadLeasePage(this.#store.leases, number, bytes);
     else if (isRecordPage(number)) this.#segments.push(decodeRecordPage(number, bytes));
     else if (isSessionPage(number)) loadSessionPage(this.#store.sessions, number, bytes);
     else if (isAccessPage(number)) loadAccessPage(this.#store.access, number, bytes);
-    else this.#pages.push({ number, slots: decodePage(this.#store, number, bytes, this.#revisionBump) });
+    else {
+      const slots = new PageDecoder(this.#store, number, this.#revisionBump).finish(bytes);
+      this.#pages.push({ number, slots, isOversized: bytes.length > this.#store.splitPages.bytesMax });
+    }
   }
 
   finish(metaBytes: Bytes, machineVersionMax: number): { readonly store: Store; readonly meta: Meta } {
     const meta = decodeMeta(metaBytes, machineVersionMax);
     const store = this.#store;
     const { keys } = store;
+    if (this.#open !== undefined) throw missingPart(this.#open);
     if (this.#pages.length !== meta.pages)
       throw new CorruptPageError(`Meta tells of ${meta.pages} pages, ${this.#pages.length} are there`);
     const changed = new ChangedVersions(store.versions.count);
@@ -96,6 +111,32 @@ export class StoreLoader {
     return { store, meta };
   }
 
+  #claim(number: number): void {
+    if (!Number.isSafeInteger(number) || number < 1) throw new CorruptPageError(`Page number ${number} is no number`);
+    if (this.#numbers.has(number)) throw new CorruptPageError(`Page ${number} is there twice`);
+    this.#numbers.add(number);
+  }
+
+  #part({ page, index, pageLength, bytes }: PagePart): void {
+    if (this.#open === undefined) {
+      this.#claim(page);
+      const decoder = new PageDecoder(this.#store, page, this.#revisionBump);
+      this.#open = { number: page, decoder, parts: 0, remaining: pageLength };
+    }
+    const open = this.#open;
+    if (page !== open.number || index !== open.parts) throw missingPart(open);
+    open.parts += 1;
+    open.remaining -= bytes.length;
+    if (open.remaining < 0) throw new CorruptPageError(`Page ${page} is longer than its parts state`);
+    if (open.remaining > 0) {
+      open.decoder.push(bytes);
+      return;
+    }
+    this.#pages.push({ number: page, slots: open.decoder.finish(bytes), isOversized: false });
+    this.#store.splitPages.set(page, open.parts);
+    this.#open = undefined;
+  }
+
   #hang(slot: number, page: number): void {
     const { keys, versions, leases, queues } = this.#store;
     const lease = versions.lease(keys.head(slot));
@@ -106,7 +147,7 @@ export class StoreLoader {
   }
 
   /** Drops what is compacted, and collects the changes since the compacted revision. @returns the leaf of what is left. */
-  #settle({ number, slots }: KeyPage, meta: Meta, changed: ChangedVersions): Leaf {
+  #settle({ number, slots, isOversized }: KeyPage, meta: Meta, changed: ChangedVersions): Leaf {
     const { keys, versions } = this.#store;
     const kept: number[] = [];
     let live = 0;
@@ -141,6 +182,7 @@ export class StoreLoader {
     leaf.live = live;
     leaf.bytes = bytes;
     leaf.weight = weight;
+    if (isOversized) leaf.stamp = leaf.epoch;
     return leaf;
   }
 }
@@ -162,6 +204,10 @@ class ChangedVersions {
     this.#slots[this.#count] = slot;
     this.#count += 1;
   }
+}
+
+function missingPart({ number, parts }: OpenPage): CorruptPageError {
+  return new CorruptPageError(`Part ${parts} of page ${number} is missing`);
 }
 
 function partition(leaves: readonly Leaf[]): [empty: Leaf[], filled: Leaf[]] {

@@ -16,6 +16,9 @@ export class NewerStateError extends CorruptPageError {
   }
 }
 
+/** The bytes end in the middle of a field. */
+export class TruncatedPageError extends CorruptPageError {}
+
 /** Twice a usual page. */
 const CAPACITY_BYTES = 32_768;
 
@@ -70,5 +73,9 @@ export class PageReader extends FieldReader {
 
   override fail(reason: string): never {
     throw new CorruptPageError(`${this.#what}: ${reason}`);
+  }
+
+  protected override truncated(reason: string): never {
+    throw new TruncatedPageError(`${this.#what}: ${reason}`);
   }
 }

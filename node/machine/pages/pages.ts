@@ -2,8 +2,8 @@ import type { Bytes } from "../commands.ts";
 import { PLAIN_LENGTH_BYTES, plainLength } from "../compressed-value.ts";
 import { EMPTY } from "../key-range.ts";
 import { LIMIT_CEILINGS } from "../limits.ts";
-import { PageReader, PageWriter } from "./page-bytes.ts";
-import { reachableVersions } from "../reachable.ts";
+import { PageReader, PageWriter, TruncatedPageError } from "./page-bytes.ts";
+import { newestReachable, reachableFrom } from "../reachable.ts";
 import type { FrozenEnds } from "../tables/row-ends.ts";
 import { PAGE_KEY_BYTES, PAGE_VERSION_BYTES, type Store } from "../store.ts";
 import type { Leaf } from "../tables/tree-node.ts";
@@ -35,23 +35,18 @@ export interface PageMoment extends RevisionBounds {
 }
 
 /** The page of a leaf as it is at a moment. A key that cannot be reached is left out. */
-export function encodePage(store: Store, leaf: Leaf, moment: PageMoment, shared: PageWriter): Uint8Array {
-  // A page has all versions of its keys. Growing the shared buffer for a long history would copy it several times.
-  const writer = leaf.weight > OWN_BUFFER_BYTES ? new PageWriter(leaf.weight + OWN_BUFFER_BYTES) : shared;
-  writer.u8(PAGE_FORMAT_VERSION);
-  const countAt = writer.length;
-  writer.u32(0);
+export function encodePage(store: Store, leaf: Leaf, moment: PageMoment, writer: PageWriter): Uint8Array {
+  writePageHead(0, writer);
+  const countAt = writer.length - 4;
   let count = 0;
   for (const slot of leaf.keys.slots) if (encodeKey(store, slot, moment, writer)) count += 1;
   writer.patchU32(countAt, count);
-  return writer === shared ? writer.take() : writer.view();
+  return writer.take();
 }
-
-const OWN_BUFFER_BYTES = 1024 * 1024;
 
 /** @returns false for a key that cannot be reached; nothing is written then. */
 function encodeKey(store: Store, slot: number, moment: PageMoment, writer: PageWriter): boolean {
-  const { keys, versions, slab } = store;
+  const { keys, versions } = store;
   const head = keys.head(slot);
   // Most keys have one version, and anybody sees it.
   const isPlain =
@@ -59,13 +54,9 @@ function encodeKey(store: Store, slot: number, moment: PageMoment, writer: PageW
     versions.previous(head) === 0 &&
     !versions.isTombstone(head) &&
     versions.modRevision(head) <= moment.revision;
-  const reachable = isPlain ? undefined : reachableVersions(store, slot, moment);
+  const reachable = isPlain ? undefined : reachableFrom(store, newestReachable(store, slot, moment), moment);
   if (reachable?.length === 0) return false;
-  const length = keys.length(slot);
-  writer.u32(length);
-  const room = writer.reserve(length);
-  slab.copyTo(keys.address(slot), length, room.bytes, room.offset);
-  writer.u32(reachable?.length ?? 1);
+  writeKey(store, slot, reachable?.length ?? 1, writer);
   const endMs = moment.ends.get(slot);
   if (reachable === undefined) writeVersion(store, head, endMs, writer);
   else
@@ -74,7 +65,26 @@ function encodeKey(store: Store, slot: number, moment: PageMoment, writer: PageW
   return true;
 }
 
-function writeVersion({ versions, slab }: Store, version: number, endMs: number, writer: PageWriter): void {
+export function writePageHead(keyCount: number, writer: PageWriter): void {
+  writer.u8(PAGE_FORMAT_VERSION).u32(keyCount);
+}
+
+export function writeKey({ keys, slab }: Store, slot: number, versionCount: number, writer: PageWriter): void {
+  const length = keys.length(slot);
+  writer.u32(length);
+  const room = writer.reserve(length);
+  slab.copyTo(keys.address(slot), length, room.bytes, room.offset);
+  writer.u32(versionCount);
+}
+
+/** The number of bytes that `writeVersion` writes. */
+export function versionBytes({ versions }: Store, version: number, endMs: number): number {
+  const optional =
+    (versions.lease(version) === 0n ? 0 : 8) + (endMs === 0 ? 0 : 8) + (versions.typeLength(version) === 0 ? 0 : 1);
+  return PAGE_VERSION_BYTES + optional + versions.contentLength(version);
+}
+
+export function writeVersion({ versions, slab }: Store, version: number, endMs: number, writer: PageWriter): void {
   const lease = versions.lease(version);
   const typeLength = versions.typeLength(version);
   writer.u53(versions.modRevision(version));
@@ -97,29 +107,94 @@ function writeVersion({ versions, slab }: Store, version: number, endMs: number,
   slab.copyTo(versions.valueAddress(version), length, room.bytes, room.offset);
 }
 
-/**
- * Takes the keys and versions of a page into the store.
- *
- * @param revisionBump - added to every revision
- * @returns the slots of its keys, in order.
- * @throws CorruptPageError
- */
-export function decodePage(store: Store, number: number, bytes: Bytes, revisionBump: number): number[] {
-  const reader = new PageReader(bytes, `Page ${number}`);
-  reader.version(PAGE_FORMAT_VERSION);
-  const slots: number[] = [];
-  const fields = { ...NO_FIELDS };
-  const count = reader.u32();
-  for (let i = 0; i < count; i += 1) {
+/** Takes the keys and versions of a page into the store. The page may arrive in pieces that are cut at any byte. */
+export class PageDecoder {
+  readonly #store: Store;
+  readonly #name: string;
+  readonly #revisionBump: number;
+  readonly #slots: number[] = [];
+  /** `key` and `previous` say where the next version belongs. */
+  readonly #fields = { ...NO_FIELDS };
+  /** Undefined until the head of the page is read. */
+  #keysLeft: number | undefined;
+  #versionsLeft = 0;
+  /** The beginning of a key or version that continues in the next piece. */
+  #pending: PageWriter | undefined;
+
+  /** @param revisionBump - added to every revision */
+  constructor(store: Store, number: number, revisionBump: number) {
+    this.#store = store;
+    this.#name = `Page ${number}`;
+    this.#revisionBump = revisionBump;
+  }
+
+  /** Takes a piece that is not the last. @throws CorruptPageError */
+  push(piece: Bytes): void {
+    const pending = (this.#pending ??= new PageWriter()).raw(piece);
+    const reader = new PageReader(pending.view(), this.#name);
+    let consumed = 0;
+    try {
+      while (this.#readNext(reader)) consumed = reader.offset;
+      reader.fail("has bytes after its last key");
+    } catch (error) {
+      if (!(error instanceof TruncatedPageError)) throw error;
+    }
+    if (consumed === 0) return;
+    const rest = pending.view().subarray(consumed);
+    pending.reset().raw(rest);
+  }
+
+  /**
+   * Takes the last piece, or the whole page.
+   *
+   * @returns the slots of its keys, in order.
+   * @throws CorruptPageError
+   */
+  finish(piece: Bytes): number[] {
+    const reader = new PageReader(this.#pending?.raw(piece).view() ?? piece, this.#name);
+    while (this.#readNext(reader));
+    reader.end();
+    // The leaf takes the array over for life; one that grew has room to spare.
+    return this.#slots.slice();
+  }
+
+  /** Reads the head, a key or a version, and can be repeated if that is truncated. @returns false at the end of the page */
+  #readNext(reader: PageReader): boolean {
+    if (this.#keysLeft === undefined) {
+      reader.version(PAGE_FORMAT_VERSION);
+      this.#keysLeft = reader.u32();
+    } else if (this.#versionsLeft > 0) this.#readVersion(reader);
+    else if (this.#keysLeft > 0) {
+      this.#readKey(reader);
+      this.#keysLeft -= 1;
+    } else return false;
+    return true;
+  }
+
+  #readKey(reader: PageReader): void {
+    const { keys } = this.#store;
     const key = reader.raw(reader.u32());
     if (key.length === 0) reader.fail("has an empty key");
-    const previous = slots.at(-1);
-    if (previous !== undefined && store.keys.compare(previous, key) >= 0) reader.fail("has keys out of order");
-    slots.push(readKey(store, key, reader, revisionBump, fields));
+    const previous = this.#slots.at(-1);
+    if (previous !== undefined && keys.compare(previous, key) >= 0) reader.fail("has keys out of order");
+    this.#versionsLeft = reader.u32();
+    if (this.#versionsLeft === 0) reader.fail("has a key without versions");
+    const slot = keys.add(key);
+    keys.addWeight(slot, PAGE_KEY_BYTES + key.length);
+    this.#slots.push(slot);
+    this.#fields.key = slot;
+    this.#fields.previous = 0;
   }
-  reader.end();
-  // The leaf takes the array over for life; one that grew has room to spare.
-  return slots.slice();
+
+  #readVersion(reader: PageReader): void {
+    const { keys, versions } = this.#store;
+    const fields = this.#fields;
+    const version = readVersion(this.#store, this.#versionsLeft === 1, reader, this.#revisionBump, fields);
+    keys.setHead(fields.key, version);
+    keys.addWeight(fields.key, PAGE_VERSION_BYTES + versions.contentLength(version));
+    fields.previous = version;
+    this.#versionsLeft -= 1;
+  }
 }
 
 /** One for all versions of a page: a million of them would be most of what a start leaves to the garbage collector. */
@@ -135,24 +210,6 @@ const NO_FIELDS: VersionFields = {
   compressed: false,
   previous: 0,
 };
-
-function readKey(store: Store, key: Bytes, reader: PageReader, revisionBump: number, fields: Fields): number {
-  const slot = store.keys.add(key);
-  const count = reader.u32();
-  if (count === 0) reader.fail("has a key without versions");
-  let weight = PAGE_KEY_BYTES + key.length;
-  let previous = 0;
-  for (let i = 0; i < count; i += 1) {
-    fields.key = slot;
-    fields.previous = previous;
-    const version = readVersion(store, i === count - 1, reader, revisionBump, fields);
-    weight += PAGE_VERSION_BYTES + store.versions.contentLength(version);
-    previous = version;
-  }
-  store.keys.setHead(slot, previous);
-  store.keys.addWeight(slot, weight);
-  return slot;
-}
 
 function readVersion(
   { versions, ends }: Store,

@@ -30,6 +30,7 @@ export class Tree {
   #epoch = 1;
   #nextPage: number;
   #pageCount: number;
+  #weightMax = 0;
   #removedPages: { readonly page: number; readonly epoch: number }[] = [];
   /** The place found by `seek`: branches from the root down, the child taken in each, the leaf, the position in it. */
   readonly #branches: Branch[] = [];
@@ -62,6 +63,7 @@ export class Tree {
     this.#epoch += 1;
     this.#nextPage = nextPage;
     this.#pageCount = leaves.length;
+    this.#weightMax = leaves.reduce((most, { weight }) => Math.max(most, weight), 0);
     this.#removedPages = emptyPages.map((page) => ({ page, epoch: this.#epoch }));
     if (leaves.length > 0) this.#root = buildTree(this.#epoch, this.#keys, leaves);
     else {
@@ -73,6 +75,11 @@ export class Tree {
 
   get pageCount(): number {
     return this.#pageCount;
+  }
+
+  /** The most that any leaf has weighed since the tree was created or loaded. */
+  get weightMax(): number {
+    return this.#weightMax;
   }
 
   get root(): Node {
@@ -162,6 +169,7 @@ export class Tree {
 
   #reweigh(weight: number, appended: boolean): void {
     this.#leaf.weight += weight;
+    this.#weightMax = Math.max(this.#weightMax, this.#leaf.weight);
     this.#leaf.stamp = this.#epoch;
     if (this.#leaf.weight > LEAF_BYTES_MAX && this.#leaf.keys.length > 1) this.#splitLeaf(appended);
   }

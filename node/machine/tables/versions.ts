@@ -1,5 +1,6 @@
 import type { Bytes } from "../commands.ts";
 import { plainLength } from "../compressed-value.ts";
+import { countWhile } from "../count-while.ts";
 import { EMPTY } from "../key-range.ts";
 import { lastingMemory } from "./lasting-memory.ts";
 import { offsetOf, type Slab } from "./slab.ts";
@@ -33,6 +34,8 @@ export class VersionTable {
   readonly #slab: Slab;
   readonly #chunks: VersionChunk[] = [];
   readonly #free: number[] = [];
+  /** By key slot: every 256th version of the key, oldest first. A read of an old revision starts from one of them. */
+  readonly #waypoints = new Map<number, number[]>();
   #next = 1;
   #count = 0;
   #valueBytes = 0;
@@ -78,11 +81,14 @@ export class VersionTable {
     words[2 * at + ADDRESS] = this.#slab.store(value, contentType);
     words[2 * at + LENGTH] = value.length;
     words[2 * at + SUB] = fields.sub;
+    const step = fields.previous === 0 ? 0 : (this.#step(fields.previous) + 1) & BYTE_MASK;
     words[2 * at + FLAGS] =
       USED |
       (fields.tombstone ? TOMBSTONE : 0) |
       (fields.compressed ? COMPRESSED : 0) |
-      (contentType.length << TYPE_LENGTH_SHIFT);
+      (contentType.length << TYPE_LENGTH_SHIFT) |
+      (step << STEP_SHIFT);
+    if (step === WAYPOINT_STEP) this.#addWaypoint(slot);
     this.#count += 1;
     this.#valueBytes += value.length + contentType.length;
     if (fields.compressed) this.#countCompressed(slot, 1);
@@ -91,6 +97,7 @@ export class VersionTable {
 
   free(slot: number): void {
     this.freed += 1;
+    if (this.#step(slot) === WAYPOINT_STEP) this.#removeWaypoint(slot);
     const bytes = this.contentLength(slot);
     if (this.isCompressed(slot)) this.#countCompressed(slot, -1);
     this.#slab.free(this.valueAddress(slot), bytes);
@@ -165,7 +172,7 @@ export class VersionTable {
 
   /** Bytes of the content type, which lies behind the value; 0 for none. */
   typeLength(slot: number): number {
-    return this.#word(slot, FLAGS) >>> TYPE_LENGTH_SHIFT;
+    return (this.#word(slot, FLAGS) >>> TYPE_LENGTH_SHIFT) & BYTE_MASK;
   }
 
   /** Bytes of the value and its content type. */
@@ -200,9 +207,10 @@ export class VersionTable {
     );
   }
 
-  /** The newest version at or before `revision` in the list that begins at `slot`; 0 for none. May be a tombstone. */
-  newestAt(slot: number, revision: number): number {
-    let at = slot;
+  /** The newest version at or before `revision` of the key whose newest is `head`; 0 for none. May be a tombstone. */
+  newestAt(head: number, revision: number): number {
+    if (head === 0 || this.modRevision(head) <= revision) return head;
+    let at = this.#waypointAfter(this.key(head), revision) ?? head;
     while (at !== 0 && this.modRevision(at) > revision) at = this.previous(at);
     return at;
   }
@@ -211,6 +219,27 @@ export class VersionTable {
   beforeChange(slot: number, revision: number, changes: number): number {
     if (slot === 0 || this.modRevision(slot) !== revision || this.sub(slot) < changes) return slot;
     return this.previous(slot);
+  }
+
+  #step(slot: number): number {
+    return this.#word(slot, FLAGS) >>> STEP_SHIFT;
+  }
+
+  #addWaypoint(slot: number): void {
+    const waypoints = this.#waypoints.get(this.key(slot));
+    if (waypoints === undefined) this.#waypoints.set(this.key(slot), [slot]);
+    else waypoints.push(slot);
+  }
+
+  #removeWaypoint(slot: number): void {
+    const waypoints = this.#waypoints.get(this.key(slot)) as number[];
+    waypoints.splice(waypoints.indexOf(slot), 1);
+    if (waypoints.length === 0) this.#waypoints.delete(this.key(slot));
+  }
+
+  #waypointAfter(key: number, revision: number): number | undefined {
+    const waypoints = this.#waypoints.get(key);
+    return waypoints?.[countWhile(waypoints.length, (at) => this.modRevision(waypoints[at] as number) <= revision)];
   }
 
   #countCompressed(slot: number, sign: 1 | -1): void {
@@ -251,9 +280,12 @@ const PREVIOUS = 9;
 const ADDRESS = 10;
 const LENGTH = 11;
 const SUB = 12;
-/** And the length of the content type. */
+/** One byte each: the flags, the length of the content type, and the step, which counts a key's versions modulo 256. */
 const FLAGS = 13;
 const TYPE_LENGTH_SHIFT = 8;
+const STEP_SHIFT = 16;
+const BYTE_MASK = 0xff;
+const WAYPOINT_STEP = 0xff;
 
 const USED = 1;
 const TOMBSTONE = 2;

@@ -238,7 +238,7 @@ export class Member {
     const log = this.#requireLog();
     const identity = { ...this.#identity, clusterId };
     const hardState = { term: snapshot.term, vote: this.memberId, commit: snapshot.index };
-    log.raiseFormat(machine.version);
+    log.raiseFormat(machine.logFormat);
     log.append(
       { identity, hardState, checkpoint: { meta: snapshot, directory: slot.directory }, resetLog: true },
       (error) => {

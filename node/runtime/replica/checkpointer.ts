@@ -93,15 +93,16 @@ export class Checkpointer {
   maybeStart(): void {
     if (this.#running || this.#stopped || !this.#replica.betweenEntries) return;
     const { options, environment, machine } = this.#replica;
-    // Release 0.1.0 deletes a checkpoint that it cannot read, so the log must stop it first.
-    if (this.#log.format < machine.version) return;
     const due =
       this.#damaged ||
       (this.#log.full && machine.appliedIndex > this.#index) ||
       this.#bytes >= this.#logBytes ||
       this.#entries >= (options.checkpointEntries ?? LOG_ENTRIES) ||
       (this.#bytes >= QUIET_LOG_BYTES && environment.now() - this.#loggedAt >= QUIET_MS);
-    if (due && environment.now() >= this.#retryAt) this.#start();
+    if (!due || environment.now() < this.#retryAt) return;
+    // Release 0.1.0 deletes a checkpoint that it cannot read, so the log must stop it first.
+    if (this.#log.format < machine.logFormat) this.#log.raiseFormat(machine.logFormat);
+    else this.#start();
   }
 
   stop(): void {

@@ -74,13 +74,14 @@ export class SnapshotReceiver {
           done(error ?? new Error("No checkpoint store"));
           return;
         }
+        const { machineOptions } = this.#replica.options;
         this.#receiving = {
           transfer: chunk.transfer,
           from: chunk.from,
           slot,
           writer: slot.store.begin(),
-          decoder: new SnapshotDecoder(),
-          loader: Machine.loader(this.#replica.options.machineOptions),
+          decoder: new SnapshotDecoder({ pageBytesMax: machineOptions.pageBytesMax }),
+          loader: Machine.loader(machineOptions),
         };
         this.#replica.logger.info("Receiving a snapshot", { from: chunk.from, index: chunk.meta.index });
         this.#replica.events.snapshot("receiving", chunk.from, chunk.meta.index);
@@ -139,7 +140,7 @@ export class SnapshotReceiver {
     this.#switching = true;
     // The core keeps what lies behind the snapshot only when the log holds the snapshot's own entry; so does the log.
     const resetLog = core.termAt(meta.index) !== meta.term;
-    this.#log.raiseFormat(machine.version);
+    this.#log.raiseFormat(machine.logFormat);
     this.#log.append({ checkpoint: { meta, directory: receiving.slot.directory }, resetLog }, (error) => {
       this.#switching = false;
       if (error !== undefined) {

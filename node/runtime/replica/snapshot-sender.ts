@@ -46,16 +46,7 @@ export class SnapshotSender {
       return;
     }
     sending.askedAt = this.#replica.environment.now();
-    this.#fill(sending);
-    const data = sending.chunks.shift();
-    if (data === undefined) return;
-    const last = sending.ended && sending.chunks.length === 0;
-    const { to, transfer, sequence } = request;
-    if (last) {
-      this.#end(to);
-      this.#replica.events.snapshot("sent", to, sending.meta.index);
-    }
-    this.#replica.step({ type: "snapshotChunk", to, transfer, meta: sending.meta, sequence, last, data });
+    this.#offer(request, sending);
   }
 
   expire(now: number): void {
@@ -65,6 +56,23 @@ export class SnapshotSender {
   /** Gives up all transfers: this member leads no more. */
   stop(): void {
     for (const to of [...this.#sending.keys()]) this.#end(to);
+  }
+
+  #offer(request: Request, sending: Sending): void {
+    if (this.#replica.stopped || this.#sending.get(request.to) !== sending) return;
+    if (!this.#fill(sending)) {
+      this.#replica.environment.defer(() => this.#offer(request, sending));
+      return;
+    }
+    const data = sending.chunks.shift();
+    if (data === undefined) return;
+    const last = sending.ended && sending.chunks.length === 0;
+    const { to, transfer, sequence } = request;
+    if (last) {
+      this.#end(to);
+      this.#replica.events.snapshot("sent", to, sending.meta.index);
+    }
+    this.#replica.step({ type: "snapshotChunk", to, transfer, meta: sending.meta, sequence, last, data });
   }
 
   #begin(request: Request): Sending | undefined {
@@ -87,17 +95,17 @@ export class SnapshotSender {
     return sending;
   }
 
-  /** Until one chunk and the knowledge whether another follows are there. */
-  #fill(sending: Sending): void {
+  /** Until one chunk and the knowledge whether another follows are there. @returns false if that takes another slice */
+  #fill(sending: Sending): boolean {
     while (!sending.ended && sending.chunks.length < 2) {
       const pages = sending.frozen.nextPages(CHUNK_BYTES);
       if (pages === undefined) {
         sending.chunks.push(...sending.encoder.finish());
         sending.ended = true;
-      } else {
-        sending.chunks.push(...sending.encoder.push(pages));
-      }
+      } else if (pages.length === 0) return false;
+      else sending.chunks.push(...sending.encoder.push(pages));
     }
+    return true;
   }
 
   #end(to: MemberId): void {

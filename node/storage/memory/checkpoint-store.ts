@@ -204,7 +204,7 @@ class MemoryCheckpointStore implements CheckpointStore {
   load(onPages: (pages: readonly Page[]) => void, done: (result: LoadedCheckpoint) => void): void {
     this.#mustBeIdle();
     this.#enqueue((finish) => {
-      const pages = [...this.#directory.pages];
+      const pages = [...this.#directory.pages].sort(([a], [b]) => a - b);
       const next = (from: number): void => {
         const batch = pages.slice(from, from + LOAD_BATCH_PAGES);
         if (batch.length === 0) {
