@@ -81,8 +81,8 @@ export interface LogStore {
    */
   append(group: LogGroup, done: (error: Error | undefined) => void): void;
   /**
-   * Makes releases that do not know `format` refuse this log, for good. Format n may hold a state of machine version n. It is
-   * durable before any group that is appended later, and needs no room. A failure is reported by the next `append`.
+   * Makes releases that do not know `format` refuse this log, for good. A state needs its `Machine.logFormat`. The format
+   * is durable before any group that is appended later, and needs no room. A failure is reported by the next `append`.
    */
   raiseFormat(format: number): void;
   /** The format that is durable. A new log has format 1. */

@@ -84,24 +84,31 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   "a stream of 500,000 messages": (api, url) =>
     api === "gateway" ? () => post(`${url}/v3/watch`, Buffer.from("{}".repeat(500_000))) : undefined,
-  // These come last, because the store keeps the memory that their values took.
-  "25 puts of 1 MB to one key": (api, url) => largePuts(api, url, () => "many/one"),
-  "25 puts of 1 MB at once": (api, url) => largePuts(api, url, () => `many/${randomUUID()}`),
 };
 
-function largePuts(api: Api, url: string, keyOf: () => string): () => Promise<Result> {
-  const value = randomBytes(1_000_000);
-  return async () => {
-    const sends = times(25, () => sender(api, url, txn([put(keyOf(), value)])));
-    return joined(await Promise.all(sends.map((send) => send())));
-  };
-}
+/** Each of these gets a new cluster, because a member keeps the memory that its values took. */
+const STORING_CASES: Readonly<Record<string, Case>> = {
+  "25 puts of 1 MB to one key": (api, url) => {
+    const send = sender(api, url, txn([put("many/one", randomBytes(1_000_000))]));
+    // One after the other, so that none is rejected and the history reaches 100 MB.
+    return async () => {
+      const results: Result[] = [];
+      while (results.length < 25) results.push(await send());
+      return joined(results);
+    };
+  },
+  "25 puts of 1 MB at once": (api, url) => {
+    const value = randomBytes(1_000_000);
+    const clients = times(AT_ONCE, () => times(25, () => sender(api, url, txn([put(`many/${randomUUID()}`, value)]))));
+    return async () => joined(await Promise.all(clients.pop()!.map((send) => send())));
+  },
+};
 
 if (isMainThread) await main();
 else {
   // The load has a thread of its own, so that encoding and decoding it do not delay the client that is measured.
   const { name, api, url } = workerData as { name: string; api: Api; url: string };
-  const send = CASES[name]!(api, url);
+  const send = (CASES[name] ?? STORING_CASES[name]!)(api, url);
   parentPort!.postMessage(send !== undefined);
   if (send !== undefined) parentPort!.postMessage(joined(await Promise.all(times(AT_ONCE, send))));
 }
@@ -109,10 +116,12 @@ else {
 async function main(): Promise<void> {
   const { values } = parseArgs({ options: { cgroup: { type: "string" }, only: { type: "string", default: "" } } });
   const only = new RegExp(values.only);
-  for (const api of APIS) {
-    const names = Object.keys(CASES).filter((name) => only.test(`${api} ${name}`));
-    if (names.length > 0) await measureAll(api, names, values.cgroup);
-  }
+  const groups = [Object.keys(CASES), ...Object.keys(STORING_CASES).map((name) => [name])];
+  for (const api of APIS)
+    for (const group of groups) {
+      const names = group.filter((name) => only.test(`${api} ${name}`));
+      if (names.length > 0) await measureAll(api, names, values.cgroup);
+    }
 }
 
 async function measureAll(api: Api, names: readonly string[], cgroup: string | undefined): Promise<void> {

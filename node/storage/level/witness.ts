@@ -4,8 +4,8 @@ import { crc32 } from "../../codec/crc.ts";
 import { writeDurably } from "./durable-file.ts";
 
 /**
- * Who changes the format of anything in a checkpoint (rows, pages, the machine's meta) raises this: it is read first, so that
- * an older program finds out before LevelDB has touched a file.
+ * Raise this with a format that every checkpoint will have: it is read first, so that an older program finds out before
+ * LevelDB has touched a file. A format that only some pages have is announced by those pages.
  */
 const WITNESS_VERSION = 1;
 const BODY_BYTES = 1 + 4 + 8 + 8;

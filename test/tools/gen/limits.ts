@@ -320,14 +320,6 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         metrics: ["concord_store_revision", "concord_store_compact_revision"],
       },
       {
-        what: "History of one key",
-        bound: "none, but keep it below 20 MiB",
-        beyond:
-          "A checkpoint writes it in one step, which pauses every member and takes several times its size in memory. " +
-          "At 100 MiB that can cause an election. If you rewrite a large value often, compact more often.",
-        metrics: ["concord_store_bytes"],
-      },
-      {
         what: "History for watches that are open when it is discarded",
         bound: "10 seconds",
         beyond: "A watch that has not read it by then ends with `CONCORD_COMPACTED`.",
