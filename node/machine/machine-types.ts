@@ -1,4 +1,5 @@
 import type { Actor } from "./access/objects.ts";
+import type { Budget, Sliced } from "./budget.ts";
 import type { Bytes, ReadReply } from "./commands.ts";
 import type { Decompress } from "./compressed-value.ts";
 import type { MachineLimits } from "./limits.ts";
@@ -108,6 +109,8 @@ export interface MachineLoader<M> {
   page(number: number, bytes: Uint8Array): void;
   /** @throws CorruptPageError when pages and meta do not fit together. */
   finish(meta: Uint8Array): M;
+  /** The same for a running member. It spends a few units for each version. */
+  finishInSlices(meta: Uint8Array, budget: Budget): Sliced<M>;
 }
 
 /** The same for a state that becomes that of a new cluster; its meta was given. */

@@ -4,7 +4,7 @@ import type { Rights } from "./access/rights.ts";
 import type { AccessView } from "./access/table.ts";
 import { admission } from "./admission.ts";
 import { InvariantError, invariant, unreachable } from "./assert.ts";
-import { Budget, type Sliced } from "./budget.ts";
+import { atOnce, Budget, type Sliced } from "./budget.ts";
 import { ChangeHistory } from "./changes.ts";
 import { isReadOnly, versionOf } from "./command-kind.ts";
 import type { Command, Member, Outcome, RefusedReason, Reply, ReadOperation } from "./commands.ts";
@@ -322,20 +322,19 @@ export class Machine {
   static loader(options: MachineOptions, revisionBump = 0): MachineLoader<Machine> {
     const machine = new Machine(options);
     const loader = new StoreLoader(options, revisionBump);
-    return {
-      page: (number, bytes) => loader.page(number, bytes),
-      finish: (metaBytes) => {
-        const { store, meta } = loader.finish(metaBytes, Machine.versionMax);
-        machine.#store = store;
-        machine.#members = new Members(meta.cluster);
-        machine.#appliedIndex = meta.appliedIndex;
-        machine.#clusterTimeMs = meta.clusterTimeMs;
-        store.nowMs = meta.clusterTimeMs;
-        machine.#wallTimeMs = meta.wallTimeMs;
-        machine.#version = meta.machineVersion;
-        return machine;
-      },
-    };
+    function* finishInSlices(metaBytes: Uint8Array, budget: Budget): Sliced<Machine> {
+      const { store, meta } = yield* loader.finish(metaBytes, Machine.versionMax, budget);
+      machine.#store = store;
+      machine.#members = new Members(meta.cluster);
+      machine.#appliedIndex = meta.appliedIndex;
+      machine.#clusterTimeMs = meta.clusterTimeMs;
+      store.nowMs = meta.clusterTimeMs;
+      machine.#wallTimeMs = meta.wallTimeMs;
+      machine.#version = meta.machineVersion;
+      return machine;
+    }
+    const finish = (meta: Uint8Array): Machine => atOnce(finishInSlices(meta, Budget.endless()));
+    return { page: (number, bytes) => loader.page(number, bytes), finish, finishInSlices };
   }
 
   /** Throws when an internal invariant is broken. Expensive; for tests. */

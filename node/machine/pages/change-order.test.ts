@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { atOnce, Budget } from "../budget.ts";
 import { sortChanges } from "./change-order.ts";
 import { CorruptPageError } from "./page-bytes.ts";
 import { Slab } from "../tables/slab.ts";
@@ -35,7 +36,7 @@ describe("order of changes", () => {
     for (let sub = 0; sub < 66_000; sub += 1) changes.push([70_101, sub]);
     const shuffled = changes.map((_, i) => changes[(i * 7919) % changes.length]!);
     const { versions, slots } = table(shuffled);
-    const order = sortChanges(versions, slots, { compactRevision: 11, revision: 70_101 });
+    const order = atOnce(sortChanges(versions, slots, { compactRevision: 11, revision: 70_101 }, Budget.endless()));
     expect(Array.from(order, (slot) => [versions.modRevision(slot), versions.sub(slot)])).toEqual(changes);
   });
 
@@ -64,7 +65,8 @@ describe("order of changes", () => {
     ["everything", [], 2, "Revision 2 has no change"],
   ] as const)("notices that %s is missing", (_name, changes, revision, message) => {
     const { versions, slots } = table(changes);
-    const sort = (): unknown => sortChanges(versions, slots, { compactRevision: -1, revision });
+    const sort = (): unknown =>
+      atOnce(sortChanges(versions, slots, { compactRevision: -1, revision }, Budget.endless()));
     expect(sort).toThrow(CorruptPageError);
     expect(sort).toThrow(message);
   });

@@ -1,3 +1,4 @@
+import type { Budget, Sliced } from "../budget.ts";
 import { CorruptPageError } from "./page-bytes.ts";
 import type { RevisionBounds } from "../txn.ts";
 import type { VersionTable } from "../tables/versions.ts";
@@ -7,7 +8,12 @@ import type { VersionTable } from "../tables/versions.ts";
  * revision has at least one change, and their places count from 0. So the place of each is known by counting, without a
  * comparison.
  */
-export function sortChanges(versions: VersionTable, slots: Uint32Array, bounds: RevisionBounds): Uint32Array {
+export function* sortChanges(
+  versions: VersionTable,
+  slots: Uint32Array,
+  bounds: RevisionBounds,
+  budget: Budget,
+): Sliced<Uint32Array> {
   // What is at the compacted revision itself is kept.
   const first = Math.max(bounds.compactRevision, 2);
   // Where there are more revisions than changes, one of the first is without.
@@ -17,11 +23,13 @@ export function sortChanges(versions: VersionTable, slots: Uint32Array, bounds: 
   for (let at = 0; at < slots.length; at += 1) {
     const revision = versions.modRevision(slots[at] as number) - first;
     if (revision < revisions) ends[revision + 1] = (ends[revision + 1] as number) + 1;
+    if (budget.spend()) yield;
   }
   for (let revision = 0; revision < revisions; revision += 1) {
     const count = ends[revision + 1] as number;
     if (count === 0) throw new CorruptPageError(`Revision ${first + revision} has no change`);
     ends[revision + 1] = (ends[revision] as number) + count;
+    if (budget.spend()) yield;
   }
   const order = new Uint32Array(slots.length);
   for (let at = 0; at < slots.length; at += 1) {
@@ -31,6 +39,7 @@ export function sortChanges(versions: VersionTable, slots: Uint32Array, bounds: 
     if (place >= (ends[revision + 1] as number) || order[place] !== 0)
       throw new CorruptPageError(`Revision ${first + revision} lacks one of its changes`);
     order[place] = slot;
+    if (budget.spend()) yield;
   }
   return order;
 }

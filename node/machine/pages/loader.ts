@@ -1,7 +1,7 @@
 import { finishAccess, isAccessPage, loadAccessPage } from "./access-pages.ts";
 import { bytesOfKey } from "../access/ledger.ts";
 import { countTenants } from "../access/tenant-limits.ts";
-import { atOnce, Budget } from "../budget.ts";
+import type { Budget, Sliced } from "../budget.ts";
 import type { Bytes } from "../commands.ts";
 import { decodeMeta, type Meta } from "./meta.ts";
 import { isLeasePage, loadLeasePage } from "./lease-pages.ts";
@@ -68,7 +68,7 @@ export class StoreLoader {
     }
   }
 
-  finish(metaBytes: Bytes, machineVersionMax: number): { readonly store: Store; readonly meta: Meta } {
+  *finish(metaBytes: Bytes, machineVersionMax: number, budget: Budget): Sliced<{ store: Store; meta: Meta }> {
     const meta = decodeMeta(metaBytes, machineVersionMax);
     const store = this.#store;
     const { keys } = store;
@@ -80,7 +80,7 @@ export class StoreLoader {
     const all: Leaf[] = [];
     for (const page of this.#pages) {
       if (page.number >= meta.nextPage) throw new CorruptPageError(`Page ${page.number} is not below ${meta.nextPage}`);
-      const leaf = this.#settle(page, meta, changed);
+      const leaf = yield* this.#settle(page, meta, changed, budget);
       all.push(leaf);
       liveKeys += leaf.live;
     }
@@ -98,14 +98,18 @@ export class StoreLoader {
       if (keys.compareSlots(last, (leaves[i] as Leaf).first) >= 0)
         throw new CorruptPageError(`Pages ${(leaves[i - 1] as Leaf).page} and ${(leaves[i] as Leaf).page} overlap`);
     }
-    for (const version of sortChanges(store.versions, changed.slots, meta)) store.changes.append(version);
+    const changes = yield* sortChanges(store.versions, changed.slots, meta, budget);
+    for (let at = 0; at < changes.length; at += 1) {
+      store.changes.append(changes[at] as number);
+      if (budget.spend()) yield;
+    }
     store.tree.load(
       leaves,
       meta.nextPage,
       empty.map(({ page }) => page),
     );
     store.loaded(meta.revision, meta.compactRevision, this.#liveBytes);
-    for (const [account, usage] of atOnce(countTenants(store, store.access.all("tenant"), Budget.endless())))
+    for (const [account, usage] of yield* countTenants(store, store.access.all("tenant"), budget))
       store.access.ledger.open(account, usage);
     if (this.#checkValues) checkValues(store);
     return { store, meta };
@@ -147,7 +151,12 @@ export class StoreLoader {
   }
 
   /** Drops what is compacted, and collects the changes since the compacted revision. @returns the leaf of what is left. */
-  #settle({ number, slots, isOversized }: KeyPage, meta: Meta, changed: ChangedVersions): Leaf {
+  *#settle(
+    { number, slots, isOversized }: KeyPage,
+    meta: Meta,
+    changed: ChangedVersions,
+    budget: Budget,
+  ): Sliced<Leaf> {
     const { keys, versions } = this.#store;
     const kept: number[] = [];
     let live = 0;
@@ -165,6 +174,7 @@ export class StoreLoader {
         changed.add(version);
         newer = version;
         version = versions.previous(version);
+        if (budget.spend()) yield;
       }
       if (version !== 0 && versions.modRevision(version) === meta.compactRevision) changed.add(version);
       if (version === 0 && (versions.isTombstone(newer) || versions.version(newer) !== 1))
@@ -178,6 +188,7 @@ export class StoreLoader {
       this.#liveBytes += this.#store.liveBytesOf(slot);
       this.#hang(slot, number);
     }
+    if (budget.spend(slots.length)) yield;
     const leaf = new Leaf(1, number, KeyList.of(keys, kept.length === slots.length ? slots : kept));
     leaf.live = live;
     leaf.bytes = bytes;

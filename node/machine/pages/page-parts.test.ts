@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { bytes, Fixture, OPTIONS, pagesOf, put, range, remove } from "../../../test/model/machine-fixture.ts";
+import { Budget } from "../budget.ts";
 import { CorruptPageError, Machine, type PageBytes } from "../machine.ts";
 import { RUN_VERSIONS } from "./large-page.ts";
 import { isPart, partNumber, readPart } from "./page-parts.ts";
@@ -68,6 +69,20 @@ describe("a long history", () => {
     expect(slices.slice(0, 3)).toEqual([[], [], []]);
     expect(Math.max(...slices.map(({ length }) => length))).toBe(1);
     expect(loaded({ pages: slices.flat(), meta: frozen.meta }).hash()).toBe(hash);
+  });
+
+  it("is loaded in slices", () => {
+    const at = rewritten(SMALL, 300);
+    const { pages, meta } = stateOf(at);
+    const loader = Machine.loader(SMALL);
+    for (const page of pages) loader.page(page.number, page.bytes);
+    // An empty budget ends the slice at every step.
+    const loading = loader.finishInSlices(meta, new Budget());
+    let slices = 1;
+    let step = loading.next();
+    for (; step.done !== true; step = loading.next()) slices += 1;
+    expect(slices).toBeGreaterThan(300);
+    expect(step.value.hash().advance(1e9)?.hash).toBe(at.hash());
   });
 
   it("leaves no obsolete parts when it shrinks, even after a commit that was reported as failed", () => {

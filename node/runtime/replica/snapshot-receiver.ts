@@ -1,7 +1,8 @@
 import { SnapshotDecoder } from "../../codec/snapshot.ts";
+import { Budget, type Sliced } from "../../machine/budget.ts";
 import { Machine } from "../../machine/machine.ts";
 import type { MemberId, Ready, SnapshotMeta } from "../../raft/types.ts";
-import type { CheckpointWriter } from "../../storage/checkpoint-store.ts";
+import type { CheckpointMeta, CheckpointWriter } from "../../storage/checkpoint-store.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { CheckpointSlot, CheckpointSlots } from "./checkpoint-slots.ts";
 import type { Replica } from "./replica.ts";
@@ -16,6 +17,14 @@ interface Receiving {
   readonly decoder: SnapshotDecoder;
   readonly loader: ReturnType<typeof Machine.loader>;
 }
+
+interface Built {
+  readonly meta: CheckpointMeta;
+  readonly machine: Machine;
+}
+
+/** About a millisecond of work on the loaded versions. */
+const SLICE_UNITS = 50_000;
 
 /**
  * Takes a snapshot that the leader sends: into a new checkpoint directory, chunk by chunk, and at the same time into a
@@ -109,26 +118,34 @@ export class SnapshotReceiver {
   }
 
   #finish(receiving: Receiving, snapshot: SnapshotMeta, done: (error: Error | undefined) => void): void {
-    let machine: Machine;
-    try {
-      const header = receiving.decoder.finish();
-      if (header.snapshot.index !== snapshot.index || header.snapshot.term !== snapshot.term)
-        throw new Error(`Snapshot is of index ${header.snapshot.index}, wanted ${snapshot.index}`);
-      machine = receiving.loader.finish(header.machine);
-      receiving.writer.commit({ snapshot, machine: header.machine }, (error) => {
-        if (error !== undefined) {
-          done(error);
-          return;
-        }
-        receiving.slot.store.verify((found) => {
-          if (found.type === "damaged") done(new Error(found.reason));
-          else if (found.type === "failed") done(found.error);
-          else this.#switch(receiving, snapshot, machine, done);
-        });
+    const budget = new Budget();
+    const building = build(receiving, snapshot, budget);
+    const slice = (): void => {
+      if (this.#replica.stopped) return;
+      try {
+        budget.fill(SLICE_UNITS);
+        const step = building.next();
+        if (step.done === true) this.#commit(receiving, step.value, done);
+        else this.#replica.environment.defer(slice);
+      } catch (error) {
+        done(error as Error);
+      }
+    };
+    slice();
+  }
+
+  #commit(receiving: Receiving, { meta, machine }: Built, done: (error: Error | undefined) => void): void {
+    receiving.writer.commit(meta, (error) => {
+      if (error !== undefined) {
+        done(error);
+        return;
+      }
+      receiving.slot.store.verify((found) => {
+        if (found.type === "damaged") done(new Error(found.reason));
+        else if (found.type === "failed") done(found.error);
+        else this.#switch(receiving, meta.snapshot, machine, done);
       });
-    } catch (error) {
-      done(error as Error);
-    }
+    });
   }
 
   #switch(receiving: Receiving, meta: SnapshotMeta, machine: Machine, done: (error: Error | undefined) => void): void {
@@ -175,4 +192,12 @@ export class SnapshotReceiver {
     receiving.writer.abort();
     this.#slots.discard(receiving.slot, done);
   }
+}
+
+function* build({ decoder, loader }: Receiving, snapshot: SnapshotMeta, budget: Budget): Sliced<Built> {
+  const header = decoder.finish();
+  if (header.snapshot.index !== snapshot.index || header.snapshot.term !== snapshot.term)
+    throw new Error(`Snapshot is of index ${header.snapshot.index}, wanted ${snapshot.index}`);
+  const machine = yield* loader.finishInSlices(header.machine, budget);
+  return { meta: { snapshot, machine: header.machine }, machine };
 }
