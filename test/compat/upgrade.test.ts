@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from "node:crypto";
-import { rmSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { memberId } from "../../node/cli/commands/cluster.ts";
@@ -216,6 +216,13 @@ async function historyAt({ url }: Host, revision: number): Promise<string[]> {
   return digests;
 }
 
+/** Starts a member, and waits until it has received a snapshot, which replaces its checkpoint. */
+async function catchUp(host: Host, program: ReleasedProgram): Promise<void> {
+  const before = readdirSync(host.data).filter((name) => name.startsWith("checkpoint-"));
+  await host.run(program);
+  await until(() => Promise.resolve(!readdirSync(host.data).some((name) => before.includes(name))));
+}
+
 test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeout: TIMEOUT_MS }, async (commit) => {
   const release = commit === "088451d" ? old : previous;
   const [a, b, c] = await found(release, release, release);
@@ -231,7 +238,7 @@ test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeo
   let revision = await outrun();
   const history = await historyAt(a, revision);
   // An older leader sends the page whole.
-  await c.run(today);
+  await catchUp(c, today);
   expect(await historyAt(c, revision)).toEqual(history);
 
   // An upgraded member finds it whole in its checkpoint, and an upgraded leader sends it to an older member.
@@ -240,7 +247,7 @@ test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeo
   await a.stop("SIGTERM");
   await rewrite(b, 12);
   revision = await outrun();
-  await a.run(release);
+  await catchUp(a, release);
   expect(await historyAt(a, revision)).toEqual(await historyAt(b, revision));
 
   // The release rejects a checkpoint with parts, and leaves it intact.
