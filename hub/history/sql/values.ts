@@ -73,7 +73,6 @@ export function conversionOf(type: duckdb.DuckDBType): Conversion {
 }
 
 /** The caller knows the class of the values from their type. The converters are never called with null. */
-// eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters
 function conversion<Value>(
   arrowType: arrow.DataType,
   toJson: (value: Value) => unknown,
