@@ -29,7 +29,7 @@ function open(limits?: ConstructorParameters<typeof SqlRunner>[0]) {
   onTestFinished(() => runner.close());
   const query = async (source: MessageSource, sql = TEXTS, signal?: AbortSignal) => {
     const bytes = await runner.query(source, { sql }, "json", signal);
-    return (JSON.parse(Buffer.from(bytes).toString()) as SqlResult).rows.flatMap(Object.values);
+    return (JSON.parse(Buffer.from(bytes).toString()) as SqlResult).rows.flatMap((row) => Object.values(row));
   };
   return { runner, query };
 }
