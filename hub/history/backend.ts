@@ -1,4 +1,5 @@
 import type {
+  BackupReport,
   Conversation,
   FileInfo,
   HistoryEvent,
@@ -75,6 +76,8 @@ export interface Backend {
   export(person: string): AsyncIterable<Uint8Array>;
   erase(person: string): Promise<void>;
   people(options?: PageOptions): Promise<Page<PersonInfo>>;
+  flush(): Promise<void>;
+  backup(target: string): Promise<BackupReport>;
   close(): Promise<void>;
 }
 

@@ -17,6 +17,7 @@ import type {
 import { checked, checkedMessages, checkedName, checkedPatch } from "./input.ts";
 import { type ConnectOptions, pauseMs, type RemoteCall, RemoteConnection } from "./remote-connection.ts";
 import {
+  type BackupReport,
   type Conversation,
   type FileInfo,
   type HistoryEvent,
@@ -156,6 +157,16 @@ export class RemoteBackend implements Backend {
 
   async people(options: PageOptions = {}): Promise<Page<PersonInfo>> {
     return this.#get(pathOf("/v1/people", {}, checked("options", PageOptions, options)));
+  }
+
+  async flush(): Promise<void> {
+    await this.#connection.call({ method: "POST", path: "/v1/flush", effect: "repeatable" }, (response) =>
+      this.#connection.bytes(response),
+    );
+  }
+
+  async backup(target: string): Promise<BackupReport> {
+    return this.#json({ method: "POST", path: "/v1/backup", json: { target }, effect: "write" });
   }
 
   close(): Promise<void> {

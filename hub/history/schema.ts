@@ -185,5 +185,36 @@ export const SqlResult = Type.Object({
 });
 export type SqlResult = Static<typeof SqlResult>;
 
+export const AppendOptions = Type.Object(
+  { idempotencyKey: optional(Type.String()), onConflict: optional(Type.Enum(["reject", "skip"])) },
+  CLOSED,
+);
+export const UploadOptions = Type.Object({ name: Type.String(), type: optional(Type.String()) }, CLOSED);
+export const FollowStart = Type.Object({ after: optional(count("Starts after this change.")) }, CLOSED);
+
+export const BackupRequest = Type.Object(
+  { target: name("An empty folder on the hub's machine, or `s3://bucket/prefix`.") },
+  CLOSED,
+);
+export const BackupReport = Type.Object({
+  people: count("The number of people in the backup."),
+  files: count("The number of copied files."),
+  bytes: count("The size of the backup."),
+});
+export type BackupReport = Static<typeof BackupReport>;
+
+export const Status = Type.Object({
+  partitions: count("The number of journal partitions."),
+  failedPartitions: count("Partitions whose last write failed, and that have not recovered yet."),
+  waitingPeople: count("People with changes that are only in the journal."),
+  waitingMessages: count("Messages with changes that are only in the journal."),
+  journalBytes: count("The size of the journal entries that are still needed."),
+  cachedPeople: count("People whose key and file list are in memory."),
+  followers: count("Open subscriptions."),
+  flushFailing: Type.Boolean({ description: "Whether the last flush failed." }),
+  damagedFiles: Type.Array(Type.String(), { description: "Parquet files in which a read has found damage." }),
+});
+export type Status = Static<typeof Status>;
+
 /** Lets callers pass `undefined` for an option, such as the cursor of a first page. */
 type Optional<Fields> = { readonly [Name in keyof Fields]?: Fields[Name] | undefined };

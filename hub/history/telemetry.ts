@@ -41,6 +41,31 @@ export async function observed<Result>(
   }
 }
 
+/** Measures a stream until it ends. It counts bytes for chunks, and rows for anything else. */
+export function measuredStream<Item>(
+  logger: Logger | undefined,
+  operation: string,
+  source: AsyncIterable<Item>,
+): AsyncIterable<Item> {
+  const iterator = source[Symbol.asyncIterator]();
+  let measurement: Measurement | undefined = new Measurement(logger, operation);
+  const observe = async (step: Promise<IteratorResult<Item>> | undefined): Promise<IteratorResult<Item>> => {
+    try {
+      const result = (await step) ?? { done: true, value: undefined };
+      if (measurement === undefined) return result;
+      if (result.done === true) measurement = void measurement.end();
+      else if (result.value instanceof Uint8Array) measurement.bytes += result.value.length;
+      else measurement.rows += 1;
+      return result;
+    } catch (error) {
+      measurement = void measurement?.fail(error);
+      throw error;
+    }
+  };
+  const measured = { next: () => observe(iterator.next()), return: () => observe(iterator.return?.()) };
+  return { [Symbol.asyncIterator]: () => measured };
+}
+
 /** Measures one operation. Use it directly for a stream, which ends later than the call that opened it. */
 export class Measurement implements Tally {
   rows = 0;

@@ -36,7 +36,8 @@ describe("what can be restored", () => {
   test("comes with a warning if the newest state lies after a gap", async () => {
     const warningOf = async (stored: readonly Stored[], target = {}): Promise<string | undefined> => {
       const list = (): Promise<string[]> => Promise.resolve(stored.map(({ name }) => name));
-      return (await pointInTime({ name: "copy/", list, place: () => expect.unreachable() }, target)).warning;
+      const unused = (): never => expect.unreachable();
+      return (await pointInTime({ name: "copy/", list, place: unused, readEnd: unused }, target)).warning;
     };
     const all = [...whole.snapshots, ...whole.segments];
     expect(await warningOf(all)).toContain("up to revision 50, but files are missing, so only revision 30 can be");

@@ -1,7 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { link, lstat, mkdir, open, readdir, rename, rm } from "node:fs/promises";
-import { basename, dirname, join, relative } from "node:path";
+import { link, lstat, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { basename, dirname, join, relative, resolve } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { type Folder, type Guard, type Place, placeError } from "./place.ts";
 
 const READ_BYTES = 1 << 20;
@@ -97,21 +98,13 @@ async function removePartials(path: string, modifiedBeforeMs: number): Promise<v
 export function fileFolder(path: string): Folder {
   return {
     name: path,
-    list: async () => {
-      try {
-        const found = await readdir(path, { recursive: true, withFileTypes: true });
-        const files = found.filter((each) => each.isFile());
-        return files.map(({ parentPath, name }) => relative(path, `${parentPath}/${name}`));
-      } catch (error) {
-        if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
-        throw placeError(`Cannot read the directory "${path}"`, error);
-      }
-    },
+    list: (below = "") => listFiles(`${path}${below}`),
+    readEnd: (name, bytes) => readEnd(`${path}${name}`, bytes),
     place: (name) => {
       // Names in a folder are never reused, so retention removes their partial files.
       const place = plainFile(`${path}${name}`);
       const write: Place["write"] = async (bytes, guard) => {
-        await mkdir(dirname(place.name), { recursive: true, mode: 0o700 }).catch((cause: unknown) => {
+        await makeDirectory(dirname(place.name)).catch((cause: unknown) => {
           throw placeError(`Cannot write "${place.name}"`, cause);
         });
         await place.write(bytes, guard);
@@ -119,6 +112,34 @@ export function fileFolder(path: string): Folder {
       return { ...place, write };
     },
   };
+}
+
+async function listFiles(path: string): Promise<string[]> {
+  try {
+    const found = await readdir(path, { recursive: true, withFileTypes: true });
+    const files = found.filter((each) => each.isFile());
+    return files.map(({ parentPath, name }) => relative(path, `${parentPath}/${name}`));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+    throw placeError(`Cannot read the directory "${path}"`, error);
+  }
+}
+
+async function readEnd(path: string, bytes: number): Promise<Uint8Array> {
+  try {
+    const { size } = await stat(path);
+    return await buffer(createReadStream(path, { start: Math.max(0, size - bytes) }));
+  } catch (cause) {
+    throw placeError(`Cannot read the file "${path}"`, cause);
+  }
+}
+
+/** A new directory survives a power loss only after its parent has been synced. */
+async function makeDirectory(path: string): Promise<void> {
+  const first = await mkdir(resolve(path), { recursive: true, mode: 0o700 });
+  if (first === undefined) return;
+  for (let created = resolve(path); created !== dirname(first); created = dirname(created))
+    await syncDirectory(dirname(created));
 }
 
 async function* readFile(path: string): AsyncGenerator<Uint8Array> {

@@ -29,8 +29,14 @@ export type Source = Pick<Place, "name" | "seal" | "read">;
 export interface Folder {
   /** As people write it, with a slash at its end. */
   readonly name: string;
-  /** Names of all that lies in it, however deep, without its own. None when there is no such folder. */
-  list(): Promise<readonly string[]>;
+  /**
+   * Returns the relative names of all files in the folder, at any depth. A missing folder is empty.
+   *
+   * @param below - lists only this subfolder, with a trailing slash. The names are then relative to it.
+   */
+  list(below?: string): Promise<readonly string[]>;
+  /** Reads the last bytes of a file, or all of it if it is shorter. */
+  readEnd(name: string, bytes: number): Promise<Uint8Array>;
   /** @param name - as `list` gives it */
   place(name: string): Place;
 }

@@ -38,9 +38,12 @@ function columnsOf(messages: readonly Message[]) {
   ): ColumnSource => ({
     name,
     type,
-    data: messages.map((message) => pick(message) ?? null),
+    data: messages.map(pick).map((value) => (value === undefined ? null : type === "JSON" ? verbatim(value) : value)),
     // Statistics would copy whole JSON values into the footer.
     statistics: type !== "JSON",
     offsetIndex: false,
   });
 }
+
+/** The library copies ordinary objects before it encodes them, which drops a field named `__proto__`. */
+const verbatim = (value: unknown): object => ({ __proto__: null, toJSON: () => value });

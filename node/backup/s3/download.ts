@@ -1,7 +1,9 @@
+import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { GetObjectCommand, type GetObjectCommandOutput } from "@aws-sdk/client-s3";
 import { placeError } from "../place.ts";
 import type { Bucket } from "./bucket.ts";
+import { BucketFailure } from "./failure.ts";
 
 /** In a row, without a byte between them. */
 const BREAKS_MAX = 8;
@@ -10,6 +12,19 @@ const PAUSE_MS = 200;
 /** The bytes of an object, however long that takes. Where the connection breaks, the rest is asked for. */
 export async function download(bucket: Bucket, key: string): Promise<AsyncIterable<Uint8Array>> {
   return bytesOf(bucket, key, await bucket.send(new GetObjectCommand({ Bucket: bucket.name, Key: key })));
+}
+
+/** Reads the last bytes of an object. Some services reject a range that is longer than the object, or ignore ranges. */
+export async function downloadEnd(bucket: Bucket, Key: string, bytes: number): Promise<Uint8Array> {
+  const get = (range: object) => bucket.send(new GetObjectCommand({ Bucket: bucket.name, Key, ...range }));
+  const { Body: body } = await get({ Range: `bytes=-${bytes}` }).catch((error: unknown) => {
+    if (error instanceof BucketFailure && error.status === 416) return get({});
+    throw error;
+  });
+  const received = await buffer(body as AsyncIterable<Uint8Array>).catch((error: unknown) => {
+    throw placeError(cannotRead(bucket, Key), error);
+  });
+  return received.subarray(-bytes);
 }
 
 export const cannotRead = (bucket: Bucket, key: string): string => `Cannot read "s3://${bucket.name}/${key}"`;

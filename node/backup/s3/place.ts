@@ -4,7 +4,7 @@ import { type Folder, type Guard, isMissing, type Place, placeError } from "../p
 import { Bucket, type Patience } from "./bucket.ts";
 import { type Condition, GuardedObject } from "./conditional.ts";
 import type { Environment } from "./credentials.ts";
-import { download } from "./download.ts";
+import { download, downloadEnd } from "./download.ts";
 import { BucketFailure } from "./failure.ts";
 import { upload } from "./upload.ts";
 
@@ -31,7 +31,9 @@ export async function s3Folder(name: string, env: Environment): Promise<Folder> 
   const { bucket, key: prefix } = await bucketOf(name, env);
   return {
     name,
-    list: () => guarded(`Cannot list "${name}"`, () => list(bucket, prefix)),
+    list: (below = "") => guarded(`Cannot list "${name}${below}"`, () => list(bucket, `${prefix}${below}`)),
+    readEnd: (rest, bytes) =>
+      guarded(`Cannot read "${name}${rest}"`, () => downloadEnd(bucket, `${prefix}${rest}`, bytes)),
     place: (rest) => objectPlace(bucket, `${name}${rest}`, `${prefix}${rest}`, SMALL_OBJECT),
   };
 }

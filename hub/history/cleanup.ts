@@ -1,0 +1,70 @@
+import type { Folder } from "../../node/backup/place.ts";
+import { op } from "../../node/client/store/operations.ts";
+import type { KeyValueStore } from "../../node/client/store/store.ts";
+import type { PutOperation } from "../../node/contract/wire/types.ts";
+import { ignore, mapInParallel } from "./mutex.ts";
+import { writeBytes } from "./parquet/files.ts";
+import { attachmentsFolder, ERASED, messagesFolder } from "./parquet/layout.ts";
+
+/**
+ * Removes files that must not outlive a crash: those of an erased person, and those of an unfinished upload. A key in
+ * the store names each task until it is done: `<id of the history>` or `<id of the history>/<id of the attachment>`.
+ */
+export class Cleanup {
+  readonly #store: KeyValueStore;
+  readonly #prefix: string;
+  readonly #folder: Folder;
+  readonly #uploading = new Set<string>();
+
+  constructor(store: KeyValueStore, prefix: string, folder: Folder) {
+    this.#store = store;
+    this.#prefix = prefix;
+    this.#folder = folder;
+  }
+
+  /** Returns the write that records an erasure. It belongs in the transaction that deletes the key. */
+  erasure(personId: string): PutOperation {
+    return op.put(this.#prefix + personId, "");
+  }
+
+  /** Runs an upload, and removes its files if it fails. */
+  async upload<Result>(personId: string, id: string, work: () => Promise<Result>): Promise<Result> {
+    const task = `${personId}/${id}`;
+    this.#uploading.add(task);
+    try {
+      await this.#store.put(this.#prefix + task, "");
+      const result = await work();
+      await this.#store.delete(this.#prefix + task);
+      return result;
+    } catch (error) {
+      // `finishAll` tries again later, and the caller needs the first error.
+      await this.finish(task).catch(ignore);
+      throw error;
+    } finally {
+      this.#uploading.delete(task);
+    }
+  }
+
+  async finish(task: string): Promise<void> {
+    const [personId = "", attachmentId] = task.split("/");
+    if (attachmentId === undefined) {
+      await writeBytes(this.#folder, messagesFolder(personId) + ERASED, new Uint8Array());
+      await this.#remove(messagesFolder(personId), (name) => name !== ERASED);
+    }
+    await this.#remove(attachmentsFolder(personId), (name) => name.startsWith(attachmentId ?? ""));
+    await this.#store.delete(this.#prefix + task);
+  }
+
+  async finishAll(): Promise<void> {
+    for (const { key } of await this.#store.list({ prefix: this.#prefix }, { keysOnly: true })) {
+      const task = key.slice(this.#prefix.length);
+      // An upload may have succeeded since the list was read. Its key is then gone.
+      if (!this.#uploading.has(task) && (await this.#store.read(key)) !== undefined) await this.finish(task);
+    }
+  }
+
+  async #remove(folder: string, matches: (name: string) => boolean): Promise<void> {
+    const names = (await this.#folder.list(folder)).filter(matches);
+    await mapInParallel(names, (name) => this.#folder.place(folder + name).remove());
+  }
+}

@@ -1,0 +1,96 @@
+import type { PersonKey } from "./keys.ts";
+import { mapInParallel } from "./mutex.ts";
+import { isDamaged } from "./parquet/files.ts";
+import type { People } from "./people.ts";
+import type { Person } from "./person.ts";
+import { findRows, rowAt } from "./reads.ts";
+import { attachmentsOf, isLive, messageOf, type Row } from "./row.ts";
+import type { Message } from "./schema.ts";
+import type { PendingCopy } from "./tail.ts";
+import { observed } from "./telemetry.ts";
+import { commitDeletion, keyForWriting } from "./writes.ts";
+
+type Copy = PendingCopy & { readonly row: Row };
+
+/**
+ * Copies a group's pending changes into the histories of its members, in the group's order. The group keeps the
+ * changes in the journal until the copies are durable, and each copy records its origin, so a repeat adds nothing.
+ */
+export async function copyToMembers(people: People, group: Person): Promise<void> {
+  if (group.tail.copies.length === 0) return;
+  const { keys, logger } = people.services;
+  // Waiting for the repair of one member's file would stop the whole group, so that member misses the change.
+  const skipDamaged = (error: unknown): undefined => {
+    if (!isDamaged(error)) throw error;
+    logger?.error("A group's message was not copied", { detail: (error as Error).message });
+  };
+  await group.copying.run(async () => {
+    const pending = [...group.tail.copies];
+    const last = pending.at(-1);
+    if (last === undefined) return;
+    await observed(logger, "copy", async (tally) => {
+      const byMember = new Map<string, Copy[]>();
+      for (const copy of pending) {
+        const row = copy.row ?? (await rowAt(group, copy.position).catch(skipDamaged));
+        if (row === undefined) continue;
+        for (const name of copy.members)
+          byMember
+            .set(name, byMember.get(name) ?? [])
+            .get(name)
+            ?.push({ ...copy, row });
+        tally.rows += copy.members.length;
+      }
+      await group.settled();
+      await mapInParallel([...byMember], ([name, copies]) =>
+        people
+          .use(keys.pseudonymOf(name), async (member) => {
+            await member.writing.run(() => applyCopies(group.existingKey, member, name, copies));
+            await member.settled();
+          })
+          .catch(skipDamaged),
+      );
+      group.confirmCopies(last.changed);
+    });
+  });
+}
+
+async function applyCopies(group: PersonKey, member: Person, name: string, copies: readonly Copy[]): Promise<void> {
+  // An edit in the group must not bring back a member who was erased.
+  if (member.key === undefined && !copies.some(({ isNew }) => isNew)) return;
+  const key = await keyForWriting(member, name);
+  const fromGroup = `${key.hash(`group ${group.id}`)}:`;
+  for (const { row: source, isNew, isDelta } of copies) {
+    // A copy has the id of its source, unless the member has another message with that id.
+    const otherId = `ms_${key.hash(fromGroup + source.id)}`;
+    const rows = await findRows(member, [source.id, otherId]);
+    const old = [...rows.values()].find(({ origin }) => origin?.startsWith(fromGroup));
+    const origin = fromGroup + String(source.changed);
+    const changed = member.tail.changed + 1;
+    const timeMs = Date.now();
+    const copy = (id: string, position: number): Message => {
+      const message = { ...messageOf(source), id, person: name, position, changed, group: group.name };
+      delete message.copyTo;
+      return message;
+    };
+    if (old === undefined) {
+      if (!isNew || !isLive(source)) continue;
+      const message = copy(rows.has(source.id) ? otherId : source.id, changed);
+      await mapInParallel(attachmentsOf(message), (id) => member.partition.services.attachments.share(group, key, id));
+      member.commit({ type: "stored", message, origin, timeMs });
+    } else if (isLive(old) && Number(old.origin?.slice(fromGroup.length)) < source.changed) {
+      const message = copy(old.id, old.position);
+      if (!isLive(source)) commitDeletion(member, old, origin);
+      else
+        member.commit({ type: "updated", message, origin, timeMs, delta: isDelta ? deltaOf(old, message) : undefined });
+    }
+  }
+}
+
+/** Returns undefined if the new version differs in more than added text, as it can after a restart or a member's edit. */
+function deltaOf(old: Row, message: Message): { offset: number; text: string } | undefined {
+  const before = messageOf(old);
+  const [start, text] = [before.text ?? "", message.text ?? ""];
+  const rest = (version: Message): string => JSON.stringify({ ...version, text: undefined, changed: undefined });
+  if (!text.startsWith(start) || rest(before) !== rest(message)) return undefined;
+  return { offset: Buffer.byteLength(start), text: text.slice(start.length) };
+}

@@ -1,0 +1,234 @@
+import type { Logger } from "../../node/observability/log.ts";
+import type { AppendOptions, Backend, Download, Following, FollowOptions, UploadOptions } from "./backend.ts";
+import { invalid } from "./input.ts";
+import type { OpenOptions } from "./options.ts";
+import { type ConnectOptions, RemoteBackend } from "./remote.ts";
+import type * as schema from "./schema.ts";
+import { HistorySession } from "./session.ts";
+import { streamMessage } from "./stream.ts";
+import { measuredStream, observed } from "./telemetry.ts";
+import type { ImportOptions, ImportReport } from "./transfer/import.ts";
+
+type SqlParams = schema.SqlQuery["params"];
+
+export interface SqlOptions {
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * The chats and AI conversations of any number of people. Each person has a history of their own, which can be read
+ * in pages, followed live, queried with SQL, exported and erased. Every method rejects with a `ConcordError`.
+ *
+ * @example
+ * ```ts
+ * import { History } from "concord-kv/history";
+ *
+ * await using history = await History.open({ memory: true });
+ * await history.append("ann", { conversation: "trip", role: "user", text: "Where is Oslo?" });
+ * const { items } = await history.list("ann");
+ * console.log(items[0]?.text); // Where is Oslo?
+ * ```
+ */
+export class History implements AsyncDisposable {
+  readonly #backend: Backend;
+  readonly #logger: Logger | undefined;
+
+  private constructor(backend: Backend, logger?: Logger) {
+    this.#backend = backend;
+    this.#logger = logger;
+  }
+
+  /** Opens a history in this process. */
+  static async open(options: OpenOptions): Promise<History> {
+    // A program that only connects to a hub should not load a store.
+    const { openEngine } = await import("./open.ts");
+    return new History(await openEngine(options), options.logger);
+  }
+
+  /** Uses the history of a `concord hub`. The first request opens the connection. */
+  static connect(options: ConnectOptions): Promise<History> {
+    return new Promise((resolve) => resolve(new History(new RemoteBackend(options))));
+  }
+
+  /** Adds a message, or up to 500 in order. A known `id` or `idempotencyKey` adds nothing and returns the message. */
+  append(person: string, message: schema.NewMessage, options?: AppendOptions): Promise<schema.Message>;
+  append(person: string, messages: readonly schema.NewMessage[], options?: AppendOptions): Promise<schema.Message[]>;
+  append(person: string, given: unknown, options?: AppendOptions): Promise<unknown> {
+    return observed(this.#logger, "append", async (tally) => {
+      const batch = (Array.isArray(given) ? given : [given]) as schema.NewMessage[];
+      const { messages, added } = await this.#backend.append(person, batch, options);
+      tally.rows = added;
+      return Array.isArray(given) ? messages : messages[0];
+    });
+  }
+
+  /**
+   * Adds a message that grows with each chunk, and resolves with the complete message. If the source fails, the text so
+   * far is kept with the status `interrupted`, and the error is thrown.
+   */
+  stream(
+    person: string,
+    message: schema.NewMessage,
+    chunks: AsyncIterable<string> | Iterable<string>,
+  ): Promise<schema.Message> {
+    return this.#run("stream", (backend) => streamMessage(backend, person, message, chunks));
+  }
+
+  /** Returns undefined for an unknown or deleted message. */
+  get(person: string, id: string): Promise<schema.Message | undefined> {
+    return this.#run("get", (backend) => backend.get(person, id));
+  }
+
+  /** Returns a page of messages, newest first. */
+  list(person: string, options?: schema.ListOptions): Promise<schema.MessagePage> {
+    return this.#page("list", (backend) => backend.list(person, options));
+  }
+
+  /** Replaces fields of a message, or extends or closes an open one. */
+  update(person: string, id: string, patch: schema.MessagePatch): Promise<schema.Message> {
+    return this.#run("update", (backend) => backend.update(person, id, patch));
+  }
+
+  /** Deletes a message, and its attachments unless another message has them. */
+  delete(person: string, id: string): Promise<void> {
+    return this.#run("delete", (backend) => backend.delete(person, id));
+  }
+
+  /** Returns a page of conversations, starting with the one that has the newest message. */
+  conversations(person: string, options?: schema.PageOptions): Promise<schema.Page<schema.Conversation>> {
+    return this.#page("conversations", (backend) => backend.conversations(person, options));
+  }
+
+  deleteConversation(person: string, conversation: string): Promise<void> {
+    return this.#run("deleteConversation", (backend) => backend.deleteConversation(person, conversation));
+  }
+
+  /** Yields a person's changes in order. To resume without a gap, pass the last `data.changed` as `after`. */
+  follow(person: string, options?: FollowOptions): Following {
+    const following = this.#backend.follow(person, options);
+    return { started: following.started, ...measuredStream(this.#logger, "follow", following) };
+  }
+
+  /** Runs one SELECT on the table `messages`, which has only this person's messages. */
+  async sql(person: string, sql: string, params?: SqlParams, options?: SqlOptions): Promise<schema.SqlResult> {
+    return JSON.parse(
+      new TextDecoder().decode(await this.#query(person, sql, params, "json", options)),
+    ) as schema.SqlResult;
+  }
+
+  /** Like `sql`, but returns an Arrow IPC stream, which `tableFromIPC` of any Arrow library opens without a copy. */
+  arrow(person: string, sql: string, params?: SqlParams, options?: SqlOptions): Promise<Uint8Array> {
+    return this.#query(person, sql, params, "arrow", options);
+  }
+
+  /** Stores an attachment of up to 2 GiB. Put the result into the `files` of a message. */
+  upload(
+    person: string,
+    content: Uint8Array | Blob | AsyncIterable<Uint8Array>,
+    options: UploadOptions,
+  ): Promise<schema.FileInfo> {
+    return observed(this.#logger, "upload", async (tally) => {
+      const info = await this.#backend.upload(person, chunksOf(content), options);
+      tally.bytes = info.bytes;
+      return info;
+    });
+  }
+
+  download(person: string, id: string): Promise<Download> {
+    return this.#run("download", (backend) => backend.download(person, id));
+  }
+
+  deleteFile(person: string, id: string): Promise<void> {
+    return this.#run("deleteFile", (backend) => backend.deleteFile(person, id));
+  }
+
+  /** Yields a ZIP archive with the person's messages and attachments, decrypted. `fs.promises.writeFile` saves it. */
+  export(person: string): AsyncIterable<Uint8Array> {
+    return measuredStream(this.#logger, "export", this.#backend.export(person));
+  }
+
+  /** Adds the messages of our own export, of JSON Lines, or of an export of ChatGPT, Telegram or WhatsApp. */
+  import(person: string, path: string, options?: ImportOptions): Promise<ImportReport> {
+    return observed(this.#logger, "import", async (tally) => {
+      const { importFile } = await import("./transfer/import.ts");
+      const report = await importFile(this.#backend, person, path, options);
+      tally.rows = report.added;
+      return report;
+    });
+  }
+
+  /** Deletes a person's key, messages and attachments for good. Copies in other people's histories stay. */
+  erase(person: string): Promise<void> {
+    return this.#run("erase", (backend) => backend.erase(person));
+  }
+
+  /** Returns a page of the people who have a history, in no particular order. */
+  people(options?: schema.PageOptions): Promise<schema.Page<schema.PersonInfo>> {
+    return this.#page("people", (backend) => backend.people(options));
+  }
+
+  /** Returns one conversation as a `Session` of OpenAI's Agents SDK. */
+  session(person: string, conversation: string): HistorySession {
+    return new HistorySession(this.#backend, person, conversation);
+  }
+
+  /** Writes all waiting changes to Parquet files now. They are durable without this. */
+  flush(): Promise<void> {
+    return this.#backend.flush();
+  }
+
+  /** Saves the keys, the journal and all files to an empty folder or `s3://bucket/prefix`, while writes continue. */
+  backup(target: string): Promise<schema.BackupReport> {
+    return this.#run("backup", (backend) => backend.backup(target));
+  }
+
+  /** Ends all followers, finishes the running operations and flushes. */
+  close(): Promise<void> {
+    return this.#backend.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #run<Result>(operation: string, work: (backend: Backend) => Promise<Result>): Promise<Result> {
+    return observed(this.#logger, operation, () => work(this.#backend));
+  }
+
+  #page<Result extends schema.Page<unknown>>(
+    operation: string,
+    read: (backend: Backend) => Promise<Result>,
+  ): Promise<Result> {
+    return observed(this.#logger, operation, async (tally) => {
+      const page = await read(this.#backend);
+      tally.rows = page.items.length;
+      return page;
+    });
+  }
+
+  #query(
+    person: string,
+    sql: string,
+    params: SqlParams,
+    format: "json" | "arrow",
+    options?: SqlOptions,
+  ): Promise<Uint8Array> {
+    return observed(this.#logger, "sql", async (tally) => {
+      const result = await this.#backend.sql(
+        person,
+        params === undefined ? { sql } : { sql, params },
+        format,
+        options?.signal,
+      );
+      tally.bytes = result.length;
+      return result;
+    });
+  }
+}
+
+function chunksOf(content: unknown): AsyncIterable<Uint8Array> {
+  if (content instanceof Uint8Array) return ReadableStream.from([content]);
+  if (content instanceof Blob) return content.stream() as AsyncIterable<Uint8Array>;
+  if (Symbol.asyncIterator in Object(content)) return content as AsyncIterable<Uint8Array>;
+  throw invalid("The content must be a Buffer, a Blob or a stream. To upload a file, pass createReadStream(path)");
+}

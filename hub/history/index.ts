@@ -1,0 +1,31 @@
+/**
+ * A database for chats and AI conversations, in which each person has a history of their own.
+ *
+ * @packageDocumentation
+ */
+export { ConcordError, type ErrorCode } from "../../node/contract/errors.ts";
+export type { Journal, JournalEntry } from "../journal/journal.ts";
+export type { AppendOptions, Download, Following, FollowOptions, UploadOptions } from "./backend.ts";
+export { History, type SqlOptions } from "./history.ts";
+export { LIMITS } from "./limits.ts";
+export type { OpenOptions } from "./options.ts";
+export type { ConnectOptions } from "./remote.ts";
+export type {
+  BackupReport,
+  Conversation,
+  FileInfo,
+  FileReference,
+  HistoryEvent,
+  ListOptions,
+  Message,
+  MessagePage,
+  MessagePatch,
+  NewMessage,
+  Page,
+  PageOptions,
+  PersonInfo,
+  SqlResult,
+} from "./schema.ts";
+export type { HistorySession } from "./session.ts";
+export { type OperationEvent, OPERATIONS } from "./telemetry.ts";
+export type { ImportOptions, ImportReport } from "./transfer/import.ts";

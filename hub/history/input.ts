@@ -1,0 +1,153 @@
+import type { Static, TSchema } from "typebox";
+import { firstMismatch, fits } from "../../node/api/http/schema-check.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
+import { LIMITS } from "./limits.ts";
+import { type FileReference, MessagePatch, NewMessage, UploadOptions } from "./schema.ts";
+
+// Checks what callers pass. Every function returns a copy that JSON can carry unchanged, or throws a `ConcordError`.
+
+export type CheckedMessage = Static<typeof NewMessage>;
+
+export const invalid = (message: string): ConcordError => new ConcordError("CONCORD_INVALID_ARGUMENT", message);
+export const tooLarge = (message: string): ConcordError => new ConcordError("CONCORD_REQUEST_TOO_LARGE", message);
+
+/** Checks the name of a person, conversation or role, or an id. */
+export function checkedName(what: string, name: unknown): string {
+  if (typeof name !== "string" || name === "")
+    throw invalid(`${what} is ${name === "" ? "empty" : typeof name}, expected a non-empty string`);
+  if (name.length > LIMITS.nameBytes / 3 && Buffer.byteLength(name) > LIMITS.nameBytes)
+    throw invalid(`${what} has ${Buffer.byteLength(name)} bytes, expected at most ${LIMITS.nameBytes}`);
+  if (/[\p{Cc}\p{Cs}]/u.test(name))
+    throw invalid(`${what} contains a control character or half a surrogate pair, expected printable text`);
+  return name;
+}
+
+export function checked<Schema extends TSchema>(what: string, schema: Schema, value: unknown): Static<Schema> {
+  return matching(what, schema, copyJson(what, value, 0, { bytes: LIMITS.requestBytes }));
+}
+
+export function checkedMessages(messages: unknown): CheckedMessage[] {
+  if (!Array.isArray(messages)) throw invalid("messages is not a list, expected a list of messages");
+  if (messages.length > LIMITS.batchMessages)
+    throw invalid(`The batch has ${messages.length} messages, expected at most ${LIMITS.batchMessages}. Split it`);
+  const budget = { bytes: LIMITS.requestBytes };
+  return Array.from(messages, (message, at) => {
+    const what = messages.length === 1 ? "message" : `messages[${at}]`;
+    return checkedMessage(what, copyJson(what, message, 0, budget));
+  });
+}
+
+export function checkedPatch(given: unknown): MessagePatch {
+  const patch = checked("patch", MessagePatch, given);
+  if (patch.offset !== undefined && patch.delta === undefined) throw invalid("patch.offset needs a delta");
+  if (patch.text !== undefined && patch.delta !== undefined) throw invalid("patch has text and delta, expected one");
+  if (Object.keys(patch).length === 0)
+    throw invalid("patch is empty, expected text, content, metadata, status or delta");
+  return patch;
+}
+
+export function checkedUpload(given: unknown): Static<typeof UploadOptions> {
+  const options = checked("options", UploadOptions, given);
+  checkedName("name", options.name);
+  if (options.type !== undefined && !/^[\w.+-]{1,127}\/[\w.+-]{1,127}( ?;[ -~]{1,200})?$/.test(options.type))
+    throw invalid('type is not a media type, expected one like "image/png"');
+  return options;
+}
+
+/** Only what the caller wrote counts, so that an exported message can always be imported again. */
+export function checkSize(what: string, { text, sender, content, metadata, files }: SizedFields): void {
+  const metadataBytes = metadata === undefined ? 0 : Buffer.byteLength(JSON.stringify(metadata));
+  if (metadataBytes > LIMITS.metadataBytes)
+    throw tooLarge(
+      `${what}.metadata has ${metadataBytes} bytes, expected at most ${LIMITS.metadataBytes}. Use content`,
+    );
+  const bytes = Buffer.byteLength(JSON.stringify({ text, sender, content, metadata, files }));
+  if (bytes > LIMITS.messageBytes)
+    throw tooLarge(`${what} has ${bytes} bytes as JSON, expected at most ${LIMITS.messageBytes}. Upload it as a file`);
+}
+
+type SizedFields = Pick<CheckedMessage, "text" | "sender" | "content" | "metadata" | "files">;
+
+function checkedMessage(what: string, given: unknown): CheckedMessage {
+  const message = matching(what, NewMessage, withoutEmptyFields(given));
+  for (const field of ["id", "conversation", "role", "replyTo"] as const)
+    if (message[field] !== undefined) checkedName(`${what}.${field}`, message[field]);
+  if (message.copyTo !== undefined)
+    message.copyTo = [...new Set(message.copyTo.map((name, at) => checkedName(`${what}.copyTo[${at}]`, name)))];
+  message.files?.forEach((file, at) => checkFile(`${what}.files[${at}]`, file));
+  if (message.time !== undefined) message.time = utcTime(`${what}.time`, message.time);
+  const { text, content, files, metadata, status = "complete" } = message;
+  if (status === "complete" && [text, content, files, metadata].every((field) => field === undefined))
+    throw invalid(`${what} is empty, expected text, content, files or metadata`);
+  checkSize(what, message);
+  return message;
+}
+
+/** Many clients send null or an empty list for a field that they do not use. In `content`, both are values. */
+function withoutEmptyFields(message: unknown): unknown {
+  if (typeof message !== "object" || message === null || Array.isArray(message)) return message;
+  const isEmpty = (field: string, value: unknown): boolean =>
+    value === null
+      ? field !== "content" && Object.hasOwn(NewMessage.properties, field)
+      : (field === "files" || field === "copyTo") && Array.isArray(value) && value.length === 0;
+  return Object.fromEntries(Object.entries(message).filter(([field, value]) => !isEmpty(field, value)));
+}
+
+function checkFile(what: string, { id, url }: FileReference): void {
+  if ((id === undefined) === (url === undefined)) throw invalid(`${what} needs either an id or a url`);
+  if (url !== undefined && !(/^https?:\/\//i.test(url) && URL.canParse(url)))
+    throw invalid(`${what}.url is not an http or https URL. Upload the file and pass its id`);
+}
+
+const RFC_3339 = /^(\d{4}-\d\d-\d\d)[T ](?:[01]\d|2[0-3]):\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)$/i;
+
+function utcTime(what: string, text: string): string {
+  const day = RFC_3339.exec(text)?.[1];
+  const time = new Date(text);
+  const year = time.getUTCFullYear();
+  // `Date` turns February 30 into a day in March.
+  if (day === undefined || !(year >= 1 && year <= 9999) || !new Date(day).toISOString().startsWith(day))
+    throw invalid(`${what} is not a valid time with a time zone, expected one like "2027-01-05T09:00:00Z"`);
+  return time.toISOString();
+}
+
+function matching<Schema extends TSchema>(what: string, schema: Schema, value: unknown): Static<Schema> {
+  if (fits(schema, value)) return value;
+  const mismatch = firstMismatch(schema, value);
+  const steps = (mismatch?.instancePath ?? "").split("/").slice(1);
+  const place = what + steps.map((step) => (/^\d+$/.test(step) ? `[${step}]` : `.${step}`)).join("");
+  switch (mismatch?.keyword) {
+    case "boolean":
+      throw invalid(`${place.slice(0, 200)} is an unknown field. Check its spelling, or move it into content`);
+    case "additionalProperties":
+      throw invalid(`${place} has the unknown field "${mismatch.params.additionalProperties.join().slice(0, 200)}"`);
+    case "enum":
+      throw invalid(`${place} must be one of ${mismatch.params.allowedValues.join(", ")}`);
+    default:
+      throw invalid(`${place} ${mismatch?.message ?? "is invalid"}`);
+  }
+}
+
+/** Copies a value as `JSON.stringify` would, but rejects whatever that would change silently. */
+function copyJson(what: string, value: unknown, depth: number, budget: { bytes: number }): unknown {
+  budget.bytes -= typeof value === "string" ? value.length + 1 : 1;
+  if (budget.bytes < 0) throw tooLarge(`The request has more than ${LIMITS.requestBytes} bytes. Split it`);
+  if (typeof value === "string" && /\p{Cs}/u.test(value))
+    throw invalid(`${what} contains half a surrogate pair. Cut text between characters, or use toWellFormed()`);
+  if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value)) return value;
+  if (value instanceof URL || (value instanceof Date && !Number.isNaN(value.getTime()))) return value.toJSON();
+  if (depth > LIMITS.jsonDepth) throw invalid(`${what.slice(0, 60)}… is nested more than ${LIMITS.jsonDepth} levels`);
+  const copy = (step: string, part: unknown): unknown => copyJson(what + step, part, depth + 1, budget);
+  if (Array.isArray(value)) return Array.from(value, (item, at) => copy(`[${at}]`, item));
+  const kind = Object.prototype.toString.call(value).slice("[object ".length, -1);
+  if (kind !== "Object")
+    throw invalid(
+      `${what} is ${typeof value === "number" ? value : kind}, which JSON cannot represent. Convert it first`,
+    );
+  const { toJSON } = value as { readonly toJSON?: unknown };
+  if (typeof toJSON === "function") return copy("", toJSON.call(value));
+  const fields = Object.entries(value as object).filter(([, field]) => field !== undefined);
+  return Object.fromEntries(
+    fields.map(([key, field]) => [copy("", key) as string, copy(`.${key.slice(0, 60)}`, field)]),
+  );
+}

@@ -1,0 +1,90 @@
+import { mkdir, mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { placeError } from "../../node/backup/place.ts";
+import { folderOf } from "../../node/backup/places.ts";
+import type { KeyValueStore } from "../../node/client/store/store.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
+import { Concord } from "../../node/index.ts";
+import type { Logger } from "../../node/observability/log.ts";
+import { ConcordJournal } from "../journal/concord-journal.ts";
+import { Attachments } from "./attachments.ts";
+import { Cleanup } from "./cleanup.ts";
+import { Engine } from "./engine.ts";
+import { openIdentity } from "./identity.ts";
+import { Keys } from "./keys.ts";
+import { ignore } from "./mutex.ts";
+import { type OpenOptions, settingsOf } from "./options.ts";
+import { Encoder } from "./parquet/encoder.ts";
+import { ParquetFiles } from "./parquet/files.ts";
+import { isJournalEmpty } from "./partition.ts";
+import { People } from "./people.ts";
+
+/** Trimmed entries and erased keys stay in the store's memory until it compacts, so it does that early. */
+export const STORE_SETTINGS = {
+  quotaBytes: 8 * 1024 ** 3,
+  autoCompaction: { mode: "periodic", retentionMs: 20_000 },
+} as const;
+
+const LOCK_SECONDS = 8;
+
+/** Opens the parts of a history. They close in reverse order, also if one of them fails to open. */
+export async function openEngine(options: OpenOptions): Promise<Engine> {
+  const settings = settingsOf(options);
+  const { logger, memory = false } = options;
+  await using parts = new AsyncDisposableStack();
+  const dataDir = memory
+    ? parts.adopt(await mkdtemp(join(tmpdir(), "concord-history-")), (path) =>
+        rm(path, { recursive: true, force: true }),
+      )
+    : resolve(options.dataDir ?? "");
+  if (options.dataDir !== undefined)
+    await mkdir(dataDir, { recursive: true, mode: 0o700 }).catch((cause: unknown) => {
+      throw placeError(`Cannot create the data directory "${dataDir}"`, cause);
+    });
+  const store = options.store ?? parts.use(await openStore(memory ? undefined : join(dataDir, "store"), logger));
+  const prefix = `${options.prefix ?? "hub/"}data/`;
+  const lock = isStandalone(store) ? undefined : await lockOf(store, `${prefix}owner`);
+  parts.defer(() => lock?.release().catch(ignore));
+
+  const { history = join(dataDir, "history"), env = process.env, wrapFolder } = options;
+  const opened = await folderOf(history.startsWith("s3://") ? history : resolve(history), env);
+  const folder = wrapFolder?.(opened) ?? opened;
+  const journal = options.journal ?? new ConcordJournal(store, `${prefix}journal/`);
+  const { encryptionKeyFile } = options;
+  const root = await openIdentity({
+    ...{ store, prefix, folder, partitions: settings.partitions },
+    keyFile: { path: encryptionKeyFile ?? join(dataDir, "encryption.key"), mayCreate: encryptionKeyFile === undefined },
+    isJournalEmpty: (partitions) => isJournalEmpty({ store, prefix, journal }, partitions),
+  });
+  const people = await People.open({
+    ...{ settings, logger, store, prefix, journal, folder, env },
+    keys: new Keys(store, `${prefix}people/`, root),
+    files: new ParquetFiles(folder),
+    encoder: parts.adopt(new Encoder(), (encoder) => encoder.close()),
+    attachments: new Attachments(folder),
+    cleanup: new Cleanup(store, `${prefix}cleanup/`, folder),
+  });
+  void lock?.lost.then(({ message }) => {
+    logger?.error("The history has stopped, because it lost its lock in the store", { detail: message });
+    return people.stop();
+  });
+  return new Engine(people, parts.move());
+}
+
+function openStore(dataDir: string | undefined, logger: Logger | undefined): Promise<Concord> {
+  const location = dataDir === undefined ? ({ memory: true } as const) : { dataDir };
+  return Concord.open({ ...location, ...STORE_SETTINGS, ...(logger && { logger }) });
+}
+
+/** No other process can use a standalone store. Waiting for a lock there would only delay a start after a crash. */
+const isStandalone = (store: KeyValueStore): boolean => store instanceof Concord && store.status().members.length === 1;
+
+/** Waits long enough for the lock of a process that was killed to expire. */
+function lockOf(store: KeyValueStore, name: string): ReturnType<KeyValueStore["lock"]> {
+  return store.lock(name, { ttlSeconds: LOCK_SECONDS, waitMs: 1000 * (LOCK_SECONDS + 2) }).catch((cause: unknown) => {
+    if (!ConcordError.is(cause) || cause.code !== "CONCORD_LOCK_HELD") throw cause;
+    const message = "Another process has this history open. Run `concord hub` and use History.connect to share it";
+    throw new ConcordError("CONCORD_DATA_DIR_LOCKED", message, { cause });
+  });
+}

@@ -1,0 +1,71 @@
+import { invalid } from "./input.ts";
+import { LIMITS } from "./limits.ts";
+import type { People } from "./people.ts";
+import type { Person } from "./person.ts";
+import { mapInParallel } from "./mutex.ts";
+import { newestRows, tallyAll } from "./reads.ts";
+import { messageOf } from "./row.ts";
+import type { Conversation, ListOptions, Message, MessagePage, Page, PageOptions, PersonInfo } from "./schema.ts";
+
+const DEFAULT_LIMIT = 50;
+
+export async function listMessages(person: Person, options: ListOptions): Promise<MessagePage> {
+  const { conversation, cursor, limit = DEFAULT_LIMIT, wholeTurns = false } = options;
+  const { changed } = person.tail;
+  const items: Message[] = [];
+  let bytes = 0;
+  for await (const row of newestRows(person, Math.min(changed, positionOf(cursor)), conversation)) {
+    const isInTurn = wholeTurns && items.at(-1)?.role !== "user";
+    // Whole turns may exceed the limits of a page, but not without bound in a history that has no turns.
+    const isFull = isInTurn
+      ? items.length >= limit + LIMITS.pageItems || bytes >= 4 * LIMITS.pageBytes
+      : items.length >= limit || bytes >= LIMITS.pageBytes;
+    if (isFull) return { items, cursor: String(row.position), changed };
+    const { json } = row;
+    items.push(messageOf({ json }));
+    bytes += json.length;
+  }
+  return { items, changed };
+}
+
+/** Lists the conversations with the newest last message first. */
+export async function listConversations(person: Person, options: PageOptions): Promise<Page<Conversation>> {
+  const { cursor, limit = DEFAULT_LIMIT } = options;
+  const upTo = positionOf(cursor);
+  const tallies = [...(await tallyAll(person))].filter(([, [, last]]) => last <= upTo);
+  const items: Conversation[] = [];
+  let bytes = 0;
+  for (const [name, [count, position]] of tallies.sort(([, [, a]], [, [, b]]) => b - a)) {
+    if (items.length >= limit || bytes >= LIMITS.pageBytes) return { items, cursor: String(position) };
+    // The message at this position may have been deleted since it was counted.
+    for await (const { json } of newestRows(person, position, name)) {
+      items.push({ name, count, last: messageOf({ json }) });
+      bytes += json.length;
+      break;
+    }
+  }
+  return { items };
+}
+
+/** Lists people in the order of their pseudonyms, because their names are stored only in encrypted form. */
+export async function listPeople(people: People, options: PageOptions): Promise<Page<PersonInfo>> {
+  const { cursor = "", limit = DEFAULT_LIMIT } = options;
+  if (!/^([0-9a-f]{32})?$/.test(cursor)) throw unknownCursor();
+  const pseudonyms = await people.services.keys.pseudonyms(cursor, limit + 1);
+  const found = await mapInParallel(pseudonyms.slice(0, limit), (pseudonym) =>
+    people.use(pseudonym, async (person) => {
+      const items = person.key === undefined ? [] : [{ name: person.key.name, changed: person.tail.changed }];
+      await person.settled();
+      return items;
+    }),
+  );
+  const last = pseudonyms.length > limit ? pseudonyms[limit - 1] : undefined;
+  return { items: found.flat(), ...(last === undefined ? {} : { cursor: last }) };
+}
+
+function positionOf(cursor: string | undefined): number {
+  if (cursor !== undefined && !/^[1-9]\d{0,15}$/.test(cursor)) throw unknownCursor();
+  return Number(cursor ?? Infinity);
+}
+
+const unknownCursor = (): Error => invalid("The cursor is not one of this list. Pass the cursor of the previous page");

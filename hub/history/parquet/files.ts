@@ -1,0 +1,133 @@
+import { buffer } from "node:stream/consumers";
+import { LRUCache } from "lru-cache";
+import { type Folder, isMissing } from "../../../node/backup/place.ts";
+import { ConcordError } from "../../../node/contract/errors.ts";
+import type { PersonKey } from "../keys.ts";
+import { footerBytes, ParquetFile, readSummary } from "./format.ts";
+import { messagesFolder, type StoredFile } from "./layout.ts";
+import { Summary } from "./summary.ts";
+
+const CACHE_BYTES = 64 * 1024 * 1024;
+/** Most footers are shorter, so one request is enough. */
+const FOOTER_GUESS_BYTES = 128 * 1024;
+
+export const isDamaged = (error: unknown): boolean =>
+  ConcordError.is(error) && error.code === "CONCORD_STORAGE_DAMAGED";
+
+export async function writeBytes(folder: Folder, path: string, bytes: Uint8Array): Promise<void> {
+  await folder.place(path).write(ReadableStream.from([bytes]));
+}
+
+export const readBytes = async (folder: Folder, path: string): Promise<Buffer> =>
+  buffer(await folder.place(path).read());
+
+/** Reads and writes people's Parquet files. Files never change, so the caches cannot be stale. */
+export class ParquetFiles {
+  /** The paths of the files whose last read found damage. */
+  readonly damaged = new Set<string>();
+  readonly #folder: Folder;
+  readonly #summaries = new Cache<Summary>((summary) => summary.memoryBytes);
+  readonly #contents = new Cache<ParquetFile>(({ summary: { size } }) => 10_000 + 2 * size.bytes + 200 * size.rows);
+
+  constructor(folder: Folder) {
+    this.#folder = folder;
+  }
+
+  list({ id }: PersonKey): Promise<readonly string[]> {
+    return this.#folder.list(messagesFolder(id));
+  }
+
+  async summary(key: PersonKey, file: StoredFile): Promise<Summary> {
+    if (file.isLost) return Summary.EMPTY;
+    const path = pathOf(key, file.name);
+    const readEnd = async (bytes: number): Promise<Buffer> => Buffer.from(await this.#folder.readEnd(path, bytes));
+    return this.#summaries.get(path, () =>
+      this.#checked(path, async () => {
+        const end = await readEnd(FOOTER_GUESS_BYTES);
+        const bytes = footerBytes(end);
+        return readSummary(bytes <= end.length ? end : await readEnd(bytes), file.name, key.cipher);
+      }),
+    );
+  }
+
+  content(key: PersonKey, { name }: StoredFile): Promise<ParquetFile> {
+    const path = pathOf(key, name);
+    return this.#contents.get(path, async () => {
+      const read = async (): Promise<ParquetFile> =>
+        new ParquetFile(await readBytes(this.#folder, path), name, key.cipher);
+      const file = await this.#checked(path, read);
+      this.damaged.delete(path);
+      return file;
+    });
+  }
+
+  /** Reads the file from storage again, because the cache would hide damage that has happened since. */
+  verified(key: PersonKey, file: StoredFile): Promise<ParquetFile> {
+    this.forget(key, file.name);
+    return this.content(key, file);
+  }
+
+  isKnownDamaged(key: PersonKey, { name }: StoredFile): boolean {
+    return this.damaged.has(pathOf(key, name));
+  }
+
+  write(key: PersonKey, { name }: StoredFile, bytes: Uint8Array): Promise<void> {
+    return writeBytes(this.#folder, pathOf(key, name), bytes);
+  }
+
+  async remove(key: PersonKey, name: string): Promise<void> {
+    await this.#folder.place(pathOf(key, name)).remove();
+    this.forget(key, name);
+  }
+
+  forget(key: PersonKey, name: string): void {
+    this.#summaries.delete(pathOf(key, name));
+    this.#contents.delete(pathOf(key, name));
+  }
+
+  async #checked<Result>(path: string, read: () => Promise<Result>): Promise<Result> {
+    try {
+      return await read();
+    } catch (cause) {
+      if (ConcordError.is(cause) && !isMissing(cause)) throw cause;
+      // A file is also missing when a flush has just replaced it. The reader then tries its successor.
+      if (!isMissing(cause)) this.damaged.add(path);
+      const problem = isMissing(cause) ? "is missing" : `is damaged: ${(cause as Error).message}`;
+      throw new ConcordError(
+        "CONCORD_STORAGE_DAMAGED",
+        `The file "${this.#folder.name}${path}" ${problem}. Restore it from a backup, or see "Damaged files" in docs/hub/storage.md`,
+        { cause },
+      );
+    }
+  }
+}
+
+const pathOf = ({ id }: PersonKey, name: string): string => messagesFolder(id) + name;
+
+/** Keeps recently used values within a size, and loads each value once however many callers wait for it. */
+class Cache<Value extends object> {
+  readonly #values: LRUCache<string, Value>;
+  readonly #loading = new Map<string, Promise<Value>>();
+
+  constructor(sizeCalculation: (value: Value) => number) {
+    this.#values = new LRUCache({ maxSize: CACHE_BYTES, sizeCalculation });
+  }
+
+  async get(key: string, load: () => Promise<Value>): Promise<Value> {
+    const known = this.#values.get(key) ?? this.#loading.get(key);
+    if (known !== undefined) return known;
+    const loading = load();
+    this.#loading.set(key, loading);
+    try {
+      const value = await loading;
+      this.#values.set(key, value);
+      return value;
+    } finally {
+      this.#loading.delete(key);
+    }
+  }
+
+  delete(key: string): void {
+    this.#values.delete(key);
+  }
+}

@@ -1,0 +1,104 @@
+// Which files hold a person's messages. Each file covers a range of positions, and each message is in exactly one.
+// A file is never changed: a newer one with the same range replaces it. The names alone say which files count.
+
+export interface Range {
+  readonly first: number;
+  readonly last: number;
+}
+
+export interface StoredFile extends Range {
+  readonly name: string;
+  /** The file includes every change to its range up to this number. */
+  readonly changed: number;
+  /** An administrator has given up on this file by renaming it, so its range is empty. */
+  readonly isLost: boolean;
+}
+
+export const FILE_ROWS = 10_000;
+export const FILE_BYTES = 8 * 1024 * 1024;
+/** More than this many small files at the end of a history are merged. */
+const SMALL_FILES = 16;
+const NAME = /^(\d{1,16})-(\d{1,16})-(\d{1,16})\.parquet(\.lost)?$/;
+
+export const messagesFolder = (personId: string): string => `messages/person=${personId}/`;
+export const attachmentsFolder = (personId: string): string => `files/person=${personId}/`;
+/** This empty file outlives an erasure, so that a restored key is deleted again. */
+export const ERASED = "erased";
+
+export function storedFile({ first, last }: Range, changed: number): StoredFile {
+  return { name: `${first}-${last}-${changed}.parquet`, first, last, changed, isLost: false };
+}
+
+export const overlaps = (a: Range, b: Range): boolean => a.first <= b.last && b.first <= a.last;
+const length = ({ first, last }: Range): number => last - first + 1;
+
+/** The files that count, in order and without a gap, and those that an interrupted flush or merge left behind. */
+export function resolveFiles(names: readonly string[]): { files: StoredFile[]; leftovers: StoredFile[] } {
+  const all = names.flatMap((name) => {
+    const [, first, last, changed, lost] = NAME.exec(name) ?? [];
+    const file = { name, first: Number(first), last: Number(last), changed: Number(changed) };
+    return first === undefined ? [] : [{ ...file, isLost: lost !== undefined }];
+  });
+  all.sort((a, b) => b.changed - a.changed || length(b) - length(a) || Number(a.isLost) - Number(b.isLost));
+  const live = new Set<StoredFile>();
+  for (const file of all) {
+    const newer = [...live].filter((other) => overlaps(file, other));
+    const shared = (other: Range): number => Math.min(file.last, other.last) - Math.max(file.first, other.first) + 1;
+    if (newer.reduce((sum, other) => sum + shared(other), 0) >= length(file)) continue;
+    // Newer files that cover only a part of this one are an unfinished split. The journal still has their changes.
+    for (const piece of newer) live.delete(piece);
+    live.add(file);
+  }
+  const files = [...live].sort((a, b) => a.first - b.first);
+  return { files: withMissingFiles(files), leftovers: all.filter((file) => !live.has(file) && !file.isLost) };
+}
+
+/** A gap means that a file was removed. Listing it anyway makes reads fail, where they would look complete. */
+function withMissingFiles(files: readonly StoredFile[]): StoredFile[] {
+  return files.flatMap((file, at) => {
+    const gap = { first: (files[at - 1]?.last ?? 0) + 1, last: file.first - 1 };
+    return length(gap) > 0 ? [storedFile(gap, gap.last), file] : [file];
+  });
+}
+
+/** Returns undefined for a position after the last file. */
+export function fileAt(files: readonly StoredFile[], position: number): StoredFile | undefined {
+  return files[firstIndex(files.length, (at) => (files[at]?.last ?? 0) >= position)];
+}
+
+/** Returns the first index that passes a test which all later ones pass too, or `count`. */
+export function firstIndex(count: number, passes: (at: number) => boolean): number {
+  let [low, high] = [0, count];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (passes(middle)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}
+
+export interface Size {
+  readonly rows: number;
+  readonly bytes: number;
+}
+
+export const isSmall = ({ rows, bytes }: Size): boolean => rows < FILE_ROWS / 2 && bytes < FILE_BYTES / 2;
+
+/** Groups neighbors so that each group fits into one file. */
+export function packed<Item>(items: readonly Item[], sizeOf: (item: Item) => Size): Item[][] {
+  const groups: Item[][] = [];
+  let [rows, bytes] = [Infinity, 0];
+  for (const item of items) {
+    const size = sizeOf(item);
+    if (rows + size.rows > FILE_ROWS || bytes + size.bytes > FILE_BYTES) {
+      groups.push([]);
+      [rows, bytes] = [0, 0];
+    }
+    groups.at(-1)?.push(item);
+    rows += size.rows;
+    bytes += size.bytes;
+  }
+  return groups;
+}
+
+export const mayNeedMerge = (files: readonly unknown[]): boolean => files.length > SMALL_FILES;

@@ -1,0 +1,91 @@
+import { crc32 } from "node:zlib";
+import { attachmentsOf, isLive, type Row } from "../row.ts";
+import type { Message } from "../schema.ts";
+import { firstIndex, type Size } from "./layout.ts";
+
+/** Files are decoded in row groups of this size, which keeps a page fast and the event loop responsive. */
+export const BLOCK_ROWS = 1000;
+/** An entry of the id index is a 32-bit hash and the number of a block. */
+const ENTRY_BYTES = 5;
+
+/** A conversation's number of messages and the position of its last one. */
+export type Tally = readonly [count: number, last: number];
+
+/** The form in which a summary is stored. */
+export interface SummaryJson extends Size {
+  /** The first position of each block. */
+  readonly blocks: readonly number[];
+  readonly oldestMs: number | null;
+  readonly conversations: readonly (readonly [string, Tally])[];
+  /** Each attachment with the position of a message that has it. */
+  readonly attachments: readonly (readonly [string, number])[];
+  readonly ids: string;
+}
+
+/** What a file contains. It is stored in the footer, so most questions need only the end of a file. */
+export class Summary {
+  static readonly EMPTY = new Summary(summarize([], 0));
+  readonly size: Size;
+  readonly blocks: readonly number[];
+  readonly oldestMs: number;
+  readonly conversations: ReadonlyMap<string, Tally>;
+  readonly attachments: SummaryJson["attachments"];
+  readonly #ids: Buffer;
+
+  constructor({ rows, bytes, blocks, oldestMs, conversations, attachments, ids }: SummaryJson) {
+    this.size = { rows, bytes };
+    this.blocks = blocks;
+    this.oldestMs = oldestMs ?? Infinity;
+    this.conversations = new Map(conversations);
+    this.attachments = attachments;
+    this.#ids = Buffer.from(ids, "base64");
+  }
+
+  /** An estimate, for the cache. */
+  get memoryBytes(): number {
+    return 1000 + this.#ids.length + 200 * (this.conversations.size + this.attachments.length);
+  }
+
+  /** Returns the first position of each block that may have an id with this hash. */
+  blocksWith(hash: number): number[] {
+    const count = this.#ids.length / ENTRY_BYTES;
+    const hashAt = (at: number): number => this.#ids.readUInt32LE(at * ENTRY_BYTES);
+    const found: number[] = [];
+    for (let at = firstIndex(count, (each) => hashAt(each) >= hash); at < count && hashAt(at) === hash; at += 1)
+      found.push(this.blocks[this.#ids.readUInt8(at * ENTRY_BYTES + 4)] ?? 0);
+    return found;
+  }
+}
+
+export const hashOfId = (id: string): number => crc32(id);
+
+export function summarize(messages: readonly Message[], bytes: number): SummaryJson {
+  const entries = messages.map(({ id }, at) => ({ hash: hashOfId(id), block: Math.floor(at / BLOCK_ROWS) }));
+  const ids = Buffer.alloc(entries.length * ENTRY_BYTES);
+  for (const [at, { hash, block }] of entries.sort((a, b) => a.hash - b.hash).entries()) {
+    ids.writeUInt32LE(hash, at * ENTRY_BYTES);
+    ids.writeUInt8(block, at * ENTRY_BYTES + 4);
+  }
+  return {
+    rows: messages.length,
+    bytes,
+    blocks: messages.filter((_, at) => at % BLOCK_ROWS === 0).map(({ position }) => position),
+    oldestMs: messages.length === 0 ? null : Math.min(...messages.map(({ time }) => Date.parse(time))),
+    conversations: [...tallyConversations(messages)],
+    attachments: messages.flatMap((message) => attachmentsOf(message).map((id) => [id, message.position] as const)),
+    ids: ids.toString("base64"),
+  };
+}
+
+export function tallyConversations(
+  rows: readonly Pick<Row, "conversation" | "position" | "status">[],
+  tallies = new Map<string, Tally>(),
+): Map<string, Tally> {
+  for (const row of rows) if (isLive(row)) addTally(tallies, row.conversation, [1, row.position]);
+  return tallies;
+}
+
+export function addTally(tallies: Map<string, Tally>, name: string, [count, last]: Tally): void {
+  const [countBefore, lastBefore] = tallies.get(name) ?? [0, 0];
+  tallies.set(name, [countBefore + count, Math.max(lastBefore, last)]);
+}

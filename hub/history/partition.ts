@@ -1,0 +1,178 @@
+import { LRUCache } from "lru-cache";
+import { ConcordError } from "../../node/contract/errors.ts";
+import { JournalWriter, type Mark, type Receipt, recordsOf } from "../journal/writer.ts";
+import { ID_BYTES } from "./keys.ts";
+import { Mutex } from "./mutex.ts";
+import { Person } from "./person.ts";
+import type { Services } from "./services.ts";
+
+// These three limits are for all partitions together. They bound memory however many people there are.
+const IDLE_PEOPLE = 10_000;
+const WAITING_PEOPLE = 16_000;
+const JOURNAL_BYTES = 128 * 1024 * 1024;
+
+/**
+ * The people whose changes share one partition of the journal. After a failed append, the memory of a partition may
+ * be ahead of the journal. The object then stops for good, and a new one recovers from the journal.
+ *
+ *     record: pseudonym (16 bytes) │ id of the history (16 bytes) │ encrypted `JournalRecord`
+ */
+export class Partition {
+  readonly services: Services;
+  readonly writer: JournalWriter;
+  /** The people who need journal entries, roughly from the oldest entry to the newest. */
+  readonly retaining = new Set<Person>();
+  /** Those among them with changes that no flush has picked up. */
+  readonly #waiting = new Set<Person>();
+  readonly #name: string;
+  readonly #active = new Map<string, Person>();
+  readonly #idle: LRUCache<string, Person>;
+  readonly #fileWork = new Set<Promise<unknown>>();
+  readonly #trimming = new Mutex();
+  #trimmed: number;
+  #failure: ConcordError | undefined;
+
+  private constructor(services: Services, name: string, start: number, end: Mark) {
+    this.services = services;
+    this.#name = name;
+    this.#trimmed = start;
+    this.#idle = new LRUCache({ max: Math.ceil(IDLE_PEOPLE / services.settings.partitions) });
+    this.writer = new JournalWriter(services.journal, name, end, (error) => this.fail(error));
+  }
+
+  /** Sorts the journal's records by person. They are decrypted when the person is first needed. */
+  static async open(services: Services, number: number): Promise<Partition> {
+    const { name, start, end } = await boundsOf(services, number);
+    const records: (Mark & { readonly record: Buffer })[] = [];
+    let offset = 0;
+    for await (const { at, entry } of start < end ? services.journal.read(name, start, NEVER) : []) {
+      for (const record of recordsOf(entry)) records.push({ at, offset, record });
+      offset += entry.length;
+      if (at >= end - 1) break;
+    }
+    const partition = new Partition(services, name, start, { at: end, offset });
+    for (const { record, ...mark } of records) {
+      const person = partition.#activate(record.toString("hex", 0, ID_BYTES));
+      const personId = record.toString("hex", ID_BYTES, 2 * ID_BYTES);
+      person.recovered?.push({ personId, encrypted: record.subarray(2 * ID_BYTES) });
+      // The time 0 makes the flush due at once.
+      person.needs ??= { ...mark, timeMs: 0 };
+      partition.changed(person);
+    }
+    return partition;
+  }
+
+  get isRunning(): boolean {
+    return this.#failure === undefined;
+  }
+
+  get cachedPeople(): number {
+    return this.#active.size + this.#idle.size;
+  }
+
+  /** The size of the entries that somebody still needs. */
+  get journalBytes(): number {
+    const [oldest] = this.retaining;
+    return this.writer.offset - (oldest?.needs?.offset ?? this.writer.offset);
+  }
+
+  /** Above 1, the oldest people must be flushed early. */
+  get pressure(): number {
+    const share = Math.max(this.journalBytes / JOURNAL_BYTES, this.#waiting.size / WAITING_PEOPLE);
+    return share * this.services.settings.partitions;
+  }
+
+  checkRunning(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+  }
+
+  /** Returns the only object for this person, which may not be loaded yet. Pass it to `release` afterwards. */
+  acquire(pseudonym: string): Person {
+    this.checkRunning();
+    const person = this.#activate(pseudonym);
+    person.users += 1;
+    return person;
+  }
+
+  release(person: Person): void {
+    person.users -= 1;
+    if (person.users > 0 || person.needs !== undefined) return;
+    this.#active.delete(person.pseudonym);
+    this.#idle.set(person.pseudonym, person);
+  }
+
+  add(pseudonym: string, personId: string, encrypted: Uint8Array): Receipt {
+    this.checkRunning();
+    return this.writer.add(Buffer.concat([Buffer.from(pseudonym + personId, "hex"), encrypted]));
+  }
+
+  changed(person: Person): void {
+    this.retaining.add(person);
+    this.#waiting.add(person);
+  }
+
+  flushed(person: Person): void {
+    this.retaining.delete(person);
+    if (person.needs !== undefined) this.retaining.add(person);
+    if (person.waiting === 0) this.#waiting.delete(person);
+  }
+
+  /** Runs work that changes files. A successor of this partition lists the files only when all such work has ended. */
+  async changeFiles<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.checkRunning();
+    const running = work();
+    this.#fileWork.add(running);
+    return running.finally(() => this.#fileWork.delete(running));
+  }
+
+  /** Discards the entries that nobody needs. */
+  trim(): Promise<void> {
+    return this.#trimming.run(async () => {
+      let before = this.writer.durableEnd.at;
+      for (const { needs } of this.retaining) before = Math.min(before, needs?.at ?? before);
+      if (before <= this.#trimmed || !this.isRunning) return;
+      await this.services.store.put(positionKey(this.services, this.#name), String(before));
+      await this.services.journal.trim(this.#name, before);
+      this.#trimmed = before;
+    });
+  }
+
+  /** Stops because the outcome of a write is not known here. */
+  fail(cause: unknown): void {
+    const detail = cause instanceof Error ? cause.message : String(cause);
+    this.services.logger?.error("A write to the journal failed", { partition: this.#name, detail });
+    void this.stop(new ConcordError("CONCORD_UNHEALTHY", `The journal failed: ${detail}. Try again`, { cause }));
+  }
+
+  /** Resolves when this object no longer touches the storage. */
+  async stop(reason: ConcordError): Promise<void> {
+    this.#failure ??= reason;
+    for (const person of this.#active.values()) for (const follower of person.followers) follower.wake();
+    await Promise.allSettled([...this.#fileWork, this.trim()]);
+  }
+
+  #activate(pseudonym: string): Person {
+    let person = this.#active.get(pseudonym);
+    if (person !== undefined) return person;
+    person = this.#idle.get(pseudonym) ?? new Person(pseudonym, this);
+    this.#idle.delete(pseudonym);
+    this.#active.set(pseudonym, person);
+    return person;
+  }
+}
+
+const NEVER = new AbortController().signal;
+type Storage = Pick<Services, "store" | "prefix" | "journal">;
+const positionKey = ({ prefix }: Storage, partition: string): string => `${prefix}positions/${partition}`;
+
+/** The position is kept in the store, because a journal may keep entries that were trimmed. */
+async function boundsOf(storage: Storage, number: number): Promise<{ name: string; start: number; end: number }> {
+  const name = `history-${number}`;
+  const start = Number((await storage.store.read(positionKey(storage, name)))?.text() ?? 0);
+  return { name, start, end: await storage.journal.end(name) };
+}
+
+export async function isJournalEmpty(storage: Storage, length: number): Promise<boolean> {
+  const bounds = await Promise.all(Array.from({ length }, (_, number) => boundsOf(storage, number)));
+  return bounds.every(({ start, end }) => start >= end);
+}

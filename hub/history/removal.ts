@@ -1,0 +1,84 @@
+import type { Flusher } from "./flusher.ts";
+import { copyToMembers } from "./groups.ts";
+import { isDamaged } from "./parquet/files.ts";
+import type { People } from "./people.ts";
+import type { Person } from "./person.ts";
+import { blockAt, type FileFilter, summaryOf } from "./reads.ts";
+import { messageOf, type Row } from "./row.ts";
+import { commitDeletion } from "./writes.ts";
+
+// Removes many messages at once: a conversation, everything that has expired, or a whole history.
+
+/** Deletes the matching messages block by block, so that other writes and flushes can run in between. */
+export async function deleteMatching(
+  person: Person,
+  flusher: Flusher,
+  skips: FileFilter,
+  matches: (row: Row) => boolean,
+): Promise<number> {
+  const { key } = person;
+  const upTo = person.tail.changed;
+  let deleted = 0;
+  for (let first = 1; first <= upTo;) {
+    await flusher.admit(person.partition);
+    first = await person.writing.run(async () => {
+      if (person.key !== key) return Infinity;
+      const { rows, last } = await blockAt(person, first, skips);
+      for (const row of rows.filter((each) => each.position >= first && each.position <= upTo && matches(each))) {
+        commitDeletion(person, row);
+        deleted += 1;
+      }
+      return last + 1;
+    });
+    flusher.afterWrite(person);
+  }
+  return deleted;
+}
+
+/** Deletes the messages that are older than the retention period. The flush then leaves out their last traces. */
+export async function expire(person: Person, flusher: Flusher): Promise<number> {
+  const { settings, files } = person.partition.services;
+  const beforeMs = Date.now() - settings.keepHistoryMs;
+  const skips: FileFilter = async (file) => {
+    try {
+      if ((await summaryOf(person, file)).oldestMs >= beforeMs) return true;
+      await files.content(person.existingKey, file);
+      return false;
+    } catch (error) {
+      // A damaged file is never removed, and must not keep the other files from expiring.
+      if (isDamaged(error)) return true;
+      throw error;
+    }
+  };
+  const expired = await deleteMatching(person, flusher, skips, (row) => Date.parse(messageOf(row).time) < beforeMs);
+  if (expired > 0) await flusher.flush(person);
+  return expired;
+}
+
+/** Deletes the person's key, which makes the erasure final, and then the files. */
+export async function erase(people: People, person: Person): Promise<void> {
+  const { keys, files, cleanup } = people.services;
+  const erased = await person.filing.run(async () => {
+    // Acknowledged changes of a group still reach its members.
+    await copyToMembers(people, person);
+    // A replay must not repeat a group's copy to this person, so the records that confirm copies must be durable.
+    await Promise.allSettled(people.partitions.map(({ writer }) => writer.durable));
+    return person.copying.run(() =>
+      person.writing.run(async () => {
+        const { key, partition } = person;
+        if (key === undefined) return undefined;
+        await partition.changeFiles(() =>
+          keys.delete(person.pseudonym, cleanup.erasure(key.id)).catch((error: unknown) => {
+            partition.fail(error);
+            throw error;
+          }),
+        );
+        for (const { name } of person.files) files.forget(key, name);
+        person.clear();
+        return key.id;
+      }),
+    );
+  });
+  // If the person is unknown, this may be the retry of an erasure that could not remove the files.
+  await (erased === undefined ? cleanup.finishAll() : cleanup.finish(erased));
+}

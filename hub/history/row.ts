@@ -1,0 +1,25 @@
+import type { Message } from "./schema.ts";
+
+/** A stored message. The fields beside `json` can be read without decrypting or parsing it. */
+export interface Row {
+  readonly id: string;
+  readonly conversation: string;
+  readonly position: number;
+  readonly changed: number;
+  readonly status: Message["status"];
+  /** Recognizes a retry: a digest of the request that added the message, or the origin of a group's copy. */
+  readonly origin: string | undefined;
+  readonly json: string;
+}
+
+export function rowOf(message: Message, origin: string | undefined): Row {
+  const { id, conversation, position, changed, status } = message;
+  return { id, conversation, position, changed, status, origin, json: JSON.stringify(message) };
+}
+
+/** Returns a new object each time, so callers cannot change what is stored. */
+export const messageOf = ({ json }: Pick<Row, "json">): Message => JSON.parse(json) as Message;
+
+export const isLive = ({ status }: Pick<Row, "status">): boolean => status !== "deleted";
+
+export const attachmentsOf = ({ files = [] }: Message): string[] => files.flatMap(({ id }) => id ?? []);

@@ -1,0 +1,57 @@
+import type { Backend } from "./backend.ts";
+import { invalid } from "./input.ts";
+import { ignore } from "./mutex.ts";
+import type { Message, NewMessage } from "./schema.ts";
+
+/**
+ * Adds an open message and extends it with each chunk. Chunks that arrive during a write share the next delta, so
+ * the history never slows the source down.
+ */
+export async function streamMessage(
+  backend: Backend,
+  person: string,
+  start: NewMessage,
+  chunks: AsyncIterable<string> | Iterable<string>,
+): Promise<Message> {
+  const { messages, added } = await backend.append(person, [{ ...start, status: "open" }]);
+  const [message] = messages as [Message];
+  // The id belongs to an earlier answer. Adding to it would mix two answers.
+  if (added === 0 && (message.status !== "open" || message.changed !== message.position))
+    throw invalid(`The id "${message.id}" belongs to an answer that was already streamed. Use a new id`);
+
+  const { id } = message;
+  const state = { offset: Buffer.byteLength(message.text ?? ""), text: "", failure: undefined as Error | undefined };
+  let writing: Promise<void> | undefined;
+  /** A chunk may end in the first half of a surrogate pair, which must wait for the second. */
+  const sendable = (): string => (/[\ud800-\udbff]/.test(state.text.slice(-1)) ? state.text.slice(0, -1) : state.text);
+  const write = async (): Promise<void> => {
+    try {
+      for (let delta = sendable(); delta !== ""; delta = sendable()) {
+        state.text = state.text.slice(delta.length);
+        await backend.update(person, id, { delta, offset: state.offset });
+        state.offset += Buffer.byteLength(delta);
+      }
+      writing = undefined;
+    } catch (error) {
+      state.failure = error as Error;
+    }
+  };
+  try {
+    for await (const chunk of chunks) {
+      if (typeof chunk !== "string")
+        throw invalid("A chunk is not a string. Pass a stream of text, such as textStream");
+      if (state.failure !== undefined) break;
+      state.text += chunk;
+      if (sendable() !== "") writing ??= write();
+    }
+    await writing;
+    if (state.failure !== undefined) throw state.failure;
+    if (state.text !== "") throw invalid("The text ends in half a surrogate pair");
+    return await backend.update(person, id, { status: "complete" });
+  } catch (error) {
+    await writing;
+    // If this fails too, the message is interrupted when it has been idle long enough.
+    await backend.update(person, id, { status: "interrupted" }).catch(ignore);
+    throw error;
+  }
+}

@@ -1,0 +1,127 @@
+import type { Delta } from "./messages.ts";
+import { messageOf, type Row, rowOf } from "./row.ts";
+import type { Message } from "./schema.ts";
+
+/** What a journal record says besides the state of a message. */
+interface Effects {
+  readonly timeMs: number;
+  /** The members whose copies must follow this change. */
+  readonly copyTo?: readonly string[] | undefined;
+  /** The attachments that the deleted message had. */
+  readonly released?: readonly string[] | undefined;
+}
+
+/** A change to one message. */
+export interface Change extends Effects {
+  readonly type: "stored" | "updated" | "deleted";
+  readonly message: Message;
+  readonly origin: string | undefined;
+  readonly delta?: Delta | undefined;
+}
+
+/** The content of a journal record, which is encrypted with the person's key. */
+export type JournalRecord =
+  | Change
+  /** A delta whose message is in the journal since the last flush. */
+  | (Effects & { readonly type: "delta"; readonly position: number; readonly changed: number; readonly delta: Delta })
+  /** A message that is still open after a flush. */
+  | { readonly type: "open"; readonly position: number; readonly timeMs: number }
+  /** The members have all changes up to this number. */
+  | { readonly type: "copied"; readonly changed: number };
+
+/** A change to a group's message that its members may not have yet. */
+export interface PendingCopy {
+  readonly position: number;
+  readonly changed: number;
+  readonly members: readonly string[];
+  readonly isNew: boolean;
+  readonly isDelta: boolean;
+  /** Absent after a restart. The message is then copied as it is by now. */
+  readonly row?: Row | undefined;
+}
+
+/** The part of a history that is only in the journal. Replaying the journal rebuilds it without reading a file. */
+export class Tail {
+  /** The number of the person's last change. */
+  changed: number;
+  /** The messages that are newer than their files, by position. */
+  readonly rows = new Map<number, Row>();
+  readonly #positions = new Map<string, number>();
+  /** When each open message last changed, by position. */
+  readonly open = new Map<number, number>();
+  copies: PendingCopy[] = [];
+  /** Attachments that must be removed unless another message has them. */
+  readonly released = new Set<string>();
+
+  constructor(changed: number) {
+    this.changed = changed;
+  }
+
+  find(id: string): Row | undefined {
+    return this.rows.get(this.#positions.get(id) ?? 0);
+  }
+
+  apply(change: Change): Row {
+    const row = rowOf(change.message, change.origin);
+    this.#put(row);
+    this.#note(change, row, row);
+    return row;
+  }
+
+  /** @param filed - returns the number of the last change that the file of a position includes */
+  replay(record: JournalRecord, filed: (position: number) => number): void {
+    if (record.type === "open") this.open.set(record.position, record.timeMs);
+    else if (record.type === "copied") this.confirmCopies(record.changed);
+    else if (record.type === "delta") {
+      const { position, changed, delta } = record;
+      const base = this.rows.get(position);
+      if (base !== undefined) {
+        const message = messageOf(base);
+        this.#put(rowOf({ ...message, changed, text: (message.text ?? "") + delta.text }, base.origin));
+      }
+      this.#note(record, { position, changed, status: "open" });
+    } else {
+      const { message, origin } = record;
+      if (message.changed > filed(message.position)) this.#put(rowOf(message, origin));
+      this.#note(record, message);
+    }
+  }
+
+  confirmCopies(changed: number): void {
+    this.copies = this.copies.filter((copy) => copy.changed > changed);
+  }
+
+  /** Forgets the rows that the files now include. */
+  dropFiled(filed: (position: number) => number): void {
+    for (const { id, position, changed } of this.rows.values()) {
+      if (changed > filed(position)) continue;
+      this.rows.delete(position);
+      this.#positions.delete(id);
+    }
+  }
+
+  #put(row: Row): void {
+    this.rows.set(row.position, row);
+    this.#positions.set(row.id, row.position);
+  }
+
+  #note(
+    { type, timeMs, copyTo, released, delta }: Effects & Pick<JournalRecord, "type"> & Pick<Change, "delta">,
+    { position, changed, status }: Pick<Row, "position" | "changed" | "status">,
+    row?: Row,
+  ): void {
+    this.changed = Math.max(this.changed, changed);
+    if (status === "open") this.open.set(position, timeMs);
+    else this.open.delete(position);
+    if (copyTo !== undefined)
+      this.copies.push({
+        position,
+        changed,
+        members: copyTo,
+        isNew: type === "stored",
+        isDelta: delta !== undefined,
+        row,
+      });
+    for (const id of released ?? []) this.released.add(id);
+  }
+}

@@ -1,0 +1,81 @@
+import { op, when } from "../../node/client/store/operations.ts";
+import type { KeyValueStore } from "../../node/client/store/store.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
+import type { Journal, JournalEntry } from "./journal.ts";
+
+/** Keys are sorted as text, so numbers are padded to the length of the largest safe integer. */
+const DIGITS = 16;
+/** An entry can have a megabyte, so pages are short. */
+const PAGE_ENTRIES = 32;
+
+/** A journal in a Concord store. Each partition has a key for each entry and a key with its end. */
+export class ConcordJournal implements Journal {
+  readonly #store: KeyValueStore;
+  readonly #prefix: string;
+
+  constructor(store: KeyValueStore, prefix: string) {
+    this.#store = store;
+    this.#prefix = prefix;
+  }
+
+  async append(partition: string, entry: Uint8Array, at?: number): Promise<number> {
+    const end = this.#endKey(partition);
+    for (;;) {
+      const number = at ?? (await this.end(partition));
+      const { succeeded } = await this.#store.txn(
+        {
+          if: [number === 0 ? when.missing(end) : when.value(end, String(number))],
+          then: [op.put(this.#entryKey(partition, number), entry), op.put(end, String(number + 1))],
+        },
+        // Entries are encrypted, so they do not compress.
+        { compress: false },
+      );
+      if (succeeded) return number;
+      if (at !== undefined)
+        throw new ConcordError(
+          "CONCORD_CONDITION_FAILED",
+          `Entry ${at} is not the next one in the journal partition ${partition}, because another process writes to it`,
+        );
+    }
+  }
+
+  async *read(partition: string, from: number, signal: AbortSignal): AsyncGenerator<JournalEntry> {
+    const to = this.#entryKey(partition, Number.MAX_SAFE_INTEGER);
+    for (let next = from; !signal.aborted;) {
+      const selection = { from: this.#entryKey(partition, next), to };
+      const { rows, revision } = await this.#store.page(selection, { limit: PAGE_ENTRIES });
+      for (const { key, value } of rows) {
+        const at = Number(key.slice(-DIGITS));
+        yield { at, entry: value };
+        next = at + 1;
+      }
+      if (rows.length === 0) await this.#appendedAfter(partition, revision, signal);
+    }
+  }
+
+  async end(partition: string): Promise<number> {
+    return Number((await this.#store.read(this.#endKey(partition)))?.text() ?? 0);
+  }
+
+  async trim(partition: string, before: number): Promise<void> {
+    if (before > 0)
+      await this.#store.delete({ from: this.#entryKey(partition, 0), to: this.#entryKey(partition, before) });
+  }
+
+  async #appendedAfter(partition: string, revision: number, signal: AbortSignal): Promise<void> {
+    const changes = this.#store.watch({ key: this.#endKey(partition) }, { fromRevision: revision + 1, signal });
+    try {
+      await changes.next();
+    } finally {
+      await changes.return?.();
+    }
+  }
+
+  #entryKey(partition: string, at: number): string {
+    return `${this.#prefix}entries/${partition}:${String(at).padStart(DIGITS, "0")}`;
+  }
+
+  #endKey(partition: string): string {
+    return `${this.#prefix}ends/${partition}`;
+  }
+}

@@ -1,0 +1,115 @@
+import { ConcordError } from "../../node/contract/errors.ts";
+import type { Journal } from "./journal.ts";
+
+const FORMAT = 1;
+/** Entries stay below the largest value that a Concord store accepts by default. */
+const ENTRY_BYTES = 1024 * 1024;
+
+/** A point in a partition. */
+export interface Mark {
+  readonly at: number;
+  /** The size of all earlier entries that this writer knows, for measuring distances. */
+  readonly offset: number;
+}
+
+/** The entry that a record was put into. */
+export interface Receipt extends Mark {
+  readonly durable: Promise<void>;
+}
+
+interface Batch extends Receipt {
+  readonly parts: Uint8Array[];
+  readonly settle: (error?: Error) => void;
+}
+
+/**
+ * Writes records to one partition in order. Records that arrive during an append share the next entry.
+ *
+ *     entry: u8 format │ (u32 length │ record)…
+ */
+export class JournalWriter {
+  readonly #journal: Journal;
+  readonly #partition: string;
+  readonly #onFailure: (error: Error) => void;
+  readonly #queue: Batch[] = [];
+  #open: Batch | undefined;
+  #at: number;
+  #offset: number;
+
+  /** @param onFailure - called once, when an append fails. The writer must not be used afterwards. */
+  constructor(journal: Journal, partition: string, end: Mark, onFailure: (error: Error) => void) {
+    this.#journal = journal;
+    this.#partition = partition;
+    this.#onFailure = onFailure;
+    this.#at = end.at;
+    this.#offset = end.offset;
+  }
+
+  /** The end of the durable entries. */
+  get durableEnd(): Mark {
+    return this.#queue[0] ?? { at: this.#at, offset: this.#offset };
+  }
+
+  /** The end of everything that was added, in the unit of `Mark.offset`. */
+  get offset(): number {
+    return this.#offset;
+  }
+
+  /** Resolves when every record that was added so far is durable. */
+  get durable(): Promise<void> {
+    return this.#queue.at(-1)?.durable ?? Promise.resolve();
+  }
+
+  add(record: Uint8Array): Receipt {
+    const length = Buffer.allocUnsafe(4);
+    length.writeUInt32LE(record.length);
+    if (this.#open === undefined || this.#offset - this.#open.offset + record.length > ENTRY_BYTES)
+      this.#open = this.#startBatch();
+    this.#open.parts.push(length, record);
+    this.#offset += length.length + record.length;
+    return this.#open;
+  }
+
+  #startBatch(): Batch {
+    let settle: Batch["settle"] = () => undefined;
+    const durable = new Promise<void>((resolve, reject) => {
+      settle = (error) => (error === undefined ? resolve() : reject(error));
+    });
+    // Not every record has a caller that waits for it. `onFailure` reports the error.
+    durable.catch(() => undefined);
+    const batch = { at: this.#at, offset: this.#offset, durable, parts: [Uint8Array.of(FORMAT)], settle };
+    this.#at += 1;
+    if (this.#queue.push(batch) === 1) queueMicrotask(() => void this.#drain());
+    return batch;
+  }
+
+  async #drain(): Promise<void> {
+    for (let batch = this.#queue[0]; batch !== undefined; batch = this.#queue[0]) {
+      if (batch === this.#open) this.#open = undefined;
+      try {
+        await this.#journal.append(this.#partition, Buffer.concat(batch.parts.splice(0)), batch.at);
+      } catch (cause) {
+        const error = cause instanceof Error ? cause : new Error(String(cause));
+        for (const each of this.#queue) each.settle(error);
+        return this.#onFailure(error);
+      }
+      this.#queue.shift();
+      batch.settle();
+    }
+  }
+}
+
+/** Splits an entry that a `JournalWriter` wrote. */
+export function* recordsOf(entry: Uint8Array): Generator<Buffer> {
+  const bytes = Buffer.from(entry.buffer, entry.byteOffset, entry.length);
+  if (bytes[0] !== FORMAT)
+    throw new ConcordError(
+      "CONCORD_DATA_NEWER",
+      `The journal has an entry in format ${bytes[0] ?? 0}, but this version reads format ${FORMAT}. Upgrade Concord`,
+    );
+  for (let at = 1; at < bytes.length;) {
+    const end = at + 4 + bytes.readUInt32LE(at);
+    yield bytes.subarray(at + 4, end);
+    at = end;
+  }
+}
