@@ -18,9 +18,15 @@ test.each(["1.0", "1E3", "-0", "0.10000000000000001", "1.50", "9007199254740992"
   (text) => expect(read(text)).toBe(Number(text)),
 );
 
-test.each(["122097329108006499", "9007199254740993", "-9007199254740993.0", "1e400", "1e-400", "0.1234567890123456789"])(
-  "rejects the number %s, which would be rounded",
-  (text) => expect(() => read(`{"id":[${text}]}`)).toThrow(`The number ${text} would be rounded`),
+test.each([
+  "122097329108006499",
+  "9007199254740993",
+  "-9007199254740993.0",
+  "1e400",
+  "1e-400",
+  "0.1234567890123456789",
+])("rejects the number %s, which would be rounded", (text) =>
+  expect(() => read(`{"id":[${text}]}`)).toThrow(`The number ${text} would be rounded`),
 );
 
 test("rejects a repeated field, invalid UTF-8 and half a surrogate pair", () => {

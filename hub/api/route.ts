@@ -1,5 +1,5 @@
 import type { Static, TSchema } from "typebox";
-import type { Backend } from "../history/backend.ts";
+import type { Engine } from "../history/engine.ts";
 import type { Access, Admission } from "./access/access.ts";
 import type { Permission } from "./access/caller.ts";
 import type { Exchange } from "./exchange.ts";
@@ -12,7 +12,7 @@ export const JSON_TYPE = "application/json";
 
 /** The parts of the hub that handlers use. */
 export interface Services {
-  readonly engine: Backend & { status(): object };
+  readonly engine: Engine;
   readonly access: Access;
   readonly observer: Observer;
   readonly followers: Followers;

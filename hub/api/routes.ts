@@ -1,6 +1,5 @@
 import { type TSchema, Type } from "typebox";
 import { badRequest } from "../../node/api/http/exchange.ts";
-import { isHeaderText } from "../../node/client/rest-call.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { checked, checkedName } from "../history/input.ts";
 import { LIMITS } from "../history/limits.ts";
@@ -14,7 +13,6 @@ import { JSON_TYPE, type PublicRoute, type Route, route } from "./route.ts";
 
 const P = "/v1/people/{person}";
 const ARROW_TYPE = "application/vnd.apache.arrow.stream";
-const BYTES_TYPE = "application/octet-stream";
 const BYTES = Type.Unknown();
 
 const json = (body: TSchema): Record<string, TSchema> => ({ [JSON_TYPE]: body });
@@ -137,11 +135,7 @@ export const ROUTES: readonly Route[] = [
     priority: "read",
     isStream: true,
     summary: "Streams changes as Server-Sent Events, or over a WebSocket. The schema is that of one event",
-    query: Type.Object({
-      after: Type.Optional(
-        Type.Integer({ minimum: 0, description: "First sends each message with a higher `changed`." }),
-      ),
-    }),
+    query: schema.FollowStart,
     headers: { "Last-Event-ID": "Takes the place of `after` when a client reconnects." },
     response: { "text/event-stream": schema.HistoryEvent },
     responseHeaders: { "Concord-Changed": "The number after which the stream misses no change." },
@@ -198,7 +192,7 @@ export const ROUTES: readonly Route[] = [
     async handle({ engine, exchange, names }) {
       const { content, ...file } = await engine.download(names.person, names.id);
       await exchange.download(content, file.name, {
-        "Content-Type": isHeaderText(file.type) ? file.type : BYTES_TYPE,
+        "Content-Type": file.type,
         "Content-Length": String(file.bytes),
         "Concord-File": encodeURIComponent(JSON.stringify(file)),
       });
@@ -276,8 +270,29 @@ export const ROUTES: readonly Route[] = [
     permission: "admin",
     priority: "probe",
     summary: "Reports partitions, backlogs, caches and followers",
-    response: json(Type.Record(Type.String(), Type.Unknown())),
+    response: json(schema.Status),
     handle: ({ engine }) => engine.status(),
+  }),
+  route({
+    id: "flush",
+    method: "POST",
+    path: "/v1/flush",
+    permission: "admin",
+    priority: "query",
+    summary: "Writes all waiting changes to Parquet files",
+    handle: ({ engine }) => engine.flush(),
+  }),
+  route({
+    id: "backup",
+    method: "POST",
+    path: "/v1/backup",
+    permission: "admin",
+    priority: "query",
+    summary: "Saves the keys, the journal and all files",
+    body: schema.BackupRequest,
+    response: json(schema.BackupReport),
+    handle: ({ engine, access, admission, body }) =>
+      access.audited(admission, () => engine.backup(checked("body", schema.BackupRequest, body).target)),
   }),
   ...["livez", "readyz", "health", "ready"].map((id) =>
     publicRoute(id, `/${id}`, "Responds with 200 while the hub accepts requests", () => ({ status: "ok" })),

@@ -29,6 +29,8 @@ export interface RemoteCall {
   readonly content?: AsyncIterable<Uint8Array>;
   /** What a second attempt does after a response was lost. A `write` could be applied twice, so it gets none. */
   readonly effect: "read" | "repeatable" | "write";
+  /** The hub may work for any length of time before it responds. */
+  readonly isLong?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -37,13 +39,15 @@ interface Progress {
   wasSent: boolean;
   /** An upload has begun to consume its content, which cannot be read again. */
   isSpent: boolean;
+  /** The token was rejected, but its file has another one by now. */
+  hasNewToken: boolean;
   retryAfterMs: number;
 }
 
 const TIMEOUT_MS = 60_000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 /** Some proxies do not pass on `100 Continue`. */
-const CONTINUE_MS = 1000;
+const CONTINUE_MS = 5000;
 const BUSY_STATUSES = [429, 503];
 
 /** Exponential backoff with jitter, so that the clients of a restarted hub do not return together. */
@@ -91,7 +95,7 @@ export class RemoteConnection {
     const deadline = performance.now() + this.#timeoutMs;
     let mayBeApplied = false;
     for (let attempt = 0; ; attempt += 1) {
-      const progress = { wasSent: false, isSpent: false, retryAfterMs: 0 };
+      const progress = { wasSent: false, isSpent: false, hasNewToken: false, retryAfterMs: 0 };
       try {
         this.#throwIfEnded(call);
         return await read(await this.#attempt(call, progress, deadline));
@@ -103,7 +107,9 @@ export class RemoteConnection {
         mayBeApplied ||= isLost && call.effect !== "read";
         const isTransient = isLost
           ? call.effect !== "write" && (error.retryable || error.outcome === "unknown")
-          : BUSY_STATUSES.includes(status ?? 0) || (status === undefined && error.retryable && this.#wasReached);
+          : progress.hasNewToken ||
+            BUSY_STATUSES.includes(status ?? 0) ||
+            (status === undefined && error.retryable && this.#wasReached);
         const waitMs = progress.retryAfterMs + pauseMs(attempt);
         if (isTransient && !progress.isSpent && !this.closed.aborted && performance.now() + waitMs < deadline) {
           await this.pause(waitMs, call.signal);
@@ -151,6 +157,10 @@ export class RemoteConnection {
     this.#agent.destroy();
   }
 
+  async #token(): Promise<string | undefined> {
+    return this.#tokens?.token(() => Promise.resolve(undefined));
+  }
+
   #throwIfEnded({ signal }: RemoteCall): void {
     this.closed.throwIfAborted();
     if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED", "The call was aborted");
@@ -158,7 +168,7 @@ export class RemoteConnection {
 
   async #attempt(call: RemoteCall, progress: Progress, deadline: number): Promise<IncomingMessage> {
     const { method, path, json, content, signal } = call;
-    const token = await this.#tokens?.token(() => Promise.resolve(undefined));
+    const token = await this.#token();
     this.#throwIfEnded(call);
     const headers = {
       ...call.headers,
@@ -169,7 +179,8 @@ export class RemoteConnection {
     };
     const target = this.#url.pathname.replace(/\/$/, "") + path;
     const request = httpRequest(this.#url, { agent: this.#agent, method, path: target, headers, signal });
-    const response = await this.#exchange(request, call, progress, deadline - performance.now());
+    const leftMs = call.isLong === true ? TIMER_MS_MAX : deadline - performance.now();
+    const response = await this.#exchange(request, call, progress, leftMs);
     const status = response.statusCode ?? 0;
     this.#wasReached = true;
     // Every response of a hub has this header, which the page of a wrong server or a login portal lacks.
@@ -177,6 +188,7 @@ export class RemoteConnection {
     const body = (await this.bytes(response)).toString();
     if (!request.writableEnded) request.destroy();
     if (status === 401) this.#tokens?.refused(token);
+    progress.hasNewToken = status === 401 && token !== (await this.#token());
     progress.retryAfterMs = 1000 * (Number(response.headers["retry-after"]) || 0);
     throw problemError(status, body, this.#url.origin) ?? this.#foreignResponse(status);
   }
@@ -190,7 +202,7 @@ export class RemoteConnection {
     const watch = (ms: number): PatientTimeout => new PatientTimeout(() => request.destroy(this.#timedOut()), ms);
     let timeout = watch(leftMs);
     let hasEnded = false;
-    let continueTimer: NodeJS.Timeout | undefined;
+    let continueTimer: PatientTimeout | undefined;
     return new Promise<IncomingMessage>((resolve, reject) => {
       request.on("response", resolve).on("error", (error) => reject(this.#failure(error)));
       if (content === undefined) {
@@ -206,6 +218,7 @@ export class RemoteConnection {
         timeout.clear();
         for await (const chunk of content) {
           if (hasEnded) return;
+          if (!(chunk instanceof Uint8Array)) throw invalid("The content has a chunk that is not a Uint8Array");
           timeout = watch(this.#timeoutMs);
           await new Promise((written) => request.write(chunk, written));
           timeout.clear();
@@ -220,12 +233,12 @@ export class RemoteConnection {
           reject(error as Error);
           request.destroy();
         });
-      continueTimer = setTimeout(start, CONTINUE_MS);
+      continueTimer = new PatientTimeout(start, CONTINUE_MS);
       request.on("continue", start);
     }).finally(() => {
       hasEnded = true;
       timeout.clear();
-      clearTimeout(continueTimer);
+      continueTimer?.clear();
     });
   }
 

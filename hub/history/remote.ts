@@ -14,23 +14,9 @@ import type {
   SqlFormat,
   UploadOptions,
 } from "./backend.ts";
-import { checked, checkedMessages, checkedName, checkedPatch } from "./input.ts";
+import { checked, checkedMessages, checkedName, checkedPatch, checkedUpload } from "./input.ts";
 import { type ConnectOptions, pauseMs, type RemoteCall, RemoteConnection } from "./remote-connection.ts";
-import {
-  type BackupReport,
-  type Conversation,
-  type FileInfo,
-  type HistoryEvent,
-  ListOptions,
-  type Message,
-  type MessagePage,
-  type MessagePatch,
-  type NewMessage,
-  type Page,
-  PageOptions,
-  type PersonInfo,
-  SqlQuery,
-} from "./schema.ts";
+import * as schema from "./schema.ts";
 
 export type { ConnectOptions } from "./remote-connection.ts";
 
@@ -49,24 +35,24 @@ export class RemoteBackend implements Backend {
     this.#connection = new RemoteConnection(options);
   }
 
-  async append(person: string, given: readonly NewMessage[], options: AppendOptions = {}): Promise<Appended> {
-    const path = pathOf(`${P}/messages`, { person }, { onConflict: options.onConflict });
+  async append(person: string, given: readonly schema.NewMessage[], options: AppendOptions = {}): Promise<Appended> {
     const messages = checkedMessages(given);
-    const { idempotencyKey } = options;
+    const { idempotencyKey, onConflict } = checked("options", schema.AppendOptions, options);
+    const path = pathOf(`${P}/messages`, { person }, { onConflict });
     const key = idempotencyKey === undefined ? randomUUID() : checkedName("idempotencyKey", idempotencyKey);
     const headers = idempotencyHeader(Buffer.from(key));
     // A retry finds the messages of a lost attempt stored. Those whose ids come from a fresh key are new all the same.
     const certainlyNew = idempotencyKey === undefined ? messages.filter(({ id }) => id === undefined).length : 0;
     const call = { method: "POST", path, headers, json: { messages }, effect: "repeatable" } as const;
     return this.#connection.call(call, async (response) => ({
-      ...(await this.#read<{ messages: Message[] }>(response)),
+      ...(await this.#read<{ messages: schema.Message[] }>(response)),
       added: Math.max(certainlyNew, Number(response.headers["concord-added"])),
     }));
   }
 
-  async get(person: string, id: string): Promise<Message | undefined> {
+  async get(person: string, id: string): Promise<schema.Message | undefined> {
     try {
-      return await this.#get<Message>(pathOf(`${P}/messages/{id}`, { person, id }));
+      return await this.#get<schema.Message>(pathOf(`${P}/messages/{id}`, { person, id }));
     } catch (error) {
       // A wrong URL gives a 404 too, which must not look like a missing message.
       if (
@@ -79,11 +65,11 @@ export class RemoteBackend implements Backend {
     }
   }
 
-  async list(person: string, options: ListOptions = {}): Promise<MessagePage> {
-    return this.#get(pathOf(`${P}/messages`, { person }, checked("options", ListOptions, options)));
+  async list(person: string, options: schema.ListOptions = {}): Promise<schema.MessagePage> {
+    return this.#get(pathOf(`${P}/messages`, { person }, checked("options", schema.ListOptions, options)));
   }
 
-  async update(person: string, id: string, patch: MessagePatch): Promise<Message> {
+  async update(person: string, id: string, patch: schema.MessagePatch): Promise<schema.Message> {
     const path = pathOf(`${P}/messages/{id}`, { person, id });
     const json = checkedPatch(patch);
     // Repeating a replacement could undo another client's edit.
@@ -94,26 +80,30 @@ export class RemoteBackend implements Backend {
   }
 
   async delete(person: string, id: string): Promise<void> {
-    await this.#delete(pathOf(`${P}/messages/{id}`, { person, id }), "repeatable");
+    await this.#send({ method: "DELETE", path: pathOf(`${P}/messages/{id}`, { person, id }), effect: "repeatable" });
   }
 
-  async conversations(person: string, options: PageOptions = {}): Promise<Page<Conversation>> {
-    return this.#get(pathOf(`${P}/conversations`, { person }, checked("options", PageOptions, options)));
+  async conversations(person: string, options: schema.PageOptions = {}): Promise<schema.Page<schema.Conversation>> {
+    return this.#get(pathOf(`${P}/conversations`, { person }, checked("options", schema.PageOptions, options)));
   }
 
   async deleteConversation(person: string, conversation: string): Promise<void> {
-    await this.#delete(pathOf(`${P}/conversations/{name}`, { person, name: conversation }), "write");
+    await this.#send({
+      method: "DELETE",
+      path: pathOf(`${P}/conversations/{name}`, { person, name: conversation }),
+      effect: "write",
+    });
   }
 
-  follow(person: string, { after, signal }: FollowOptions = {}): Following {
+  follow(person: string, { signal, ...start }: FollowOptions = {}): Following {
     const stop = new AbortController();
     const ended = signal === undefined ? stop.signal : AbortSignal.any([stop.signal, signal]);
-    const first = this.#subscribe(person, after, ended);
+    const first = this.#subscribe(person, start, ended);
     const started = first.then(({ headers }) => Number(headers["concord-changed"]));
     // The iteration reports the same failure, so a caller need not await this promise.
     started.catch(() => undefined);
     const events = this.#events(person, first, started, ended);
-    const iterator: AsyncIterator<HistoryEvent> = {
+    const iterator: AsyncIterator<schema.HistoryEvent> = {
       next: () => events.next(),
       return() {
         stop.abort();
@@ -123,28 +113,26 @@ export class RemoteBackend implements Backend {
     return { started, [Symbol.asyncIterator]: () => iterator };
   }
 
-  async sql(person: string, query: SqlQuery, format: SqlFormat, signal?: AbortSignal): Promise<Uint8Array> {
-    const call = { path: pathOf(`${P}/sql`, { person }), json: checked("query", SqlQuery, query), signal };
+  async sql(person: string, query: schema.SqlQuery, format: SqlFormat, signal?: AbortSignal): Promise<Uint8Array> {
+    const call = { path: pathOf(`${P}/sql`, { person }), json: checked("query", schema.SqlQuery, query), signal };
     const headers = { accept: ACCEPT[format] };
-    // A copy has its own buffer, so that Arrow's columns are aligned.
-    const read = async (response: IncomingMessage): Promise<Uint8Array> =>
-      new Uint8Array(await this.#connection.bytes(response));
-    return this.#connection.call({ ...call, method: "POST", headers, effect: "read" }, read);
+    // A copy has a buffer of its own, so that Arrow's columns are aligned.
+    return new Uint8Array(await this.#send({ ...call, method: "POST", headers, effect: "read" }));
   }
 
-  async upload(person: string, content: AsyncIterable<Uint8Array>, options: UploadOptions): Promise<FileInfo> {
-    const path = pathOf(`${P}/files`, { person }, { name: checkedName("name", options.name), type: options.type });
+  async upload(person: string, content: AsyncIterable<Uint8Array>, options: UploadOptions): Promise<schema.FileInfo> {
+    const path = pathOf(`${P}/files`, { person }, checkedUpload(options));
     return this.#json({ method: "POST", path, content, effect: "write" });
   }
 
   async download(person: string, id: string): Promise<Download> {
     const response = await this.#open(pathOf(`${P}/files/{id}`, { person, id }));
-    const file = JSON.parse(decodeURIComponent(String(response.headers["concord-file"]))) as FileInfo;
+    const file = JSON.parse(decodeURIComponent(String(response.headers["concord-file"]))) as schema.FileInfo;
     return { ...file, content: this.#connection.chunks(response) };
   }
 
   async deleteFile(person: string, id: string): Promise<void> {
-    await this.#delete(pathOf(`${P}/files/{id}`, { person, id }), "write");
+    await this.#send({ method: "DELETE", path: pathOf(`${P}/files/{id}`, { person, id }), effect: "write" });
   }
 
   async *export(person: string): AsyncGenerator<Uint8Array> {
@@ -152,21 +140,20 @@ export class RemoteBackend implements Backend {
   }
 
   async erase(person: string): Promise<void> {
-    await this.#delete(pathOf(P, { person }), "write");
+    await this.#send({ method: "DELETE", path: pathOf(P, { person }), effect: "write" });
   }
 
-  async people(options: PageOptions = {}): Promise<Page<PersonInfo>> {
-    return this.#get(pathOf("/v1/people", {}, checked("options", PageOptions, options)));
+  async people(options: schema.PageOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
+    return this.#get(pathOf("/v1/people", {}, checked("options", schema.PageOptions, options)));
   }
 
   async flush(): Promise<void> {
-    await this.#connection.call({ method: "POST", path: "/v1/flush", effect: "repeatable" }, (response) =>
-      this.#connection.bytes(response),
-    );
+    await this.#send({ method: "POST", path: "/v1/flush", effect: "repeatable", isLong: true });
   }
 
-  async backup(target: string): Promise<BackupReport> {
-    return this.#json({ method: "POST", path: "/v1/backup", json: { target }, effect: "write" });
+  async backup(target: string): Promise<schema.BackupReport> {
+    const json = checked("backup", schema.BackupRequest, { target });
+    return this.#json({ method: "POST", path: "/v1/backup", json, effect: "write", isLong: true });
   }
 
   close(): Promise<void> {
@@ -174,8 +161,8 @@ export class RemoteBackend implements Backend {
     return Promise.resolve();
   }
 
-  async #subscribe(person: string, after: number | undefined, signal: AbortSignal): Promise<IncomingMessage> {
-    return this.#open(pathOf(`${P}/events`, { person }, { after }), signal);
+  async #subscribe(person: string, start: object, signal: AbortSignal): Promise<IncomingMessage> {
+    return this.#open(pathOf(`${P}/events`, { person }, checked("options", schema.FollowStart, start)), signal);
   }
 
   /** Reconnects for as long as failures are temporary, and resumes after the last event that the caller has taken. */
@@ -184,13 +171,13 @@ export class RemoteBackend implements Backend {
     first: Promise<IncomingMessage>,
     started: Promise<number>,
     signal: AbortSignal,
-  ): AsyncGenerator<HistoryEvent> {
+  ): AsyncGenerator<schema.HistoryEvent> {
     let after: number | undefined;
     const hasEnded = (): boolean => signal.aborted || (after !== undefined && this.#connection.closed.aborted);
     for (let attempt = 0, isFirst = true; !hasEnded(); attempt += 1, isFirst = false) {
       try {
         after ??= await started;
-        for await (const event of this.#parse(await (isFirst ? first : this.#subscribe(person, after, signal)))) {
+        for await (const event of this.#parse(await (isFirst ? first : this.#subscribe(person, { after }, signal)))) {
           if (hasEnded()) return;
           [after, attempt] = [event.data.changed, 0];
           yield event;
@@ -206,7 +193,7 @@ export class RemoteBackend implements Backend {
     }
   }
 
-  async *#parse(response: IncomingMessage): AsyncGenerator<HistoryEvent> {
+  async *#parse(response: IncomingMessage): AsyncGenerator<schema.HistoryEvent> {
     const received: EventSourceMessage[] = [];
     const parser = createParser({ onEvent: (message) => received.push(message) });
     const decoder = new TextDecoder();
@@ -214,7 +201,7 @@ export class RemoteBackend implements Backend {
       parser.feed(decoder.decode(chunk, { stream: true }));
       for (const { event, data } of received.splice(0)) {
         if (event === "problem") throw problemError(200, data, "") ?? new ConcordError("CONCORD_INTERNAL");
-        yield JSON.parse(data) as HistoryEvent;
+        yield JSON.parse(data) as schema.HistoryEvent;
       }
     }
   }
@@ -227,8 +214,8 @@ export class RemoteBackend implements Backend {
     return this.#json({ method: "GET", path, effect: "read" });
   }
 
-  #delete(path: string, effect: RemoteCall["effect"]): Promise<unknown> {
-    return this.#connection.call({ method: "DELETE", path, effect }, (response) => this.#connection.bytes(response));
+  #send(call: RemoteCall): Promise<Buffer> {
+    return this.#connection.call(call, (response) => this.#connection.bytes(response));
   }
 
   #json<Result>(call: RemoteCall): Promise<Result> {

@@ -37,7 +37,11 @@ async function webSocket(url: string, options: ClientOptions = {}) {
   const messages = on(socket, "message");
   const closed = new Promise((resolve) => socket.on("close", (code, reason) => resolve([code, String(reason)])));
   await once(socket, "open");
-  return { socket, closed, next: async () => JSON.parse(String((await messages.next()).value)) as HistoryEvent };
+  return {
+    socket,
+    closed,
+    next: async () => JSON.parse(String(((await messages.next()).value as [Buffer])[0])) as HistoryEvent,
+  };
 }
 
 test("Node's EventSource misses nothing when it is disconnected before its first event", async () => {
@@ -67,13 +71,18 @@ test("Last-Event-ID overrides after, and a quiet stream has heartbeats", async (
   const stream = await eventStream(`${url}/v1/people/resumed/events?after=0`, { "last-event-id": "1" });
   expect(stream.response.headers["content-type"]).toBe("text/event-stream");
   await expect.poll(() => stream.text).toMatch(/\n\n:\n\n$/);
-  await expect.poll(() => stream.text.replaceAll("\n:\n", "")).toMatch(/^id: 1\n\nid: 2\ndata: \{"type":"message.stored".*"b\\nc".*\n\n$/);
+  await expect
+    .poll(() => stream.text.replaceAll("\n:\n", ""))
+    .toMatch(/^id: 1\n\nid: 2\ndata: \{"type":"message.stored".*"b\\nc".*\n\n$/);
 });
 
 test("a WebSocket catches up, goes on live, and is closed when it sends data", async () => {
   await say("socket", "a");
   const url = `${hub.url}/v1/people/socket/events?after=0&token=${await tokenOf("socket")}`;
-  const { socket, next, closed } = await webSocket(url, { headers: { "x-request-id": "socket" }, origin: "https://app.example.org" });
+  const { socket, next, closed } = await webSocket(url, {
+    headers: { "x-request-id": "socket" },
+    origin: "https://app.example.org",
+  });
   expect(await next()).toMatchObject({ type: "message.stored", data: { text: "a" } });
   await hub.engine.erase("socket");
   expect(await next()).toMatchObject({ type: "person.erased" });

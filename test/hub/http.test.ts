@@ -27,7 +27,12 @@ const finished = (requestId: string) =>
 
 /** Unlike `fetch`, this leaves the path and the headers as they are, and the body to the caller. */
 function open(method: string, path: string, headers: RequestOptions["headers"] = {}, url = hub.url) {
-  const request = httpRequest(url, { method, path, headers: { authorization: `Bearer ${hub.token}`, ...headers }, agent: false });
+  const request = httpRequest(url, {
+    method,
+    path,
+    headers: { authorization: `Bearer ${hub.token}`, ...headers },
+    agent: false,
+  });
   request.on("error", () => undefined);
   onTestFinished(() => void request.destroy());
   const response = new Promise<IncomingMessage>((resolve) => request.on("response", resolve));
@@ -57,7 +62,9 @@ test("the OpenAPI document is valid, and every route responds as it says", async
     const type = response.headers.get("content-type")?.split(";")[0];
     const steps = ["paths", path, method.toLowerCase(), "responses", response.ok ? String(response.status) : "default"];
     if (type !== undefined) steps.push("content", id === "download" ? "*/*" : type, "schema");
-    const validate = ajv.getSchema(`api#/${steps.map((step) => encodeURIComponent(step.replaceAll("/", "~1"))).join("/")}`);
+    const validate = ajv.getSchema(
+      `api#/${steps.map((step) => encodeURIComponent(step.replaceAll("/", "~1"))).join("/")}`,
+    );
     expect(validate, steps.join(" ")).toBeDefined();
     if (response.ok) called.add(id);
     if (type?.endsWith("json") !== true) return void (await response.body?.cancel());
@@ -75,6 +82,8 @@ test("the OpenAPI document is valid, and every route responds as it says", async
   await call("download", { id: file.id });
   for (const { id, method } of ROUTES) if (method === "GET" && !called.has(id)) await call(id);
   await call("createToken");
+  await call("flush");
+  await call("backup", {}, { json: { target: join(hub.dataDir, "backup") } });
   await call("deleteFile", { id: file.id });
   await call("delete", { id: "m" });
   await call("deleteConversation", { name: "default" });
@@ -90,7 +99,14 @@ describe("limits and errors", () => {
   const MEDIA = [415, "CONCORD_UNSUPPORTED_MEDIA_TYPE"] as const;
   const MISSING = [404, "CONCORD_NOT_FOUND"] as const;
   const body = (content: string, encoding: BufferEncoding = "utf8") => ({ body: Buffer.from(content, encoding) });
-  beforeAll(() => post("limits", { messages: [{ id: "closed", text: "a" }, { id: "open", text: "a", status: "open" }] }));
+  beforeAll(() =>
+    post("limits", {
+      messages: [
+        { id: "closed", text: "a" },
+        { id: "open", text: "a", status: "open" },
+      ],
+    }),
+  );
 
   test.each<[string, string, string, TestRequest, number, string]>([
     ["an unknown field", "POST", M, { json: { text: "a", txet: "b" } }, ...INVALID],
@@ -128,7 +144,14 @@ describe("limits and errors", () => {
     ["a form as a file", "POST", "/v1/people/limits/files?name=a", { body: new FormData() }, ...MEDIA],
     ["no token", "GET", M, { headers: { authorization: "" } }, 401, "CONCORD_CREDENTIALS_MISSING"],
     ["a wrong token", "GET", M, { headers: { authorization: "Bearer wrong" } }, 401, "CONCORD_TOKEN_INVALID"],
-    ["another origin", "GET", M, { headers: { origin: "https://other.example.org" } }, 403, "CONCORD_PERMISSION_DENIED"],
+    [
+      "another origin",
+      "GET",
+      M,
+      { headers: { origin: "https://other.example.org" } },
+      403,
+      "CONCORD_PERMISSION_DENIED",
+    ],
     ["an unknown message", "GET", `${M}/missing`, {}, ...MISSING],
     ["an unknown file", "GET", "/v1/people/limits/files/missing", {}, ...MISSING],
     ["an unknown route", "GET", "/v1/People", {}, ...MISSING],
@@ -145,7 +168,10 @@ describe("limits and errors", () => {
   });
 
   test("a declared length over the limit is rejected before the body is sent", async () => {
-    for (const [path, limit] of [[M, LIMITS.requestBytes], ["/v1/people/limits/files?name=a", LIMITS.fileBytes]] as const) {
+    for (const [path, limit] of [
+      [M, LIMITS.requestBytes],
+      ["/v1/people/limits/files?name=a", LIMITS.fileBytes],
+    ] as const) {
       const { request, response } = open("POST", path, { "content-length": limit + 1 });
       request.flushHeaders();
       expect((await response).statusCode).toBe(413);
@@ -189,7 +215,10 @@ test("a repeated request gets the same status and the present message", async ()
   const edit = await hub.fetch("PATCH", `/v1/people/replay/messages/${id}`, { json: { text: "b" }, headers });
   expect(edit.headers.get("warning")).toContain("Idempotency-Key header was ignored");
   const second = await post("replay", { text: "a" }, headers);
-  const summary = ({ status, headers }: Response) => [status, ...["concord-added", "concord-replayed", "x-request-id"].map((name) => headers.get(name))];
+  const summary = ({ status, headers }: Response) => [
+    status,
+    ...["concord-added", "concord-replayed", "x-request-id"].map((name) => headers.get(name)),
+  ];
   expect(summary(first)).toEqual([201, "1", null, "trace-1"]);
   expect(summary(second)).toEqual([201, "0", "true", "trace-1"]);
   expect(await second.json()).toMatchObject({ id, text: "b" });
@@ -224,7 +253,9 @@ describe("files", () => {
   test("a download cannot run in a browser", async () => {
     const name = encodeURIComponent('Grüße "1".html');
     const request = { body: "<script>1</script>", headers: { "content-type": "text/html" } };
-    const { id } = (await (await hub.fetch("POST", `/v1/people/page/files?name=${name}`, request)).json()) as { id: string };
+    const { id } = (await (await hub.fetch("POST", `/v1/people/page/files?name=${name}`, request)).json()) as {
+      id: string;
+    };
     const response = await hub.fetch("GET", `/v1/people/page/files/${id}`);
     expect(Object.fromEntries(response.headers)).toMatchObject({
       "content-type": "text/html",
@@ -237,10 +268,16 @@ describe("files", () => {
   });
 
   test("an aborted or stalled upload stores nothing", async () => {
-    const stored = () => readdirSync(join(hub.dataDir, "history"), { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile() && entry.parentPath.includes("files")).length;
+    const stored = () =>
+      readdirSync(join(hub.dataDir, "history"), { recursive: true, withFileTypes: true }).filter(
+        (entry) => entry.isFile() && entry.parentPath.includes("files"),
+      ).length;
     await fileOf("aborted", 1);
     const before = stored();
-    const { request } = open("POST", "/v1/people/aborted/files?name=a", { "x-request-id": "aborted", expect: "100-continue" });
+    const { request } = open("POST", "/v1/people/aborted/files?name=a", {
+      "x-request-id": "aborted",
+      expect: "100-continue",
+    });
     await once(request, "continue");
     request.write(Buffer.alloc(300_000), () => request.destroy());
     expect(await finished("aborted")).toMatchObject({ status: 499 });
@@ -254,7 +291,10 @@ describe("files", () => {
     const { request, response } = open("GET", await fileOf("leaving", 24 << 20), { "x-request-id": "leaving" });
     request.end();
     (await response).destroy();
-    expect(await finished("leaving")).toMatchObject({ status: 499, bytes: expect.toSatisfy((bytes: number) => bytes < 24 << 20) });
+    expect(await finished("leaving")).toMatchObject({
+      status: 499,
+      bytes: expect.toSatisfy((bytes: number) => bytes < 24 << 20),
+    });
   });
 
   test("a failure at the start of an export is a problem, and a later one breaks the connection", async () => {
@@ -284,7 +324,11 @@ test("a query is aborted when its client leaves", async () => {
 
 test("an allowed origin gets CORS headers, also for a preflight and an error", async () => {
   const origin = "https://app.example.org";
-  const headers = { origin, "access-control-request-method": "POST", "access-control-request-headers": "authorization" };
+  const headers = {
+    origin,
+    "access-control-request-method": "POST",
+    "access-control-request-headers": "authorization",
+  };
   const preflight = await fetch(`${hub.url}/v1/people/ann/messages`, { method: "OPTIONS", headers });
   expect([preflight.status, preflight.headers.get("access-control-allow-headers")]).toEqual([204, "authorization"]);
   const denied = await fetch(`${hub.url}/v1/people/ann/messages`, { headers: { origin } });
@@ -295,7 +339,8 @@ test("an allowed origin gets CORS headers, also for a preflight and an error", a
 test("without authentication, a web page can neither write nor read", async () => {
   await using openHub = await startTestHub({ access: { auth: "off" } });
   const status = async (method: string, headers: object) =>
-    (await raw(method, "/v1/people/ann/messages", headers, method === "POST" ? '{"text":"a"}' : undefined, openHub.url)).status;
+    (await raw(method, "/v1/people/ann/messages", headers, method === "POST" ? '{"text":"a"}' : undefined, openHub.url))
+      .status;
   expect(await status("POST", { origin: "https://page.example.org" })).toBe(403);
   expect(await status("POST", { origin: "null" })).toBe(403);
   expect(await status("POST", { origin: "http://page.example.org:8480", host: "page.example.org:8480" })).toBe(403);
@@ -330,7 +375,12 @@ describe("closing", () => {
 
   test("disconnects a request that outlasts the grace period", async () => {
     const api = await hub.serve({ testing: { graceMs: 10 } });
-    const { request } = open("POST", "/v1/people/closing/files?name=a", { expect: "100-continue", "x-request-id": "late" }, api.url);
+    const { request } = open(
+      "POST",
+      "/v1/people/closing/files?name=a",
+      { expect: "100-continue", "x-request-id": "late" },
+      api.url,
+    );
     await once(request, "continue");
     await api.close();
     expect(await finished("late")).toMatchObject({ status: 499 });
@@ -339,7 +389,8 @@ describe("closing", () => {
   test("does not wait for pipelined requests whose client has left", async () => {
     const api = await hub.serve({ testing: { graceMs: 600_000 } });
     const socket = connect(Number(new URL(api.url).port), "127.0.0.1").on("error", () => undefined);
-    const head = (path: string, more = "") => `GET ${path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${hub.token}\r\n${more}\r\n`;
+    const head = (path: string, more = "") =>
+      `GET ${path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${hub.token}\r\n${more}\r\n`;
     socket.write(head("/v1/people/ann/events") + head("/livez", "X-Request-Id: pipelined\r\n"));
     await once(socket, "data");
     socket.write(head("/v1/people/ann/events", "Connection: Upgrade\r\nUpgrade: websocket\r\n"));

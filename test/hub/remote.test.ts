@@ -97,11 +97,17 @@ test("follow and append go on across restarts without a gap or a repeat", async 
 
 test("follow takes a new token from its file when the old one expires, and fails without one", async () => {
   const tokenOf = async (ttlSeconds: number) =>
-    ((await (await hub.fetch("POST", "/v1/people/renewed/tokens", { json: { ttlSeconds } })).json()) as { token: string }).token;
+    (
+      (await (await hub.fetch("POST", "/v1/people/renewed/tokens", { json: { ttlSeconds } })).json()) as {
+        token: string;
+      }
+    ).token;
   const [short, long] = [await tokenOf(600), await tokenOf(7200)];
   const tokenFile = join(hub.dataDir, "token");
   writeFileSync(tokenFile, short);
-  const followings = [connect({ token: undefined, tokenFile }), connect({ token: short })].map((each) => each.follow("renewed"));
+  const followings = [connect({ token: undefined, tokenFile }), connect({ token: short })].map((each) =>
+    each.follow("renewed"),
+  );
   await Promise.all(followings.map(({ started }) => started));
   writeFileSync(tokenFile, long);
   vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + 700_000 });
@@ -114,7 +120,10 @@ test("follow takes a new token from its file when the old one expires, and fails
 });
 
 test("names survive a proxy that rewrites paths and adds a prefix", async () => {
-  await using proxy = await rewritingProxy(hub.port, (path, query) => PATH_REWRITES.lossy(path.slice("/hub".length)) + query);
+  await using proxy = await rewritingProxy(
+    hub.port,
+    (path, query) => PATH_REWRITES.lossy(path.slice("/hub".length)) + query,
+  );
   const remote = connect({ url: `${proxy.url}/hub/` });
   for (const name of ["..", "a/../b", "%2F", "a;b\\c", "-"]) {
     await remote.append(name, [{ id: name, text: "a" }, { text: "b", conversation: name }, { text: "kept" }]);

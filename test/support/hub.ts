@@ -63,7 +63,16 @@ export async function startTestHub(options: TestHubOptions = {}): Promise<TestHu
 
   const overload = new Overload();
   const open = (given: Partial<ApiOptions> = {}): Promise<Api> =>
-    serveApi({ engine, access, observer, logger, host: "127.0.0.1", port: 0, ...given, testing: { overload, ...given.testing } });
+    serveApi({
+      engine,
+      access,
+      observer,
+      logger,
+      host: "127.0.0.1",
+      port: 0,
+      ...given,
+      testing: { overload, ...given.testing },
+    });
   let api = await open(options.api);
   parts.defer(() => api.close());
   const { url } = api;
@@ -74,7 +83,11 @@ export async function startTestHub(options: TestHubOptions = {}): Promise<TestHu
     fetch: (method, path, { json, headers, ...rest } = {}) =>
       fetch(new URL(path, url), {
         method,
-        headers: { authorization: `Bearer ${token}`, ...(json === undefined ? {} : { "content-type": "application/json" }), ...headers },
+        headers: {
+          authorization: `Bearer ${token}`,
+          ...(json === undefined ? {} : { "content-type": "application/json" }),
+          ...headers,
+        },
         ...(json === undefined ? {} : { body: JSON.stringify(json) }),
         ...rest,
       }),
