@@ -1,5 +1,6 @@
 import { ConcordError } from "../../../node/contract/errors.ts";
 import type { Backend } from "../backend.ts";
+import { checkedName } from "../input.ts";
 import { type Zone, zoneOf } from "./formats/time.ts";
 import { DATE_ORDERS, type DateOrder } from "./formats/whatsapp-time.ts";
 import { type Context, detect, type ImportFormat, READERS } from "./read.ts";
@@ -36,6 +37,8 @@ export async function importFile(
   const tally = new Tally();
   const { counts } = tally;
   try {
+    checkedName("person", person);
+    if (conversation !== undefined) checkedName("conversation", conversation);
     if (dateOrder !== undefined && !DATE_ORDERS.includes(dateOrder))
       throw unreadable("dateOrder (--date-order) must be dmy, mdy or ymd");
     const zone = timeZone === undefined ? undefined : checkZone(timeZone);
@@ -71,12 +74,11 @@ function checkZone(timeZone: string): Zone {
 }
 
 async function importDocument(
-  backend: Backend,
   file: SourceFile,
   context: Context,
   tally: Tally,
 ): Promise<ImportFormat | undefined> {
-  const { source, person, conversation } = context;
+  const { backend, source, person, conversation } = context;
   const format = await detect(file, source).catch((error: unknown) => {
     if (source.documents.length === 1 || !ConcordError.is(error)) throw error;
     tally.problem(file.name, error.message, 1);

@@ -15,7 +15,7 @@ import { type JsonValue, readJson, readLines, readText } from "./text.ts";
 export type ImportFormat = "concord" | "jsonl" | "chatgpt" | "telegram" | "whatsapp" | "messenger";
 
 export interface Context {
-  readonly backend: Pick<Backend, "get" | "list">;
+  readonly backend: Backend;
   readonly person: string;
   readonly source: Source;
   readonly conversation: string | undefined;

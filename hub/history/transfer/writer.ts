@@ -2,6 +2,7 @@ import { posix } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ConcordError, type ErrorCode } from "../../../node/contract/errors.ts";
 import type { Backend } from "../backend.ts";
+import { checkedMessages } from "../input.ts";
 import { LIMITS } from "../limits.ts";
 import type { FileInfo, FileReference, Message } from "../schema.ts";
 import type { Draft } from "./formats/draft.ts";
@@ -57,12 +58,20 @@ export class Writer {
   }
 
   async add(draft: Draft): Promise<void> {
-    const json = JSON.stringify(draft.message);
-    const bytes = Buffer.byteLength(json);
-    if (bytes > BATCH_BYTES)
-      return this.#tally.problem(draft.where, `the message is larger than ${LIMITS.messageBytes} bytes`, 1);
+    let json: string;
+    try {
+      // Checking here saves a request for each bad message. Files with a path are not uploaded yet.
+      const files = draft.paths ? draft.message.files?.filter(({ id, url }) => id ?? url) : draft.message.files;
+      checkedMessages([{ ...draft.message, files }]);
+      json = JSON.stringify(draft.message);
+    } catch (error) {
+      if (!isBadInput(error)) throw error;
+      this.#tally.problem(draft.where, error.message, 1);
+      return;
+    }
     // The copy has no undefined fields, and does not keep the text that it was cut from in memory.
     const message = JSON.parse(json) as Draft["message"];
+    const bytes = Buffer.byteLength(json);
     this.#window.push({ draft: { ...draft, message }, bytes, rank: draft.rank ?? this.#window.at(-1)?.rank ?? 0 });
     if ((this.#bytes += bytes) >= WINDOW_BYTES) await this.flush();
   }
@@ -128,7 +137,7 @@ export class Writer {
     return { where, message: files.length > 0 ? { ...message, files } : message };
   }
 
-  /** A batch is stored completely or not at all, so a rejected one is halved until the bad messages are alone. */
+  /** A batch is stored completely or not at all, so the messages of a rejected one are retried one by one. */
   async #append(batch: readonly Draft[]): Promise<void> {
     try {
       const input = batch.map(({ message }) => message);
@@ -144,17 +153,14 @@ export class Writer {
         }
       }
     } catch (error) {
-      const [only] = batch;
-      if (!isBadInput(error) || only === undefined) throw error;
-      if (batch.length > 1) {
-        await this.#append(batch.slice(0, batch.length >> 1));
-        return this.#append(batch.slice(batch.length >> 1));
+      if (!isBadInput(error)) throw error;
+      for (const { where, message } of batch) {
+        if (batch.length > 1) await this.#append([{ where, message }]);
+        else if (error.code === "CONCORD_NOT_FOUND" && message.files?.some(({ id }) => id)) {
+          this.#tally.problem(where, "its attachments are not in this history; import the export's ZIP to get them", 0);
+          await this.#append([{ where, message: { ...message, files: message.files.filter(({ id }) => !id) } }]);
+        } else this.#tally.problem(where, error.message, 1);
       }
-      const { where, message } = only;
-      if (error.code !== "CONCORD_NOT_FOUND" || !message.files?.some(({ id }) => id))
-        return this.#tally.problem(where, error.message, 1);
-      this.#tally.problem(where, "its attachments are not in this history; import the export's ZIP to get them", 0);
-      await this.#append([{ where, message: { ...message, files: message.files.filter(({ id }) => !id) } }]);
     }
   }
 }

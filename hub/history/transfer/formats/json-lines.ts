@@ -77,7 +77,7 @@ export class JsonLinesReader {
     this.#person = person;
   }
 
-  *read(line: Fields, where: string): Generator<Item> {
+  *read(line: Fields, where: string): Generator<Item, void> {
     const { messages, ...header } = line;
     if (!Array.isArray(messages)) return yield* this.#message(split(line), where);
     if (messages.length === 0) return yield skip(where, 'the list "messages" is empty');
@@ -121,7 +121,7 @@ export class JsonLinesReader {
     }
   }
 
-  *#message({ known, extra }: ReturnType<typeof split>, where: string, derivedId?: string): Generator<Item> {
+  *#message({ known, extra }: ReturnType<typeof split>, where: string, derivedId?: string): Generator<Item, void> {
     const { person, position, changed, edited, group, copyTo, time: written, ...fields } = known;
     if (this.#person !== undefined && textOf(person) !== this.#person)
       return yield skip(where, "the message belongs to another person");

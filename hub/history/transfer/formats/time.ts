@@ -22,8 +22,8 @@ function offsetOf(text: string): number {
 
 /** Returns the start of a day in UTC, or undefined if the calendar has no such day. */
 export function dayOf(year: number, month: number, day: number): number | undefined {
-  const date = new Date(Date.UTC(year, month - 1, day));
-  return date.getUTCFullYear() === year && date.getUTCMonth() === month - 1 ? date.getTime() : undefined;
+  const start = new Date(0).setUTCFullYear(year, month - 1, day);
+  return day <= 31 && new Date(start).getUTCMonth() === month - 1 ? start : undefined;
 }
 
 const ISO =
