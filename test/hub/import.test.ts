@@ -83,7 +83,7 @@ describe("JSON Lines", () => {
     expect((await ann.messages()).map(({ text, time }) => [text, time])).toEqual(
       ["1", "2", "3", "4"].map((second) => [second, `2024-01-01T00:00:0${second}.000Z`]),
     );
-    expect((await person().import(file)).problems[0]).toMatchObject({ where: "line 1", cause: /has no zone/ });
+    expect((await person().import(file)).problems[0]).toMatchObject({ where: "line 1", cause: expect.stringContaining("has no zone") });
   });
 
   test("keeps unknown fields and long integers", async () => {
