@@ -5,7 +5,9 @@ import { useImports } from "../support/imports.ts";
 
 const FOLDER = new URL("../../../shared/channels/histories", import.meta.url).pathname;
 const FILES = existsSync(FOLDER)
-  ? readdirSync(FOLDER, { recursive: true, encoding: "utf8" }).filter((name) => /(?<!counts|expected)\.(jsonl?|txt|zip)$/.test(name))
+  ? readdirSync(FOLDER, { recursive: true, encoding: "utf8" }).filter((name) =>
+      /(?<!counts|expected)\.(jsonl?|txt|zip)$/.test(name),
+    )
   : [];
 const readJson = (name: string): unknown => JSON.parse(readFileSync(join(FOLDER, name), "utf8"));
 
@@ -33,6 +35,12 @@ describe.skipIf(FILES.length === 0)("real export files", () => {
     const who = person();
     await who.importPath(join(FOLDER, name));
     const messages = (await who.messages()).filter(({ sender }) => sender !== undefined).reverse();
-    expect(messages.map(({ time, sender, text }) => ({ timestamp: time.slice(0, 19), author: sender, message: text?.replaceAll("\n", " ") }))).toEqual(readJson("whatsapp/same-chat.expected.json"));
+    expect(
+      messages.map(({ time, sender, text }) => ({
+        timestamp: time.slice(0, 19),
+        author: sender,
+        message: text?.replaceAll("\n", " "),
+      })),
+    ).toEqual(readJson("whatsapp/same-chat.expected.json"));
   });
 });

@@ -39,9 +39,31 @@ test.each([
 });
 
 test("reads every hour of the 12-hour clock in many languages", () => {
-  for (const locale of ["en", "es", "de", "ar-EG", "fa", "hi", "bn", "ja", "ko", "zh", "zh-TW", "tr", "vi", "el", "th"]) {
+  for (const locale of [
+    "en",
+    "es",
+    "de",
+    "ar-EG",
+    "fa",
+    "hi",
+    "bn",
+    "ja",
+    "ko",
+    "zh",
+    "zh-TW",
+    "tr",
+    "vi",
+    "el",
+    "th",
+  ]) {
     for (const dayPeriod of [undefined, "short"] as const) {
-      const format = new Intl.DateTimeFormat(locale, { hour: "numeric", minute: "2-digit", hour12: true, dayPeriod, timeZone: "UTC" });
+      const format = new Intl.DateTimeFormat(locale, {
+        hour: "numeric",
+        minute: "2-digit",
+        hour12: true,
+        dayPeriod,
+        timeZone: "UTC",
+      });
       for (let seconds = 1800; seconds < 86_400; seconds += 3600) {
         const time = format.format(seconds * 1000);
         expect(parseStamp(`20/06/2023, ${time}`)?.seconds, `${locale} ${time}`).toBe(seconds);
@@ -53,7 +75,10 @@ test("reads every hour of the 12-hour clock in many languages", () => {
 test("takes the date order from the complete file, and never guesses it", async () => {
   expect(await timesOf(dated("1/2/24", "1/13/24"))).toEqual(["2024-01-02T10:00", "2024-01-13T10:00"]);
   expect(await timesOf(dated("1/2/24"), { dateOrder: "dmy" })).toEqual(["2024-02-01T10:00"]);
-  expect(await timesOf(dated("23/05/14", "23/05/15"), { dateOrder: "ymd" })).toEqual(["2023-05-14T10:00", "2023-05-15T10:00"]);
+  expect(await timesOf(dated("23/05/14", "23/05/15"), { dateOrder: "ymd" })).toEqual([
+    "2023-05-14T10:00",
+    "2023-05-15T10:00",
+  ]);
   for (const dates of [["1/2/24"], ["23/05/14", "23/05/15"], ["23/05/04"], ["13/1/24", "1/14/24", "2/3/24"]]) {
     await expect(timesOf(dated(...dates))).rejects.toThrow(/in line \d is ambiguous; set dateOrder \(--date-order\)/);
   }
@@ -67,13 +92,26 @@ test("reports dates and times that it cannot read", async () => {
 });
 
 test("applies the time zone across clock changes", async () => {
-  const file = ["31/03/2024, 01:30", "31/03/2024, 03:30", "27/10/2024, 02:30", "27/10/2024, 03:30"].map((stamp) => `${stamp} - Ann: hi\n`);
-  expect(await timesOf(file.join(""), { timeZone: "Europe/Oslo" })).toEqual(["2024-03-31T00:30", "2024-03-31T01:30", "2024-10-27T00:30", "2024-10-27T02:30"]);
+  const file = ["31/03/2024, 01:30", "31/03/2024, 03:30", "27/10/2024, 02:30", "27/10/2024, 03:30"].map(
+    (stamp) => `${stamp} - Ann: hi\n`,
+  );
+  expect(await timesOf(file.join(""), { timeZone: "Europe/Oslo" })).toEqual([
+    "2024-03-31T00:30",
+    "2024-03-31T01:30",
+    "2024-10-27T00:30",
+    "2024-10-27T02:30",
+  ]);
 });
 
 test("tells notices and typed dates from messages", async () => {
   const ann = person();
-  await ann.import(chat('10:00 - Ann changed the subject to "Plan: B"', "10:01 - Ann: Dates\n\n14.01.2024 09:00 - Dentist", "10:02 - Bob: "));
+  await ann.import(
+    chat(
+      '10:00 - Ann changed the subject to "Plan: B"',
+      "10:01 - Ann: Dates\n\n14.01.2024 09:00 - Dentist",
+      "10:02 - Bob: ",
+    ),
+  );
   expect(await ann.messages()).toMatchObject([
     { role: "notice", text: 'Ann changed the subject to "Plan: B"' },
     { sender: "Ann", text: "Dates\n\n14.01.2024 09:00 - Dentist" },
@@ -94,14 +132,20 @@ test("a longer export adds only its new messages, and chats that begin alike sta
   expect(await ann.import(bob)).toMatchObject({ added: 0 });
   const messages = await ann.messages();
   expect(new Set(messages.map(({ conversation }) => conversation)).size).toBe(2);
-  expect(JSON.stringify(messages.map(({ id, conversation, role, metadata }) => [id, conversation, role, metadata]))).not.toMatch(/Ann|Bob|Eve/);
+  expect(
+    JSON.stringify(messages.map(({ id, conversation, role, metadata }) => [id, conversation, role, metadata])),
+  ).not.toMatch(/Ann|Bob|Eve/);
   // WhatsApp limits the length of an export, so a later one may begin later.
   const later = chat("10:03 - Ann: bye", "10:04 - Bob: bye");
   expect(await ann.import(later, { conversation: messages[0]!.conversation })).toMatchObject({ added: 1, known: 1 });
 });
 
 test("takes attachments from the ZIP, and never from the folder of a text file", async () => {
-  const text = chat("10:00 - Ann: \u200e<Anhang: 00000001-Föhn.jpg>", "10:01 - Bob: notes.txt (archivo adjunto)\nRead it", "10:02 - Bob: example.com (our site)");
+  const text = chat(
+    "10:00 - Ann: \u200e<Anhang: 00000001-Föhn.jpg>",
+    "10:01 - Bob: notes.txt (archivo adjunto)\nRead it",
+    "10:02 - Bob: example.com (our site)",
+  );
   const ann = person();
   const archive = zipOf({ "_chat.txt": text, "00000001-Föhn.jpg": "pixels", "notes.txt": chat("11:00 - Eve: other") });
   expect(await ann.import(archive)).toMatchObject({ added: 3, problems: [] });

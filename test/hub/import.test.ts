@@ -9,7 +9,8 @@ import { collect, jsonLines, useImports, zipOf } from "../support/imports.ts";
 const { person, write, engine } = useImports();
 const texts = async (who: ReturnType<typeof person>) => (await who.messages()).map(({ text }) => text);
 const exportOf = (name: string) => collect(engine().export(name));
-const attachmentsOf = async (name: string) => Object.keys(unzipSync(await exportOf(name))).filter((entry) => entry.startsWith("files/"));
+const attachmentsOf = async (name: string) =>
+  Object.keys(unzipSync(await exportOf(name))).filter((entry) => entry.startsWith("files/"));
 const upload = (name: string, file: string, content: string) =>
   engine().upload(name, Readable.from([Buffer.from(content)]), { name: file, type: "text/plain" });
 
@@ -25,7 +26,8 @@ describe("our own export", () => {
       { id: "c", files: [file], status: "interrupted" },
     ]);
     const entries = unzipSync(await exportOf(ann.name));
-    const lines = Buffer.from(entries["messages.jsonl"]!).toString() + jsonLines({ id: "d", text: "all", copyTo: [member.name] });
+    const lines =
+      Buffer.from(entries["messages.jsonl"]!).toString() + jsonLines({ id: "d", text: "all", copyTo: [member.name] });
     const archive = zipOf({ ...entries, "messages.jsonl": lines });
 
     const report = await bob.import(archive);
@@ -34,7 +36,9 @@ describe("our own export", () => {
     expect(report.notes).toContain('The field "copyTo" was not imported.');
     const imported = await bob.messages();
     const id = imported[0]!.files![1]!.id!;
-    const expected = JSON.stringify(await ann.messages()).replaceAll(file.id, id).replaceAll(ann.name, bob.name);
+    const expected = JSON.stringify(await ann.messages())
+      .replaceAll(file.id, id)
+      .replaceAll(ann.name, bob.name);
     expect(imported.slice(0, 3)).toEqual(JSON.parse(expected));
     expect(imported[3]).not.toHaveProperty("copyTo");
     expect(await bob.attachment(id)).toBe("[]");
@@ -58,7 +62,10 @@ describe("JSON Lines", () => {
   test("keeps identical lines, and adds only what a grown or corrected file has", async () => {
     const ann = person();
     const [hi, ok] = [jsonLines({ text: "hi" }), jsonLines({ text: "ok" })];
-    expect(await ann.import(`${hi}${ok}{"text": \n\n${ok}`)).toMatchObject({ added: 3, problems: [{ where: "line 3" }] });
+    expect(await ann.import(`${hi}${ok}{"text": \n\n${ok}`)).toMatchObject({
+      added: 3,
+      problems: [{ where: "line 3" }],
+    });
     expect(await ann.import(`${hi}${ok}{"text": "fixed"}\n${ok}${ok}`)).toMatchObject({ added: 2, known: 3 });
     expect(await ann.import(jsonLines({ text: "another file" }) + ok)).toMatchObject({ added: 2 });
   });
@@ -83,14 +90,21 @@ describe("JSON Lines", () => {
     expect((await ann.messages()).map(({ text, time }) => [text, time])).toEqual(
       ["1", "2", "3", "4"].map((second) => [second, `2024-01-01T00:00:0${second}.000Z`]),
     );
-    expect((await person().import(file)).problems[0]).toMatchObject({ where: "line 1", cause: expect.stringContaining("has no zone") });
+    expect((await person().import(file)).problems[0]).toMatchObject({
+      where: "line 1",
+      cause: expect.stringContaining("has no zone"),
+    });
   });
 
   test("keeps unknown fields and long integers", async () => {
     const ann = person();
-    const { notes } = await ann.import('{"id":122097329108006499,"text":"a","mood":"calm","content":[122097329108006499]}');
+    const { notes } = await ann.import(
+      '{"id":122097329108006499,"text":"a","mood":"calm","content":[122097329108006499]}',
+    );
     expect(notes).toContain('The field "mood" was kept in "content".');
-    expect(await ann.messages()).toMatchObject([{ id: "122097329108006499", content: { mood: "calm", content: ["122097329108006499"] } }]);
+    expect(await ann.messages()).toMatchObject([
+      { id: "122097329108006499", content: { mood: "calm", content: ["122097329108006499"] } },
+    ]);
   });
 
   test("never merges people", async () => {
@@ -117,12 +131,22 @@ describe("JSON Lines", () => {
 
   test("a bad message costs only itself", async () => {
     const ann = person();
-    const bad = [{ text: "x".repeat(5_000_000) }, { text: "\ud83d" }, { text: "a", id: "a\nb" }, { text: {} }, { body: "a" }, [], { text: "a", files: 1 }];
+    const bad = [
+      { text: "x".repeat(5_000_000) },
+      { text: "\ud83d" },
+      { text: "a", id: "a\nb" },
+      { text: {} },
+      { body: "a" },
+      [],
+      { text: "a", files: 1 },
+    ];
     const deep = `{"content":${"[".repeat(50_000)}${"]".repeat(50_000)}}\n`;
     const rest = jsonLines({ id: "1", text: "other" }, { text: "last", files: [{ id: "unknown" }] });
     const report = await ann.import(jsonLines({ id: "1", text: "first" }, ...bad) + deep + rest);
     expect(report).toMatchObject({ added: 2, known: 1, skipped: 8 });
-    expect(report.problems.map(({ where }) => where)).toEqual([2, 3, 4, 5, 6, 7, 8, 9, 10, 11].map((line) => `line ${line}`));
+    expect(report.problems.map(({ where }) => where)).toEqual(
+      [2, 3, 4, 5, 6, 7, 8, 9, 10, 11].map((line) => `line ${line}`),
+    );
     expect(await texts(ann)).toEqual(["first", "last"]);
   });
 
@@ -188,7 +212,14 @@ describe("ChatGPT", () => {
 });
 
 describe("Telegram", () => {
-  const message = (id: number, fields: object) => ({ id, type: "message", date: "2020-07-01T12:00:00", from: "Ann", text: "", ...fields });
+  const message = (id: number, fields: object) => ({
+    id,
+    type: "message",
+    date: "2020-07-01T12:00:00",
+    from: "Ann",
+    text: "",
+    ...fields,
+  });
 
   test("reads an account with formatted text, replies, long ids and chats that were left", async () => {
     const ann = person();
@@ -198,13 +229,21 @@ describe("Telegram", () => {
       message(3, { date: "yesterday" }),
     ];
     const left = { list: [{ messages: [message(-7, { type: "service", action: "leave" })], id: 2 }] };
-    const file = JSON.stringify({ chats: { list: [{ messages, name: "Family", id: 1 }] }, left_chats: left }, null, 1).replace("999", "122097329108006499");
+    const file = JSON.stringify(
+      { chats: { list: [{ messages, name: "Family", id: 1 }] }, left_chats: left },
+      null,
+      1,
+    ).replace("999", "122097329108006499");
     const report = await ann.import(file, { timeZone: "Europe/Oslo" });
     expect(report).toMatchObject({ format: "telegram", added: 3, problems: [{ where: "chat 1, message 3" }] });
     const [first, reply, notice] = await ann.messages();
     expect(first).toMatchObject({ text: "see this", time: "2020-07-01T10:00:00.000Z", content: { title: "Family" } });
     expect(JSON.stringify(first!.content)).toContain("https://example.com");
-    expect(reply).toMatchObject({ id: `${first!.conversation}-122097329108006499`, replyTo: first!.id, time: "2020-07-01T10:40:00.000Z" });
+    expect(reply).toMatchObject({
+      id: `${first!.conversation}-122097329108006499`,
+      replyTo: first!.id,
+      time: "2020-07-01T10:40:00.000Z",
+    });
     expect(notice).toMatchObject({ role: "notice", content: { message: { action: "leave" } } });
   });
 
@@ -213,7 +252,15 @@ describe("Telegram", () => {
     const outside = write("private", "telegram/outside.txt");
     const folder = dirname(write("pixels", "telegram/export/photos/a.jpg"));
     symlinkSync(outside, join(folder, "link.jpg"));
-    const paths = ["photos/a.jpg", "../outside.txt", outside, "photos/link.jpg", "photos", "a\u0000", "(File not included.)"];
+    const paths = [
+      "photos/a.jpg",
+      "../outside.txt",
+      outside,
+      "photos/link.jpg",
+      "photos",
+      "a\u0000",
+      "(File not included.)",
+    ];
     const file = JSON.stringify({ id: 1, messages: paths.map((photo, id) => message(id, { photo })) });
     const path = write(file, "telegram/export/result.json");
     expect(await ann.importPath(path)).toMatchObject({ added: 7, skipped: 0, problems: { length: 5 } });
@@ -237,20 +284,33 @@ describe("files", () => {
   const samples = {
     whatsapp: "13/01/2024, 10:00 - Zoë: one\ntwo\n13/01/2024, 10:01 - Bob: three\n",
     jsonl: jsonLines({ sender: "Zoë", text: "one\ntwo", at: 1_705_140_000 }, { text: "three", at: 1_705_140_060 }),
-    telegram: JSON.stringify({ messages: [{ from: "Zoë", id: 1, date_unixtime: "1705140000", text: "one\ntwo" }] }, null, 1),
+    telegram: JSON.stringify(
+      { messages: [{ from: "Zoë", id: 1, date_unixtime: "1705140000", text: "one\ntwo" }] },
+      null,
+      1,
+    ),
   };
 
-  test.each(Object.entries(samples))("%s is the same in every encoding and with every line end", async (format, text) => {
-    const ann = person();
-    const { added } = await ann.import(text);
-    expect((await ann.messages())[0]).toMatchObject({ sender: "Zoë", text: "one\ntwo" });
-    const utf16 = (content: string) => Buffer.from(content, "utf16le");
-    const lineEnds = ["\r\n", "\r"].map((end) => text.replaceAll("\n", end));
-    for (const variant of [`\ufeff${text}`, utf16(text), utf16(`\ufeff${text}`).swap16(), ...lineEnds, zipOf({ "a/b.txt": text })]) {
-      expect(await ann.import(variant)).toMatchObject({ format, added: 0, known: added, problems: [] });
-    }
-    await expect(ann.import(Buffer.from(text, "latin1"))).rejects.toThrow(/line \d is not valid UTF-8/);
-  });
+  test.each(Object.entries(samples))(
+    "%s is the same in every encoding and with every line end",
+    async (format, text) => {
+      const ann = person();
+      const { added } = await ann.import(text);
+      expect((await ann.messages())[0]).toMatchObject({ sender: "Zoë", text: "one\ntwo" });
+      const utf16 = (content: string) => Buffer.from(content, "utf16le");
+      const lineEnds = ["\r\n", "\r"].map((end) => text.replaceAll("\n", end));
+      for (const variant of [
+        `\ufeff${text}`,
+        utf16(text),
+        utf16(`\ufeff${text}`).swap16(),
+        ...lineEnds,
+        zipOf({ "a/b.txt": text }),
+      ]) {
+        expect(await ann.import(variant)).toMatchObject({ format, added: 0, known: added, problems: [] });
+      }
+      await expect(ann.import(Buffer.from(text, "latin1"))).rejects.toThrow(/line \d is not valid UTF-8/);
+    },
+  );
 
   test("a line end may lie between two reads", async () => {
     const ann = person();
@@ -280,7 +340,10 @@ describe("files", () => {
     [bomb, "over 200 times its size"],
   ])("rejects bad file %# with its cause", async (content, cause) => {
     const ann = person();
-    await expect(ann.import(content)).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT", message: expect.stringContaining(cause) });
+    await expect(ann.import(content)).rejects.toMatchObject({
+      code: "CONCORD_INVALID_ARGUMENT",
+      message: expect.stringContaining(cause),
+    });
     expect(await ann.messages()).toEqual([]);
   });
 

@@ -14,7 +14,9 @@ type Content = string | Uint8Array;
 export const jsonLines = (...lines: unknown[]): string => lines.map((line) => `${JSON.stringify(line)}\n`).join("");
 
 export const zipOf = (entries: Record<string, Content>, level: 0 | 6 = 6): Buffer =>
-  Buffer.from(zipSync(Object.fromEntries(Object.entries(entries).map(([name, data]) => [name, Buffer.from(data)])), { level }));
+  Buffer.from(
+    zipSync(Object.fromEntries(Object.entries(entries).map(([name, data]) => [name, Buffer.from(data)])), { level }),
+  );
 
 export async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const all: Uint8Array[] = [];

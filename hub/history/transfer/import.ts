@@ -45,12 +45,7 @@ export async function importFile(
     using source = await openSource(path);
     let format: ImportFormat | undefined;
     for (const file of source.documents) {
-      const read = await importDocument(
-        backend,
-        file,
-        { backend, person, source, conversation, dateOrder, zone },
-        tally,
-      );
+      const read = await importDocument(file, { backend, person, source, conversation, dateOrder, zone }, tally);
       format ??= read;
     }
     if (format !== undefined && counts.added + counts.known > 0) return { format, ...counts };
@@ -73,11 +68,7 @@ function checkZone(timeZone: string): Zone {
   }
 }
 
-async function importDocument(
-  file: SourceFile,
-  context: Context,
-  tally: Tally,
-): Promise<ImportFormat | undefined> {
+async function importDocument(file: SourceFile, context: Context, tally: Tally): Promise<ImportFormat | undefined> {
   const { backend, source, person, conversation } = context;
   const format = await detect(file, source).catch((error: unknown) => {
     if (source.documents.length === 1 || !ConcordError.is(error)) throw error;

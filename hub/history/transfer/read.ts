@@ -41,10 +41,10 @@ export async function detect(file: SourceFile, source: Source): Promise<ImportFo
     try {
       for await (const { path, value } of readJson(file, MESSAGES)) {
         const message = fieldsOf(value);
+        if ("role" in message) break;
         if ("sender_name" in message && "timestamp_ms" in message) return "messenger";
         if (path.length > 2 || "date_unixtime" in message || ("date" in message && "type" in message))
           return "telegram";
-        if ("role" in message) break;
       }
     } catch (error) {
       // JSON Lines is not one JSON document, and its reader reports errors line by line.

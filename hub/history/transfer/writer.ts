@@ -45,7 +45,7 @@ export class Writer {
   readonly #uploads = new Map<string, FileInfo>();
   /** The paths of the uploads that no stored message refers to yet, by their ids. */
   readonly #unused = new Map<string, string>();
-  /** The highest rank that was written in each conversation. */
+  /** The highest rank that was written in each recent conversation. */
   readonly #written = new Map<string | undefined, number>();
   #window: { draft: Draft; rank: number; bytes: number }[] = [];
   #bytes = 0;
@@ -79,6 +79,7 @@ export class Writer {
   async flush(): Promise<void> {
     const window = this.#window.sort((a, b) => a.rank - b.rank);
     [this.#window, this.#bytes] = [[], 0];
+    if (this.#written.size > 100_000) this.#written.clear();
     let [batch, batchBytes]: [Draft[], number] = [[], 0];
     for (const [index, { draft, bytes }] of window.entries()) {
       const { conversation } = draft.message;

@@ -30,7 +30,7 @@ export function* readChatGpt(entry: unknown, where: string): Generator<Item, voi
   if (others > 0) yield skip(where, "edited questions and regenerated answers are not on the visible path", others);
 
   const conversation = `chatgpt-${digest(key ?? id ?? [created, [...path.keys()].at(-1)])}`;
-  let time = readTime(created);
+  let time = readTime(created) ?? [...path.values()].map(createdAt).findLast((each) => each !== undefined);
   for (const [node, { message }] of [...path].reverse()) {
     if (message === null || message === undefined) continue;
     const at = `${where}, message ${node}`;
@@ -50,7 +50,7 @@ export function* readChatGpt(entry: unknown, where: string): Generator<Item, voi
     time = readTime(written) ?? time;
     if (time === undefined) yield NO_TIME_NOTE;
     else if (readTime(written) === undefined)
-      yield skip(at, "it has no readable time, so it got the time before it", 0);
+      yield skip(at, "it has no readable time, so it got that of its neighbor", 0);
     const assets = new Map<string, string | undefined>();
     for (const { asset_pointer: pointer, id: file, name: fileName } of [
       ...objects,
@@ -76,9 +76,12 @@ export function* readChatGpt(entry: unknown, where: string): Generator<Item, voi
   }
 }
 
+const createdAt = (node?: Fields): number | undefined => readTime(fieldsOf(node?.["message"])["create_time"]);
+
 function newestLeaf(nodes: ReadonlyMap<string, Fields>): string | undefined {
   const parents = new Set([...nodes.values()].map((node) => node["parent"]));
-  const timeOf = (name: string): number => readTime(fieldsOf(nodes.get(name)?.["message"])["create_time"]) ?? 0;
+  const timeOf = (name: string): number =>
+    createdAt(nodes.get(name)) ?? createdAt(nodes.get(textOf(nodes.get(name)?.["parent"]) ?? "")) ?? 0;
   const leaves = [...nodes.keys()].filter((name) => !parents.has(name));
   return leaves.sort((a, b) => timeOf(a) - timeOf(b)).at(-1);
 }

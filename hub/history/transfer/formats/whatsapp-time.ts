@@ -35,7 +35,7 @@ export function parseStamp(text: string): Stamp | undefined {
   const groups = (dateFirst ?? TIME_FIRST.exec(plain))?.groups;
   if (!groups) return undefined;
   const { a = "", b = "", c = "", mark = "", end = "", before = "", after = "", minute, second = 0 } = groups;
-  const hour = hourOf(Number(groups["hour"]), wordOf(before.replace(FILLER, "") + after.replace(FILLER, "")));
+  const hour = hourOf(Number(groups["hour"]), wordOf(`${before} ${after}`));
   const valid = hour !== undefined && hour < 24 && Number(minute) < 60 && Number(second) < 60;
   const seconds = valid ? hour * 3600 + Number(minute) * 60 + Number(second) : undefined;
   return { date: [a, b, c], seconds, style: mark + end, timeFirst: !dateFirst };
@@ -43,7 +43,11 @@ export function parseStamp(text: string): Stamp | undefined {
 
 /** Words such as "at" and "o'clock", which say nothing about the half of the day. */
 const FILLER = /(?<=^|\s)(?:at|à|às|a las?|alle|um|om|klo?|uhr|h|hs|г|ч|р|в|น)\.?,?(?=\s|$)/giu;
-const wordOf = (text: string): string => text.toLowerCase().replace(/[\s.,\p{Cf}]/gu, "");
+const wordOf = (text: string): string =>
+  text
+    .replace(FILLER, "")
+    .toLowerCase()
+    .replace(/[\s.,\p{Cf}]/gu, "");
 const LOCALES = `af am ar az bg bn ca cs da de el en es et fa fi fil fr ga gu he hi hr hu id it ja kk kn ko lo lt lv mk ml
   mr ms nb nl pa pl pt ro ru sk sl sq sr sv sw ta te th tr uk ur uz vi zh zh-TW`;
 const PERIODS = new Map([
