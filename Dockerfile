@@ -1,5 +1,5 @@
-# One image for the node, the operator and the command line. Multi-stage: the last stage has the build and the
-# storage engine, nothing else.
+# One image for the node, the operator, the hub and the command line. Multi-stage: the last stage has the build, the
+# storage engine and DuckDB, nothing else.
 FROM node:24-bookworm-slim AS build
 WORKDIR /concord
 COPY package.json package-lock.json ./
@@ -8,6 +8,7 @@ COPY tsconfig.json ./
 COPY test/tools/program.ts test/tools/console-build.ts ./test/tools/
 COPY node ./node
 COPY operator ./operator
+COPY hub ./hub
 RUN npm run build:program && npm run build:console && npm run build:docs && \
     npm prune --omit=dev --ignore-scripts --no-audit --no-fund
 
@@ -34,9 +35,10 @@ USER 1000:1000
 RUN concord node --data-dir=/tmp/first & \
     until concord put ready yes; do sleep 0.1; done && \
     concord operator --help && \
+    concord hub --help && \
     kill $! && wait $! && rm -r /tmp/first && \
     chmod -R a+rX /concord/compiled
-EXPOSE 2379 2380 9568
+EXPOSE 2379 2380 8480 9568
 VOLUME /var/lib/concord
 ENTRYPOINT ["concord"]
 CMD ["node", "--data-dir=/var/lib/concord"]

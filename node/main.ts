@@ -2,11 +2,23 @@ import { type CommandGroup, endWithoutReader, processIo, runProgram } from "./cl
 import { cleanEnvironment } from "./text/file-text.ts";
 import { VERSION } from "./package.ts";
 
-/** The `concord` executable, but for `concord operator` and `concord report`. Returns the exit status. */
+/** The `concord` executable, except for the commands of the operator and the hub. Returns the exit status. */
 export async function main(argv: readonly string[], env: NodeJS.ProcessEnv): Promise<number> {
   endWithoutReader();
-  return runProgram(argv, { version: VERSION, io: processIo(cleanEnvironment(env)), groups: PROCESS_COMMANDS });
+  const groups = [...PROCESS_COMMANDS, HUB_IN_HELP];
+  return runProgram(argv, { version: VERSION, io: processIo(cleanEnvironment(env)), groups });
 }
+
+export const HUB_DESCRIPTION = "serve people's chat histories, or query, export and erase them";
+
+/** The launcher starts another program for `concord hub`, so this one only lists it. */
+const HUB_IN_HELP: CommandGroup = {
+  names: [],
+  load: () =>
+    Promise.resolve(
+      (program) => void program.command("hub").description(`${HUB_DESCRIPTION} (see: concord hub --help)`),
+    ),
+};
 
 /** The commands that are programs of their own. */
 export const PROCESS_COMMANDS: readonly CommandGroup[] = [

@@ -57,10 +57,12 @@ async function inputsAt(given: string): Promise<Input[]> {
   return names.map((name) => ({ name, isPipe, given, open: () => createReadStream(name) }));
 }
 
+const isStore = (directory: string): boolean => ["lock", "log"].every((name) => existsSync(join(directory, name)));
+
 /** Includes subdirectories and links, as in `/var/log/pods` and `/var/log/containers`, but no hidden files. */
 async function filesIn(directory: string): Promise<string[]> {
-  // The rest of a data directory holds values, in which a client could imitate audit lines.
-  const isDataDirectory = existsSync(join(directory, "lock")) && existsSync(join(directory, "log"));
+  // The rest of a member's or a hub's data directory holds values, in which a client could imitate audit lines.
+  const isDataDirectory = [directory, join(directory, "store")].some(isStore);
   const files: string[] = [];
   for (const entry of await readdir(directory, { withFileTypes: true })) {
     const path = join(directory, entry.name);

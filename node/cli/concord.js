@@ -4,6 +4,8 @@
 const NODE_MAJOR = 24;
 /** Commands about Kubernetes: a program of its own. */
 const OF_OPERATOR = ["operator", "report"];
+/** The hub's program also contains the commands of the store, so it writes the completion scripts. */
+const OF_HUB = ["hub", "completion"];
 const builtin = (name) => process.getBuiltinModule(name);
 
 /** Holds the process id of the launcher in the environment of its child. `service-manager.ts` has a copy of this name. */
@@ -20,7 +22,7 @@ async function run() {
   if (process.send && process.env[LAUNCHER_VARIABLE]) endWithLauncher();
   builtin("node:module").enableCompileCache();
   const { existsSync } = builtin("node:fs");
-  const program = isAboutKubernetes(process.argv.slice(2)) ? "operator" : "node";
+  const program = programFor(process.argv.slice(2));
   // A checkout that was installed without running scripts has no build.
   const entry = [`../../dist/program/${program}.js`, `../../${program}/main.ts`]
     .map((path) => new URL(path, import.meta.url))
@@ -32,6 +34,11 @@ async function run() {
   }
   const { main } = await import(entry.href);
   process.exitCode = await main(process.argv.slice(2), process.env);
+}
+
+function programFor(words) {
+  if (OF_HUB.includes(words[0])) return "hub";
+  return isAboutKubernetes(words) ? "operator" : "node";
 }
 
 /** `console` is when it names a cluster: a word that is neither a flag nor the value of one. */

@@ -16,10 +16,11 @@ export function print(io: CommandIo, format: OutputFormat, result: unknown, text
   io.stdout(format === "json" ? `${JSON.stringify(result)}\n` : text());
 }
 
-/** Columns as wide as their widest cell. */
-export function table(rows: readonly (readonly string[])[]): string {
+/** Columns as wide as their widest cell. A cell wider than `widthMax` is complete, and shifts the rest of its row. */
+export function table(rows: readonly (readonly string[])[], widthMax = Infinity): string {
   const widths: number[] = [];
-  for (const row of rows) row.forEach((cell, at) => (widths[at] = Math.max(widths[at] ?? 0, cell.length)));
+  for (const row of rows)
+    row.forEach((cell, at) => (widths[at] = Math.min(Math.max(widths[at] ?? 0, cell.length), widthMax)));
   return rows
     .map((row) => row.map((cell, at) => (at === row.length - 1 ? cell : cell.padEnd(widths[at] ?? 0))).join("  "))
     .map((line) => `${line.trimEnd()}\n`)

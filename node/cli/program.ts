@@ -30,6 +30,8 @@ export interface ProgramOptions {
   readonly io: StreamingIo;
   /** Commands that need more than a client: `node`, `dev`, `operator`. */
   readonly groups: readonly CommandGroup[];
+  /** Returns the next step after an error. @default the advice for a cluster */
+  readonly adviceFor?: typeof adviceFor;
 }
 
 const CLIENT_GROUPS: readonly CommandGroup[] = [
@@ -132,7 +134,7 @@ export async function runProgram(argv: readonly string[], options: ProgramOption
     const json = argv.some((each, at) =>
       /^(-o|--output)$/.test(each) ? argv[at + 1] === "json" : /^(-o|--output=)json$/.test(each),
     );
-    const next = adviceFor(code);
+    const next = (options.adviceFor ?? adviceFor)(code);
     options.io.stderr(
       json
         ? `${JSON.stringify({ code, message, retryable, outcome, next })}\n`

@@ -19,6 +19,7 @@ import {
   type SettingName,
   type Settings,
 } from "./schema.ts";
+import { SERVICE_VARIABLES } from "./service-variables.ts";
 import { suggestion } from "./suggestion.ts";
 import { BadValue, mostAllowed, parseSetting } from "./values.ts";
 
@@ -196,8 +197,6 @@ function parse(name: SettingName, { value, label }: Given): unknown {
 /** Variables that belong to Concord without being settings of a node. */
 const OTHER_VARIABLES =
   /^CONCORD_(CONFIG_FILE|VERIFY|SLOW|ENDPOINTS|CACERT|CERT|KEY|USER|PASSWORD|TOKEN_FILE|CLUSTER_ID|SHIPPED_BY|OVERWRITE|LOCK_KEY|LEASE_ID|FENCING_TOKEN|IMAGE|SEEDS?|(E2E|HUB|MODEL|OPERATOR|TEST)(_.*)?)$/;
-/** What Kubernetes puts into every container for a Service whose name begins with `concord`. */
-const SERVICE_VARIABLES = /^CONCORD_(.*_)?(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP)(_.*)?)?)$/;
 
 /** A misspelt variable would otherwise be a setting that silently keeps its default. */
 function refuseUnknownVariables(env: Readonly<Record<string, string | undefined>>): void {

@@ -228,3 +228,8 @@ export function durationMs(value: string): number | undefined {
     total += Number(amount) * (UNIT_MS[unit ?? ""] ?? 0);
   return Math.round(total);
 }
+
+/** The same, for durations that may begin with days, as in `90d` or `1d12h`. */
+export function durationWithDaysMs(value: string): number | undefined {
+  return durationMs(value.replace(/^(\d+)d/, (_all, days: string) => `${24 * Number(days)}h`));
+}

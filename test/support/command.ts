@@ -1,11 +1,14 @@
 import { Readable } from "node:stream";
-import { processIo, runProgram } from "../../node/cli/program.ts";
+import { processIo, type ProgramOptions, runProgram } from "../../node/cli/program.ts";
 
 export interface CommandOptions {
   readonly endpoints?: string | undefined;
   readonly env?: Readonly<Record<string, string>> | undefined;
   readonly stdin?: Uint8Array | undefined;
   readonly interrupted?: AbortSignal | undefined;
+  /** What a person types. Without it, there is no terminal. */
+  readonly typed?: string | undefined;
+  readonly program?: Pick<ProgramOptions, "groups" | "adviceFor"> | undefined;
   readonly onOut?: ((text: string) => void) | undefined;
 }
 
@@ -24,6 +27,7 @@ export async function runCommand(argv: readonly string[], options: CommandOption
   const status = await runProgram(argv, {
     version: "1.2.3",
     groups: [],
+    ...options.program,
     io: {
       ...processIo({ ...(endpoints === undefined ? {} : { CONCORD_ENDPOINTS: endpoints }), ...env }),
       stdout(bytes) {
@@ -33,7 +37,7 @@ export async function runCommand(argv: readonly string[], options: CommandOption
       },
       stderr: (text) => void (err += text),
       progress: () => undefined,
-      terminal: () => undefined,
+      terminal: () => (options.typed === undefined ? undefined : Readable.from([options.typed])),
       stdin: () => Readable.from([stdin]),
       readStdin: () => Promise.resolve(stdin),
       interrupted: () => interrupted,

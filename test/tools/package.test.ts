@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { runInNewContext } from "node:vm";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { IS_DEEP } from "../support/depth.ts";
-import { FILES, ROOT, textOf } from "./documents.ts";
+import { expectedOutput, fencedExamples, FILES, ROOT, textOf } from "./documents.ts";
 import { NODE_CHECK, OUTSIDE } from "./program.ts";
 
 test("who installs the package installs what the build leaves out, and types", () => {
@@ -47,6 +47,17 @@ console.log(store.get("greeting").text(), typeof connect, typeof ConcordError);
 await store.close();
 `;
 
+/** Compiles only if the types are complete without this repository's development dependencies. */
+const TYPED_PROGRAM = `
+import { History, type Message } from "concord-kv/history";
+const history = await History.open({ memory: true });
+const message: Message | undefined = await history.get("ann", "m1");
+const position: number | undefined = message?.position;
+// @ts-expect-error A text is a string.
+await history.append("ann", { text: position ?? 0 });
+`;
+const HISTORY_EXAMPLE = fencedExamples("README.md").find(({ code }) => code.includes("concord-kv/history"))!;
+
 describe.runIf(IS_DEEP)("outside the checkout", () => {
   let directory: string;
   const run = (folder: string, command: string, ...argv: readonly string[]): string =>
@@ -79,6 +90,13 @@ describe.runIf(IS_DEEP)("outside the checkout", () => {
     expect(run(folder, "node_modules/.bin/concord", "--version")).toContain(version);
     expect(run(folder, "node_modules/.bin/concord", "operator", "--help")).toContain("--leader-election");
     expect(run(folder, "node_modules/.bin/concord", "cert", "ca")).toContain("ca.crt");
+    expect(run(folder, "node_modules/.bin/concord", "hub", "--help")).toContain("--flush-after");
+    writeFileSync(join(directory, folder, "history.mjs"), HISTORY_EXAMPLE.code);
+    expect(run(folder, process.execPath, "history.mjs").trim().split("\n")).toEqual(expectedOutput(HISTORY_EXAMPLE));
+    writeFileSync(join(directory, folder, "typed.mts"), TYPED_PROGRAM);
+    const types = ["--types", "node", "--typeRoots", join(ROOT, "node_modules/@types")];
+    const tsc = [join(ROOT, "node_modules/typescript-7/bin/tsc"), "--noEmit", "--strict", "--module", "nodenext"];
+    expect(run(folder, process.execPath, ...tsc, ...types, "typed.mts")).toBe("");
     const installed = readdirSync(join(directory, folder, "node_modules")).filter((name) => !name.startsWith("."));
     expect(installed.length).toBeLessThan(20);
   }

@@ -150,12 +150,13 @@ async function bundle(
 
 /** The executable. */
 export async function buildProgram(): Promise<void> {
-  await bundle("program", { node: "node/main.ts", operator: "operator/main.ts" }, licencesIn, PROGRAM_GROUPS);
+  const entries = { node: "node/main.ts", operator: "operator/main.ts", hub: "hub/main.ts" };
+  await bundle("program", entries, licencesIn, PROGRAM_GROUPS);
 }
 
 /** What programs import. Its types are those of the sources. */
 async function buildLibrary(): Promise<void> {
-  const entries = { index: "node/index.ts", client: "node/client/index.ts" };
+  const entries = { index: "node/index.ts", client: "node/client/index.ts", history: "hub/history/index.ts" };
   await bundle("library", entries, (chunk) => licencesIn(chunk) + NODE_CHECK);
 }
 

@@ -75,8 +75,8 @@ async function lifetime({ expires }: ExpiryOptions): Promise<{ readonly ttlSecon
 
 /** A duration as in every other flag, which may begin with days here. */
 async function seconds(flag: string, text: string, minimum: number): Promise<number> {
-  const { durationMs } = await import("../../config/values.ts");
-  const ms = text === "0" ? 0 : durationMs(text.replace(/^(\d+)d/, (_all, days: string) => `${24 * Number(days)}h`));
+  const { durationWithDaysMs } = await import("../../config/values.ts");
+  const ms = text === "0" ? 0 : durationWithDaysMs(text);
   if (ms !== undefined && ms >= 1000 * minimum) return Math.ceil(ms / 1000);
   throw new ConcordError("CONCORD_USAGE", `${flag} is "${text}", expected a duration like 90d, 12h or 30m`);
 }

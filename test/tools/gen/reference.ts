@@ -12,6 +12,7 @@ import {
 import { FLAGS_WITHOUT_EFFECT, REFUSED_FLAGS } from "../../../node/config/etcd-flags.ts";
 import { PROCESS_COMMANDS } from "../../../node/main.ts";
 import { type MetricDescription, NodeMetrics } from "../../../node/observability/metrics.ts";
+import { HUB_COMMANDS } from "../../../hub/cli/hub.ts";
 import { environmentName, operatorCommand } from "../../../operator/options.ts";
 import { reportCommand } from "../../../operator/report/main.ts";
 import { channelReferences } from "./channels.ts";
@@ -90,8 +91,15 @@ export function operatorSettings(): string {
     .join("");
 }
 
+/** Every flag of the hub's server. */
+export function hubSettings(): string {
+  const options = allCommands().find(({ path }) => path === "hub")?.command.options ?? [];
+  return options.map((option) => flagItem(option, option.description)).join("");
+}
+
 function flagItem(option: Option, description: string, depth = 0): string {
-  const { flags, defaultValue, argChoices } = option;
+  const { flags, argChoices } = option;
+  const defaultValue: unknown = option.defaultValueDescription ?? option.defaultValue;
   const given = defaultValue === undefined || defaultValue === false ? "" : String(defaultValue);
   const facts = [
     argChoices === undefined ? "" : `one of ${argChoices.map(code).join(", ")}`,
@@ -109,11 +117,12 @@ const COMMAND_GROUPS: readonly (readonly [title: string, words: readonly string[
   ["Users and their rights", ["login", "logout", "user", "role", "token", "tenant", "issuer", "auth", "audit"]],
   ["Backups and moving from etcd", ["snapshot", "migrate"]],
   ["Running members", ["dev", "config", "cert"]],
+  ["The message history", ["hub"]],
   ["Tools", ["report", "bench", "completion"]],
 ];
 
 /** Programs of their own, with pages of their own. */
-const ELSEWHERE = ["node", "operator"];
+const ELSEWHERE = ["node", "operator", "hub"];
 
 /** Every command of the executable with its own flags. @throws Error for a command that is in no group. */
 export function commands(): string {
@@ -136,7 +145,9 @@ function commandItem({ path, command }: NamedCommand, described: Set<string>): s
     const name = `${argument.name()}${argument.variadic ? "..." : ""}`;
     return argument.required ? `<${name}>` : `[${name}]`;
   });
-  const own = path === "config check" ? [] : command.options.filter(({ flags }) => !shared.has(flags));
+  // The hub's commands do not connect to a cluster, so flags of the same name have another meaning there.
+  const isShared = ({ flags }: Option): boolean => shared.has(flags) && !path.startsWith("hub ");
+  const own = path === "config check" ? [] : command.options.filter((option) => !isShared(option));
   const keyOf = ({ flags, description }: Option): string => `${flags} ${description}`;
   const fresh = own.filter((option) => !described.has(keyOf(option)));
   const known = own.filter((option) => described.has(keyOf(option)));
@@ -159,7 +170,10 @@ interface NamedCommand {
   readonly command: Command;
 }
 
-const PROGRAM = await buildProgram({ version: "", io: processIo({}), groups: PROCESS_COMMANDS }, () => undefined);
+const PROGRAM = await buildProgram(
+  { version: "", io: processIo({}), groups: [...PROCESS_COMMANDS, HUB_COMMANDS] },
+  () => undefined,
+);
 
 /** Every command of the executable, without those that only hold others. */
 export function allCommands(): readonly NamedCommand[] {
@@ -173,10 +187,10 @@ export function allCommands(): readonly NamedCommand[] {
   }));
 }
 
-/** Commands that have none below them. */
+/** Commands that have none below them, and `hub`, which runs the server by itself. Each follows those below it. */
 function leaves(command: Command, path: readonly string[] = []): readonly NamedCommand[] {
-  if (command.commands.length === 0) return [{ path: path.join(" "), command }];
-  return command.commands.flatMap((each) => leaves(each, [...path, each.name()]));
+  const below = command.commands.flatMap((each) => leaves(each, [...path, each.name()]));
+  return below.length === 0 || command.name() === "hub" ? [...below, { path: path.join(" "), command }] : below;
 }
 
 /** The first group that fits a metric has it. */

@@ -1,0 +1,54 @@
+import type { Command } from "commander";
+import { examples } from "../../node/cli/output.ts";
+import type { CommandGroup, Registration } from "../../node/cli/program.ts";
+import { ConcordError, type ErrorCode } from "../../node/contract/errors.ts";
+import { HUB_DESCRIPTION } from "../../node/main.ts";
+import { registerCommands } from "./commands.ts";
+import { applyVariables, warnOfUnknownVariables } from "./options.ts";
+import { addServerOptions, serve, type ServerFlags } from "./serve.ts";
+
+const VARIABLES_HELP = "\nEach flag is also a variable: --data-dir is CONCORD_HUB_DATA_DIR.";
+
+const registerHub: Registration = (program, io, setStatus) => {
+  // The server and its commands both have --data-dir, so a flag belongs to the word before it.
+  const hub = program.enablePositionalOptions().command("hub").description(HUB_DESCRIPTION);
+  addServerOptions(hub);
+  registerCommands(hub, io);
+  hub
+    .addHelpText("afterAll", VARIABLES_HELP)
+    .addHelpText("after", examples("hub", 'hub sql ann "select count(*) from messages"'))
+    .hook("preSubcommand", passOnFlags)
+    .hook("preAction", (_, command) => applyVariables(command, io))
+    .allowExcessArguments()
+    .action(async (flags: ServerFlags) => {
+      if (hub.args.length > 0) {
+        const names = hub.commands.map((each) => each.name()).join(", ");
+        throw new ConcordError("CONCORD_USAGE", `"${hub.args[0]}" is not a command of the hub, expected ${names}`);
+      }
+      warnOfUnknownVariables(hub, io);
+      setStatus(await serve(flags, io));
+    });
+};
+
+/** In `concord hub --data-dir=x erase ann`, an ignored flag would send the command to the wrong hub. */
+function passOnFlags(hub: Command, command: Command): void {
+  for (const each of hub.options) {
+    const name = each.attributeName();
+    if (hub.getOptionValueSource(name) !== "cli") continue;
+    if (!command.options.some(({ long }) => long === each.long))
+      throw new ConcordError("CONCORD_USAGE", `--${each.name()} is a flag of the server, not of "${command.name()}"`);
+    command.setOptionValueWithSource(name, hub.getOptionValue(name), "cli");
+  }
+}
+
+export const HUB_COMMANDS: CommandGroup = { names: ["hub"], load: () => Promise.resolve(registerHub) };
+
+const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
+  CONCORD_UNREACHABLE: "start the hub (concord hub), or give its address with --url",
+  CONCORD_CREDENTIALS_MISSING: "give a token with --token-file, or the --data-dir of a hub on this machine",
+  CONCORD_TOKEN_INVALID: "give a token of this hub with --token-file, or its --data-dir",
+  CONCORD_DATA_DIR_LOCKED: "stop that process, or choose another directory with --data-dir",
+};
+
+/** Replaces the store's advice, which is about members and `--endpoints`. */
+export const hubAdviceFor = (code: ErrorCode): string | undefined => ADVICE[code];

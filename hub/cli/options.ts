@@ -1,0 +1,64 @@
+import { type Command, InvalidArgumentError, Option } from "commander";
+import type { CommandIo } from "../../node/cli/context.ts";
+import { suggestion } from "../../node/config/suggestion.ts";
+import { SERVICE_VARIABLES } from "../../node/config/service-variables.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
+import { variable } from "../../node/text/file-text.ts";
+
+export const LISTEN_DEFAULT = "127.0.0.1:8480";
+export const DATA_DIR_DEFAULT = ".concord/hub";
+const VARIABLE_PREFIX = "CONCORD_HUB_";
+
+/** Converts the text of a flag or variable, and returns undefined if it is invalid. */
+export interface Parser {
+  readonly expected: string;
+  readonly parse: (text: string) => unknown;
+}
+
+export const TEXT: Parser = { expected: "a value that is not empty", parse: (text) => text || undefined };
+
+export const integer = (minimum: number, maximum: number): Parser => ({
+  expected: `an integer from ${minimum} to ${maximum}`,
+  parse: (text) =>
+    /^\d+$/.test(text) && Number(text) >= minimum && Number(text) <= maximum ? Number(text) : undefined,
+});
+
+/** @param fallback - the default, as a user would type it */
+export function option(flags: string, description: string, { expected, parse }: Parser, fallback?: string): Option {
+  const made = new Option(flags, description).argParser((text) => {
+    const value = parse(text);
+    if (value === undefined) throw new InvalidArgumentError(`Expected ${expected}.`);
+    return value;
+  });
+  return fallback === undefined ? made : made.default(parse(fallback), fallback);
+}
+
+const variableOf = (each: Option): string => VARIABLE_PREFIX + each.name().replaceAll("-", "_").toUpperCase();
+
+/**
+ * Sets each flag that is absent from its variable. Commander can do this too, but it treats an empty variable as a
+ * value, and Compose files and manifests use empty variables for settings that are absent.
+ */
+export function applyVariables(command: Command, { env }: CommandIo): void {
+  for (const each of command.options) {
+    const text = variable(env, variableOf(each));
+    if (text === undefined || command.getOptionValueSource(each.attributeName()) === "cli") continue;
+    try {
+      command.setOptionValueWithSource(each.attributeName(), each.parseArg?.<unknown>(text, undefined) ?? text, "env");
+    } catch (cause) {
+      if (!(cause instanceof InvalidArgumentError)) throw cause;
+      const message = `The variable ${variableOf(each)} is "${text}". ${cause.message.replace(/\.$/, "")}`;
+      throw new ConcordError("CONCORD_CONFIGURATION_INVALID", message);
+    }
+  }
+}
+
+/** A misspelled variable would otherwise leave its setting at the default without notice. */
+export function warnOfUnknownVariables(hub: Command, io: CommandIo): void {
+  const known = [hub, ...hub.commands].flatMap(({ options }) => options.map(variableOf));
+  for (const name of Object.keys(io.env)) {
+    if (!name.startsWith(VARIABLE_PREFIX) || known.includes(name) || SERVICE_VARIABLES.test(name)) continue;
+    if (variable(io.env, name) !== undefined)
+      io.stderr(`Warning: the variable ${name} is not a setting, and is ignored${suggestion(name, known)}\n`);
+  }
+}

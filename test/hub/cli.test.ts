@@ -1,0 +1,269 @@
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join, relative } from "node:path";
+import { connect } from "node:tls";
+import { unzipSync } from "fflate";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { rootTokenFor } from "../../hub/cli/commands.ts";
+import { HUB_COMMANDS, hubAdviceFor } from "../../hub/cli/hub.ts";
+import { History } from "../../hub/history/index.ts";
+import { packagePath } from "../../node/package.ts";
+import { runCommand } from "../support/command.ts";
+import { IS_DEEP } from "../support/depth.ts";
+import { freePort } from "../support/free-port.ts";
+import { programPath } from "../tools/programs.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "concord-hub-cli-"));
+const children = new Set<ChildProcess>();
+
+afterAll(async () => {
+  await Promise.all([...children].map((child) => (child.kill("SIGKILL"), once(child, "close"))));
+  rmSync(directory, { recursive: true, force: true });
+});
+
+/** Starts the built executable. */
+function start(argv: readonly string[], env: Record<string, string> = {}) {
+  const child = spawn(process.execPath, [packagePath("node/cli/concord.js"), ...argv], { cwd: directory, env });
+  const output = { out: "", err: "" };
+  children.add(child);
+  child.stdout.setEncoding("utf8").on("data", (text: string) => (output.out += text));
+  child.stderr.setEncoding("utf8").on("data", (text: string) => (output.err += text));
+  const ended = once(child, "close").then(([status]) => {
+    children.delete(child);
+    return { status: status as number | null, ...output };
+  });
+  return { child, output, ended };
+}
+
+const run = (argv: readonly string[], env?: Record<string, string>) => start(argv, env).ended;
+
+/** Runs a command in this process, which is quicker where the process makes no difference. */
+const call = (argv: readonly string[], options: Parameters<typeof runCommand>[1] = {}) =>
+  runCommand(["hub", ...argv], { ...options, program: { groups: [HUB_COMMANDS], adviceFor: hubAdviceFor } });
+
+async function startHub(flags: readonly string[] = [], env?: Record<string, string>) {
+  const hub = start(["hub", "--listen=127.0.0.1:0", ...flags], env);
+  while (!hub.output.out.includes("unix://") && children.has(hub.child))
+    await Promise.race([once(hub.child.stdout, "data"), hub.ended]);
+  expect(hub.child.exitCode, hub.output.err).toBeNull();
+  const printed = (pattern: RegExp) => pattern.exec(hub.output.out)?.[1];
+  return {
+    ...hub,
+    url: printed(/ready at (.+)/)!,
+    tokenFile: printed(/token is in (.+)/),
+    storeUrl: printed(/(unix:.+)/)!,
+  };
+}
+
+describe("a hub with its default data directory", () => {
+  const dataDir = join(directory, ".concord/hub");
+  let hub: Awaited<ReturnType<typeof startHub>>;
+  let history: History;
+  const atHub = (argv: readonly string[], options: Parameters<typeof call>[1] = {}) =>
+    call(argv, { ...options, env: { CONCORD_HUB_URL: hub.url, CONCORD_HUB_DATA_DIR: dataDir } });
+
+  beforeAll(async () => {
+    hub = await startHub([], { CONCORD_HUB_FLUSH_AFTER: "20ms", CONCORD_HUB_AUTH: "", CONCORD_HUB_HISTORI: "x" });
+    history = await History.connect({ url: hub.url, tokenFile: hub.tokenFile });
+  });
+  afterAll(() => history.close());
+
+  test("requires a token, keeps its files private, and warns of a misspelled variable", async () => {
+    expect(hub.tokenFile).toBe(join(dataDir, "store/root-token"));
+    expect((await fetch(`${hub.url}/readyz`)).status).toBe(200);
+    expect((await fetch(`${hub.url}/v1/people`)).status).toBe(401);
+    expect(statSync(dataDir).mode & 0o777).toBe(0o700);
+    expect(hub.output.err).toMatch(/CONCORD_HUB_HISTORI is not a setting.*did you mean CONCORD_HUB_HISTORY/);
+  });
+
+  test("the built program writes Parquet and runs SQL, and people's text cannot drive the terminal", async () => {
+    const [person, text] = ["123456789012345678", "a\u001b[2J\u009b\u202e\r\nb"];
+    await history.append(person, { text });
+    const files = () => readdirSync(dataDir, { recursive: true, encoding: "utf8" });
+    await expect.poll(files).toContainEqual(expect.stringMatching(/\.parquet$/));
+    const sql = (...words: string[]) => run(["hub", "sql", person, ...words, `--url=${hub.url}`]);
+    const [table, json, failed] = await Promise.all([
+      sql("select position, text from messages"),
+      sql("select text, message->>'person' as person from messages", "-o", "json"),
+      sql("select text::integer from messages"),
+    ]);
+    expect(table).toEqual({ status: 0, out: "position  text\n1         a\\u001b[2J\\u009b\\u202e\\r\\nb\n", err: "" });
+    expect(JSON.parse(json.out)).toMatchObject({ rows: [{ text, person }] });
+    expect(failed).toMatchObject({ status: 64, err: expect.stringContaining("a\\u001b[2J") });
+    expect(json.out + failed.err).toMatch(/^[ -~\n]+$/);
+  });
+
+  test("tail prints the last messages and then changes, until it is interrupted", async () => {
+    const time = "2027-01-05T09:00:00.000Z";
+    await history.append(
+      "bob",
+      [...Array(12).keys()].map((at) => ({ id: `m${at}`, role: "user", text: `${at}`, time })),
+    );
+    const stop = new AbortController();
+    let out = "";
+    const tailing = atHub(["tail", "bob"], { interrupted: stop.signal, onOut: (text) => (out += text) });
+    await expect.poll(() => out).toContain("user: 11\n");
+    await history.append("bob", { sender: "Bob", conversation: "trip", text: "two\nlines", time });
+    await expect.poll(() => out).toContain("lines");
+    await history.delete("bob", "m0");
+    await expect.poll(() => out).toContain("(message m0 deleted)");
+    stop.abort();
+    expect(await tailing).toMatchObject({ status: 0, err: "" });
+    const last = [2, 3, 4, 5, 6, 7, 8, 9, 10, 11].map((at) => `${time} [default] user: ${at}`);
+    expect(out.split("\n").slice(0, -2)).toEqual([...last, `${time} [trip] Bob: two\\nlines`]);
+  });
+
+  test("import reports what it did, export writes a private file, and erase empties the history", async () => {
+    const [input, zip] = [join(directory, "chat.jsonl"), join(directory, "cy.zip")];
+    writeFileSync(input, '{"text": "one"}\n{"text": \n{"text": "two"}\n');
+    const imported = await atHub(["import", "cy", input, "--conversation=old"]);
+    expect(imported.out).toMatch(/: 2 added, 0 already known, 1 skipped\n(.*\n)*Skipped line 2: /);
+    const again = await atHub(["import", "cy", input, "--conversation=old", "-o", "json"]);
+    expect(JSON.parse(again.out)).toMatchObject({ added: 0, known: 2, skipped: 1 });
+
+    expect(await atHub(["export", "cy", zip])).toMatchObject({ status: 0 });
+    expect(statSync(zip).mode & 0o777).toBe(0o600);
+    const saved = readFileSync(zip);
+    expect(Buffer.from(unzipSync(saved)["messages.jsonl"]!).toString()).toContain('"conversation":"old"');
+    expect(await atHub(["export", "cy", zip, `--data-dir=${directory}`])).toMatchObject({ status: 77 });
+    expect(readFileSync(zip)).toEqual(saved);
+    expect(readdirSync(directory).filter((name) => name.includes("partial"))).toEqual([]);
+    expect(await atHub(["export", "cy", directory])).toMatchObject({ status: 64 });
+
+    expect(await atHub(["erase", "cy"], { typed: "\n" })).toMatchObject({ status: 130 });
+    expect((await history.list("cy")).items).toHaveLength(2);
+    expect(await atHub(["erase", "cy"], { typed: "y\n" })).toMatchObject({ status: 0 });
+    expect((await history.list("cy")).items).toEqual([]);
+    expect(await atHub(["erase", "cy"])).toEqual({ status: 0, out: 'Erased the history of "cy"\n', err: "" });
+  });
+
+  test("backup resolves a relative path in the directory of the command, not of the hub", async () => {
+    const target = join(directory, "backup");
+    const result = await atHub(["backup", relative(process.cwd(), target)]);
+    expect(result).toMatchObject({ status: 0, out: expect.stringContaining(`Saved a backup in ${target} `) });
+    expect(readdirSync(target)).toContain("store.zst");
+  });
+
+  test("root's token is the default only for a loopback address", () => {
+    const tokenFor = (host: string) => rootTokenFor(new URL(`https://${host}:8480`), dataDir);
+    for (const host of ["127.0.0.1", "LOCALHOST", "[::1]"]) expect(tokenFor(host)).toBe(hub.tokenFile);
+    for (const host of ["192.0.2.1", "127.0.0.1.example", "localhost@hub.example"])
+      expect(tokenFor(host)).toBeUndefined();
+  });
+
+  test("a second hub names the data directory or the port that is taken", async () => {
+    const address = new URL(hub.url).host;
+    const [locked, taken] = await Promise.all([
+      run(["hub", "--listen=127.0.0.1:0"]),
+      run(["hub", `--listen=${address}`, "--data-dir=second"]),
+    ]);
+    expect(locked).toMatchObject({
+      status: 65,
+      out: "",
+      err: expect.stringMatching(/Failed: .*\.concord\/hub.*\nNext: /),
+    });
+    expect(taken).toMatchObject({ status: 78, out: "", err: expect.stringMatching(`Failed: .*${address}`) });
+    const users = await runCommand(["user", "list", `--token-file=${hub.tokenFile}`], { endpoints: hub.storeUrl });
+    expect(users.out).toContain("root");
+  });
+
+  test("acknowledged messages survive kill -9, and SIGTERM stops a hub that has a follower", async () => {
+    await history.append("dee", { text: "last words" });
+    hub.child.kill("SIGKILL");
+    await hub.ended;
+    expect(await atHub(["sql", "dee", "select 1"])).toMatchObject({
+      status: 69,
+      err: expect.stringContaining("--url"),
+    });
+    hub = await startHub();
+    await using restarted = await History.connect({ url: hub.url, tokenFile: hub.tokenFile });
+    expect((await restarted.list("dee")).items).toMatchObject([{ text: "last words" }]);
+    await restarted.follow("dee").started;
+    hub.child.kill("SIGTERM");
+    expect(await hub.ended).toMatchObject({ status: 0, err: expect.not.stringContaining("cut short") });
+  });
+});
+
+/** Nothing listens here, so a command that is not rejected cannot reach a real hub. */
+const unused = `127.0.0.1:${await freePort()}`;
+
+test.each([
+  [["--listen=0.0.0.0:0"], {}, 78, "Set --cert-file and --key-file, or --allow-plain-http"],
+  [["--listen=:0"], { CONCORD_HUB_ALLOW_PLAIN_HTTP: "false" }, 78, "the hub needs TLS"],
+  [["--cert-file=tls.crt"], {}, 78, "both --cert-file and --key-file"],
+  [["--cert-file=missing.crt", "--key-file=missing.key"], {}, 78, '"missing.crt" cannot be read'],
+  [["--person-audience=app"], {}, 78, "both --person-issuer and --person-audience"],
+  [["--listen=8480"], {}, 64, "Expected host:port"],
+  [["--keep-history=730"], {}, 64, "Expected a positive duration"],
+  [["--keep-history=0d"], {}, 64, "Expected a positive duration"],
+  [["--data-dir="], {}, 64, "not empty"],
+  [[], { CONCORD_HUB_ENCRYPTION: "no" }, 78, 'CONCORD_HUB_ENCRYPTION is "no". Allowed choices are on, off'],
+  [["say", "ann"], {}, 64, '"say" is not a command of the hub'],
+  [["--auth=off", "erase", "ann"], {}, 64, "--auth is a flag of the server"],
+  [["sql", "ann", "select 1", "--url=hub"], {}, 64, "Expected a URL"],
+])("concord hub %j with %j is rejected before it creates anything", async (argv, env, status, message) => {
+  const dataDir = join(directory, "rejected");
+  const places = { CONCORD_HUB_DATA_DIR: dataDir, CONCORD_HUB_LISTEN: unused, CONCORD_HUB_URL: `http://${unused}` };
+  const result = await call(argv, { env: { ...places, ...env } });
+  expect(result).toMatchObject({ status, err: expect.stringContaining(message) });
+  expect(existsSync(dataDir)).toBe(false);
+});
+
+test("the help and the completion scripts know the hub", async () => {
+  const [help, completion] = await Promise.all([run(["--help"]), run(["completion", "bash"])]);
+  expect(help.out).toMatch(/^ {2}hub /m);
+  expect(completion.out).toMatch(/"hub import"\) words=".*--date-order/);
+  expect(completion.out).toContain('"members list")');
+});
+
+describe.runIf(IS_DEEP)("other settings", () => {
+  test("with a certificate, the hub speaks only TLS 1.3 and reloads the files", async () => {
+    const certs = join(directory, "certs");
+    await runCommand(["cert", "ca", `--dir=${certs}`]);
+    for (const name of ["old", "new"])
+      await runCommand(["cert", "member", name, "--hosts=localhost", `--dir=${certs}`]);
+    const hub = await startHub(["--data-dir=tls", "--cert-file=certs/old.crt", "--key-file=certs/old.key"]);
+    const subject = async (maxVersion: "TLSv1.2" | "TLSv1.3") => {
+      const ca = readFileSync(join(certs, "ca.crt"));
+      const socket = connect({ host: "127.0.0.1", port: Number(new URL(hub.url).port), ca, maxVersion });
+      await once(socket, "secureConnect");
+      const { CN } = socket.getPeerCertificate().subject;
+      socket.destroy();
+      return CN;
+    };
+    await expect(subject("TLSv1.2")).rejects.toThrow("protocol version");
+    expect(await subject("TLSv1.3")).toBe("old");
+    for (const kind of ["crt", "key"]) renameSync(join(certs, `new.${kind}`), join(certs, `old.${kind}`));
+    await expect.poll(() => subject("TLSv1.3")).toBe("new");
+    const sql = ["hub", "--data-dir=tls", "sql", "ann", "select 7 as n", `--url=${hub.url}`, "--cacert=certs/ca.crt"];
+    expect(await run(sql)).toEqual({ status: 0, out: "n\n7\n", err: "" });
+  });
+
+  test("a data directory whose path is too long for a socket works, also with auth off", async () => {
+    const hub = await startHub([`--data-dir=${"long name ".repeat(12)}`, "--auth=off"]);
+    expect(hub.output.out).toContain("Auth is off");
+    expect((await fetch(`${hub.url}/v1/people`)).status).toBe(200);
+    hub.child.kill("SIGINT");
+    expect(await hub.ended).toMatchObject({ status: 0 });
+    expect(existsSync(new URL("./", hub.storeUrl).pathname)).toBe(false);
+  });
+
+  test.runIf(programPath("prlimit") !== undefined)("the hub exits when its store cannot write", async () => {
+    const hub = await startHub(["--data-dir=failing"]);
+    await using history = await History.connect({ url: hub.url, tokenFile: hub.tokenFile, timeoutMs: 2000 });
+    execFileSync("prlimit", [`--pid=${hub.child.pid}`, "--fsize=0"]);
+    await expect(history.append("ann", { text: "lost" })).rejects.toThrow();
+    expect(await hub.ended).toMatchObject({ status: 74, err: expect.stringContaining("its store failed") });
+  });
+});
