@@ -1,0 +1,44 @@
+import { setImmediate as nextIteration } from "node:timers/promises";
+import { quantile } from "../support/quantile.ts";
+import type { Figures } from "./hub-subjects.ts";
+
+export const MB = 1e6;
+
+export async function timed(work: () => unknown): Promise<number> {
+  const started = performance.now();
+  await work();
+  return performance.now() - started;
+}
+
+/** Times calls one after the other. The event loop runs between them, as it does between a server's requests. */
+export async function latencies(count: number, work: (index: number) => unknown): Promise<number[]> {
+  const times: number[] = [];
+  for (let index = 0; index < count; index++) {
+    times.push(await timed(() => work(index)));
+    await nextIteration();
+  }
+  return times;
+}
+
+export function percentiles(label: string, times: readonly number[], ...percents: number[]): Figures {
+  return Object.fromEntries(percents.map((percent) => [`${label}, p${percent} (ms)`, quantile(times, percent / 100)]));
+}
+
+/** Keeps `width` calls in flight while `more` allows, and returns their number. */
+export async function inFlight(
+  width: number,
+  more: (index: number) => boolean,
+  work: (index: number) => Promise<unknown>,
+): Promise<number> {
+  let next = 0;
+  const lane = async (): Promise<void> => {
+    while (more(next)) await work(next++);
+  };
+  await Promise.all(Array.from({ length: width }, lane));
+  return next;
+}
+
+export function forSeconds(seconds: number): () => boolean {
+  const end = performance.now() + 1000 * seconds;
+  return () => performance.now() < end;
+}

@@ -1,0 +1,155 @@
+import { execFile } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { availableParallelism, loadavg, tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs, promisify } from "node:util";
+import type { Job } from "./hub-library.ts";
+import { file, followers, post } from "./hub-server.ts";
+import { type Figures, SUBJECTS, type SubjectName } from "./hub-subjects.ts";
+
+// npm run bench:hub -- [--quick] [--dir=DIRECTORY] [SECTION...]
+// docs/hub/performance.md describes the method. This runs on Linux only, because it reads /proc.
+
+const { values: options, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { quick: { type: "boolean", default: false }, dir: { type: "string", default: tmpdir() } },
+});
+const SIZES = options.quick
+  ? { calls: 200, seconds: 1, messages: [10_000, 50_000], people: [100, 1000], followers: 2000, mebibytes: 256 }
+  : { calls: 2000, seconds: 5, messages: [10_000, 1_000_000], people: [1000, 100_000], followers: 50_000, mebibytes: 2048 };
+
+/** The figures of a section, by column. */
+type Table = Record<string, Figures>;
+
+/** Says that `value` is at most `factor` times `base`. The factors are wide, so that a busy machine passes. */
+type Check = readonly [what: string, value: number | undefined, factor: number, base: number | undefined];
+
+interface Section {
+  measure(): Promise<Table>;
+  checks(...columns: Figures[]): Check[];
+}
+
+const grows = (small: Figures, large: Figures, labels: string[]): Check[] =>
+  labels.map((label) => [`${label}, large against small`, large[label], 4, small[label]]);
+const STEADY = ["newest 50, p50 (ms)", "append, p50 (ms)", "append with an id, p50 (ms)"];
+
+const SECTIONS: Record<string, Section> = {
+  append: {
+    measure: () =>
+      columns(SUBJECTS, String, async (subject) => ({
+        ...(await run(subject, ["durable"])),
+        ...(await run(subject, ["unsynced"])),
+        ...(await run(subject, ["throughput"])),
+      })),
+    checks: (ours, sqlite) => [
+      ["append against SQLite's", ours["append, p50 (ms)"], 10, (sqlite["append, p50 (ms)"] ?? NaN) + 0.2],
+      ["append without sync against SQLite's", ours["append without sync, p50 (ms)"], 10, sqlite["append without sync, p50 (ms)"]],
+      ["one append in flight against 64", 1000 / (ours["append, p50 (ms)"] ?? NaN), 1, ours["64 appends in flight (messages/s)"]],
+    ],
+  },
+  messages: {
+    measure: () => scaled(SIZES.messages, (subject, messages) => run(subject, ["fill", "sql", "person"], { messages })),
+    checks: (small, large, sqlite) => [
+      ...grows(small, large, STEADY),
+      ["newest 50 against SQLite's", small["newest 50, p50 (ms)"], 20, sqlite["newest 50, p50 (ms)"]],
+      ["SQL after an append against the first", small["SQL after an append, p50 (ms)"], 0.25, small["SQL, first (ms)"]],
+    ],
+  },
+  people: {
+    measure: () => scaled(SIZES.people, (subject, people) => run(subject, ["fill", "person"], { people })),
+    checks: (small, large) => grows(small, large, STEADY),
+  },
+  post: {
+    measure: async () => ({ hub: await inDirectory((directory) => post(directory, SIZES.calls, SIZES.seconds)) }),
+    checks: (hub) => [
+      ["one POST in flight against 64", 1000 / (hub["POST until the response, p50 (ms)"] ?? NaN), 2, hub["64 POSTs in flight (messages/s)"]],
+    ],
+  },
+  followers: {
+    measure: () =>
+      columns(["SSE", "WebSocket"] as const, String, (protocol) =>
+        inDirectory((directory) => followers(directory, SIZES.followers, protocol)),
+      ),
+    // With few followers, the growth of the heap's young generation is most of the figure.
+    checks: (...protocols) =>
+      protocols.map((each) => ["KB for a follower against the target", each["memory for a follower (KB)"], 5, 20]),
+  },
+  file: {
+    measure: async () => ({ [`${SIZES.mebibytes} MiB`]: await inDirectory((directory) => file(directory, SIZES.mebibytes)) }),
+    checks: (hub) => [["memory against the size of the file", hub["peak additional memory (MB)"], 0.75, SIZES.mebibytes]],
+  },
+};
+
+async function inDirectory(measure: (directory: string) => Promise<Figures>): Promise<Figures> {
+  const directory = mkdtempSync(join(options.dir, "concord-bench-"));
+  try {
+    return await measure(directory);
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+/** Runs jobs one after the other on the same data. */
+function run(subject: SubjectName, names: Job["name"][], sizes: Partial<Job> = {}): Promise<Figures> {
+  return inDirectory(async (directory) => {
+    const figures: Figures = {};
+    for (const name of names) {
+      const job: Job = { calls: SIZES.calls, seconds: SIZES.seconds, people: 1, messages: 1000, ...sizes, name, subject, directory };
+      const script = join(import.meta.dirname, "hub-library.ts");
+      const { stdout } = await promisify(execFile)(process.execPath, ["--expose-gc", script, JSON.stringify(job)]);
+      Object.assign(figures, JSON.parse(stdout));
+    }
+    return figures;
+  });
+}
+
+async function columns<Item>(
+  items: readonly Item[],
+  title: (item: Item) => string,
+  measure: (item: Item) => Promise<Figures>,
+): Promise<Table> {
+  const table: Table = {};
+  for (const item of items) table[title(item)] = await measure(item);
+  return table;
+}
+
+function scaled(sizes: number[], measure: (subject: SubjectName, size: number) => Promise<Figures>): Promise<Table> {
+  return columns(
+    SUBJECTS.flatMap((subject) => sizes.map((size) => ({ subject, size }))),
+    ({ subject, size }) => `${subject}, ${format(size)}`,
+    ({ subject, size }) => measure(subject, size),
+  );
+}
+
+function format(value = NaN): string {
+  return value.toLocaleString("en", value < 100 ? { maximumSignificantDigits: 2 } : { maximumFractionDigits: 0 });
+}
+
+function markdown(name: string, table: Table): string {
+  const figures = Object.values(table);
+  const head = [name, ...Object.keys(table)];
+  const rows = Object.keys(figures[0] ?? {}).map((label) => [label, ...figures.map((column) => format(column[label]))]);
+  const widths = head.map((_, at) => Math.max(...[head, ...rows].map((row) => row[at]?.length ?? 0)));
+  const line = (cells: string[]): string =>
+    `| ${cells.map((cell, at) => cell[at === 0 ? "padEnd" : "padStart"](widths[at] ?? 0)).join(" | ")} |`;
+  const rule = widths.map((width, at) => (at === 0 ? "-" : ":").padStart(width, "-"));
+  return [head, rule, ...rows].map(line).join("\n");
+}
+
+const unknown = positionals.find((name) => !Object.hasOwn(SECTIONS, name));
+if (unknown !== undefined) {
+  console.error(`There is no section "${unknown}". Choose from ${Object.keys(SECTIONS).join(", ")}`);
+  process.exit(64);
+}
+console.log(`Node.js ${process.version}, ${availableParallelism()} cores, load ${format(loadavg()[0])}`);
+for (const [name, section] of Object.entries(SECTIONS)) {
+  if (positionals.length > 0 && !positionals.includes(name)) continue;
+  const started = performance.now();
+  const table = await section.measure();
+  console.log(`\n${markdown(name, table)}\n\nMeasured in ${format((performance.now() - started) / 1000)} s.`);
+  for (const [what, value = NaN, factor, base = NaN] of options.quick ? section.checks(...Object.values(table)) : []) {
+    if (value <= factor * base) continue;
+    console.error(`Regression: ${what}: ${format(value)} is more than ${factor} times ${format(base)}`);
+    process.exitCode = 1;
+  }
+}
