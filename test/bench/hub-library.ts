@@ -84,7 +84,10 @@ function fill(job: Job): Promise<Figures> {
       const others = (index: number): boolean => index < job.people - 1;
       await inFlight(256, others, (index) => subject.append(`p${index}`, [sample(index)]));
       for (let first = 0; first < job.messages; first += BATCH)
-        await subject.append("ann", Array.from({ length: BATCH }, (_, index) => sample(first + index, `m${first + index}`)));
+        await subject.append(
+          "ann",
+          Array.from({ length: BATCH }, (_, index) => sample(first + index, `m${first + index}`)),
+        );
       await subject.flush();
     });
     return { "write and flush all (s)": ms / 1000 };
@@ -123,7 +126,11 @@ function sql(job: Job): Promise<Figures> {
       await subject.append("ann", [sample(round)]);
       changed.push(await timed(report));
     }
-    return { "SQL, first (ms)": first, ...percentiles("SQL again", again, 50), ...percentiles("SQL after an append", changed, 50) };
+    return {
+      "SQL, first (ms)": first,
+      ...percentiles("SQL again", again, 50),
+      ...percentiles("SQL after an append", changed, 50),
+    };
   });
 }
 

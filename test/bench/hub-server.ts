@@ -98,7 +98,11 @@ export function followers(dataDir: string, wanted: number, protocol: "SSE" | "We
       // One source address has too few ports for 50,000 connections.
       const socket = connect({ host: "127.0.0.1", port: hub.port, localAddress: `127.0.0.${1 + (index % 16)}` });
       sockets[index] = socket;
-      const lines = [`GET /v1/people/p${index}/events HTTP/1.1`, "Host: localhost", `Authorization: ${hub.authorization}`];
+      const lines = [
+        `GET /v1/people/p${index}/events HTTP/1.1`,
+        "Host: localhost",
+        `Authorization: ${hub.authorization}`,
+      ];
       socket.write([...lines, ...headers, "", ""].join("\r\n"));
       assert.match(String(await once(socket, "data")), /^HTTP\/1.1 (200|101)/);
     };
@@ -139,7 +143,10 @@ export function file(dataDir: string, mebibytes: number): Promise<Figures> {
     const downMs = await timed(async () => {
       for await (const chunk of await hub.call("GET", `ann/files/${id}`)) checksum = crc32(chunk as Buffer, checksum);
     });
-    assert.equal(checksum, chunks.reduce((sum, chunk) => crc32(chunk, sum), 0));
+    assert.equal(
+      checksum,
+      chunks.reduce((sum, chunk) => crc32(chunk, sum), 0),
+    );
     const peak = 1024 * Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${hub.pid}/status`, "latin1"))?.[1]);
     const megabytes = (mebibytes * CHUNK.length) / MB;
     return {

@@ -31,7 +31,12 @@ export interface Subject {
 /** A message with 200 bytes of text. */
 export function sample(number: number, id?: string): Sample {
   const text = `Message ${number}: `.padEnd(200, "Where is my parcel? I ordered it last week. ");
-  return { ...(id === undefined ? {} : { id }), conversation: `c${number % 10}`, role: number % 2 ? "assistant" : "user", text };
+  return {
+    ...(id === undefined ? {} : { id }),
+    conversation: `c${number % 10}`,
+    role: number % 2 ? "assistant" : "user",
+    text,
+  };
 }
 
 export function openSubject(name: SubjectName, directory: string, sync: boolean): Promise<Subject> {

@@ -16,7 +16,14 @@ const { values: options, positionals } = parseArgs({
 });
 const SIZES = options.quick
   ? { calls: 200, seconds: 1, messages: [10_000, 50_000], people: [100, 1000], followers: 2000, mebibytes: 256 }
-  : { calls: 2000, seconds: 5, messages: [10_000, 1_000_000], people: [1000, 100_000], followers: 50_000, mebibytes: 2048 };
+  : {
+      calls: 2000,
+      seconds: 5,
+      messages: [10_000, 1_000_000],
+      people: [1000, 100_000],
+      followers: 50_000,
+      mebibytes: 2048,
+    };
 
 /** The figures of a section, by column. */
 type Table = Record<string, Figures>;
@@ -43,8 +50,18 @@ const SECTIONS: Record<string, Section> = {
       })),
     checks: (ours, sqlite) => [
       ["append against SQLite's", ours["append, p50 (ms)"], 10, (sqlite["append, p50 (ms)"] ?? NaN) + 0.2],
-      ["append without sync against SQLite's", ours["append without sync, p50 (ms)"], 10, sqlite["append without sync, p50 (ms)"]],
-      ["one append in flight against 64", 1000 / (ours["append, p50 (ms)"] ?? NaN), 1, ours["64 appends in flight (messages/s)"]],
+      [
+        "append without sync against SQLite's",
+        ours["append without sync, p50 (ms)"],
+        10,
+        sqlite["append without sync, p50 (ms)"],
+      ],
+      [
+        "one append in flight against 64",
+        1000 / (ours["append, p50 (ms)"] ?? NaN),
+        1,
+        ours["64 appends in flight (messages/s)"],
+      ],
     ],
   },
   messages: {
@@ -62,7 +79,12 @@ const SECTIONS: Record<string, Section> = {
   post: {
     measure: async () => ({ hub: await inDirectory((directory) => post(directory, SIZES.calls, SIZES.seconds)) }),
     checks: (hub) => [
-      ["one POST in flight against 64", 1000 / (hub["POST until the response, p50 (ms)"] ?? NaN), 2, hub["64 POSTs in flight (messages/s)"]],
+      [
+        "one POST in flight against 64",
+        1000 / (hub["POST until the response, p50 (ms)"] ?? NaN),
+        2,
+        hub["64 POSTs in flight (messages/s)"],
+      ],
     ],
   },
   followers: {
@@ -75,8 +97,12 @@ const SECTIONS: Record<string, Section> = {
       protocols.map((each) => ["KB for a follower against the target", each["memory for a follower (KB)"], 5, 20]),
   },
   file: {
-    measure: async () => ({ [`${SIZES.mebibytes} MiB`]: await inDirectory((directory) => file(directory, SIZES.mebibytes)) }),
-    checks: (hub) => [["memory against the size of the file", hub["peak additional memory (MB)"], 0.75, SIZES.mebibytes]],
+    measure: async () => ({
+      [`${SIZES.mebibytes} MiB`]: await inDirectory((directory) => file(directory, SIZES.mebibytes)),
+    }),
+    checks: (hub) => [
+      ["memory against the size of the file", hub["peak additional memory (MB)"], 0.75, SIZES.mebibytes],
+    ],
   },
 };
 
@@ -94,7 +120,16 @@ function run(subject: SubjectName, names: Job["name"][], sizes: Partial<Job> = {
   return inDirectory(async (directory) => {
     const figures: Figures = {};
     for (const name of names) {
-      const job: Job = { calls: SIZES.calls, seconds: SIZES.seconds, people: 1, messages: 1000, ...sizes, name, subject, directory };
+      const job: Job = {
+        calls: SIZES.calls,
+        seconds: SIZES.seconds,
+        people: 1,
+        messages: 1000,
+        ...sizes,
+        name,
+        subject,
+        directory,
+      };
       const script = join(import.meta.dirname, "hub-library.ts");
       const { stdout } = await promisify(execFile)(process.execPath, ["--expose-gc", script, JSON.stringify(job)]);
       Object.assign(figures, JSON.parse(stdout));

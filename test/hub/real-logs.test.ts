@@ -17,7 +17,10 @@ const AGENT = "airline agent";
 const BUSIEST = "person-6";
 
 const linesOf = <Line>(name: string) =>
-  readFileSync(join(LOGS, name), "utf8").trim().split("\n").map((line) => JSON.parse(line) as Line);
+  readFileSync(join(LOGS, name), "utf8")
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line) as Line);
 
 function histories(): Map<string, NewMessage[]> {
   const chats = linesOf<{ person: string; conversation: string; at: number; sender: string; text: string }>(CHATS);
@@ -25,7 +28,12 @@ function histories(): Map<string, NewMessage[]> {
   for (const [person, lines] of Map.groupBy(chats, (line) => line.person))
     people.set(
       person,
-      lines.map(({ conversation, at, sender, text }) => ({ conversation, time: new Date(at * 1000).toISOString(), sender, text })),
+      lines.map(({ conversation, at, sender, text }) => ({
+        conversation,
+        time: new Date(at * 1000).toISOString(),
+        sender,
+        text,
+      })),
     );
   const runs = linesOf<{ messages: { role: string }[] }>(RUNS).flatMap(({ messages }, run) =>
     messages.map((content) => ({ conversation: `run ${run}`, role: content.role, content })),
@@ -87,7 +95,8 @@ const run = test.runIf(IS_DEEP && existsSync(LOGS));
 run("SQL matches the counts before and after a flush", async () => {
   const dataDir = dataDirectory();
   const history = await open(dataDir);
-  for (const [person, messages] of histories()) for (const batch of batches(messages, 500)) await history.append(person, batch);
+  for (const [person, messages] of histories())
+    for (const batch of batches(messages, 500)) await history.append(person, batch);
   expect(await counts(history)).toEqual(expected());
   await history.flush();
   await history.close();

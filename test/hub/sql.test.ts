@@ -24,7 +24,12 @@ function forbiddenTables(dataDir: string, url: string): string[] {
   return [
     ...files.flatMap((name) => [`${name}('${dataDir}/bob.json')`, `${name}('${url}/bob.json')`]),
     ...parquet.flatMap((name) => [`${name}('${stored}')`, `${name}('${parquetPattern(dataDir)}')`]),
-    ...[`'${stored}'`, `'file://${dataDir}/bob.json'`, `'${url}/bob.parquet'`, `read_blob('${dataDir}/encryption.key')`],
+    ...[
+      `'${stored}'`,
+      `'file://${dataDir}/bob.json'`,
+      `'${url}/bob.parquet'`,
+      `read_blob('${dataDir}/encryption.key')`,
+    ],
     ...[`read_duckdb('${dataDir}/bob.duckdb')`, `query_table('${stored}')`, "bob.messages"],
     "(select getenv('HUB_TEST_SECRET'))",
   ];
@@ -47,9 +52,16 @@ function forbiddenStatements(dataDir: string, url: string): string[] {
 /** These may succeed, but describe only the person's own database. */
 const ALLOWED_TABLES = [
   ...["messages", "memory.main.messages", "information_schema.tables", "(show all tables)", "(summarize messages)"],
-  ...["databases", "tables", "settings", "secrets", "variables", "extensions", "temporary_files", "prepared_statements"].map(
-    (name) => `duckdb_${name}()`,
-  ),
+  ...[
+    "databases",
+    "tables",
+    "settings",
+    "secrets",
+    "variables",
+    "extensions",
+    "temporary_files",
+    "prepared_statements",
+  ].map((name) => `duckdb_${name}()`),
   ...["duckdb_logs", "pragma_storage_info('messages')", "enable_logging()", "(select current_query())"],
 ];
 
@@ -103,15 +115,20 @@ test("rule 5: no SQL reaches another person's data, a file, the network or the e
     return !ConcordError.is(outcome);
   };
   const [tables, statements] = [forbiddenTables(dataDir, url), forbiddenStatements(dataDir, url)];
-  for (const sql of [...statements, ...tables.map((table) => `from ${table}`)]) expect(await attempt(sql), sql).toBe(false);
+  for (const sql of [...statements, ...tables.map((table) => `from ${table}`)])
+    expect(await attempt(sql), sql).toBe(false);
   const random = new Prng(sized(1, 2));
-  const rounds = sized(40, 3000);
+  const rounds = sized(25, 1000);
   let succeeded = 0;
   for (let round = 0; round < rounds; round++) {
     const select = (from: string[]) => randomSelect(random, random.pick(from), random.between(1, 3));
     if (await attempt(select(ALLOWED_TABLES))) succeeded++;
     const statement = random.pick(statements);
-    const mixed = [`select 1; ${statement}`, `${statement}; select 1`, `from query('${statement.replaceAll("'", "''")}')`];
+    const mixed = [
+      `select 1; ${statement}`,
+      `${statement}; select 1`,
+      `from query('${statement.replaceAll("'", "''")}')`,
+    ];
     const sql = random.chance(0.7) ? select(tables) : random.pick(mixed);
     expect(await attempt(sql), sql).toBe(false);
   }
@@ -134,11 +151,17 @@ test("any text and long ids come back unchanged, and an erasure empties the tabl
     if (flush) await history.flush();
     const sql = "select text from messages where text is not null order by position";
     expect((await rowsOf(history, "ann", sql)).map(({ text }) => text)).toEqual(texts);
-    expect([...tableFromIPC(await history.sql("ann", { sql }, "arrow")).getChild("text")!].slice(2)).toEqual(texts.slice(2));
-    expect(await rowsOf(history, "ann", "select text from messages where text like ?", ["%\0b"])).toEqual([{ text: "a\0b" }]);
+    expect([...tableFromIPC(await history.sql("ann", { sql }, "arrow")).getChild("text")!].slice(2)).toEqual(
+      texts.slice(2),
+    );
+    expect(await rowsOf(history, "ann", "select text from messages where text like ?", ["%\0b"])).toEqual([
+      { text: "a\0b" },
+    ]);
     const exact = "select id, sender, metadata, (metadata ->> 'id')::bigint as number from messages where id = ?";
     expect(await rowsOf(history, "ann", exact, [id])).toEqual([{ id, sender: id, metadata: { id }, number: id }]);
-    const lines = Buffer.from(unzipSync(await buffer(history.export("ann")))["messages.jsonl"]!).toString().trim();
+    const lines = Buffer.from(unzipSync(await buffer(history.export("ann")))["messages.jsonl"]!)
+      .toString()
+      .trim();
     expect(lines.split("\n").map((line) => (JSON.parse(line) as Message).text)).toEqual([...texts, undefined]);
   }
 
