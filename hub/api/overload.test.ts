@@ -1,6 +1,4 @@
-import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { sized } from "../../test/support/depth.ts";
 import { Overload } from "./overload.ts";
 
 function rejected(overload: Overload) {
@@ -31,16 +29,4 @@ test("a lasting lag rejects queries first, then reads, then writes", () => {
 test("a pause, a busy machine and a few long tasks reject nothing", () => {
   expect(after([9, 60_000, 20])).toEqual([]);
   expect(after([4, 5000, 5000], [5, 0, 100], [4, 5000, 5000])).toEqual([]);
-});
-
-test.runIf(sized(false, true))("the monitor notices a thread that keeps computing", async () => {
-  const overload = new Overload();
-  const stop = overload.monitor();
-  for (let round = 0; round < 12; round += 1) {
-    const start = process.threadCpuUsage();
-    while (Object.values(process.threadCpuUsage(start)).reduce((a: number, b: number) => a + b) < 400_000);
-    await setImmediate();
-  }
-  stop();
-  expect(rejected(overload)).toContain("query");
 });

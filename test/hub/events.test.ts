@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { type ClientOptions, WebSocket } from "ws";
 import type { HistoryEvent } from "../../hub/history/schema.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
+import { IS_DEEP } from "../support/depth.ts";
 import { FaultProxy } from "../support/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../support/hub.ts";
 
@@ -44,11 +45,13 @@ async function webSocket(url: string, options: ClientOptions = {}) {
   };
 }
 
-test("Node's EventSource misses nothing when it is disconnected before its first event", async () => {
+// EventSource waits three seconds before it reconnects.
+test.runIf(IS_DEEP)("Node's EventSource misses nothing when it is disconnected before its first event", async () => {
   await say("browser", "before");
   const proxy = await FaultProxy.open(() => hub.port);
   onTestFinished(() => proxy.close());
   const script = `
+    process.stdin.resume();
     const source = new EventSource(process.argv[1]);
     source.onopen = () => setImmediate(() => console.log("open"));
     source.onmessage = ({ data, lastEventId }) => console.log(lastEventId, JSON.parse(data).data.text);`;

@@ -4,14 +4,17 @@ import { type IncomingMessage, request as httpRequest, type RequestOptions } fro
 import { connect } from "node:net";
 import { join } from "node:path";
 import { json, text } from "node:stream/consumers";
+import { setImmediate } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { Overload } from "../../hub/api/overload.ts";
 import { ROUTES } from "../../hub/api/routes.ts";
 import { History } from "../../hub/history/index.ts";
 import { LIMITS } from "../../hub/history/limits.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
+import { IS_DEEP } from "../support/depth.ts";
 import { startTestHub, type TestHub, type TestRequest } from "../support/hub.ts";
 import { serverTls } from "../support/server-tls.ts";
 
@@ -401,4 +404,15 @@ describe("closing", () => {
 
 test("an address in use is reported", async () => {
   await expect(hub.serve({ port: hub.port })).rejects.toThrow(`Cannot listen on 127.0.0.1:${hub.port} (EADDRINUSE)`);
+});
+
+test.runIf(IS_DEEP)("the overload monitor notices a thread that keeps computing", async () => {
+  const overload = new Overload();
+  onTestFinished(overload.monitor());
+  for (let round = 0; round < 12; round += 1) {
+    const start = process.threadCpuUsage();
+    while (process.threadCpuUsage(start).user < 400_000) JSON.stringify(ROUTES);
+    await setImmediate();
+  }
+  expect(() => overload.admit("query")).toThrow("The hub is overloaded");
 });
