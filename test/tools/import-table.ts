@@ -18,7 +18,14 @@ export interface Room {
 const ANY = "";
 
 /** The modules of the store that every layer of the hub may use. Each layer lists what it needs beyond these. */
-const HUB_BASE = ["node/index.ts", "node/client/", "node/contract/", "node/text/", "node/observability/"];
+const HUB_BASE = [
+  "node/index.ts",
+  "node/client/",
+  "node/contract/",
+  "node/text/",
+  "node/observability/",
+  "node/machine/assert.ts",
+];
 
 /** The only import table: ESLint and `tidy.test.ts` check it, and the map in each ARCHITECTURE.md is made from it. */
 export const ROOMS: readonly Room[] = [
@@ -298,7 +305,7 @@ export const ROOMS: readonly Room[] = [
     what:
       "The export `concord-kv/history`: people, keys, following and attachments. `parquet/` has the files, `sql/` the " +
       "queries, and `transfer/` export and import.",
-    imports: ["hub/journal/", ...HUB_BASE, "node/backup/", "node/storage/", "node/config/values.ts"],
+    imports: ["hub/journal/", ...HUB_BASE, "node/backup/", "node/api/http/schema-check.ts"],
     packages: [ANY],
   },
   {
@@ -328,6 +335,7 @@ export const ROOMS: readonly Room[] = [
       ...HUB_BASE,
       "node/cli/",
       "node/config/",
+      "node/main.ts",
       "node/backup/file-place.ts",
       "node/storage/root-token-file.ts",
     ],

@@ -4,6 +4,7 @@ import { join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { MUTANTS } from "../simulation/mutants.ts";
+import { DOCUMENTS, fencedExamples } from "./documents.ts";
 import { importedPath, mayImport, ROOMS } from "./import-table.ts";
 import { STARTED_FILE } from "./program.ts";
 
@@ -163,7 +164,8 @@ test("nothing stands in for something that is missing, or silences a check witho
   const banned = [
     /\b(?:TO[D]O|FIX[M]E|X[X]X|HA[C]K)\b/,
     /@ts-(?:ignore|nocheck)/,
-    /\bas an[y]\b/,
+    // A type assertion, but not "the same as any other".
+    /\bas an[y]\b(?! (?!as\b)[a-z])/,
     /eslint-disable(?!.*--)/,
     /\b(?:it|test|describe)\.only\b/,
   ];
@@ -196,7 +198,8 @@ test("every dependency is used", () => {
     string,
     object
   >;
-  const imported = CODE.flatMap((path) => text(path).match(/"[^"\n]+"/g) ?? []).map((each) => each.slice(1, -1));
+  const code = [...CODE.map(text), ...DOCUMENTS.flatMap(fencedExamples).map((example) => example.code)];
+  const imported = code.flatMap((each) => each.match(/"[^"\n]+"/g) ?? []).map((each) => each.slice(1, -1));
   const unused = Object.keys({ ...dependencies, ...devDependencies, ...optionalDependencies }).filter(
     (name) => !(name in TOOLS) && !imported.some((each) => each === name || each.startsWith(`${name}/`)),
   );
