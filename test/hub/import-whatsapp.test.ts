@@ -119,6 +119,14 @@ test("tells notices and typed dates from messages", async () => {
   ]);
 });
 
+test("an editor's dashes, spaces and Unicode form do not change the messages", async () => {
+  const ann = person();
+  const file = chat("10:00 - Zoë: a b\nc", "10:01 - Zoë left", "10:02 - Bob: IMG-20240113-WA0001.jpg (file attached)");
+  await ann.import(file);
+  const edited = file.replace(" - ", " – ").replace("a b", "a\u00a0b").replaceAll("\n", " \n").normalize("NFD");
+  expect(await ann.import(edited)).toMatchObject({ added: 0, known: 3 });
+});
+
 test("a longer export adds only its new messages, and chats that begin alike stay apart", async () => {
   const ann = person();
   const start = chat("10:00 - Messages are encrypted.", "10:00 - Ann: Happy new year");

@@ -127,6 +127,8 @@ describe("JSON Lines", () => {
     expect(stored.map(({ content }) => content)).toEqual([...messages, ...messages]);
     expect(stored[0]).toMatchObject({ role: "user", text: "Weather?" });
     expect(new Set(stored.map(({ conversation }) => conversation)).size).toBe(2);
+    const reordered = jsonLines({ messages }).replace(/("id":"call_1"),("function":.*?\})/, "$2,$1");
+    expect(await ann.import(reordered)).toMatchObject({ added: 0, known: 3 });
   });
 
   test("a bad message costs only itself", async () => {

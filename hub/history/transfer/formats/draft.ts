@@ -38,9 +38,12 @@ export const messageOf = (fields: Fields & { id: unknown }): Draft["message"] =>
 export const exactNumber = (source: string): number | string =>
   /^-?\d+$/.test(source) && !Number.isSafeInteger(Number(source)) ? source : Number(source);
 
+const sortFields = (_key: string, value: unknown): unknown =>
+  isFields(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value;
+
 /** Stored ids are derived from this. If it changes, importing a file again duplicates its messages. */
 export const digest = (...parts: unknown[]): string =>
-  createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 24);
+  createHash("sha256").update(JSON.stringify(parts, sortFields)).digest("hex").slice(0, 24);
 
 const COUNTED_MAX = 250_000;
 

@@ -62,8 +62,6 @@ function split(line: Fields): { known: Fields; extra: Fields } {
 export const peopleOf = (line: Fields): string[] =>
   [line, ...listOf(line["messages"])].flatMap((part) => textOf(split(fieldsOf(part)).known["person"]) ?? []);
 
-const sorted = (fields: Fields): unknown[] => Object.entries(fields).sort(([a], [b]) => (a < b ? -1 : 1));
-
 /** Reads lines that are one message, or a whole conversation as `{"messages": […]}`. */
 export class JsonLinesReader {
   readonly #idOf = contentIds();
@@ -77,19 +75,13 @@ export class JsonLinesReader {
     this.#person = person;
   }
 
-  *read(line: Fields, where: string): Generator<Item, void> {
+  *read(line: Fields, where: string): Generator<Item, void, undefined> {
     const { messages, ...header } = line;
     if (!Array.isArray(messages)) return yield* this.#message(split(line), where);
     if (messages.length === 0) return yield skip(where, 'the list "messages" is empty');
     const { known, extra } = split(header);
     const { id, person, conversation, time, ...rest } = known;
-    const key =
-      id === undefined
-        ? this.#idOf(
-            sorted(header),
-            messages.map((each) => sorted(fieldsOf(each))),
-          )
-        : digest(id);
+    const key = id === undefined ? this.#idOf(line) : digest(id);
     const others = Object.keys({ ...rest, ...extra }).length > 0 ? { line: { ...rest, ...extra } } : {};
     for (const [index, entry] of messages.entries()) {
       const original = fieldsOf(entry);
@@ -121,7 +113,11 @@ export class JsonLinesReader {
     }
   }
 
-  *#message({ known, extra }: ReturnType<typeof split>, where: string, derivedId?: string): Generator<Item, void> {
+  *#message(
+    { known, extra }: ReturnType<typeof split>,
+    where: string,
+    derivedId?: string,
+  ): Generator<Item, void, undefined> {
     const { person, position, changed, edited, group, copyTo, time: written, ...fields } = known;
     if (this.#person !== undefined && textOf(person) !== this.#person)
       return yield skip(where, "the message belongs to another person");
@@ -150,8 +146,8 @@ export class JsonLinesReader {
       if (typeof fields[name] === "number") fields[name] = String(fields[name]);
     }
     // Without a time, equal lines of different files are different messages. The first line tells the files apart.
-    const origin = (): unknown => readTime(written, Number) ?? (this.#first ??= digest(sorted(fields)));
-    const id = fields["id"] ?? derivedId ?? `line-${this.#idOf(origin(), sorted(fields))}`;
+    const origin = (): unknown => readTime(written, Number) ?? (this.#first ??= digest(fields));
+    const id = fields["id"] ?? derivedId ?? `line-${this.#idOf(origin(), fields)}`;
     // Stored messages keep the order of their history, which need not be that of their times.
     const rank = typeof position === "number" && changed !== undefined ? position : time;
     yield { where, rank, message: messageOf({ ...fields, id, time: isoOf(time) }) };

@@ -2,7 +2,12 @@ import { digest, type Fields, fieldsOf, isFields, type Item, messageOf, skip, te
 import { isoOf, readTime, UTC_NOTE, type Zone } from "./time.ts";
 
 /** Reads one message of Telegram Desktop's result.json. `chat` has the `id`, `type` and `name` of its chat. */
-export function* readTelegram(entry: unknown, chat: Fields, where: string, zone?: Zone): Generator<Item, void> {
+export function* readTelegram(
+  entry: unknown,
+  chat: Fields,
+  where: string,
+  zone?: Zone,
+): Generator<Item, void, undefined> {
   const { text, text_entities: entities, date, date_unixtime: unix, from, actor, ...rest } = fieldsOf(entry);
   const id = textOf(rest["id"]);
   if (id === undefined) return yield skip(where, 'the message has no "id"');

@@ -63,12 +63,13 @@ function loadPeriods(): Map<string, number[]> {
   const periods = new Map<string, number[]>();
   for (const locale of LOCALES.split(/\s+/)) {
     for (const dayPeriod of [undefined, "short"] as const) {
-      const format = new Intl.DateTimeFormat(locale, { hour: "numeric", hourCycle: "h12", dayPeriod, timeZone: "UTC" });
-      for (let hour = 0; hour < 24; hour++) {
+      const clock = { hour: "numeric", minute: "2-digit", hourCycle: "h12", timeZone: "UTC" } as const;
+      const format = new Intl.DateTimeFormat(locale, { ...clock, dayPeriod });
+      for (let hour = 0; hour < 24; hour += 0.5) {
         const word = wordOf(
           format.formatToParts(hour * 3_600_000).find(({ type }) => type === "dayPeriod")?.value ?? "",
         );
-        periods.set(word, [...(periods.get(word) ?? []), hour]);
+        periods.set(word, [...(periods.get(word) ?? []), Math.floor(hour)]);
       }
     }
   }

@@ -47,7 +47,7 @@ export class BlockReader {
     const sender =
       (name?.match(/["“”„«»]/g)?.length ?? 0) % 2 === 0 ? name?.replace(/[\u200e\u200f\u202a-\u202e]/g, "") : undefined;
     // People also type dates. In another style than the chat's, only a usual header with a sender begins a message.
-    const style = `${stamp.style} ${stamp.timeFirst} ${end.trim()}`;
+    const style = `${stamp.style} ${stamp.timeFirst} ${end.trim().replace("–", "-")}`;
     this.#style ??= style;
     if (style !== this.#style && (sender === undefined || stamp.timeFirst || end === ": ")) return undefined;
     return { where, stamp, sender, text: sender === undefined ? rest : rest.slice(prefix.length) };
@@ -56,13 +56,18 @@ export class BlockReader {
 
 // The words are translated, so only the punctuation is matched: "<attached: NAME>" and "NAME (file attached)".
 const ATTACHED =
-  /<[^<>:\n]{1,30}: ?([^<>\n]{1,255}\.\w{1,8})>|^\p{Cf}*([^\n/]{1,255}\.\w{1,8}) \([^()\n]{1,30}\)(?:\n|$)/u;
-const OMITTED = /^(?:\u200e|<[^<>\n]{1,40}>(?:\n|$))/;
+  /<[^<>:\n]{1,30}: ?([^<>\n]{1,255}\.\w{1,8})>|^\p{Cf}*([^\n/]{1,255}\.\w{1,8}) \([^()\n]{1,30}\)\s*?(?:\n|$)/u;
+const OMITTED = /^(?:\u200e|<[^<>\n]{1,40}>\s*?(?:\n|$))/;
 
 /** What identifies a message in every export of its chat, with or without media and seconds. */
 export function identityOf({ sender, text }: Block, wallClock: number): unknown[] {
   const media = sender !== undefined && (OMITTED.test(text) || ATTACHED.test(text));
-  return [Math.floor(wallClock / 60_000), sender, media ? "" : text.replace(/\u200e/g, "").trimEnd()];
+  const plain = (words = ""): string =>
+    words
+      .normalize("NFKC")
+      .replace(/[\s\u200e]+/g, " ")
+      .trim();
+  return [Math.floor(wallClock / 60_000), plain(sender), media ? "" : plain(text)];
 }
 
 /** Returns a reader for the blocks of one chat. `hasFile` says whether the export contains a file. */
