@@ -87,7 +87,7 @@ export class Access {
 
   /** Throws unless the caller may write to the history of every member in a `copyTo`. */
   checkCopies(admission: Admission, members: readonly string[]): void {
-    for (const person of members) {
+    for (const person of new Set(members)) {
       if (admission.caller.person !== undefined)
         this.#deny({ ...admission, person }, "A person's token cannot use copyTo");
       this.#require({ ...admission, person }, "write");

@@ -73,7 +73,7 @@ export class PersonTokens {
       // The same provider may also issue access tokens for applications. Those have another audience.
       if (provider === undefined || iss !== provider.url || ![aud].flat().includes(provider.audience)) return undefined;
       const { url: issuer, audience } = provider;
- const options = { issuer, audience, requiredClaims, clockTolerance: PROVIDER_CLOCK_TOLERANCE_SECONDS };
+      const options = { issuer, audience, requiredClaims, clockTolerance: PROVIDER_CLOCK_TOLERANCE_SECONDS };
       return callerOf((await jwtVerify(token, provider.keys, options)).payload);
     } catch (error) {
       if (ConcordError.is(error)) throw error;

@@ -1,0 +1,40 @@
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { runCommand } from "../support/command.ts";
+import { type Fields, securedHub } from "./secured-hub.ts";
+
+test("concord audit finds a person's tokens, exports, erasure and denials by pseudonym", async () => {
+  await using hub = await securedHub();
+  const directory = join(hub.dataDir, "audit");
+  const query = async (...flags: string[]) => {
+    const { out } = await runCommand(["audit", "query", directory, ...flags, "-o", "json"]);
+    return (JSON.parse(out) as { lines: Fields[] }).lines;
+  };
+  const token = await hub.personToken("ann");
+  await hub.call(hub.root, "POST /v1/people/ann/messages", { text: "hi" });
+  await hub.call(token, "GET /v1/people/ann/export");
+  await hub.call(token, "GET /v1/people/bob/export");
+  for (let count = 0; count < 3; count++) await hub.call(undefined, "DELETE /v1/people/ann");
+  await hub.call(hub.root, "DELETE /v1/people/ann");
+  const pseudonym = (await hub.call(hub.root, "GET /v1/people/ann/pseudonym")).json["pseudonym"] as string;
+  await hub.close();
+
+  const lines = await query("--for-key", pseudonym);
+  const denied = { operation: "erase", outcome: "denied", code: "CONCORD_CREDENTIALS_MISSING", from: "127.0.0.1" };
+  expect(lines).toMatchObject([
+    { operation: "createToken", user: "root", outcome: "ok", target: { verbs: ["read"] } },
+    { operation: "export", subject: pseudonym, token: (lines[0]?.["target"] as Fields)["token"], outcome: "ok" },
+    denied,
+    { operation: "erase", user: "root", outcome: "ok" },
+    { operation: "pseudonym", user: "root" },
+    { ...denied, count: 2 },
+  ]);
+  expect((await query("--by", pseudonym)).map(({ outcome }) => outcome)).toEqual(["ok", "denied"]);
+  expect((await query("--event", "admin"))[0]).toMatchObject({ operation: "start", target: { auth: "on" } });
+
+  expect((await runCommand(["audit", "verify", directory])).status).toBe(0);
+  const file = join(directory, "0000000001.jsonl");
+  await writeFile(file, (await readFile(file, "utf8")).replace('"user":"root"', '"user":"else"'));
+  expect((await runCommand(["audit", "verify", directory])).status).not.toBe(0);
+});
