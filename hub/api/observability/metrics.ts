@@ -1,12 +1,15 @@
 import { Counter, Histogram, Registry } from "prom-client";
+import type { TSchemaOptions } from "typebox";
+import { addAuditMetrics } from "../../../node/observability/audit-metrics.ts";
 import { addProcessMetrics } from "../../../node/observability/process-metrics.ts";
 import { addSeries } from "../../../node/observability/series.ts";
+import { Status } from "../../history/schema.ts";
 import type { OperationEvent } from "../../history/telemetry.ts";
 import type { Audit } from "../access/audit.ts";
 import type { FinishedRequest } from "./observer.ts";
 
 export interface MetricSources {
-  readonly engine: { status(): object };
+  readonly engine: { status(): Status };
   readonly audit: Pick<Audit, "counts">;
 }
 
@@ -22,13 +25,17 @@ export class HubMetrics {
   readonly #rows = this.#counter("rows_total", "Rows that requests and background work processed", "operation");
   readonly #bytes = this.#counter("bytes_total", "Bytes that requests and background work processed", "operation");
 
-  constructor({ audit }: MetricSources) {
+  constructor({ engine, audit }: MetricSources) {
     const registers = [this.#registry];
     addProcessMetrics(registers);
-    const lines = { name: "concord_hub_audit_lines_total", help: "Audit lines, written or dropped" };
-    addSeries(registers, { ...lines, type: "counter", labelNames: ["result"] }, () =>
-      Object.entries(audit.counts).map(([result, value]) => ({ labels: { result }, value })),
-    );
+    addAuditMetrics(registers, () => audit.counts);
+    for (const [field, schema] of Object.entries(Status.properties)) {
+      const name = `concord_hub_${field.replace(/[A-Z]/g, "_$&").toLowerCase()}`;
+      addSeries(registers, { name, help: (schema as TSchemaOptions).description ?? "", type: "gauge" }, () => {
+        const value = engine.status()[field as keyof Status];
+        return [{ value: Array.isArray(value) ? value.length : Number(value) }];
+      });
+    }
   }
 
   requestFinished(event: FinishedRequest, isStream: boolean): void {

@@ -10,8 +10,6 @@ import type { HubTracing } from "./tracing.ts";
 
 export interface ObserverOptions extends MetricSources {
   readonly logger: Logger;
-  /** Where OTLP is received. By default, the `OTEL_` variables of the process decide. */
-  readonly otlpEndpoint?: string | undefined;
 }
 
 /** A route of the API. Nothing in it comes from the request. */
@@ -65,11 +63,9 @@ export class Observer {
   }
 
   static async open(options: ObserverOptions): Promise<Observer> {
-    const { env } = process;
-    const endpoint = options.otlpEndpoint ?? env["OTEL_EXPORTER_OTLP_ENDPOINT"] ?? "";
-    if (!wantsTraces(endpoint, env)) return new Observer(options, undefined);
+    if (!wantsTraces(process.env["OTEL_EXPORTER_OTLP_ENDPOINT"], process.env)) return new Observer(options, undefined);
     const { HubTracing } = await import("./tracing.ts");
-    return new Observer(options, new HubTracing(endpoint, options.logger));
+    return new Observer(options, new HubTracing(options.logger));
   }
 
   begin({ headers, method = "" }: IncomingMessage): Observation {

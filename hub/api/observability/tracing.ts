@@ -20,9 +20,9 @@ const propagator = new W3CTraceContextPropagator();
 export class HubTracing {
   readonly #sender: SpanSender;
 
-  constructor(endpoint: string, logger: Logger) {
+  constructor(logger: Logger) {
     const service = { serviceName: "concord-hub", instanceId: hostname(), version: VERSION };
-    this.#sender = new SpanSender({ endpoint, ...service, samplesPerMillion: () => 1e6, logger });
+    this.#sender = new SpanSender({ endpoint: "", ...service, samplesPerMillion: () => 1e6, logger });
   }
 
   requestStarted(headers: IncomingHttpHeaders): RequestSpan | undefined {
