@@ -1,5 +1,4 @@
 import { Counter, Histogram, Registry } from "prom-client";
-import type { TSchemaOptions } from "typebox";
 import { addAuditMetrics } from "../../../node/observability/audit-metrics.ts";
 import { addProcessMetrics } from "../../../node/observability/process-metrics.ts";
 import { addSeries } from "../../../node/observability/series.ts";
@@ -31,7 +30,7 @@ export class HubMetrics {
     addAuditMetrics(registers, () => audit.counts);
     for (const [field, schema] of Object.entries(Status.properties)) {
       const name = `concord_hub_${field.replace(/[A-Z]/g, "_$&").toLowerCase()}`;
-      addSeries(registers, { name, help: (schema as TSchemaOptions).description ?? "", type: "gauge" }, () => {
+      addSeries(registers, { name, help: String(Reflect.get(schema, "description")), type: "gauge" }, () => {
         const value = engine.status()[field as keyof Status];
         return [{ value: Array.isArray(value) ? value.length : Number(value) }];
       });
