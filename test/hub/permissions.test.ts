@@ -8,6 +8,7 @@ const REQUIRED: Record<string, string[]> = {
   write: ["append", "update", "upload"],
   delete: ["delete", "deleteConversation", "deleteFile", "erase"],
   admin: ["people", "status", "pseudonym"],
+  operate: ["flush", "backup"],
   nothing: ["livez", "readyz", "health", "ready", "metrics", "openapi"],
 };
 const ALL = ["read", "write", "delete"];
@@ -19,10 +20,11 @@ const callers: Record<string, { token: string; has: string[] }> = {};
 
 beforeAll(async () => {
   hub = await securedHub();
-  callers["root"] = { token: hub.root, has: [...ALL, "admin"] };
+  callers["root"] = { token: hub.root, has: [...ALL, "admin", "operate"] };
   callers["admin"] = { token: await hub.user("admin", "read hub/admin"), has: ["admin"] };
+  callers["operate"] = { token: await hub.user("operate", "write hub/admin"), has: ["operate"] };
   const others = ["an", "anna", "ann/", "Ann"].map((name) => `read,write,delete hub/person/${name}`);
-  callers["other"] = { token: await hub.user("other", ...others, "write,delete hub/admin"), has: [] };
+  callers["other"] = { token: await hub.user("other", ...others, "delete hub/admin"), has: [] };
   callers["prefix"] = { token: await hub.user("prefix", "read,write,delete hub/person/ --prefix"), has: ALL };
   for (const verb of ALL) {
     callers[verb] = { token: await hub.user(verb, `${verb} hub/person/ann`), has: [verb] };

@@ -63,7 +63,7 @@ async function startProcess(folder: string, receiver: SpanReceiver, ...flags: st
 }
 
 /** Uses every route with good and bad input, and returns the tokens that were involved. */
-async function exercise(url: string, root: string): Promise<Record<string, string>> {
+async function exercise(url: string, root: string, flushes: boolean): Promise<Record<string, string>> {
   const { person, member, erased, text, delta, sender, content, link, fileName, fileContent, query, wrongToken } =
     SECRETS;
   const P = `/v1/people/${encodeURIComponent(person)}`;
@@ -104,6 +104,8 @@ async function exercise(url: string, root: string): Promise<Record<string, strin
   await ok(`POST /v1/people/${erased}/messages`, { text });
   await ok(`DELETE /v1/people/${erased}`);
   const personToken = (await ok(`POST ${P}/tokens`))["token"] as string;
+  if (flushes) await ok("POST /v1/flush");
+  await ok("POST /v1/backup", { target: unique("backup") });
   expect((await send(url, undefined, `GET ${P}/events?after=0&token=${personToken}`)).status).toBe(200);
 
   for (const sql of [`select ${query} from`, "select text::int from messages", "select error(sender) from messages"])
@@ -163,10 +165,10 @@ async function leaks(...flags: string[]): Promise<string[]> {
   };
   for (const signal of ["SIGKILL", "SIGTERM"] as const) {
     const flushes = signal === "SIGTERM";
-    const hub = await startProcess(folder, receiver, ...flags, ...(flushes ? ["--flush-after=50ms"] : []));
-    const tokens = await exercise(hub.url, hub.root);
+    const hub = await startProcess(folder, receiver, ...flags);
+    const tokens = await exercise(hub.url, hub.root, flushes);
     const operations = () => new Set(receiver.spans.map(({ attributes }) => attributes["concord.operation"]));
-    const expected = [...ROUTES.map(({ id }) => id), ...(flushes ? ["flush"] : [])];
+    const expected = [...ROUTES.map(({ id }) => id), "copy"];
     await expect.poll(() => expected.filter((id) => !operations().has(id))).toEqual([]);
     const metrics = (await send(hub.url, undefined, "GET /metrics")).text;
     const audit = ["audit", "query", join(folder, "data/audit"), "-o", "json"];
@@ -190,6 +192,6 @@ test("no name, content or token is on disk, or in the log, the metrics, the audi
 test.runIf(IS_DEEP)("without encryption, only stored messages are readable", async () => {
   const found = await leaks("--encryption=off");
   expect(found).toContainEqual(expect.stringMatching(/^text in .*\.parquet$/));
-  expect(found.filter((leak) => !/ in \/data\/(history|store\/(log|checkpoint))/.test(leak))).toEqual([]);
+  expect(found.filter((leak) => !/ in \/data\/(history|store\/(log|checkpoint))| in \/backup/.test(leak))).toEqual([]);
   expect(found.filter((leak) => /^(root|personToken|signature|wrongToken|query) /.test(leak))).toEqual([]);
 });

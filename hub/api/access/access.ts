@@ -40,6 +40,7 @@ export interface Demand {
 export interface Admission extends Action, Demand {
   readonly caller: Caller;
   readonly headerToken: string | undefined;
+  readonly isReadOnly: boolean;
 }
 
 const EVERYBODY: Caller = { may: () => true };
@@ -71,7 +72,8 @@ export class Access {
   /** Authenticates a request, checks its permission, and counts it against the rate limits. */
   async admit(request: IncomingMessage, demand: Demand): Promise<Admission> {
     const headerToken = BEARER.exec(request.headers.authorization ?? "")?.[1];
-    const admission = await this.#authorize({ ...demand, headerToken, from: request.socket.remoteAddress });
+    const isReadOnly = request.method === "GET" || request.method === "HEAD";
+    const admission = await this.#authorize({ ...demand, headerToken, isReadOnly, from: request.socket.remoteAddress });
     // The caller's own limit comes first, so that a caller who exceeds it cannot use up the total.
     const { person, user } = admission.caller;
     if (person !== undefined) await this.#rates.person.count(person);
@@ -157,7 +159,8 @@ export class Access {
     if (permission === "token" && caller.person !== undefined)
       this.#deny(admission, "A person's token cannot create tokens");
     const key = permission === "admin" ? ADMIN_KEY : personKey(person);
-    const verbs = permission === "token" ? VERBS : [permission === "admin" ? "read" : permission];
+    const adminVerb = admission.isReadOnly ? "read" : "write";
+    const verbs = permission === "token" ? VERBS : [permission === "admin" ? adminVerb : permission];
     if (verbs.some((verb) => caller.may(verb, key))) return;
     const who = caller.user === undefined ? "The person's token" : `The user ${JSON.stringify(caller.user)}`;
     this.#deny(admission, `${who} lacks the permission to ${verbs.join(" or ")} ${JSON.stringify(this.#prefix + key)}`);

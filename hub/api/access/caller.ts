@@ -1,7 +1,10 @@
 export const VERBS = ["read", "write", "delete"] as const;
 export type Verb = (typeof VERBS)[number];
 
-/** What a route requires: a verb on its person, `admin`, or `token`, which is any verb but not by a person's token. */
+/**
+ * What a route requires: a verb on its person, `admin` (to read for GET, otherwise to write), or `token` (any verb on
+ * its person, but not with a person's token).
+ */
 export type Permission = Verb | "admin" | "token";
 
 /** An authenticated client. */
