@@ -36,6 +36,11 @@ test("a request has one log line, one event and one span, which continues the ca
   expect(receiver.spans.filter((span) => span.traceId === traceId)).toMatchObject([
     { name: `POST ${route}`, parentSpanId, service: "concord-hub", attributes: { "http.response.status_code": 201 } },
   ]);
+  for (let count = 0; count < 17; count++) {
+    await hub.call(hub.root, "POST /v1/people/ann/messages", { text: "a" });
+    await hub.call(hub.root, "POST /v1/flush");
+  }
+  await expect.poll(() => receiver.spans.map(({ name }) => name)).toContain("merge");
   const flush = receiver.spans.find(({ name }) => name === "flush")!;
   expect(flush.attributes["concord.rows"]).toBe(2);
   expect(Math.abs(Number(flush.startTimeUnixNano) / 1e6 - Date.now())).toBeLessThan(3_600_000);
@@ -69,11 +74,9 @@ test("metrics count requests, background work and followers, with labels that ca
 test("a bug is logged with its stack frames, and without its message", async () => {
   const lines: string[] = [];
   const logger = jsonLogger({ level: "info", stream: { write: (line) => lines.push(line) } });
-  await using hub = await securedHub();
-  const status = (await hub.call(hub.root, "GET /v1/status")).json as never;
   const observer = await Observer.open({
     logger,
-    engine: { status: () => status },
+    engine: { status: () => expect.unreachable() },
     audit: { counts: { written: 0, dropped: 0 } },
   });
   observer.begin(new IncomingMessage(new Socket())).end(500, new TypeError("Cannot read secret\n    at secret"));

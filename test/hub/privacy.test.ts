@@ -4,9 +4,12 @@ import { once } from "node:events";
 import { mkdir, mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
 import { parquetReadObjects } from "hyparquet";
 import { expect, onTestFinished, test } from "vitest";
 import { ROUTES } from "../../hub/api/routes.ts";
+import { decompress } from "../../node/audit/decompress.ts";
 import { packagePath } from "../../node/package.ts";
 import { runCommand } from "../support/command.ts";
 import { IS_DEEP } from "../support/depth.ts";
@@ -45,7 +48,7 @@ function spellings(text: string): Buffer[] {
 async function startProcess(folder: string, receiver: SpanReceiver, ...flags: string[]) {
   const settings = ["--listen=127.0.0.1:0", "--data-dir=data", "--log-level=debug", ...flags];
   const otel = { OTEL_EXPORTER_OTLP_ENDPOINT: receiver.url, OTEL_BSP_SCHEDULE_DELAY: "10" };
-  const child = spawn(process.execPath, [packagePath("node/main.ts"), "hub", ...settings], {
+  const child = spawn(process.execPath, [packagePath("node/cli/concord.js"), "hub", ...settings], {
     cwd: folder,
     env: { PATH: process.env["PATH"], TMPDIR: join(folder, "tmp"), ...otel },
   });
@@ -128,7 +131,7 @@ async function exercise(url: string, root: string, flushes: boolean): Promise<Re
   return { root: root.split("_")[2]!, personToken, signature: personToken.split(".")[2]! };
 }
 
-/** Every file and file name. Parquet is also decoded, because its compression could hide a text. */
+/** Every file and file name. Parquet and backups are also decoded, because their compression could hide a text. */
 async function readAll(folder: string): Promise<[string, Buffer][]> {
   const found: [string, Buffer][] = [];
   for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
@@ -137,6 +140,7 @@ async function readAll(folder: string): Promise<[string, Buffer][]> {
     if (!entry.isFile() || entry.name === "root-token") continue;
     const bytes = await readFile(path);
     found.push([path, bytes]);
+    if (path.endsWith(".zst")) found.push([path, await buffer(decompress(Readable.from([bytes])))]);
     if (!path.endsWith(".parquet")) continue;
     const rows = await parquetReadObjects({ file: new Uint8Array(bytes).buffer });
     found.push([
@@ -184,7 +188,7 @@ async function leaks(...flags: string[]): Promise<string[]> {
   return [...found];
 }
 
-test("no name, content or token is on disk, or in the log, the metrics, the audit log or a span", async () => {
+test.runIf(IS_DEEP)("no name, content or token is on disk, or in a log, a metric or a span", async () => {
   expect(await leaks()).toEqual([]);
 });
 
