@@ -15,7 +15,10 @@ test("a request has one log line, one event and one span, which continues the ca
   const events: unknown[] = [];
   const collect = (event: unknown) => events.push(event);
   OPERATIONS.subscribe(collect);
-  onTestFinished(async () => void (OPERATIONS.unsubscribe(collect), await receiver.close()));
+  onTestFinished(() => {
+    OPERATIONS.unsubscribe(collect);
+    return receiver.close();
+  });
   vi.stubEnv("OTEL_EXPORTER_OTLP_ENDPOINT", receiver.url);
   vi.stubEnv("OTEL_BSP_SCHEDULE_DELAY", "10");
   await using hub = await securedHub({ flushAfter: 20 });

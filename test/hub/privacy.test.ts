@@ -55,7 +55,8 @@ async function startProcess(folder: string, receiver: SpanReceiver, ...flags: st
   onTestFinished(() => void child.kill("SIGKILL"));
   const closed = once(child, "close");
   let output = "";
-  for (const stream of [child.stdout, child.stderr]) stream.setEncoding("utf8").on("data", (text) => (output += text));
+  for (const stream of [child.stdout, child.stderr])
+    stream.setEncoding("utf8").on("data", (text: string) => (output += text));
   await expect.poll(() => output).toMatch(/ready at http/);
   return {
     url: /ready at (http\S+)/.exec(output)![1]!,

@@ -1,7 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { decodeJwt, SignJWT, UnsecuredJWT } from "jose";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
+import { runCommand } from "../support/command.ts";
 import { IS_DEEP } from "../support/depth.ts";
+import { startTestHub } from "../support/hub.ts";
 import { openIdProvider, type SecuredHub, securedHub } from "./secured-hub.ts";
 
 const INVALID = "CONCORD_TOKEN_INVALID";
@@ -105,6 +107,14 @@ test.runIf(IS_DEEP)("a revoked token and a revoked permission stop working when 
   await hub.concord(`token revoke ${first.split("_")[1]}`);
   await hub.concord("role revoke-permission second shop/hub/person/ann");
   await expect.poll(() => Promise.all([read(first), read(second)])).toEqual([INVALID, "CONCORD_PERMISSION_DENIED"]);
+});
+
+test.runIf(IS_DEEP)("an open stream ends after its token is revoked", async () => {
+  await using at = await startTestHub({ api: { testing: { tickMs: 5 } } });
+  const stream = await at.fetch("GET", "/v1/people/ann/events");
+  const argv = ["token", "revoke", at.token.split("_")[1]!, "--token-file", `${at.dataDir}/store/root-token`];
+  expect(await runCommand(argv, { endpoints: at.storeUrl })).toMatchObject({ status: 0 });
+  expect(await stream.text()).toMatch(/event: problem\ndata: .*CONCORD_TOKEN_INVALID/);
 });
 
 test("a revoked token is invalid, also if the store's auth is then disabled", async () => {
