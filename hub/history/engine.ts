@@ -258,16 +258,15 @@ export class Engine implements Backend {
   async #finishWrite(person: Person, mayReturnEarly: boolean): Promise<void> {
     this.#flusher.afterWrite(person);
     const hasEffects = person.tail.copies.length > 0 || person.tail.released.size > 0;
-    if (mayReturnEarly && !hasEffects) return this.#watchForLoss(person.durable);
+    if (mayReturnEarly && !hasEffects) {
+      person.durable.catch((error: unknown) => (this.#lostWrite ??= error as Error));
+      return;
+    }
     await person.durable.catch((cause: unknown) => {
       throw unknownOutcome(cause as Error);
     });
     // The write has succeeded. If one of these steps fails, the next flush repeats it and reports the error.
     if (hasEffects) await Promise.allSettled([copyToMembers(this.#people, person), removeReleased(person)]);
-  }
-
-  #watchForLoss(durable: Promise<void>): void {
-    durable.catch((error: unknown) => (this.#lostWrite ??= error as Error));
   }
 
   async *#downloads({ key }: Person): AsyncGenerator<Download> {

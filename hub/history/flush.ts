@@ -1,5 +1,6 @@
 import { targetOfPartial } from "../../node/backup/file-place.ts";
 import { copyToMembers } from "./groups.ts";
+import { rewriteInWorker } from "./parquet/encoder.ts";
 import { isDamaged } from "./parquet/files.ts";
 import {
   fileAt,
@@ -63,12 +64,12 @@ async function replace(
   rows: readonly Row[],
   tally: Tally,
 ): Promise<void> {
-  const { files, encoder, settings } = person.partition.services;
+  const { files, settings } = person.partition.services;
   const key = person.existingKey;
   const old = person.files.filter((file) => overlaps(file, range) && !file.isLost);
   const inputs = [];
   for (const file of old) inputs.push({ name: file.name, bytes: (await files.verified(key, file)).bytes });
-  const result = await encoder.rewrite({
+  const result = await rewriteInWorker({
     ...{ first: range.first, last: range.last, changed, inputs, rows, key: key.cipher },
     isEncrypted: settings.encryption,
     expiredBeforeMs: Date.now() - settings.keepHistoryMs,

@@ -72,7 +72,7 @@ export class Flusher {
 
   /** Flushes everybody who has changes now, unless the deadline passes first. */
   async flushAll(deadlineMs = Infinity): Promise<void> {
-    const partitions = await Promise.all(this.#people.partitions.map((_, number) => this.#people.running(number)));
+    const partitions = await this.#people.allRunning();
     await mapInParallel(
       partitions.flatMap(({ retaining }) => [...retaining]),
       async (person) => (Date.now() < deadlineMs ? this.flush(person) : undefined),

@@ -80,8 +80,8 @@ export class Follower {
     }
   }
 
-  get #isInterrupted(): boolean {
-    return this.#isEnded || this.#isErased;
+  #isInterrupted(): boolean {
+    return this.#isEnded || this.#isErased || !this.#person.partition.isRunning;
   }
 
   #dropQueue(behindUntil: number): void {
@@ -95,7 +95,7 @@ export class Follower {
     this.#dropQueue(this.#behindUntil);
     await this.#person.settled();
     for (const notice of notices) {
-      if (this.#isInterrupted) return;
+      if (this.#isInterrupted()) return;
       const isUnseen = this.#unseen?.delete(notice.row.position) === true;
       this.#delivered = notice.row.changed;
       yield isUnseen ? wholeEvent(notice.row) : eventOf(notice, this.#name);
@@ -113,7 +113,7 @@ export class Follower {
     let later: Pick<Row, "position" | "changed">[] = [];
     let firstLater = Infinity;
     for await (const block of blocksIn(person, { first: 1, last: upTo }, (file) => file.changed <= after)) {
-      if (this.#isInterrupted) return;
+      if (this.#isInterrupted()) return;
       for (const { position, changed } of block.rows) {
         if (changed > upTo) unseen.add(position);
         if (changed <= after || changed > upTo) continue;
@@ -128,7 +128,7 @@ export class Follower {
       await person.settled();
       for (const { position, changed } of due) {
         const row = inBlock.get(position) ?? (await rowAt(person, position));
-        if (this.#isInterrupted) return;
+        if (this.#isInterrupted()) return;
         if (row?.changed !== changed) unseen.add(position);
         else {
           unseen.delete(position);
@@ -136,7 +136,7 @@ export class Follower {
         }
       }
     }
-    if (!this.#isInterrupted) this.#delivered = upTo;
+    if (!this.#isInterrupted()) this.#delivered = upTo;
   }
 }
 

@@ -3,14 +3,12 @@ import { mapInParallel } from "./mutex.ts";
 import { isDamaged } from "./parquet/files.ts";
 import type { People } from "./people.ts";
 import type { Person } from "./person.ts";
-import { findRows, rowAt } from "./reads.ts";
+import { findRows } from "./reads.ts";
 import { attachmentsOf, isLive, messageOf, type Row } from "./row.ts";
 import type { Message } from "./schema.ts";
 import type { PendingCopy } from "./tail.ts";
 import { observed } from "./telemetry.ts";
 import { commitDeletion, keyForWriting } from "./writes.ts";
-
-type Copy = PendingCopy & { readonly row: Row };
 
 /**
  * Copies a group's pending changes into the histories of its members, in the group's order. The group keeps the
@@ -20,7 +18,7 @@ export async function copyToMembers(people: People, group: Person): Promise<void
   if (group.tail.copies.length === 0) return;
   const { keys, logger } = people.services;
   // Waiting for the repair of one member's file would stop the whole group, so that member misses the change.
-  const skipDamaged = (error: unknown): undefined => {
+  const skipDamaged = (error: unknown): void => {
     if (!isDamaged(error)) throw error;
     logger?.error("A group's message was not copied", { detail: (error as Error).message });
   };
@@ -29,17 +27,11 @@ export async function copyToMembers(people: People, group: Person): Promise<void
     const last = pending.at(-1);
     if (last === undefined) return;
     await observed(logger, "copy", async (tally) => {
-      const byMember = new Map<string, Copy[]>();
-      for (const copy of pending) {
-        const row = copy.row ?? (await rowAt(group, copy.position).catch(skipDamaged));
-        if (row === undefined) continue;
-        for (const name of copy.members)
-          byMember
-            .set(name, byMember.get(name) ?? [])
-            .get(name)
-            ?.push({ ...copy, row });
-        tally.rows += copy.members.length;
-      }
+      const byMember = Map.groupBy(
+        pending.flatMap((copy) => copy.members.map((name) => ({ ...copy, name }))),
+        ({ name }) => name,
+      );
+      tally.rows = pending.length;
       await group.settled();
       await mapInParallel([...byMember], ([name, copies]) =>
         people
@@ -49,12 +41,17 @@ export async function copyToMembers(people: People, group: Person): Promise<void
           })
           .catch(skipDamaged),
       );
-      group.confirmCopies(last.changed);
+      group.confirmCopies(last.row.changed);
     });
   });
 }
 
-async function applyCopies(group: PersonKey, member: Person, name: string, copies: readonly Copy[]): Promise<void> {
+async function applyCopies(
+  group: PersonKey,
+  member: Person,
+  name: string,
+  copies: readonly PendingCopy[],
+): Promise<void> {
   // An edit in the group must not bring back a member who was erased.
   if (member.key === undefined && !copies.some(({ isNew }) => isNew)) return;
   const key = await keyForWriting(member, name);
@@ -86,7 +83,7 @@ async function applyCopies(group: PersonKey, member: Person, name: string, copie
   }
 }
 
-/** Returns undefined if the new version differs in more than added text, as it can after a restart or a member's edit. */
+/** Returns undefined if the new version differs in more than added text, as it does after a member's own edit. */
 function deltaOf(old: Row, message: Message): { offset: number; text: string } | undefined {
   const before = messageOf(old);
   const [start, text] = [before.text ?? "", message.text ?? ""];

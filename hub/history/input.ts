@@ -23,17 +23,17 @@ export function checkedName(what: string, name: unknown): string {
 }
 
 export function checked<Schema extends TSchema>(what: string, schema: Schema, value: unknown): Static<Schema> {
-  return matching(what, schema, copyJson(what, value, 0, { bytes: LIMITS.requestBytes }));
+  return matching(what, schema, new JsonCopier().copy(what, value));
 }
 
 export function checkedMessages(messages: unknown): CheckedMessage[] {
   if (!Array.isArray(messages)) throw invalid("messages is not a list, expected a list of messages");
   if (messages.length > LIMITS.batchMessages)
     throw invalid(`The batch has ${messages.length} messages, expected at most ${LIMITS.batchMessages}. Split it`);
-  const budget = { bytes: LIMITS.requestBytes };
+  const copier = new JsonCopier();
   return Array.from(messages, (message, at) => {
     const what = messages.length === 1 ? "message" : `messages[${at}]`;
-    return checkedMessage(what, copyJson(what, message, 0, budget));
+    return checkedMessage(what, copier.copy(what, message));
   });
 }
 
@@ -128,26 +128,44 @@ function matching<Schema extends TSchema>(what: string, schema: Schema, value: u
   }
 }
 
-/** Copies a value as `JSON.stringify` would, but rejects whatever that would change silently. */
-function copyJson(what: string, value: unknown, depth: number, budget: { bytes: number }): unknown {
-  budget.bytes -= typeof value === "string" ? value.length + 1 : 1;
-  if (budget.bytes < 0) throw tooLarge(`The request has more than ${LIMITS.requestBytes} bytes. Split it`);
-  if (typeof value === "string" && /\p{Cs}/u.test(value))
-    throw invalid(`${what} contains half a surrogate pair. Cut text between characters, or use toWellFormed()`);
-  if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value)) return value;
-  if (value instanceof URL || (value instanceof Date && !Number.isNaN(value.getTime()))) return value.toJSON();
-  if (depth > LIMITS.jsonDepth) throw invalid(`${what.slice(0, 60)}… is nested more than ${LIMITS.jsonDepth} levels`);
-  const copy = (step: string, part: unknown): unknown => copyJson(what + step, part, depth + 1, budget);
-  if (Array.isArray(value)) return Array.from(value, (item, at) => copy(`[${at}]`, item));
-  const kind = Object.prototype.toString.call(value).slice("[object ".length, -1);
-  if (kind !== "Object")
-    throw invalid(
-      `${what} is ${typeof value === "number" ? value : kind}, which JSON cannot represent. Convert it first`,
-    );
-  const { toJSON } = value as { readonly toJSON?: unknown };
-  if (typeof toJSON === "function") return copy("", toJSON.call(value));
-  const fields = Object.entries(value as object).filter(([, field]) => field !== undefined);
-  return Object.fromEntries(
-    fields.map(([key, field]) => [copy("", key) as string, copy(`.${key.slice(0, 60)}`, field)]),
-  );
+/** Copies the values of one request as `JSON.stringify` would, but rejects whatever that would change silently. */
+class JsonCopier {
+  #bytes = 0;
+  #path: (string | number)[] = [];
+
+  copy(what: string, value: unknown): unknown {
+    this.#path = [what];
+    return this.#value(value);
+  }
+
+  #value(value: unknown): unknown {
+    this.#bytes += 2 + (typeof value === "string" ? Buffer.byteLength(value) : 0);
+    if (this.#bytes > LIMITS.requestBytes)
+      throw tooLarge(`The request has more than ${LIMITS.requestBytes} bytes. Split it`);
+    if (typeof value === "string" && /\p{Cs}/u.test(value))
+      throw this.#invalid("contains half a surrogate pair. Cut text between characters, or use toWellFormed()");
+    if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value))
+      return value;
+    if (this.#path.length > LIMITS.jsonDepth) throw this.#invalid(`is nested more than ${LIMITS.jsonDepth} levels`);
+    if (Array.isArray(value)) return [...(value as unknown[])].map((item, at) => this.#part(at, item));
+    if (value instanceof URL || (value instanceof Date && !Number.isNaN(value.getTime()))) return value.toJSON();
+    const kind = typeof value === "number" ? value : Object.prototype.toString.call(value).slice("[object ".length, -1);
+    if (kind !== "Object") throw this.#invalid(`is ${kind}, which JSON cannot represent. Convert it first`);
+    const { toJSON } = value as { readonly toJSON?: unknown };
+    if (typeof toJSON === "function") return this.#part("toJSON()", toJSON.call(value));
+    const fields = Object.entries(value as object).filter(([, field]) => field !== undefined);
+    return Object.fromEntries(fields.map(([key, field]) => [this.#value(key) as string, this.#part(key, field)]));
+  }
+
+  #part(step: string | number, value: unknown): unknown {
+    this.#path.push(step);
+    const copy = this.#value(value);
+    this.#path.pop();
+    return copy;
+  }
+
+  #invalid(problem: string): ConcordError {
+    const place = this.#path.map((step) => (typeof step === "number" ? `[${step}]` : `.${step}`)).join("");
+    return invalid(`${place.slice(1, 200)} ${problem}`);
+  }
 }

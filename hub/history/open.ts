@@ -15,7 +15,6 @@ import { openIdentity } from "./identity.ts";
 import { Keys } from "./keys.ts";
 import { ignore } from "./mutex.ts";
 import { type OpenOptions, settingsOf } from "./options.ts";
-import { Encoder } from "./parquet/encoder.ts";
 import { ParquetFiles } from "./parquet/files.ts";
 import { isJournalEmpty } from "./partition.ts";
 import { People } from "./people.ts";
@@ -61,7 +60,6 @@ export async function openEngine(options: OpenOptions): Promise<Engine> {
     ...{ settings, logger, store, prefix, journal, folder, env },
     keys: new Keys(store, `${prefix}people/`, root),
     files: new ParquetFiles(folder),
-    encoder: parts.adopt(new Encoder(), (encoder) => encoder.close()),
     attachments: new Attachments(folder),
     cleanup: new Cleanup(store, `${prefix}cleanup/`, folder),
   });

@@ -1,8 +1,9 @@
 import { invalid } from "./input.ts";
 import { LIMITS } from "./limits.ts";
+import { mapInParallel } from "./mutex.ts";
+import { isDamaged } from "./parquet/files.ts";
 import type { People } from "./people.ts";
 import type { Person } from "./person.ts";
-import { mapInParallel } from "./mutex.ts";
 import { newestRows, tallyAll } from "./reads.ts";
 import { messageOf } from "./row.ts";
 import type { Conversation, ListOptions, Message, MessagePage, Page, PageOptions, PersonInfo } from "./schema.ts";
@@ -14,18 +15,24 @@ export async function listMessages(person: Person, options: ListOptions): Promis
   const { changed } = person.tail;
   const items: Message[] = [];
   let bytes = 0;
-  for await (const row of newestRows(person, Math.min(changed, positionOf(cursor)), conversation)) {
-    const isInTurn = wholeTurns && items.at(-1)?.role !== "user";
+  const isFull = (): boolean =>
     // Whole turns may exceed the limits of a page, but not without bound in a history that has no turns.
-    const isFull = isInTurn
+    wholeTurns && items.at(-1)?.role !== "user"
       ? items.length >= limit + LIMITS.pageItems || bytes >= 4 * LIMITS.pageBytes
       : items.length >= limit || bytes >= LIMITS.pageBytes;
-    if (isFull) return { items, cursor: String(row.position), changed };
-    const { json } = row;
-    items.push(messageOf({ json }));
-    bytes += json.length;
+  try {
+    for await (const row of newestRows(person, Math.min(changed, positionOf(cursor)), conversation)) {
+      if (isFull()) return { items, cursor: String(row.position), changed };
+      const { json } = row;
+      items.push(messageOf({ json }));
+      bytes += json.length;
+    }
+    return { items, changed };
+  } catch (error) {
+    // The damaged file was read only to see whether more follows, so the next page reports it.
+    if (isDamaged(error) && isFull()) return { items, cursor: String((items.at(-1)?.position ?? 0) - 1), changed };
+    throw error;
   }
-  return { items, changed };
 }
 
 /** Lists the conversations with the newest last message first. */

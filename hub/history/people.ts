@@ -53,6 +53,10 @@ export class People {
     return recovering;
   }
 
+  allRunning(): Promise<Partition[]> {
+    return Promise.all(this.partitions.map((_, number) => this.running(number)));
+  }
+
   async stop(): Promise<void> {
     this.#isStopped = true;
     await Promise.allSettled(this.#recovering.values());

@@ -1,5 +1,7 @@
 import type { Flusher } from "./flusher.ts";
 import { copyToMembers } from "./groups.ts";
+import type { PersonKey } from "./keys.ts";
+import { mapInParallel } from "./mutex.ts";
 import { isDamaged } from "./parquet/files.ts";
 import type { People } from "./people.ts";
 import type { Person } from "./person.ts";
@@ -57,28 +59,44 @@ export async function expire(person: Person, flusher: Flusher): Promise<number> 
 
 /** Deletes the person's key, which makes the erasure final, and then the files. */
 export async function erase(people: People, person: Person): Promise<void> {
-  const { keys, files, cleanup } = people.services;
+  const { cleanup } = people.services;
   const erased = await person.filing.run(async () => {
-    // Acknowledged changes of a group still reach its members.
-    await copyToMembers(people, person);
-    // A replay must not repeat a group's copy to this person, so the records that confirm copies must be durable.
-    await Promise.allSettled(people.partitions.map(({ writer }) => writer.durable));
-    return person.copying.run(() =>
-      person.writing.run(async () => {
-        const { key, partition } = person;
-        if (key === undefined) return undefined;
-        await partition.changeFiles(() =>
-          keys.delete(person.pseudonym, cleanup.erasure(key.id)).catch((error: unknown) => {
-            partition.fail(error);
-            throw error;
-          }),
-        );
-        for (const { name } of person.files) files.forget(key, name);
-        person.clear();
-        return key.id;
-      }),
-    );
+    for (;;) {
+      await finishCopies(people);
+      const result = await person.copying.run(() =>
+        // A change that this group has accepted meanwhile must still reach its members.
+        person.writing.run(async () => (person.tail.copies.length > 0 ? "again" : deleteKey(person))),
+      );
+      if (result !== "again") return result;
+    }
   });
   // If the person is unknown, this may be the retry of an erasure that could not remove the files.
-  await (erased === undefined ? cleanup.finishAll() : cleanup.finish(erased));
+  await (erased === undefined ? cleanup.finishAll() : cleanup.finish(erased.id));
+}
+
+/** A copy that a group made or repeated after the erasure would bring the person back. */
+async function finishCopies(people: People): Promise<void> {
+  const partitions = await people.allRunning();
+  const retaining = partitions.flatMap((partition) => [...partition.retaining]);
+  const groups = retaining.filter(({ recovered, tail }) => recovered !== undefined || tail.copies.length > 0);
+  await mapInParallel(groups, ({ pseudonym }) => people.use(pseudonym, (group) => copyToMembers(people, group)));
+  await Promise.allSettled(partitions.map(({ writer }) => writer.durable));
+  for (const partition of partitions) partition.checkRunning();
+}
+
+async function deleteKey(person: Person): Promise<PersonKey | undefined> {
+  const { pseudonym, partition } = person;
+  const { keys, files, cleanup } = partition.services;
+  // The store can have a key that is not known here, if the response to its creation was lost.
+  const key = person.key ?? (await keys.find(pseudonym));
+  if (key === undefined) return undefined;
+  await partition.changeFiles(() =>
+    keys.delete(pseudonym, cleanup.erasure(key.id)).catch((error: unknown) => {
+      partition.fail(error);
+      throw error;
+    }),
+  );
+  for (const { name } of person.files) files.forget(key, name);
+  person.clear();
+  return key;
 }

@@ -6,7 +6,6 @@ import type { Attachments } from "./attachments.ts";
 import type { Cleanup } from "./cleanup.ts";
 import type { Keys } from "./keys.ts";
 import type { Settings } from "./options.ts";
-import type { Encoder } from "./parquet/encoder.ts";
 import type { ParquetFiles } from "./parquet/files.ts";
 
 /** The parts that all people of an open history share. */
@@ -22,7 +21,6 @@ export interface Services {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly keys: Keys;
   readonly files: ParquetFiles;
-  readonly encoder: Encoder;
   readonly attachments: Attachments;
   readonly cleanup: Cleanup;
 }

@@ -31,13 +31,10 @@ export type JournalRecord =
 
 /** A change to a group's message that its members may not have yet. */
 export interface PendingCopy {
-  readonly position: number;
-  readonly changed: number;
+  readonly row: Row;
   readonly members: readonly string[];
   readonly isNew: boolean;
   readonly isDelta: boolean;
-  /** Absent after a restart. The message is then copied as it is by now. */
-  readonly row?: Row | undefined;
 }
 
 /** The part of a history that is only in the journal. Replaying the journal rebuilds it without reading a file. */
@@ -64,7 +61,7 @@ export class Tail {
   apply(change: Change): Row {
     const row = rowOf(change.message, change.origin);
     this.#put(row);
-    this.#note(change, row, row);
+    this.#note(change, row);
     return row;
   }
 
@@ -73,22 +70,18 @@ export class Tail {
     if (record.type === "open") this.open.set(record.position, record.timeMs);
     else if (record.type === "copied") this.confirmCopies(record.changed);
     else if (record.type === "delta") {
-      const { position, changed, delta } = record;
-      const base = this.rows.get(position);
-      if (base !== undefined) {
-        const message = messageOf(base);
-        this.#put(rowOf({ ...message, changed, text: (message.text ?? "") + delta.text }, base.origin));
-      }
-      this.#note(record, { position, changed, status: "open" });
-    } else {
-      const { message, origin } = record;
-      if (message.changed > filed(message.position)) this.#put(rowOf(message, origin));
-      this.#note(record, message);
-    }
+      const base = this.rows.get(record.position);
+      // Without its message, the delta is in a file or in a later record, and has reached the members of a group.
+      if (base === undefined) return;
+      const old = messageOf(base);
+      const message = { ...old, changed: record.changed, text: (old.text ?? "") + record.delta.text };
+      this.apply({ ...record, type: "updated", message, origin: base.origin });
+    } else if (record.message.changed > filed(record.message.position)) this.apply(record);
+    else this.#note(record, rowOf(record.message, record.origin));
   }
 
   confirmCopies(changed: number): void {
-    this.copies = this.copies.filter((copy) => copy.changed > changed);
+    this.copies = this.copies.filter(({ row }) => row.changed > changed);
   }
 
   /** Forgets the rows that the files now include. */
@@ -105,23 +98,12 @@ export class Tail {
     this.#positions.set(row.id, row.position);
   }
 
-  #note(
-    { type, timeMs, copyTo, released, delta }: Effects & Pick<JournalRecord, "type"> & Pick<Change, "delta">,
-    { position, changed, status }: Pick<Row, "position" | "changed" | "status">,
-    row?: Row,
-  ): void {
-    this.changed = Math.max(this.changed, changed);
-    if (status === "open") this.open.set(position, timeMs);
-    else this.open.delete(position);
+  #note({ type, timeMs, copyTo, released = [], delta }: Change, row: Row): void {
+    this.changed = Math.max(this.changed, row.changed);
+    if (row.status === "open") this.open.set(row.position, timeMs);
+    else this.open.delete(row.position);
     if (copyTo !== undefined)
-      this.copies.push({
-        position,
-        changed,
-        members: copyTo,
-        isNew: type === "stored",
-        isDelta: delta !== undefined,
-        row,
-      });
-    for (const id of released ?? []) this.released.add(id);
+      this.copies.push({ row, members: copyTo, isNew: type === "stored", isDelta: delta !== undefined });
+    for (const id of released) this.released.add(id);
   }
 }

@@ -48,17 +48,19 @@ export function measuredStream<Item>(
   source: AsyncIterable<Item>,
 ): AsyncIterable<Item> {
   const iterator = source[Symbol.asyncIterator]();
-  let measurement: Measurement | undefined = new Measurement(logger, operation);
+  const measurement = new Measurement(logger, operation);
+  let isOver = false;
   const observe = async (step: Promise<IteratorResult<Item>> | undefined): Promise<IteratorResult<Item>> => {
     try {
       const result = (await step) ?? { done: true, value: undefined };
-      if (measurement === undefined) return result;
-      if (result.done === true) measurement = void measurement.end();
-      else if (result.value instanceof Uint8Array) measurement.bytes += result.value.length;
+      if (result.done === true && !isOver) measurement.end();
+      isOver ||= result.done === true;
+      if (result.value instanceof Uint8Array) measurement.bytes += result.value.length;
       else measurement.rows += 1;
       return result;
     } catch (error) {
-      measurement = void measurement?.fail(error);
+      isOver = true;
+      measurement.fail(error);
       throw error;
     }
   };

@@ -44,6 +44,7 @@ export async function appendMessages(
   }
   const timeMs = Date.now();
   const now = new Date(timeMs).toISOString();
+  person.partition.writer.keepTogether();
   for (const [id, { input, origin }] of fresh) {
     const message = newMessage(name, id, person.tail.changed + 1, now, input);
     rows.set(id, person.commit({ type: "stored", message, origin, timeMs, copyTo: message.copyTo }));

@@ -3,7 +3,9 @@ import type { Journal } from "./journal.ts";
 
 const FORMAT = 1;
 /** Entries stay below the largest value that a Concord store accepts by default. */
-const ENTRY_BYTES = 1024 * 1024;
+const ENTRY_BYTES = 1400 * 1024;
+/** Records that belong together are written atomically up to this size. */
+const ATOMIC_BYTES = 1200 * 1024;
 
 /** A point in a partition. */
 export interface Mark {
@@ -60,6 +62,12 @@ export class JournalWriter {
     return this.#queue.at(-1)?.durable ?? Promise.resolve();
   }
 
+  /** Makes sure that the next records share one entry, unless they are larger than `ATOMIC_BYTES`. */
+  keepTogether(): void {
+    if (this.#open !== undefined && this.#offset - this.#open.offset > ENTRY_BYTES - ATOMIC_BYTES)
+      this.#open = undefined;
+  }
+
   add(record: Uint8Array): Receipt {
     const length = Buffer.allocUnsafe(4);
     length.writeUInt32LE(record.length);
@@ -91,7 +99,8 @@ export class JournalWriter {
       } catch (cause) {
         const error = cause instanceof Error ? cause : new Error(String(cause));
         for (const each of this.#queue) each.settle(error);
-        return this.#onFailure(error);
+        this.#onFailure(error);
+        return;
       }
       this.#queue.shift();
       batch.settle();

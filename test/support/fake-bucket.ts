@@ -190,7 +190,8 @@ function contentOf(object: Buffer, { headers }: IncomingMessage): Answer {
   const etag = etagOf(object);
   if (headers["if-match"] !== undefined && headers["if-match"] !== etag)
     return [412, "<Error><Code>PreconditionFailed</Code></Error>"];
-  const [, from] = /^bytes=(\d+)-$/.exec(headers.range ?? "") ?? [];
+  const [, start, last] = /^bytes=(?:(\d+)-|-(\d+))$/.exec(headers.range ?? "") ?? [];
+  const from = last === undefined ? start : Math.max(0, object.length - Number(last));
   if (from === undefined) return [200, object, { etag, "content-length": String(object.length) }];
   const rest = object.subarray(Number(from));
   const range = `bytes ${from}-${object.length - 1}/${object.length}`;

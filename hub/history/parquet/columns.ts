@@ -1,4 +1,4 @@
-import type { ColumnSource } from "hyparquet-writer";
+import { type ColumnSource, type SchemaElement, schemaFromColumnData } from "hyparquet-writer";
 import type { Message } from "../schema.ts";
 
 /** The columns that are never encrypted, so that any engine can count and group messages. */
@@ -28,6 +28,12 @@ export function contentColumns(messages: readonly Message[]): ColumnSource[] {
     column("content", "JSON", ({ content }) => content),
     column("message", "JSON", (message) => message),
   ];
+}
+
+/** DuckDB reads a timestamp as an instant only if its logical type says UTC, which the writer leaves out. */
+export function schemaOf(columnData: ColumnSource[]): SchemaElement[] {
+  const logical_type = { type: "TIMESTAMP", isAdjustedToUTC: true, unit: "MILLIS" } as const;
+  return schemaFromColumnData({ columnData }).map((each) => (each.name === "time" ? { ...each, logical_type } : each));
 }
 
 function columnsOf(messages: readonly Message[]) {

@@ -3,38 +3,46 @@ import { ConcordError } from "../../../node/contract/errors.ts";
 import type { WorkerRequest, WorkerResponse } from "./parquet-worker.ts";
 import type { Rewrite, Rewritten } from "./rewrite.ts";
 
-/** Runs rewrites in a worker thread. The thread starts with the first job, and again after a crash. */
-export class Encoder {
+/** An idle thread exits after this time, which returns its memory. */
+const IDLE_MS = 30_000;
+
+/** The thread keeps no state between jobs, so all histories of a process share it. */
+let current: Encoder | undefined;
+
+/** Runs a rewrite in a worker thread, which starts on demand and never keeps an idle program alive. */
+export const rewriteInWorker = (job: Rewrite): Promise<Rewritten> => (current ??= new Encoder()).rewrite(job);
+
+class Encoder {
+  // Options of the program such as `--input-type` would stop the worker from starting.
+  readonly #worker = new Worker(new URL("./parquet-worker.ts", import.meta.url), { execArgv: [] });
   readonly #waiting = new Map<number, (response: WorkerResponse) => void>();
-  #worker: Worker | undefined;
+  #idle: NodeJS.Timeout | undefined;
   #jobs = 0;
 
+  constructor() {
+    this.#worker.on("message", (response: WorkerResponse) => this.#waiting.get(response.number)?.(response));
+    this.#worker.on("error", ({ message }: Error) => this.#stop(message));
+    this.#worker.on("exit", () => this.#stop("the worker thread exited"));
+  }
+
   async rewrite(job: Rewrite): Promise<Rewritten> {
-    const worker = (this.#worker ??= this.#start());
     const request: WorkerRequest = { number: (this.#jobs += 1), job };
-    worker.ref();
-    worker.postMessage(request);
+    this.#worker.postMessage(request);
+    this.#worker.ref();
+    clearTimeout(this.#idle);
     const response = await new Promise<WorkerResponse>((resolve) => this.#waiting.set(request.number, resolve));
     this.#waiting.delete(request.number);
-    if (this.#waiting.size === 0) worker.unref();
+    if (this.#waiting.size === 0) {
+      this.#worker.unref();
+      this.#idle = setTimeout(() => this.#stop("it was idle"), IDLE_MS).unref();
+    }
     if ("result" in response) return response.result;
     throw new ConcordError("CONCORD_STORAGE_FAILED", `Cannot encode a Parquet file: ${response.error}`);
   }
 
-  async close(): Promise<void> {
-    await this.#worker?.terminate();
-  }
-
-  #start(): Worker {
-    // Options of the program such as `--input-type` would stop the worker from starting.
-    const worker = new Worker(new URL("./parquet-worker.ts", import.meta.url), { execArgv: [] });
-    let error = "the worker thread exited";
-    worker.on("message", (response: WorkerResponse) => this.#waiting.get(response.number)?.(response));
-    worker.on("error", (cause: Error) => (error = cause.message));
-    worker.on("exit", () => {
-      this.#worker = undefined;
-      for (const [number, respond] of this.#waiting) respond({ number, error });
-    });
-    return worker;
+  #stop(error: string): void {
+    if (current === this) current = undefined;
+    for (const [number, respond] of this.#waiting) respond({ number, error });
+    void this.#worker.terminate();
   }
 }

@@ -1,8 +1,8 @@
 import type { KeyObject } from "node:crypto";
-import { type ColumnSource, parquetWriteBuffer } from "hyparquet-writer";
+import { ByteWriter, type ColumnSource, ParquetWriter } from "hyparquet-writer";
 import { encrypt } from "../cipher.ts";
 import { isLive, messageOf, type Row } from "../row.ts";
-import { contentColumns, publicColumns } from "./columns.ts";
+import { contentColumns, publicColumns, schemaOf } from "./columns.ts";
 import { checksumOf, CHECKSUM_DIGITS, FOOTER, FORMAT, ParquetFile, summaryPurpose } from "./format.ts";
 import { packed, type Range, type StoredFile, storedFile } from "./layout.ts";
 import { BLOCK_ROWS, summarize } from "./summary.ts";
@@ -61,21 +61,22 @@ function encodeFile(name: string, rows: readonly Pick<Row, "origin" | "json">[],
     data: rows.map(({ json }) => encrypt(job.key, "message", json)),
     ...opaque,
   });
-  const file = Buffer.from(
-    parquetWriteBuffer({
-      columnData: [
-        ...publicColumns(messages),
-        ...(job.isEncrypted ? [encrypted()] : contentColumns(messages)),
-        { name: "origin", type: "STRING", data: rows.map(({ origin }) => origin ?? null), ...opaque },
-      ],
-      rowGroupSize: BLOCK_ROWS,
-      kvMetadata: [
-        { key: FOOTER.format, value: FORMAT },
-        { key: FOOTER.summary, value: summary.toString("base64") },
-        { key: FOOTER.checksum, value: "0".repeat(CHECKSUM_DIGITS) },
-      ],
-    }),
-  );
+  const columnData: ColumnSource[] = [
+    ...publicColumns(messages),
+    ...(job.isEncrypted ? [encrypted()] : contentColumns(messages)),
+    { name: "origin", type: "STRING", data: rows.map(({ origin }) => origin ?? null), ...opaque },
+  ];
+  const kvMetadata = [
+    { key: FOOTER.format, value: FORMAT },
+    { key: FOOTER.summary, value: summary.toString("base64") },
+    { key: FOOTER.checksum, value: "0".repeat(CHECKSUM_DIGITS) },
+  ];
+  const buffer = new ByteWriter();
+  const writer = new ParquetWriter({ writer: buffer, schema: schemaOf(columnData), kvMetadata });
+  // Both calls are synchronous for a buffer.
+  void writer.write({ columnData, rowGroupSize: BLOCK_ROWS });
+  void writer.finish();
+  const file = Buffer.from(buffer.getBuffer());
   const { at, digits } = checksumOf(file);
   file.write(digits, at, "latin1");
   return file;

@@ -1,9 +1,9 @@
 import { pipeline, Readable } from "node:stream";
 import { constants, crc32, createDeflateRaw } from "node:zlib";
 import { Zip, type ZipInputFile } from "fflate";
-import { ByteWriter, type ColumnSource, ParquetWriter, schemaFromColumnData } from "hyparquet-writer";
+import { ByteWriter, type ColumnSource, ParquetWriter } from "hyparquet-writer";
 import type { Download, MessageSource } from "../backend.ts";
-import { contentColumns, publicColumns } from "../parquet/columns.ts";
+import { contentColumns, publicColumns, schemaOf } from "../parquet/columns.ts";
 import type { Message } from "../schema.ts";
 import { evenBatches } from "../sql/batches.ts";
 
@@ -73,7 +73,7 @@ async function* exportedMessages(source: MessageSource): AsyncGenerator<Message[
 async function* parquet(batches: AsyncIterable<Message[]>): Bytes {
   const columns = (messages: Message[]): ColumnSource[] => [...publicColumns(messages), ...contentColumns(messages)];
   const buffer = new ByteWriter();
-  const writer = new ParquetWriter({ writer: buffer, schema: schemaFromColumnData({ columnData: columns([]) }) });
+  const writer = new ParquetWriter({ writer: buffer, schema: schemaOf(columns([])) });
   for await (const messages of batches) {
     await writer.write({ columnData: columns(messages), rowGroupSize: messages.length });
     yield buffer.getBytes().slice();
