@@ -17,7 +17,7 @@ const SOURCES = [
 /** Before the tests: the executable that they start, and the console that it serves, are those of the sources. */
 export async function setup(): Promise<void> {
   const changed = Math.max(...SOURCES.map(newest));
-  if (changed > modifiedAt("dist/program/node.js")) await buildProgram();
+  if (changed > modifiedAt("dist/program/hub.js")) await buildProgram();
   if (changed > modifiedAt("dist/console/index.html")) await buildConsole();
 }
 

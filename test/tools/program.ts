@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -140,7 +140,6 @@ async function bundle(
     output: {
       dir: join(ROOT, "dist", directory),
       format: "esm",
-      cleanDir: true,
       chunkFileNames: "[name]-[hash].js",
       codeSplitting: { groups },
       banner,
@@ -148,15 +147,20 @@ async function bundle(
   });
 }
 
+const clean = (directory: string): void => rmSync(join(ROOT, "dist", directory), { recursive: true, force: true });
+
 /** The executable. */
 export async function buildProgram(): Promise<void> {
-  const entries = { node: "node/main.ts", operator: "operator/main.ts", hub: "hub/main.ts" };
-  await bundle("program", entries, licencesIn, PROGRAM_GROUPS);
+  clean("program");
+  await bundle("program", { node: "node/main.ts", operator: "operator/main.ts" }, licencesIn, PROGRAM_GROUPS);
+  // In one bundle with the hub, the code of a member would be split into more files, and it would start slower.
+  await bundle("program", { hub: "hub/main.ts" }, licencesIn, PROGRAM_GROUPS);
 }
 
 /** What programs import. Its types are those of the sources. */
 async function buildLibrary(): Promise<void> {
   const entries = { index: "node/index.ts", client: "node/client/index.ts", history: "hub/history/index.ts" };
+  clean("library");
   await bundle("library", entries, (chunk) => licencesIn(chunk) + NODE_CHECK);
 }
 
