@@ -1,7 +1,7 @@
 /** Lets the SQL process save its coverage. The history ends it with SIGKILL, which leaves it no time for that. */
 import childProcess, { type ForkOptions } from "node:child_process";
 import { syncBuiltinESMExports } from "node:module";
-import { afterAll } from "vitest";
+import { afterAll, expect } from "vitest";
 
 const SAVE_AND_DIE = `process.on("SIGUSR2", () => {
   process.getBuiltinModule("node:v8").takeCoverage();
@@ -12,6 +12,8 @@ const SAVE_MAX_MS = 2000;
 const { fork } = childProcess;
 
 childProcess.fork = ((file: URL, options: ForkOptions) => {
+  // These tests depend on how quickly a process dies.
+  if (expect.getState().testPath?.endsWith("sql-processes.test.ts") === true) return fork(file, options);
   const execArgv = [...(options.execArgv ?? []), `--import=data:text/javascript,${encodeURIComponent(SAVE_AND_DIE)}`];
   const child = fork(file, { ...options, execArgv });
   const kill = child.kill.bind(child);
