@@ -39,8 +39,8 @@ function checkHeaders({ method, path, headers = {} }: Route, { request, response
 
 async function readBody({ method, path, body }: Route, exchange: Exchange): Promise<unknown> {
   if (body === "bytes") return undefined;
-  const json = await exchange.json();
-  // HTTP libraries send these when their caller passes no body.
-  if (body !== undefined || json === undefined || ["{}", "null"].includes(JSON.stringify(json))) return json;
+  const json = (await exchange.json()) ?? {};
+  // HTTP libraries send `{}` or `null` when their caller passes no body.
+  if (body !== undefined || JSON.stringify(json) === "{}") return json;
   throw badRequest(`${method} ${path} takes no body. Put parameters in the query`);
 }

@@ -1,5 +1,6 @@
 import type { TSchema } from "typebox";
 import { badRequest, printable } from "../../node/api/http/exchange.ts";
+import type { ConcordError } from "../../node/contract/errors.ts";
 
 /** Stands in the path for a name that is given in the query, where proxies and `fetch` leave it alone. */
 const NAME_IN_QUERY = "-";
@@ -56,7 +57,7 @@ function decode(text: string): string {
   }
 }
 
-export const invalidEncoding = (): Error => badRequest("The URL is not percent-encoded UTF-8. Write % as %25");
+export const invalidEncoding = (): ConcordError => badRequest("The URL is not percent-encoded UTF-8. Write é as %C3%A9, and % as %25");
 
 function convert(name: string, text: string, schema: { type?: unknown } | undefined): unknown {
   if (schema?.type === "integer") return readInteger(name, text);

@@ -237,7 +237,7 @@ export const ROUTES: readonly Route[] = [
     body: TokenRequest,
     status: 201,
     response: json(PersonToken),
-    handle({ access, admission, names, body = {} }) {
+    handle({ access, admission, names, body }) {
       return access.createToken(admission, checkedName("person", names.person), checked("body", TokenRequest, body));
     },
   }),

@@ -3,7 +3,8 @@ import { createServer, type IncomingMessage, ServerResponse } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import { type AddressInfo, isIPv6, type Socket } from "node:net";
 import express, { type NextFunction, type Request, type Response } from "express";
-import { printable } from "../../node/api/http/exchange.ts";
+import { badRequest, printable } from "../../node/api/http/exchange.ts";
+import { refusalText } from "../../node/api/http/problem.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import type { Logger } from "../../node/observability/log.ts";
 import type { TlsSource } from "../../node/security/tls.ts";
@@ -67,13 +68,16 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
   server.timeout = testing.stalledMs ?? STALLED_MS;
   server.on("connection", (socket: Socket) => sockets.add(socket.on("close", () => sockets.delete(socket))));
   server.on("request", router.app).on("checkContinue", router.app);
+  server.on("clientError", ({ code }: NodeJS.ErrnoException, socket: Socket) => {
+    if (!socket.writable || hasResponse(socket) || code?.startsWith("HPE_") !== true) socket.destroy();
+    else socket.end(refusalText(unreadable(code)), () => socket.destroy());
+  });
   server.on("upgrade", (request: IncomingMessage, socket: Socket) => {
     // A handshake goes through the same checks as any request, and needs a response for its errors.
     const response = new ServerResponse(request);
     socket.on("error", () => undefined);
     // Node.js before 24.9 reports every upgrade here, without its body. A pipelined one has no free socket.
-    if (!isWebSocket(request) || ("_httpMessage" in socket && socket._httpMessage !== null))
-      return void socket.destroy();
+    if (!isWebSocket(request) || hasResponse(socket)) return void socket.destroy();
     response.shouldKeepAlive = false;
     response.on("finish", () => socket.destroySoon()).assignSocket(socket);
     router.app(request, response);
@@ -106,6 +110,14 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
   let closing: Promise<void> | undefined;
   const address = `${isIPv6(host) ? `[${host}]` : host}:${(server.address() as AddressInfo).port}`;
   return { url: `${tls === undefined ? "http" : "https"}://${address}`, close: () => (closing ??= close()) };
+}
+
+/** Node.js has no public way to ask whether a response is using a socket. */
+const hasResponse = (socket: Socket): boolean => "_httpMessage" in socket && socket._httpMessage !== null;
+
+function unreadable(code: string): ConcordError {
+  if (code === "HPE_HEADER_OVERFLOW") return new ConcordError("CONCORD_HEADERS_TOO_LARGE");
+  return code === "HPE_INVALID_URL" ? invalidEncoding() : badRequest(`The request is not valid HTTP/1.1 (${code})`);
 }
 
 /** Takes each request to its route, and turns every failure into a problem. */

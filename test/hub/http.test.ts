@@ -241,6 +241,11 @@ test("curl's default type, Expect, and an offer of HTTP/2 are accepted", async (
   expect(await texts("lenient")).toEqual(["c", "b", "a"]);
 });
 
+test("a request that Node.js cannot parse gets a problem too", async () => {
+  expect(await raw("GET", "/v1/people?cursor=é")).toEqual({ status: 400, body: expect.stringContaining("%C3%A9") });
+  expect((await raw("GET", "/livez", { cookie: "a".repeat(20_000) })).body).toContain("CONCORD_HEADERS_TOO_LARGE");
+});
+
 test("no normalized path and no empty name becomes an erasure", async () => {
   await post("kept", { messages: [{ id: "..", text: "dots" }, { text: "other" }] });
   for (const rest of ["messages/..", "messages/%2E%2E", "messages/.", "messages/", "conversations/..", "files/..", ""])
