@@ -21,10 +21,10 @@ export async function dispatch(route: Route, services: Services, exchange: Excha
     const body = await readBody(route, exchange);
     result = await route.handle({ ...services, exchange, admission, names, query, body });
   }
-  if (route.isStream === true || response.headersSent) return;
+  if (exchange.isDetached || response.headersSent) return;
   if (result === undefined) return void response.end();
   const { items, messages } = result as Partial<Record<string, unknown[]>>;
-  if (permission !== "public") exchange.tally.rows += (items ?? messages)?.length ?? 1;
+  if (permission !== "public") exchange.observation.rows += (items ?? messages)?.length ?? 1;
   exchange.send(JSON.stringify(result), JSON_TYPE);
 }
 

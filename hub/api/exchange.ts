@@ -1,11 +1,12 @@
 import { once } from "node:events";
+import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { Request, Response } from "express";
 import { badRequest, printable } from "../../node/api/http/exchange.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { LIMITS } from "../history/limits.ts";
-import type { Tally } from "../history/telemetry.ts";
 import { decodeUtf8, readJson } from "./json.ts";
+import type { Observation } from "./observability/observer.ts";
 import type { Overload } from "./overload.ts";
 import { problemHeaders, problemOf } from "./problem.ts";
 
@@ -21,19 +22,19 @@ const DISCARD_MS = 10_000;
 export class Exchange {
   readonly request: Request;
   readonly response: Response;
-  readonly requestId: string;
-  readonly tally: Tally;
+  readonly observation: Observation;
+  /** Whether a stream has taken over the connection and the observation. */
+  isDetached = false;
   readonly #overload: Overload;
   #reservedBytes = 0;
   #controller: AbortController | undefined;
   #isClosed = false;
   readonly #closed: Promise<void>;
 
-  constructor(request: Request, response: Response, requestId: string, tally: Tally, overload: Overload) {
+  constructor(request: Request, response: Response, observation: Observation, overload: Overload) {
     this.request = request;
     this.response = response;
-    this.requestId = requestId;
-    this.tally = tally;
+    this.observation = observation;
     this.#overload = overload;
     // A pipelined response that is still waiting for its turn does not notice that the connection has closed.
     const { socket } = request;
@@ -41,7 +42,7 @@ export class Exchange {
       const onClose = (): void => {
         socket.off("close", onClose);
         this.#isClosed = true;
-        if (this.#controller !== undefined) this.abort(cancelled());
+        this.#controller?.abort(cancelled());
         resolve();
       };
       response.on("close", onClose);
@@ -49,19 +50,21 @@ export class Exchange {
     });
     // A connection may be silent while the hub is working, but not while it is the client's turn.
     response.on("timeout", () => {
-      if (!request.complete || response.writableLength > 0) this.disconnect();
+      if (!request.complete || response.writableLength > 0) this.#disconnect();
     });
   }
 
-  /** Aborts when the client leaves, or with the reason that is given to `abort`. */
+  /** Aborts when the client leaves. */
   get signal(): AbortSignal {
     this.#controller ??= new AbortController();
-    if (this.#isClosed) this.abort(cancelled());
+    if (this.#isClosed) this.#controller.abort(cancelled());
     return this.#controller.signal;
   }
 
-  abort(reason: unknown): void {
-    this.#controller?.abort(reason);
+  detach(): Socket {
+    this.isDetached = true;
+    this.response.detachSocket(this.request.socket);
+    return this.request.socket;
   }
 
   /** Returns a header that may be given only once. */
@@ -99,7 +102,7 @@ export class Exchange {
 
   send(body: string | Uint8Array, type: string): void {
     const length = Buffer.byteLength(body);
-    this.tally.bytes += length;
+    this.observation.bytes += length;
     this.response.setHeader("Content-Type", type).setHeader("Content-Length", length).end(body);
   }
 
@@ -111,7 +114,7 @@ export class Exchange {
     };
     for await (const chunk of this.request.method === "HEAD" ? [] : content) {
       start();
-      this.tally.bytes += chunk.length;
+      this.observation.bytes += chunk.length;
       if (!response.write(chunk)) await once(response, "drain", { signal }).catch(() => signal.throwIfAborted());
     }
     start();
@@ -121,15 +124,17 @@ export class Exchange {
   /** Sends a problem, or disconnects if the response has begun. */
   fail(error: unknown): void {
     const { response } = this;
-    if (response.writableEnded || response.statusCode === 101) return;
-    if (response.headersSent) return this.disconnect();
-    const problem = problemOf(error, this.requestId);
+    if (response.headersSent) {
+      this.#disconnect();
+      return;
+    }
+    const problem = problemOf(error, this.observation.requestId);
     response.status(problem.status).set(problemHeaders(error));
     this.send(JSON.stringify(problem), "application/problem+json");
   }
 
   /** A reset tells even an HTTP/1.0 proxy that the response is incomplete. TLS sockets cannot send one. */
-  disconnect(): void {
+  #disconnect(): void {
     const { socket } = this.request;
     if (socket instanceof TLSSocket || socket.destroyed) socket.destroy();
     else socket.resetAndDestroy();
@@ -149,7 +154,7 @@ export class Exchange {
     let bytes = 0;
     try {
       for await (const chunk of this.request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
-        this.tally.bytes += chunk.length;
+        this.observation.bytes += chunk.length;
         if ((bytes += chunk.length) > bytesMax) break;
         yield chunk;
       }

@@ -57,7 +57,8 @@ function decode(text: string): string {
   }
 }
 
-export const invalidEncoding = (): ConcordError => badRequest("The URL is not percent-encoded UTF-8. Write é as %C3%A9, and % as %25");
+export const invalidEncoding = (): ConcordError =>
+  badRequest("The URL is not percent-encoded UTF-8. Write é as %C3%A9, and % as %25");
 
 function convert(name: string, text: string, schema: { type?: unknown } | undefined): unknown {
   if (schema?.type === "integer") return readInteger(name, text);

@@ -71,7 +71,7 @@ export function route<Path extends string, Query extends QuerySchema>(
     handle(call: Call<Path, Static<Query>>): unknown;
   },
 ): Route {
-  return definition as Route;
+  return definition;
 }
 
 export const statusOf = ({ status, response }: Route): number => status ?? (response === undefined ? 204 : 200);

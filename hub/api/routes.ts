@@ -142,7 +142,7 @@ export const ROUTES: readonly Route[] = [
     handle({ engine, followers, admission, exchange, names, query }) {
       const lastId = exchange.header("Last-Event-ID") ?? "";
       const after = lastId === "" ? query.after : readInteger("Last-Event-ID", lastId);
-      return followers.serve(exchange, admission, engine.follow(names.person, { after, signal: exchange.signal }));
+      return followers.serve(exchange, admission, engine.follow(names.person, { after }));
     },
   }),
   route({

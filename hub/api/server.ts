@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { createServer, type IncomingMessage, ServerResponse } from "node:http";
+import { createServer, IncomingMessage, ServerResponse } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import { type AddressInfo, isIPv6, type Socket } from "node:net";
 import express, { type NextFunction, type Request, type Response } from "express";
@@ -8,9 +8,10 @@ import { refusalText } from "../../node/api/http/problem.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import type { Logger } from "../../node/observability/log.ts";
 import type { TlsSource } from "../../node/security/tls.ts";
+import { ignore } from "../history/mutex.ts";
 import { dispatch } from "./dispatch.ts";
 import { Exchange } from "./exchange.ts";
-import { Followers, isWebSocket } from "./followers.ts";
+import { Followers } from "./followers.ts";
 import { Origins } from "./origins.ts";
 import { Overload } from "./overload.ts";
 import { invalidEncoding } from "./parameters.ts";
@@ -25,6 +26,7 @@ const KEEP_ALIVE_MS = 75_000;
 const HEADERS_MS = 60_000;
 const GRACE_MS = 10_000;
 const BACKLOG = 4096;
+const CLIENT_LEFT = 499;
 
 /** Responses contain what users wrote, so a browser must neither store nor run them. */
 const COMMON_HEADERS = new Map([
@@ -32,6 +34,21 @@ const COMMON_HEADERS = new Map([
   ["X-Content-Type-Options", "nosniff"],
   ["Content-Security-Policy", "sandbox; default-src 'none'"],
 ]);
+
+const STREAM_PATHS = ROUTES.filter(({ isStream }) => isStream).map(({ path }) => path.replace(/\{\w+\}/g, "[^/?]+"));
+const STREAM_URL = new RegExp(`^(${STREAM_PATHS.join("|")})(\\?|$)`);
+
+/**
+ * Node.js hands over the socket of a request whose `upgrade` is true, and frees its HTTP parser. That saves 8 KiB for
+ * each stream of Server-Sent Events too. Any other request is an ordinary one, even if it offers to upgrade to HTTP/2.
+ */
+class Incoming extends IncomingMessage {
+  get upgrade(): boolean {
+    return this.method === "GET" && STREAM_URL.test(this.url ?? "");
+  }
+
+  set upgrade(_: boolean) {}
+}
 
 export interface ApiOptions extends Omit<Services, "followers"> {
   readonly logger: Logger;
@@ -59,8 +76,7 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
     requestTimeout: 0,
     headersTimeout: HEADERS_MS,
     keepAliveTimeout: KEEP_ALIVE_MS,
-    // Clients such as Java's offer HTTP/2 with `Upgrade`. Their requests are ordinary ones.
-    shouldUpgradeCallback: isWebSocket,
+    IncomingMessage: Incoming,
   };
   const secure = tls && createSecureServer(settings);
   const server = secure ?? createServer(settings);
@@ -73,11 +89,10 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
     else socket.end(refusalText(unreadable(code)), () => socket.destroy());
   });
   server.on("upgrade", (request: IncomingMessage, socket: Socket) => {
-    // A handshake goes through the same checks as any request, and needs a response for its errors.
+    // A stream cannot begin while the response to a pipelined request is using the connection.
+    if (hasResponse(socket.on("error", ignore))) return void socket.destroy();
+    // It goes through the same checks as any request, and needs a response for their errors.
     const response = new ServerResponse(request);
-    socket.on("error", () => undefined);
-    // Node.js before 24.9 reports every upgrade here, without its body. A pipelined one has no free socket.
-    if (!isWebSocket(request) || hasResponse(socket)) return void socket.destroy();
     response.shouldKeepAlive = false;
     response.on("finish", () => socket.destroySoon()).assignSocket(socket);
     router.app(request, response);
@@ -85,7 +100,7 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
   try {
     await once(server.listen({ host, port, backlog: BACKLOG }), "listening");
   } catch (cause) {
-    router.stop();
+    await router.close();
     const message = `Cannot listen on ${host}:${port} (${(cause as NodeJS.ErrnoException).code ?? "unknown cause"})`;
     throw new ConcordError("CONCORD_CONFIGURATION_INVALID", `${message}. Choose another address with --listen`, {
       cause,
@@ -101,8 +116,7 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
     detachTls?.();
     const closed = once(server.close(), "close");
     const timer = setTimeout(disconnectAll, testing.graceMs ?? GRACE_MS);
-    router.stop();
-    await router.finished();
+    await router.close();
     clearTimeout(timer);
     disconnectAll();
     await closed;
@@ -147,14 +161,11 @@ class Router {
     );
   }
 
-  stop(): void {
+  /** Rejects new requests, and resolves when the others have finished. */
+  async close(): Promise<void> {
     this.#stopped = new ConcordError("CONCORD_STOPPED", "The hub is shutting down. Retry later");
     this.#stopMonitor();
-    this.#services.followers.close(this.#stopped);
-  }
-
-  async finished(): Promise<void> {
-    await Promise.all(this.#running);
+    await Promise.all([this.#services.followers.close(this.#stopped), ...this.#running]);
   }
 
   #start(request: Request, response: Response, target: readonly Route[] | Error): void {
@@ -164,7 +175,7 @@ class Router {
 
   async #serve(request: Request, response: Response, target: readonly Route[] | Error): Promise<void> {
     const observation = this.#services.observer.begin(request);
-    const exchange = new Exchange(request, response, observation.requestId, observation, this.#overload);
+    const exchange = new Exchange(request, response, observation, this.#overload);
     response.setHeaders(COMMON_HEADERS).setHeader("X-Request-Id", observation.requestId);
     let failure: unknown;
     try {
@@ -182,10 +193,11 @@ class Router {
       failure = error;
       exchange.fail(error);
     }
-    await exchange.finish();
-    const wasDelivered = response.writableFinished || observation.route.isStream === true;
-    const status = failure === undefined ? (wasDelivered ? response.statusCode : 499) : problemOf(failure, "").status;
-    observation.end(status, failure);
+    const finished = exchange.finish();
+    if (exchange.isDetached) return;
+    await finished;
+    const status = response.writableFinished ? response.statusCode : CLIENT_LEFT;
+    observation.end(failure === undefined ? status : problemOf(failure, "").status, failure);
   }
 }
 

@@ -98,7 +98,7 @@ export class RemoteConnection {
       const progress = { wasSent: false, isSpent: false, hasNewToken: false, retryAfterMs: 0 };
       try {
         this.#throwIfEnded(call);
-        return await read(await this.#attempt(call, progress, deadline));
+        return await read(await this.#attempt(call, progress));
       } catch (error) {
         // An error of the caller's own content passes through, as it does in the engine.
         if (!ConcordError.is(error)) throw error;
@@ -166,7 +166,7 @@ export class RemoteConnection {
     if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED", "The call was aborted");
   }
 
-  async #attempt(call: RemoteCall, progress: Progress, deadline: number): Promise<IncomingMessage> {
+  async #attempt(call: RemoteCall, progress: Progress): Promise<IncomingMessage> {
     const { method, path, json, content, signal } = call;
     const token = await this.#token();
     this.#throwIfEnded(call);
@@ -179,8 +179,7 @@ export class RemoteConnection {
     };
     const target = this.#url.pathname.replace(/\/$/, "") + path;
     const request = httpRequest(this.#url, { agent: this.#agent, method, path: target, headers, signal });
-    const leftMs = call.isLong === true ? TIMER_MS_MAX : deadline - performance.now();
-    const response = await this.#exchange(request, call, progress, leftMs);
+    const response = await this.#exchange(request, call, progress);
     const status = response.statusCode ?? 0;
     this.#wasReached = true;
     // Every response of a hub has this header, which the page of a wrong server or a login portal lacks.
@@ -195,12 +194,11 @@ export class RemoteConnection {
 
   #exchange(
     request: ClientRequest,
-    { json, content }: RemoteCall,
+    { json, content, isLong }: RemoteCall,
     progress: Progress,
-    leftMs: number,
   ): Promise<IncomingMessage> {
     const watch = (ms: number): PatientTimeout => new PatientTimeout(() => request.destroy(this.#timedOut()), ms);
-    let timeout = watch(leftMs);
+    let timeout = watch(isLong === true ? TIMER_MS_MAX : this.#timeoutMs);
     let hasEnded = false;
     let continueTimer: PatientTimeout | undefined;
     return new Promise<IncomingMessage>((resolve, reject) => {
@@ -230,7 +228,8 @@ export class RemoteConnection {
       };
       const start = (): void =>
         void upload().catch((error: unknown) => {
-          reject(error as Error);
+          // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- It is the source's own error.
+          reject(error);
           request.destroy();
         });
       continueTimer = new PatientTimeout(start, CONTINUE_MS);

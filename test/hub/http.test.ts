@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
-import { type IncomingMessage, request as httpRequest, type RequestOptions } from "node:http";
+import { type IncomingMessage, request as httpRequest, type OutgoingHttpHeaders } from "node:http";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { json, text } from "node:stream/consumers";
@@ -29,7 +29,7 @@ const finished = (requestId: string) =>
   vi.waitUntil(() => hub.log.find((line) => line["requestId"] === requestId), { timeout: 60_000, interval: 5 });
 
 /** Unlike `fetch`, this leaves the path and the headers as they are, and the body to the caller. */
-function open(method: string, path: string, headers: RequestOptions["headers"] = {}, url = hub.url) {
+function open(method: string, path: string, headers: OutgoingHttpHeaders = {}, url = hub.url) {
   const request = httpRequest(url, {
     method,
     path,
@@ -70,7 +70,7 @@ test("the OpenAPI document is valid, and every route responds as it says", async
     );
     expect(validate, steps.join(" ")).toBeDefined();
     if (response.ok) called.add(id);
-    if (type?.endsWith("json") !== true) return void (await response.body?.cancel());
+    if (type?.endsWith("json") !== true) return response.body?.cancel().then(() => undefined);
     const body = (await response.json()) as { id: string };
     expect(validate!(body) ? [] : validate!.errors, id).toEqual([]);
     return body;
@@ -200,7 +200,7 @@ describe("limits and errors", () => {
     expect((await fetch(`${hub.url}/readyz`)).status).toBe(200);
   });
 
-  test("large bodies share a bounded pool, which clients free when they leave", async () => {
+  test.runIf(IS_DEEP)("large bodies share a bounded pool, which clients free when they leave", async () => {
     const large = { text: "a".repeat(100_000) };
     const senders = many(16, () => open("POST", M).request);
     for (const sender of senders) sender.write(Buffer.alloc(LIMITS.requestBytes - 1, " "));
@@ -399,9 +399,7 @@ describe("closing", () => {
     const socket = connect(Number(new URL(api.url).port), "127.0.0.1").on("error", () => undefined);
     const head = (path: string, more = "") =>
       `GET ${path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${hub.token}\r\n${more}\r\n`;
-    socket.write(head("/v1/people/ann/events") + head("/livez", "X-Request-Id: pipelined\r\n"));
-    await once(socket, "data");
-    socket.write(head("/v1/people/ann/events", "Connection: Upgrade\r\nUpgrade: websocket\r\n"));
+    socket.write(head("/v1/people") + head("/livez", "X-Request-Id: pipelined\r\n") + head("/v1/people/ann/events"));
     expect(await finished("pipelined")).toMatchObject({ status: 499 });
     await api.close();
   });
