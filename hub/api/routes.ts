@@ -291,8 +291,10 @@ export const ROUTES: readonly Route[] = [
     summary: "Saves the keys, the journal and all files",
     body: schema.BackupRequest,
     response: json(schema.BackupReport),
-    handle: ({ engine, access, admission, body }) =>
-      access.audited(admission, () => engine.backup(checked("body", schema.BackupRequest, body).target)),
+    handle({ engine, access, admission, body }) {
+      const { target } = checked("body", schema.BackupRequest, body);
+      return access.audited(admission, () => engine.backup(target), { location: target });
+    },
   }),
   ...["livez", "readyz", "health", "ready"].map((id) =>
     publicRoute(id, `/${id}`, "Responds with 200 while the hub accepts requests", () => ({ status: "ok" })),

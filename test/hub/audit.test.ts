@@ -18,6 +18,8 @@ test("concord audit finds a person's tokens, exports, erasure and denials by pse
   for (let count = 0; count < 3; count++) await hub.call(undefined, "DELETE /v1/people/ann");
   await hub.call(hub.root, "DELETE /v1/people/ann");
   const pseudonym = (await hub.call(hub.root, "GET /v1/people/ann/pseudonym")).json["pseudonym"] as string;
+  const target = join(hub.dataDir, "backup");
+  await hub.call(hub.root, "POST /v1/backup", { target });
   await hub.close();
 
   const lines = await query("--for-key", pseudonym);
@@ -31,7 +33,9 @@ test("concord audit finds a person's tokens, exports, erasure and denials by pse
     { ...denied, count: 2 },
   ]);
   expect((await query("--by", pseudonym)).map(({ outcome }) => outcome)).toEqual(["ok", "denied"]);
-  expect((await query("--event", "admin"))[0]).toMatchObject({ operation: "start", target: { auth: "on" } });
+  const actions = await query("--event", "admin");
+  expect(actions[0]).toMatchObject({ operation: "start", target: { auth: "on" } });
+  expect(actions.at(-1)).toMatchObject({ operation: "backup", outcome: "ok", target: { location: target } });
 
   expect((await runCommand(["audit", "verify", directory])).status).toBe(0);
   const file = join(directory, "0000000001.jsonl");

@@ -113,13 +113,13 @@ export class Access {
   }
 
   /** Runs an export, an erasure or a backup, and records its outcome in the audit log. */
-  async audited<Result>(admission: Admission, work: () => Promise<Result>): Promise<Result> {
+  async audited<Result>(admission: Admission, work: () => Promise<Result>, target?: object): Promise<Result> {
     try {
       const result = await work();
-      this.audit.record(admission);
+      this.audit.record(admission, { target });
       return result;
     } catch (error) {
-      this.audit.record(admission, { error });
+      this.audit.record(admission, { error, target });
       throw error;
     }
   }

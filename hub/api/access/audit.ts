@@ -36,7 +36,7 @@ export class Audit {
   }
 
   /** @param target - further details, which must not contain personal data */
-  record(action: Action, result: { readonly error?: unknown; readonly target?: object } = {}): void {
+  record(action: Action, result: { readonly error?: unknown; readonly target?: object | undefined } = {}): void {
     this.#log.record({ event: "admin", ...this.#fields(action), ...outcomeOf(result.error), target: result.target });
   }
 
