@@ -52,8 +52,8 @@ test("a request has one log line, one event and one span, which continues the ca
 test("metrics count requests, background work and followers, with labels that callers cannot choose", async () => {
   await using hub = await securedHub({ flushAfter: 20 });
   const metrics = async () => (await hub.call(undefined, "GET /metrics")).text;
-  const stop = new AbortController();
-  await fetch(`${hub.url}/v1/people/ann/events?token=${await hub.personToken("ann")}`, { signal: stop.signal });
+  // fetch closes a response that is garbage collected, so this one must stay in use.
+  const stream = await fetch(`${hub.url}/v1/people/ann/events?token=${await hub.personToken("ann")}`);
   await hub.call(hub.root, "POST /v1/people/ann/messages", { text: "a" });
   for (const path of ["/a", "/b"]) await hub.call(undefined, `GET ${path}`);
   await expect.poll(metrics).toContain('concord_hub_background_operations_total{operation="flush",code="OK"} 1');
@@ -65,7 +65,7 @@ test("metrics count requests, background work and followers, with labels that ca
       "concord_hub_followers 1",
     ]),
   );
-  stop.abort();
+  await stream.body?.cancel();
   await expect.poll(() => hub.log).toContainEqual(expect.objectContaining({ operation: "follow", rows: 1 }));
   const text = await metrics();
   expect(text).not.toContain('duration_seconds_count{operation="follow"}');
