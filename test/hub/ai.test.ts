@@ -19,7 +19,7 @@ import {
 import { assistantMessage, functionCall, ScriptedModel } from "@openai/agents-core/testing";
 import { tool as vercelTool } from "ai";
 import { MockLanguageModelV4 } from "ai/test";
-import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { History, type Message } from "../../hub/history/index.ts";
 import { fencedExamples } from "../tools/documents.ts";
@@ -46,13 +46,11 @@ async function example<Exports>(containing: string): Promise<Exports> {
   return (await import(pathToFileURL(path).href)) as Exports;
 }
 
-async function open() {
-  const history = await History.open({ memory: true });
-  onTestFinished(() => history.close());
-  return history;
-}
+const history = await History.open({ memory: true });
+afterEach(() => Promise.all(["ann", "bob"].map((person) => history.erase(person))));
+afterAll(() => history.close());
 
-const transcript = async (history: History) =>
+const transcript = async () =>
   (await history.list("ann")).items.reverse().map(({ role, text }) => `${role ?? ""}: ${text ?? ""}`);
 
 const CITY = z.object({ city: z.string() });
@@ -71,14 +69,13 @@ describe("OpenAI's Agents SDK", () => {
     const { ask } = await example<{ ask: (...args: [History, Agent, string, string]) => Promise<string> }>(
       "history.session",
     );
-    const history = await open();
     const model = new ScriptedModel([...turn("Oslo"), [assistantMessage("Oslo.")]]);
     expect(await ask(history, agentOf(model), "ann", "Weather in Oslo?")).toBe("It snows in Oslo.");
     const first = await history.session("ann", "support").getItems();
     expect(await ask(history, agentOf(model), "ann", "Which city was that?")).toBe("Oslo.");
 
     expect(model.lastCall?.request.input).toMatchObject([...first, { content: "Which city was that?" }]);
-    expect(await transcript(history)).toEqual([
+    expect(await transcript()).toEqual([
       "user: Weather in Oslo?",
       'assistant: weather({"city":"Oslo"})',
       "tool: Snow in Oslo",
@@ -89,7 +86,6 @@ describe("OpenAI's Agents SDK", () => {
   });
 
   test.each([false, true])("holds what the SDK's own session holds when ids repeat (stream: %s)", async (stream) => {
-    const history = await open();
     const sessions: Session[] = [history.session("ann", "trip"), new MemorySession()];
     for (const session of sessions) {
       const agent = agentOf(new ScriptedModel([...turn("Oslo"), ...turn("Bergen")]));
@@ -104,7 +100,7 @@ describe("OpenAI's Agents SDK", () => {
   });
 
   test("a limit never separates a tool result from its call", async () => {
-    const session = (await open()).session("ann", "trip");
+    const session = history.session("ann", "trip");
     const agent = agentOf(new ScriptedModel([...turn("Oslo"), ...turn("Bergen")]));
     for (const question of ["Oslo?", "Bergen?"]) await run(agent, question, { session });
     const all = await session.getItems();
@@ -114,7 +110,6 @@ describe("OpenAI's Agents SDK", () => {
   });
 
   test("pop and clear change only their own conversation", async () => {
-    const history = await open();
     const session = history.session("ann", "trip");
     const others = [history.session("ann", "work"), history.session("bob", "trip")];
     for (const each of [session, ...others]) await each.addItems([user("one"), user("two")]);
@@ -130,7 +125,6 @@ describe("OpenAI's Agents SDK", () => {
   });
 
   test("an agent continues a conversation that was appended without the SDK", async () => {
-    const history = await open();
     await history.append("ann", [
       { role: "system", text: "Be brief." },
       { sender: "Ann", text: "Hello", content: { type: "card" } },
@@ -149,7 +143,7 @@ describe("OpenAI's Agents SDK", () => {
   });
 
   test("stores more items and bytes than one request or page can hold", async () => {
-    const session = (await open()).session("ann", "trip");
+    const session = history.session("ann", "trip");
     // The odd prefix puts the end of the shortened text inside a surrogate pair.
     const large = Array.from({ length: 24 }, () => user(`a${"😀".repeat(50_000)}`));
     const items = [...large, ...Array.from({ length: 1100 }, (_, at) => user(String(at)))];
@@ -183,7 +177,6 @@ describe("Vercel's AI SDK", () => {
     new MockLanguageModelV4({ doStream: steps.map((parts) => ({ stream: ReadableStream.from(parts) })) });
 
   test("the documented example stores tool calls, and the next request has them", async () => {
-    const history = await open();
     const model = modelOf(
       [
         { type: "tool-call", toolCallId: "call_0", toolName: "weather", input: '{"city":"Oslo"}' },
@@ -195,12 +188,7 @@ describe("Vercel's AI SDK", () => {
     expect(await answer(history, model, tools, "ann", "Weather?")).toMatchObject({ status: "complete" });
     await answer(history, model, tools, "ann", "Where?");
 
-    expect(await transcript(history)).toEqual([
-      "user: Weather?",
-      "assistant: It snows.",
-      "user: Where?",
-      "assistant: Oslo.",
-    ]);
+    expect(await transcript()).toEqual(["user: Weather?", "assistant: It snows.", "user: Where?", "assistant: Oslo."]);
     expect(model.doStreamCalls.at(-1)?.prompt).toMatchObject([
       { role: "user", content: [{ text: "Weather?" }] },
       { role: "assistant", content: [{ type: "tool-call", toolCallId: "call_0", input: { city: "Oslo" } }] },
@@ -212,7 +200,6 @@ describe("Vercel's AI SDK", () => {
 
   test("a page that reloads in the middle of an answer gets the text so far, then the rest", async () => {
     const { show } = await example<{ show: (...args: unknown[]) => Promise<void> }>("history.follow");
-    const history = await open();
     function openPage() {
       const closing = new AbortController();
       const frames: string[] = [];
@@ -243,7 +230,6 @@ describe("Vercel's AI SDK", () => {
   });
 
   test("an answer that fails keeps its text and is marked as interrupted", async () => {
-    const history = await open();
     const logged = vi.spyOn(console, "error").mockImplementation(() => undefined);
     onTestFinished(() => logged.mockRestore());
     const model = modelOf([START, delta("It "), { type: "error", error: new Error("overloaded") }]);
@@ -255,7 +241,6 @@ describe("Vercel's AI SDK", () => {
 describe("LangChain", () => {
   test("the documented example stores a tool call, and the second run sees the first", async () => {
     const { ask } = await example<{ ask: (...args: unknown[]) => Promise<string> }>("@langchain/core");
-    const history = await open();
     const weather = langchainTool(forecast, { name: "weather", description: "The weather", schema: CITY });
     const model = fakeModel()
       .respond(
@@ -287,10 +272,6 @@ describe("LangChain", () => {
       { type: "human", content: "Where?" },
     ]);
     expect(seen[2]).toBeInstanceOf(ToolMessage);
-    expect((await transcript(history)).slice(1, 4)).toEqual([
-      "assistant: ",
-      "tool: Snow in Oslo",
-      "assistant: It snows.",
-    ]);
+    expect((await transcript()).slice(1, 4)).toEqual(["assistant: ", "tool: Snow in Oslo", "assistant: It snows."]);
   });
 });

@@ -69,7 +69,11 @@ describe.each(IMPLEMENTATIONS)("$name", ({ create, isDurable }) => {
     const journal = (await create()).connect();
     const entries = [Buffer.alloc(0), Buffer.from(numbers(256)), Buffer.alloc(1024 * 1024, "\xff\0", "latin1")];
     for (const entry of entries) await journal.append("0", entry);
-    expect((await take(journal, "0", 0, 3)).map(({ entry }, at) => entry.equals(entries[at]!))).toEqual([true, true, true]);
+    expect((await take(journal, "0", 0, 3)).map(({ entry }, at) => entry.equals(entries[at]!))).toEqual([
+      true,
+      true,
+      true,
+    ]);
   });
 
   test("an append with another number than the next one fails and stores nothing", async () => {
@@ -84,7 +88,9 @@ describe.each(IMPLEMENTATIONS)("$name", ({ create, isDurable }) => {
 
   test("exactly one of several appends for the same number succeeds", async () => {
     const subject = await create();
-    const results = await Promise.allSettled(numbers(8).map((each) => subject.connect().append("0", bytes(`${each}`), 0)));
+    const results = await Promise.allSettled(
+      numbers(8).map((each) => subject.connect().append("0", bytes(`${each}`), 0)),
+    );
     const winners = numbers(8).filter((each) => results[each]?.status === "fulfilled");
     expect(await texts(subject.connect(), "0", 0, 1)).toEqual(winners.map((each) => `0 ${each}`));
   });
@@ -119,7 +125,8 @@ describe.each(IMPLEMENTATIONS)("$name", ({ create, isDurable }) => {
 
   test("a trim keeps later entries, other partitions and the numbering", async () => {
     const journal = (await create()).connect();
-    for (const each of numbers(3)) for (const partition of ["1", "10"]) await journal.append(partition, bytes(`e${each}`));
+    for (const each of numbers(3))
+      for (const partition of ["1", "10"]) await journal.append(partition, bytes(`e${each}`));
     for (const before of [0, 2, 1]) await journal.trim("1", before);
     expect(await texts(journal, "1", 2, 1)).toEqual(["2 e2"]);
     expect(await texts(journal, "10", 0, 1)).toEqual(["0 e0"]);
@@ -152,7 +159,8 @@ describe.each(IMPLEMENTATIONS)("$name", ({ create, isDurable }) => {
   test("a writer that another one has overtaken fails and stores nothing", async () => {
     const subject = await create();
     const failures: Error[] = [];
-    const writer = () => new JournalWriter(subject.connect(), "0", { at: 0, offset: 0 }, (error) => failures.push(error));
+    const writer = () =>
+      new JournalWriter(subject.connect(), "0", { at: 0, offset: 0 }, (error) => failures.push(error));
     const [slow, fast] = [writer(), writer()];
     await fast.add(bytes("fast")).durable;
     await expect(slow.add(bytes("slow")).durable).rejects.toMatchObject({ code: "CONCORD_CONDITION_FAILED" });

@@ -1,0 +1,199 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setImmediate as nextIteration } from "node:timers/promises";
+import type { Engine } from "../../../hub/history/engine.ts";
+import { openEngine } from "../../../hub/history/open.ts";
+import type { OpenOptions } from "../../../hub/history/options.ts";
+import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
+import type { Journal } from "../../../hub/journal/journal.ts";
+import type { Folder } from "../../../node/backup/place.ts";
+import { ConcordError } from "../../../node/contract/errors.ts";
+import { Concord } from "../../../node/index.ts";
+
+/** `before` keeps an operation from happening. `after` lets it happen and loses its response. */
+export const FAULTS = ["fail before", "fail after", "crash before", "crash after"] as const;
+export type Fault = (typeof FAULTS)[number];
+
+/** Runs in place of a storage operation, whose name is like `journal.append` or `folder.write <path>`. */
+export type Interceptor = (name: string, perform: () => Promise<unknown>) => Promise<unknown>;
+
+export const injected = (name: string) => new ConcordError("CONCORD_STORAGE_FAILED", `Injected fault in ${name}`);
+export const isInjected = (error: unknown) => error instanceof Error && error.message.includes("Injected fault");
+export const ignore = () => undefined;
+
+const STORE_METHODS = new Set<unknown>(["read", "page", "list", "put", "delete", "txn"]);
+
+/**
+ * A real engine on a real store and folder, with every storage operation open to faults. After a crash, no operation
+ * of the old engine reaches the storage any more, so the next engine finds what a killed process would have left.
+ */
+export class Rig implements AsyncDisposable {
+  readonly directory = mkdtempSync(join(tmpdir(), "concord-model-"));
+  readonly store: Concord;
+  engine!: Engine;
+  intercept: Interceptor = (_, perform) => perform();
+  /** The faults that have happened. */
+  readonly faults: string[] = [];
+  readonly #options: OpenOptions;
+  readonly #running = new Set<Promise<unknown>>();
+  #process = { isDead: true };
+  #armed: { fault: Fault; steps: number; matching: RegExp } | undefined;
+
+  private constructor(store: Concord, options: OpenOptions) {
+    this.store = store;
+    this.#options = options;
+  }
+
+  /** Nothing is flushed by time, so the test decides what is in the journal. */
+  static async open(options: OpenOptions = {}): Promise<Rig> {
+    const rig = new Rig(await Concord.open({ memory: true }), { partitions: 1, flushAfterMs: Infinity, ...options });
+    await rig.#start();
+    return rig;
+  }
+
+  get isCrashed(): boolean {
+    return this.#process.isDead;
+  }
+
+  /** Lets this many matching storage operations pass, and hits the next one. */
+  arm(fault: Fault, steps: number, matching = /./): void {
+    this.#armed = { fault, steps, matching };
+  }
+
+  /** Cancels an armed fault, and waits until an earlier one has had all of its effects. */
+  async calm(): Promise<void> {
+    this.#armed = undefined;
+    await Promise.allSettled(this.#running);
+    await nextIteration();
+    await this.recover();
+  }
+
+  crash(): void {
+    this.#process.isDead = true;
+  }
+
+  async recover(): Promise<void> {
+    while (this.isCrashed)
+      await this.restart().catch((error: unknown) => {
+        if (!isInjected(error)) throw error;
+      });
+  }
+
+  async restart(): Promise<void> {
+    await this.#stop();
+    await this.#start();
+  }
+
+  /** Holds matching operations back until `release`. With an error, they then fail without having happened. */
+  hold(matching: RegExp) {
+    let reach!: () => void;
+    let release!: (error?: Error) => void;
+    const reached = new Promise<void>((resolve) => (reach = resolve));
+    const released = new Promise<Error | undefined>((resolve) => (release = resolve));
+    const previous = this.intercept;
+    this.intercept = async (name, perform) => {
+      if (!matching.test(name)) return previous(name, perform);
+      reach();
+      const error = await released;
+      if (error !== undefined) throw error;
+      return perform();
+    };
+    return { reached, release: (error?: Error) => ((this.intercept = previous), release(error)) };
+  }
+
+  /** Makes the next matching operation time out. The returned function lets it take effect after all. */
+  delayNext(matching: RegExp): () => Promise<unknown> {
+    let delayed: (() => Promise<unknown>) | undefined;
+    const previous = this.intercept;
+    this.intercept = (name, perform) => {
+      if (delayed !== undefined || !matching.test(name)) return previous(name, perform);
+      delayed = perform;
+      return Promise.reject(injected(name));
+    };
+    return () => delayed!();
+  }
+
+  /** Returns the number of the oldest entry that the journal still has. */
+  async firstJournalEntry(): Promise<number | undefined> {
+    const [row] = await this.store.list({ prefix: "journal/entries/" }, { keysOnly: true });
+    return row && Number(row.key.split(":").at(-1));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.crash();
+    // A failed test may still hold an operation, so this does not wait for the engine.
+    void this.engine.close().catch(ignore);
+    await Promise.allSettled(this.#running);
+    await this.store.close();
+    rmSync(this.directory, { recursive: true, force: true });
+  }
+
+  async #stop(): Promise<void> {
+    await this.engine.close().catch((error: unknown) => {
+      if (!isInjected(error)) throw error;
+    });
+    this.crash();
+    await Promise.allSettled(this.#running);
+  }
+
+  async #start(): Promise<void> {
+    const process = (this.#process = { isDead: false });
+    const step = <Result>(name: string, work: () => Promise<Result>) =>
+      this.intercept(name, () => this.#perform(process, name, work)) as Promise<Result>;
+    const real = new ConcordJournal(this.store, "journal/");
+    const journal: Journal = {
+      append: (...args) => step("journal.append", () => real.append(...args)),
+      read: (...args) => real.read(...args),
+      end: (...args) => step("journal.end", () => real.end(...args)),
+      trim: (...args) => step("journal.trim", () => real.trim(...args)),
+    };
+    const store = new Proxy(this.store, {
+      get(target, name) {
+        const value: unknown = Reflect.get(target, name);
+        if (typeof value !== "function") return value;
+        const method = value.bind(target) as (...args: unknown[]) => Promise<unknown>;
+        if (!STORE_METHODS.has(name)) return method;
+        return (...args: unknown[]) => step(`store.${String(name)}`, () => method(...args));
+      },
+    });
+    const wrapFolder = (folder: Folder): Folder => ({
+      name: folder.name,
+      list: (below) => step("folder.list", () => folder.list(below)),
+      readEnd: (name, bytes) => step(`folder.read ${name}`, () => folder.readEnd(name, bytes)),
+      place: (name) => ({
+        name: folder.place(name).name,
+        read: () => step(`folder.read ${name}`, () => folder.place(name).read()),
+        write: (bytes) => step(`folder.write ${name}`, () => folder.place(name).write(bytes)),
+        remove: () => step(`folder.remove ${name}`, () => folder.place(name).remove()),
+      }),
+    });
+    try {
+      this.engine = await openEngine({ dataDir: this.directory, store, journal, wrapFolder, ...this.#options });
+    } catch (error) {
+      this.crash();
+      throw error;
+    }
+  }
+
+  async #perform<Result>(process: { isDead: boolean }, name: string, work: () => Promise<Result>): Promise<Result> {
+    const check = () => {
+      if (process.isDead) throw injected(name);
+    };
+    check();
+    const fault = this.#armed?.matching.test(name) && this.#armed.steps-- === 0 ? this.#armed.fault : undefined;
+    const hit = (moment: string) => {
+      if (!fault?.endsWith(moment)) return;
+      this.faults.push(`${fault} ${name}`);
+      if (fault.startsWith("crash")) process.isDead = true;
+      throw injected(name);
+    };
+    hit("before");
+    const running = work();
+    this.#running.add(running);
+    const result = await running.finally(() => this.#running.delete(running));
+    hit("after");
+    check();
+    return result;
+  }
+}
