@@ -1,4 +1,5 @@
 import type { Backend } from "./backend.ts";
+import { checkedName } from "./input.ts";
 import { LIMITS } from "./limits.ts";
 import type { Message, NewMessage } from "./schema.ts";
 
@@ -19,7 +20,8 @@ export class HistorySession {
   constructor(backend: Backend, person: string, conversation: string) {
     this.#backend = backend;
     this.#person = person;
-    this.#conversation = conversation;
+    // Without a name, `list` would return the messages of all conversations.
+    this.#conversation = checkedName("conversation", conversation);
   }
 
   getSessionId(): Promise<string> {
@@ -40,7 +42,7 @@ export class HistorySession {
     return items.reverse();
   }
 
-  /** Adds the items atomically if they fit into one request, and otherwise in several requests. */
+  /** Adds the items in order, in as many batches as the limits require. */
   async addItems(items: readonly object[]): Promise<void> {
     let batch: NewMessage[] = [];
     let batchBytes = 0;
@@ -58,7 +60,6 @@ export class HistorySession {
   }
 
   /** Deletes the newest item and returns it. */
-  // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- The SDK's interface supplies the type.
   async popItem<Item = unknown>(): Promise<Item | undefined> {
     for await (const { message, item } of this.#newestFirst(1)) {
       await this.#backend.delete(this.#person, message.id);
@@ -110,7 +111,7 @@ function textOf(value: unknown): string {
 }
 
 /** Other messages become items by their text. A tool result of another framework has no call here, so it is skipped. */
-function toItem({ content, role, text, status }: Message): unknown {
+function toItem({ content, role, status, text = typeof content === "string" ? content : undefined }: Message): unknown {
   if (typeof content === "object" && content !== null && "agentItem" in content) return content.agentItem;
   if (text === undefined || role === "tool") return undefined;
   if (role !== "assistant") return { type: "message", role: role === "system" ? role : "user", content: text };

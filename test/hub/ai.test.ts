@@ -124,10 +124,15 @@ describe("OpenAI's Agents SDK", () => {
     expect(new Set(await Promise.all([session, ...others].map((each) => each.getSessionId()))).size).toBe(3);
   });
 
+  test("a session without a conversation is rejected, because it would read all of them", () => {
+    expect(() => history.session("ann", undefined as unknown as string)).toThrow("conversation is undefined");
+  });
+
   test("an agent continues a conversation that was appended without the SDK", async () => {
     await history.append("ann", [
       { role: "system", text: "Be brief." },
       { sender: "Ann", text: "Hello", content: { type: "card" } },
+      { role: "user", content: "In the style of OpenAI's API" },
       { role: "tool", text: "a result of another framework" },
       { metadata: { joined: true } },
       { role: "assistant", text: "Hi", status: "interrupted" },
@@ -137,6 +142,7 @@ describe("OpenAI's Agents SDK", () => {
     expect(model.lastCall?.request.input).toMatchObject([
       { role: "system", content: "Be brief." },
       { role: "user", content: "Hello" },
+      { role: "user", content: "In the style of OpenAI's API" },
       { role: "assistant", status: "incomplete", content: [{ type: "output_text", text: "Hi" }] },
       { role: "user", content: "Still there?" },
     ]);

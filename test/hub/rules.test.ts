@@ -9,7 +9,7 @@ import type { HistoryEvent } from "../../hub/history/schema.ts";
 import { nextEvent, query } from "./model/reader.ts";
 import { ignore, injected, Rig } from "./model/rig.ts";
 
-// The rules of hub/ARCHITECTURE.md. mutants.ts lists the broken variants of the history that these tests must find.
+// The rules that the history must keep. mutants.ts lists the broken variants of the history that these tests must find.
 
 const CONFLICT = { code: "CONCORD_IDEMPOTENCY_CONFLICT" };
 const numbers = (count: number) => Array.from({ length: count }, (_, at) => at + 1);
@@ -360,6 +360,7 @@ describe("rule 5: one person never reaches another's data", () => {
     await say(rig.engine, "group", "m1", ["ann"]);
     await rig.engine.update("group", "m1", { text: "The group's" });
     expect(await texts(rig.engine, "ann")).toEqual(["Ann's own", "The group's"]);
+    expect(await rig.engine.get("ann", "m1")).toMatchObject({ text: "Ann's own" });
     await rig.engine.delete("group", "m1");
     expect(await texts(rig.engine, "ann")).toEqual(["Ann's own"]);
   });

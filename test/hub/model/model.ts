@@ -52,8 +52,8 @@ export class Model {
   }
 
   /** The patch must be valid and change something. */
-  update(old: Message, { delta, offset: _, ...patch }: MessagePatch): Message {
-    const fields = Object.entries({ ...old, ...patch }).filter(([, value]) => value !== null);
+  update(old: Message, { delta, ...patch }: MessagePatch): Message {
+    const fields = Object.entries({ ...old, ...patch, offset: null }).filter(([, value]) => value !== null);
     const message = Object.fromEntries(fields) as Message;
     if (delta !== undefined) message.text = (old.text ?? "") + delta;
     const isReplaced = message.text !== old.text || (old.content !== undefined && "content" in patch);

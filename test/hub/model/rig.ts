@@ -99,7 +99,11 @@ export class Rig implements AsyncDisposable {
       if (error !== undefined) throw error;
       return perform();
     };
-    return { reached, release: (error?: Error) => ((this.intercept = previous), release(error)) };
+    const end = (error?: Error) => {
+      this.intercept = previous;
+      release(error);
+    };
+    return { reached, release: end };
   }
 
   /** Makes the next matching operation time out. The returned function lets it take effect after all. */

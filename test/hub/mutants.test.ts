@@ -1,0 +1,36 @@
+import { expect, test } from "vitest";
+import { runMutant } from "../simulation/mutation.ts";
+import { IS_DEEP } from "../support/depth.ts";
+import { textOf } from "../tools/documents.ts";
+import { MUTANTS } from "./mutants.ts";
+
+const COPIED = ["node", "hub", "test/support", "test/hub", "package.json"];
+const VITEST = [
+  "node_modules/vitest/vitest.mjs",
+  "run",
+  "--experimental.viteModuleRunner=false",
+  "--testTimeout=240000",
+  "--expect.poll.timeout=60000",
+  "--reporter=tap-flat",
+  "--bail=1",
+];
+
+test("every mutant names a place and a test that exist", () => {
+  const stale = MUTANTS.filter(
+    ({ file, find, foundBy: [testFile, name] }) =>
+      textOf(file).split(find).length !== 2 || !textOf(`test/hub/${testFile}`).includes(name),
+  );
+  expect(stale.map(({ name }) => name)).toEqual([]);
+});
+
+test.runIf(IS_DEEP).each(MUTANTS.map((mutant) => [mutant.name, mutant] as const))("%s is found", async (_, mutant) => {
+  const [file, name] = mutant.foundBy;
+  const output = await runMutant(mutant, COPIED, [...VITEST, `test/hub/${file}`, "-t", name]);
+  const lines = output.split("\n");
+  // A mutant that does not even load would fail any test.
+  expect(output).not.toMatch(/SyntaxError|ReferenceError|ERR_MODULE_NOT_FOUND|timed out in/);
+  expect(
+    lines.some((line) => line.startsWith("not ok") && line.includes(name)),
+    output,
+  ).toBe(true);
+});

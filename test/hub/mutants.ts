@@ -1,0 +1,216 @@
+import type { SourceChange } from "../simulation/mutation.ts";
+
+/** A broken variant of the history. Tests that do not find it would not find a bug of the same kind either. */
+export interface Mutant extends SourceChange {
+  /** The test file in this folder, and a part of the name of the test that must fail. */
+  readonly foundBy: readonly [file: string, name: string];
+}
+
+const rule = (name: string) => ["rules.test.ts", name] as const;
+const MODEL = ["model.test.ts", "agrees with the model"] as const;
+
+export const MUTANTS: readonly Mutant[] = [
+  {
+    name: "a response before the append",
+    file: "hub/history/engine.ts",
+    find: "!this.#people.services.settings.sync)",
+    replace: "true)",
+    foundBy: rule("acknowledged only after the journal has it"),
+  },
+  {
+    name: "an append without `at`",
+    file: "hub/journal/writer.ts",
+    find: ", batch.at);",
+    replace: ");",
+    foundBy: rule("a write that arrives late"),
+  },
+  {
+    name: "a trim before the file is durable",
+    file: "hub/history/person.ts",
+    find: "    this.#needsAfterFlush = undefined;\n    this.#snapshotted",
+    replace: "    this.needs = this.#needsAfterFlush = undefined;\n    this.#snapshotted",
+    foundBy: rule("trimmed only after the file is durable"),
+  },
+  {
+    name: "a flush forgets the changes that arrived during it",
+    file: "hub/history/person.ts",
+    find: "this.needs = this.#needsAfterFlush;",
+    replace: "this.needs = undefined;",
+    foundBy: rule("deltas that arrive during a flush"),
+  },
+  {
+    name: "a delta is recorded without the message that it extends",
+    file: "hub/history/person.ts",
+    find: "delta !== undefined && isBaseRecorded",
+    replace: "delta !== undefined",
+    foundBy: rule("deltas that arrive during a flush"),
+  },
+  {
+    name: "a restart ignores the journal",
+    file: "hub/history/person.ts",
+    find: "personId === key.id",
+    replace: "personId !== personId",
+    foundBy: ["kill.test.ts", "after kill -9"],
+  },
+  {
+    name: "no check for a known id",
+    file: "hub/history/writes.ts",
+    find: "rows.get(id) ?? fresh.get(id)",
+    replace: "fresh.get(id)",
+    foundBy: rule("when the requests are concurrent"),
+  },
+  {
+    name: "a known id is not looked up in the files",
+    file: "hub/history/reads.ts",
+    find: "end > 0 && missing.size > 0",
+    replace: "false",
+    foundBy: rule("after a crash, a flush and a restart"),
+  },
+  {
+    name: "a known id with other content is accepted",
+    file: "hub/history/writes.ts",
+    find: "known.origin !== origin",
+    replace: "false",
+    foundBy: rule("after a crash, a flush and a restart"),
+  },
+  {
+    name: "writes of one person are not serialized",
+    file: "hub/history/mutex.ts",
+    find: "this.#last.then(work)",
+    replace: "Promise.resolve().then(work)",
+    foundBy: rule("when the requests are concurrent"),
+  },
+  {
+    name: "the offset of a delta is ignored",
+    file: "hub/history/messages.ts",
+    find: "offset === undefined || offset === length",
+    replace: "true",
+    foundBy: rule("a repeated delta"),
+  },
+  {
+    name: "a repeated copy is applied again",
+    file: "hub/history/groups.ts",
+    find: "< source.changed",
+    replace: "<= source.changed",
+    foundBy: rule("copy that is repeated after a crash"),
+  },
+  {
+    name: "members get a group's changes in another order",
+    file: "hub/history/groups.ts",
+    find: "of pending)",
+    replace: "of pending.toReversed())",
+    foundBy: rule("in the order of the group"),
+  },
+  {
+    name: "a follower skips the catch-up",
+    file: "hub/history/follower.ts",
+    find: "this.#delivered < this.#behindUntil",
+    replace: "false",
+    foundBy: rule("a follower that resumes"),
+  },
+  {
+    name: "a follower catches up in the order of positions",
+    file: "hub/history/follower.ts",
+    find: ".sort((a, b) => a.changed - b.changed)",
+    replace: "",
+    foundBy: MODEL,
+  },
+  {
+    name: "a slow follower loses its queue",
+    file: "hub/history/follower.ts",
+    find: "this.#dropQueue(notice.row.changed)",
+    replace: "this.#dropQueue(0)",
+    foundBy: rule("too slow for its queue"),
+  },
+  {
+    name: "a follower gets changes that are not durable",
+    file: "hub/history/follower.ts",
+    find: "await this.#person.settled();",
+    replace: "",
+    foundBy: rule("see only what is durable"),
+  },
+  {
+    name: "a read returns changes that are not durable",
+    file: "hub/history/engine.ts",
+    find: "await read(person);\n      await person.settled();",
+    replace: "await read(person);",
+    foundBy: rule("see only what is durable"),
+  },
+  {
+    name: "a read is not repeated when the files change",
+    file: "hub/history/reads.ts",
+    find: "if (person.files === files) throw error;",
+    replace: "throw error;",
+    foundBy: rule("when it fails while a flush"),
+  },
+  {
+    name: "a file's old version of a message is listed beside the new one",
+    file: "hub/history/reads.ts",
+    find: "!tail.rows.has(position)), ...newer",
+    replace: "position > 0), ...newer",
+    foundBy: MODEL,
+  },
+  {
+    name: "conversations count deleted messages",
+    file: "hub/history/parquet/summary.ts",
+    find: "if (isLive(row)) addTally",
+    replace: "addTally",
+    foundBy: MODEL,
+  },
+  {
+    name: "SQL's cache key is shared between people",
+    file: "hub/history/person.ts",
+    find: "(this.#cacheKey ??= randomUUID())",
+    replace: '"shared"',
+    foundBy: rule("with SQL"),
+  },
+  {
+    name: "names that differ in case are one person",
+    file: "hub/history/keys.ts",
+    find: ".update(name)",
+    replace: ".update(name.toLowerCase())",
+    foundBy: rule("with a similar name"),
+  },
+  {
+    name: "a group's copy replaces a member's own message",
+    file: "hub/history/groups.ts",
+    find: "rows.has(source.id) ? otherId : source.id",
+    replace: "source.id",
+    foundBy: rule("the id of the member's own message"),
+  },
+  {
+    name: "files are not encrypted",
+    file: "hub/history/flush.ts",
+    find: "isEncrypted: settings.encryption",
+    replace: "isEncrypted: false",
+    foundBy: rule("in the store, the journal, the files"),
+  },
+  {
+    name: "the journal is not encrypted",
+    file: "hub/history/person.ts",
+    find: 'encrypt(cipher, "journal", JSON.stringify(record))',
+    replace: "Buffer.from(JSON.stringify(record))",
+    foundBy: rule("in the store, the journal, the files"),
+  },
+  {
+    name: "attachments are not encrypted",
+    file: "hub/history/attachments.ts",
+    find: "yield* sealer.push(chunk);",
+    replace: "yield chunk;",
+    foundBy: rule("in the store, the journal, the files"),
+  },
+  {
+    name: "people's names and keys are not encrypted",
+    file: "hub/history/keys.ts",
+    find: "encrypt(this.#wrapping, pseudonym, JSON.stringify(stored))",
+    replace: "JSON.stringify(stored)",
+    foundBy: rule("in the store, the journal, the files"),
+  },
+  {
+    name: "the journal of an erased history is replayed",
+    file: "hub/history/person.ts",
+    find: "personId === key.id",
+    replace: "personId === personId",
+    foundBy: rule("when the journal still has the person's changes"),
+  },
+];
