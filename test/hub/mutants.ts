@@ -97,8 +97,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "members get a group's changes in another order",
     file: "hub/history/groups.ts",
-    find: "of pending)",
-    replace: "of pending.toReversed())",
+    find: "pending.flatMap(",
+    replace: "pending.toReversed().flatMap(",
     foundBy: rule("in the order of the group"),
   },
   {
@@ -205,6 +205,20 @@ export const MUTANTS: readonly Mutant[] = [
     find: "encrypt(this.#wrapping, pseudonym, JSON.stringify(stored))",
     replace: "JSON.stringify(stored)",
     foundBy: rule("in the store, the journal, the files"),
+  },
+  {
+    name: "an erasure does not wait for the copies of groups",
+    file: "hub/history/removal.ts",
+    find: "await finishCopies(people);",
+    replace: "",
+    foundBy: rule("when a group repeats its copies"),
+  },
+  {
+    name: "a batch is split between two entries",
+    file: "hub/history/writes.ts",
+    find: "person.partition.writer.keepTogether();",
+    replace: "",
+    foundBy: rule("a crash keeps all of a batch"),
   },
   {
     name: "the journal of an erased history is replayed",

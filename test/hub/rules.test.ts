@@ -97,6 +97,16 @@ describe("rule 2: a repeated request makes one message", () => {
     expect(await rig.engine.append("bob", batch)).toMatchObject({ added: 2 });
   });
 
+  test("a crash keeps all of a batch of up to 1 MiB, or none of it", async () => {
+    await using rig = await Rig.open();
+    await say(rig.engine, "ann", "first");
+    const batch = numbers(4).map(() => ({ text: "x".repeat(250_000) }));
+    rig.arm("crash after", 0, /journal.append/);
+    await Promise.allSettled([rig.engine.append("ann", batch), rig.engine.append("ann", batch)]);
+    await rig.recover();
+    expect((await rig.engine.list("ann")).changed).toBe(5);
+  });
+
   test("a repeated delta is added once", async () => {
     await using rig = await Rig.open();
     await rig.engine.append("ann", [{ id: "m1", status: "open", text: "ø" }]);
