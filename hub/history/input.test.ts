@@ -17,12 +17,14 @@ function rejection(check: () => unknown) {
 }
 
 test.each<[string, unknown, string]>([
-  ["an unknown field", { txt: "a" }, "INVALID_ARGUMENT message.txt is an unknown field"],
+  ["an unknown field", { txt: "a" }, "INVALID_ARGUMENT message.txt is an unknown field. The fields are id, conv"],
+  ["an unknown field of a file", { files: [{ path: "a" }] }, "message.files[0].path is an unknown field"],
+  ["a bare text", "hello", "message must be of type object. The fields are id, conversation"],
   ["an unknown field that is null", { text: "a", txt: null }, "INVALID_ARGUMENT message.txt is an unknown field"],
   ["no content", { role: "user" }, "INVALID_ARGUMENT message is empty"],
   ["half a pair in the text", { text: "\ud83d" }, "INVALID_ARGUMENT message.text contains half a surrogate pair"],
   ["half a pair in a field's name", { content: { "\udc00": 1 } }, "message.content contains half a surrogate pair"],
-  ["a number as id", { id: 17, text: "a" }, "INVALID_ARGUMENT message.id must be string"],
+  ["a number as id", { id: 17, text: "a" }, "INVALID_ARGUMENT message.id must be of type string"],
   ["a long name", { conversation: "é".repeat(129), text: "a" }, "message.conversation has 258 bytes"],
   ["a line break in a name", { id: "a\nb", text: "a" }, "message.id contains a control character"],
   ["NaN", { content: [NaN] }, "message.content[0] is NaN"],

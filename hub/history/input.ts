@@ -23,7 +23,7 @@ export function checkedName(what: string, name: unknown): string {
 }
 
 export function checked<Schema extends TSchema>(what: string, schema: Schema, value: unknown): Static<Schema> {
-  return matching(what, schema, new JsonCopier().copy(what, value));
+  return matching(what, schema, value === undefined ? value : new JsonCopier().copy(what, value));
 }
 
 export function checkedMessages(messages: unknown): CheckedMessage[] {
@@ -116,13 +116,17 @@ function matching<Schema extends TSchema>(what: string, schema: Schema, value: u
   const mismatch = firstMismatch(schema, value);
   const steps = (mismatch?.instancePath ?? "").split("/").slice(1);
   const place = what + steps.map((step) => (/^\d+$/.test(step) ? `[${step}]` : `.${step}`)).join("");
+  const fields = Object.keys((schema as { readonly properties?: object }).properties ?? {}).join(", ");
+  const advice = steps.length > 1 ? "" : `. The fields are ${fields}`;
   switch (mismatch?.keyword) {
     case "boolean":
-      throw invalid(`${place.slice(0, 200)} is an unknown field. Check its spelling, or move it into content`);
-    case "additionalProperties":
-      throw invalid(`${place} has the unknown field "${mismatch.params.additionalProperties.join().slice(0, 200)}"`);
+      throw invalid(`${place.slice(0, 200)} is an unknown field${advice}`);
     case "enum":
       throw invalid(`${place} must be one of ${mismatch.params.allowedValues.join(", ")}`);
+    case "type":
+      throw invalid(
+        `${place} must be of type ${[mismatch.params.type].flat().join(" or ")}${place === what ? advice : ""}`,
+      );
     default:
       throw invalid(`${place} ${mismatch?.message ?? "is invalid"}`);
   }

@@ -13,6 +13,8 @@ export async function streamMessage(
   start: NewMessage,
   chunks: AsyncIterable<string> | Iterable<string>,
 ): Promise<Message> {
+  if (!(Symbol.asyncIterator in Object(chunks) || Symbol.iterator in Object(chunks)))
+    throw invalid("chunks is not iterable. Pass a stream of text, and await it first if it is a promise");
   const { messages, added } = await backend.append(person, [{ ...start, status: "open" }]);
   const [message] = messages as [Message];
   // The id belongs to an earlier answer. Adding to it would mix two answers.

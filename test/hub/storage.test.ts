@@ -348,6 +348,12 @@ describe("opening", () => {
     expect(await texts(await open({ encryptionKeyFile: join(root, "moved.key") }))).toHaveLength(4);
   });
 
+  test("a restart logs no warning", async () => {
+    await twoFiles();
+    await open({ logger: { ...logger, warn: logger.error } });
+    expect(errors).toEqual([]);
+  });
+
   test("the key file is rotated by putting a new key first", async () => {
     await twoFiles();
     const [path, next] = [join(dataDir, "encryption.key"), `${randomBytes(32).toString("base64")}\r\n`];

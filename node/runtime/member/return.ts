@@ -11,7 +11,11 @@ import type { FoundingPeer, MemberOptions } from "./member-options.ts";
 export function ignoredList(initialCluster: readonly FoundingPeer[], machine: Machine): string | undefined {
   const known = [...machine.members(), ...machine.founding.awaited];
   const isKnown = ({ name, peerUrls }: FoundingPeer): boolean =>
-    known.some((member) => member.name === name && member.peerUrls.some((url) => peerUrls.includes(url)));
+    known.some(
+      (member) =>
+        // A standalone embedded store has no peer URLs.
+        member.name === name && (peerUrls.length === 0 || member.peerUrls.some((url) => peerUrls.includes(url))),
+    );
   if (known.length === 0 || initialCluster.every(isKnown)) return undefined;
   const members = known.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)).join(",");
   return `The data directory belongs to cluster ${machine.clusterId} of ${members}; --initial-cluster is not used. For a new cluster use an empty directory`;
