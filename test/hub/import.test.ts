@@ -3,7 +3,9 @@ import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { unzipSync } from "fflate";
 import { describe, expect, test } from "vitest";
+import { History } from "../../hub/history/index.ts";
 import { contentIds } from "../../hub/history/transfer/formats/draft.ts";
+import { startTestHub } from "../support/hub.ts";
 import { collect, jsonLines, useImports, zipOf } from "../support/imports.ts";
 
 const { person, write, engine } = useImports();
@@ -356,4 +358,21 @@ describe("files", () => {
     await expect(person().import(readFileSync(path), { timeZone: "Mars" })).rejects.toThrow('"Mars" is unknown');
     await expect(person().importPath(path, { conversation: "" })).rejects.toThrow("conversation is empty");
   });
+});
+
+test("an import through a hub waits out an overload, and reports a damaged attachment", async () => {
+  await using hub = await startTestHub();
+  await using history = await History.connect({ url: hub.url, token: hub.token });
+  const chat = ["a.jpg", "b.jpg"].map((name) => `13/01/2024, 10:00 - Ann: ${name} (file attached)\n`).join("");
+  const archive = zipOf({ "_chat.txt": chat, "a.jpg": "intact", "b.jpg": "pixels" }, 0).toString("latin1");
+  const path = write(Buffer.from(archive.replace("pixels", "pixel5"), "latin1"));
+  const lag = (ms: number) => Array.from({ length: 9 }).forEach(() => hub.overload.record(ms, ms));
+  lag(2000);
+  const importing = history.import("ann", path, { conversation: "bob" });
+  await expect.poll(() => hub.log.some(({ status }) => status === 503)).toBe(true);
+  lag(0);
+  expect(await importing).toMatchObject({ added: 2, problems: [{ cause: expect.stringContaining("checksum") }] });
+  expect(await history.import("ann", path, { conversation: "bob" })).toMatchObject({ added: 0, known: 2 });
+  const entries = unzipSync(await collect(hub.engine.export("ann")));
+  expect(Object.keys(entries).filter((name) => name.startsWith("files/"))).toEqual([expect.stringContaining("a.jpg")]);
 });

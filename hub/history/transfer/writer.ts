@@ -24,7 +24,7 @@ const hasCode = (error: unknown, ...codes: ErrorCode[]): error is ConcordError =
 const isBadInput = (error: unknown): error is ConcordError =>
   hasCode(error, "CONCORD_INVALID_ARGUMENT", "CONCORD_REQUEST_TOO_LARGE", "CONCORD_NOT_FOUND");
 
-/** An import easily reaches a rate limit, so it waits for about two minutes before it gives up. */
+/** An import easily reaches a rate limit, so it waits longer than a client does by itself. */
 async function withBackoff<Result>(request: () => Promise<Result>): Promise<Result> {
   for (let pauseMs = 250; ; pauseMs *= 2) {
     try {

@@ -45,7 +45,9 @@ export class BlockReader {
     const [prefix = "", name] = SENDER.exec(rest) ?? [];
     // A colon inside quotes belongs to a notice, such as one about a new subject.
     const sender =
-      (name?.match(/["“”„«»]/g)?.length ?? 0) % 2 === 0 ? name?.replace(/[\u200e\u200f\u202a-\u202e]/g, "").trim() : undefined;
+      (name?.match(/["“”„«»]/g)?.length ?? 0) % 2 === 0
+        ? name?.replace(/[\u200e\u200f\u202a-\u202e]/g, "").trim()
+        : undefined;
     // People also type dates. In another style than the chat's, only a usual header with a sender begins a message.
     const style = `${stamp.style} ${stamp.timeFirst} ${end.trim().replace("–", "-")}`;
     this.#style ??= style;
