@@ -81,12 +81,13 @@ function openSqlite(directory: string, sync: boolean): Subject {
       database.exec("begin");
       for (const { id = randomUUID(), conversation, role, text } of messages)
         insert.run(person, id, conversation, role, new Date().toISOString(), text);
-      return Promise.resolve(database.exec("commit"));
+      database.exec("commit");
+      return Promise.resolve();
     },
     newest: (person) => Promise.resolve(newest.all(person)),
     get: (person, id) => Promise.resolve(get.get(person, id)),
     report: (person) => Promise.resolve(report.all(person)),
-    flush: () => Promise.resolve(database.exec("pragma wal_checkpoint(truncate)")),
-    close: () => Promise.resolve(database.close()),
+    flush: () => Promise.resolve().then(() => database.exec("pragma wal_checkpoint(truncate)")),
+    close: () => Promise.resolve().then(() => database.close()),
   };
 }

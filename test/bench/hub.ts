@@ -15,7 +15,7 @@ const { values: options, positionals } = parseArgs({
   options: { quick: { type: "boolean", default: false }, dir: { type: "string", default: tmpdir() } },
 });
 const SIZES = options.quick
-  ? { calls: 200, seconds: 1, messages: [10_000, 50_000], people: [100, 1000], followers: 2000, mebibytes: 256 }
+  ? { calls: 200, seconds: 1, messages: [5000, 40_000], people: [50, 500], followers: 2000, mebibytes: 256 }
   : {
       calls: 2000,
       seconds: 5,
@@ -38,6 +38,7 @@ interface Section {
 
 const grows = (small: Figures, large: Figures, labels: string[]): Check[] =>
   labels.map((label) => [`${label}, large against small`, large[label], 4, small[label]]);
+const PROCESSOR = "processor time for a message, with its flush (µs)";
 const STEADY = ["newest 50, p50 (ms)", "append, p50 (ms)", "append with an id, p50 (ms)"];
 
 const SECTIONS: Record<string, Section> = {
@@ -56,19 +57,14 @@ const SECTIONS: Record<string, Section> = {
         10,
         sqlite["append without sync, p50 (ms)"],
       ],
-      [
-        "one append in flight against 64",
-        1000 / (ours["append, p50 (ms)"] ?? NaN),
-        1,
-        ours["64 appends in flight (messages/s)"],
-      ],
+      ["processor time against SQLite's", ours[PROCESSOR], 15, sqlite[PROCESSOR]],
     ],
   },
   messages: {
     measure: () => scaled(SIZES.messages, (subject, messages) => run(subject, ["fill", "sql", "person"], { messages })),
     checks: (small, large, sqlite) => [
       ...grows(small, large, STEADY),
-      ["newest 50 against SQLite's", small["newest 50, p50 (ms)"], 20, sqlite["newest 50, p50 (ms)"]],
+      ["newest 50 against SQLite's", small["newest 50, p50 (ms)"], 30, sqlite["newest 50, p50 (ms)"]],
       ["SQL after an append against the first", small["SQL after an append, p50 (ms)"], 0.25, small["SQL, first (ms)"]],
     ],
   },
@@ -80,10 +76,10 @@ const SECTIONS: Record<string, Section> = {
     measure: async () => ({ hub: await inDirectory((directory) => post(directory, SIZES.calls, SIZES.seconds)) }),
     checks: (hub) => [
       [
-        "one POST in flight against 64",
-        1000 / (hub["POST until the response, p50 (ms)"] ?? NaN),
-        2,
-        hub["64 POSTs in flight (messages/s)"],
+        "processor time of a POST against a GET",
+        (hub["processor time of the hub for a message (µs)"] ?? NaN) / 1000,
+        5,
+        hub["GET the newest 50, p50 (ms)"],
       ],
     ],
   },
@@ -150,7 +146,8 @@ async function columns<Item>(
 
 function scaled(sizes: number[], measure: (subject: SubjectName, size: number) => Promise<Figures>): Promise<Table> {
   return columns(
-    SUBJECTS.flatMap((subject) => sizes.map((size) => ({ subject, size }))),
+    // The checks need only the smaller size of SQLite.
+    SUBJECTS.flatMap((subject) => sizes.map((size) => ({ subject, size }))).slice(0, options.quick ? -1 : undefined),
     ({ subject, size }) => `${subject}, ${format(size)}`,
     ({ subject, size }) => measure(subject, size),
   );

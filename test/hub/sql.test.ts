@@ -191,7 +191,7 @@ test.each([true, false])("DuckDB reads the stored files, with encryption %s", as
   const content = encryption ? "typeof(encrypted)" : "text";
   const rows = await queryFiles(
     dataDir,
-    `select id, time::timestamptz::varchar as time, metadata ->> 'tag' as tag, ${content} as content, count(distinct person) over ()::int as people
+    `select id, time::varchar as time, metadata ->> 'tag' as tag, ${content} as content, count(distinct person) over ()::int as people
      from stored where status <> 'deleted' order by id`,
   );
   expect(rows).toEqual([

@@ -10,6 +10,8 @@ export interface Conversion {
   readonly arrow: (value: duckdb.DuckDBValue) => unknown;
 }
 
+type Timestamp = { isFinite: boolean } & Partial<Record<"seconds" | "millis" | "micros" | "nanos", bigint>>;
+
 const same = <Value>(value: Value): Value => value;
 
 export function conversionOf(type: duckdb.DuckDBType): Conversion {
@@ -49,19 +51,19 @@ export function conversionOf(type: duckdb.DuckDBType): Conversion {
       return conversion(arrow.dateDay(), String, ({ days }: duckdb.DuckDBDateValue) => days * 86_400_000);
     case Id.TIMESTAMP:
     case Id.TIMESTAMP_TZ:
-      return timestamp(arrow.TimeUnit.MICROSECOND, ({ micros }: duckdb.DuckDBTimestampValue) => micros);
+      return timestamp(arrow.TimeUnit.MICROSECOND);
     case Id.TIMESTAMP_S:
-      return timestamp(arrow.TimeUnit.SECOND, ({ seconds }: duckdb.DuckDBTimestampSecondsValue) => seconds);
+      return timestamp(arrow.TimeUnit.SECOND);
     case Id.TIMESTAMP_MS:
-      return timestamp(arrow.TimeUnit.MILLISECOND, ({ millis }: duckdb.DuckDBTimestampMillisecondsValue) => millis);
+      return timestamp(arrow.TimeUnit.MILLISECOND);
     case Id.TIMESTAMP_NS:
     case Id.TIMESTAMP_TZ_NS:
-      return timestamp(arrow.TimeUnit.NANOSECOND, ({ nanos }: duckdb.DuckDBTimestampNanosecondsValue) => nanos);
+      return timestamp(arrow.TimeUnit.NANOSECOND);
     case Id.LIST:
     case Id.ARRAY: {
       const item = conversionOf(type.valueType);
       const json = ({ items }: duckdb.DuckDBListValue): unknown => items.map(item.json);
-      return conversion(arrow.list(item.arrowType), json, ({ items }) => items.map(item.arrow));
+      return conversion(arrow.list(arrow.field("item", item.arrowType)), json, ({ items }) => items.map(item.arrow));
     }
     case Id.MAP:
       return map(conversionOf(type.keyType), conversionOf(type.valueType));
@@ -124,23 +126,16 @@ function decimal(value: duckdb.DuckDBDecimalValue): number | string {
 }
 
 /** Writes times as the `time` of a message is written, with more digits only if they are needed. */
-// eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters
-function timestamp<Value extends { isFinite: boolean }>(
-  unit: arrow.TimeUnit_,
-  ticks: (value: Value) => bigint,
-): Conversion {
+function timestamp(unit: arrow.TimeUnit_): Conversion {
   const nanosInTick = 1000n ** BigInt(arrow.TimeUnit.NANOSECOND - unit);
-  const json = (value: Value): string => {
+  const ticks = (value: Timestamp): bigint => value.seconds ?? value.millis ?? value.micros ?? value.nanos ?? 0n;
+  const json = (value: Timestamp): string => {
     const nanos = ticks(value) * nanosInTick;
     const rest = ((nanos % 1_000_000n) + 1_000_000n) % 1_000_000n;
     const time = new Date(Number((nanos - rest) / 1_000_000n));
     if (!value.isFinite || Number.isNaN(time.getTime())) return nanos > 0 ? "infinity" : "-infinity";
-    return time.toISOString().replace(
-      "Z",
-      `${String(rest)
-        .padStart(6, "0")
-        .replace(/(000)+$/, "")}Z`,
-    );
+    const digits = String(rest).padStart(6, "0");
+    return time.toISOString().replace("Z", `${digits.replace(/(000)+$/, "")}Z`);
   };
   return conversion(arrow.timestamp(unit, "UTC"), json, ticks);
 }
