@@ -1,6 +1,6 @@
 import { type Static, Type } from "typebox";
 import { Problem as StoreProblem, problemOf as storeProblemOf } from "../../node/api/http/problem.ts";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { ConcordError, type ErrorCode } from "../../node/contract/errors.ts";
 
 export const Problem = Type.Object({
   ...Type.Omit(StoreProblem, ["next", "compactRevision"]).properties,
@@ -8,19 +8,17 @@ export const Problem = Type.Object({
 });
 export type Problem = Static<typeof Problem>;
 
+/** The error table has etcd's wording for these codes, which is about a cluster or a user name. */
+const TITLES: Partial<Record<ErrorCode, string>> = {
+  CONCORD_CREDENTIALS_MISSING: "a token is required",
+  CONCORD_UNHEALTHY: "service unavailable",
+};
+
 /** Unlike the store's problems, these have the exact code, and no advice about a cluster. */
 export function problemOf(error: unknown, requestId: string): Problem {
   const { type, title, status, code, detail, retryable, outcome } = storeProblemOf(error);
-  return {
-    type,
-    title,
-    status,
-    code: ConcordError.is(error) ? error.code : code,
-    detail,
-    retryable,
-    outcome,
-    requestId,
-  };
+  const exact = ConcordError.is(error) ? error.code : code;
+  return { type, title: TITLES[exact] ?? title, status, code: exact, detail, retryable, outcome, requestId };
 }
 
 export function problemHeaders(error: unknown): Record<string, string> {

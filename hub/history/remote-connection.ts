@@ -228,7 +228,7 @@ export class RemoteConnection {
       };
       const start = (): void =>
         void upload().catch((error: unknown) => {
-          // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- It is the source's own error.
+          // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- The source threw it.
           reject(error);
           request.destroy();
         });

@@ -105,7 +105,7 @@ test("a WebSocket handshake gets the same checks as any request", async () => {
   await expect.poll(() => hub.engine.status().followers).toBe(0);
 });
 
-test("followers that stop reading are disconnected", async () => {
+test.runIf(IS_DEEP)("followers that stop reading are disconnected", async () => {
   const { url } = await hub.serve({ testing: { tickMs: 5 } });
   const events = `${url}/v1/people/slow/events`;
   (await eventStream(events, { "x-request-id": "slow-1" })).response.pause();

@@ -19,7 +19,10 @@ import { startTestHub, type TestHub, type TestRequest } from "../support/hub.ts"
 import { serverTls } from "../support/server-tls.ts";
 
 let hub: TestHub;
-beforeAll(async () => void (hub = await startTestHub({ api: { allowOrigins: ["https://app.example.org"] } })));
+beforeAll(
+  async () =>
+    void (hub = await startTestHub({ access: { personRate: 2 }, api: { allowOrigins: ["https://app.example.org"] } })),
+);
 afterAll(() => hub[Symbol.asyncDispose]());
 
 const post = (person: string, body: unknown, headers = {}) =>
@@ -187,6 +190,20 @@ describe("limits and errors", () => {
     expect((await response).statusCode).toBe(413);
   });
 
+  test("a rate limit says when to retry", async () => {
+    const { token } = (await (await hub.fetch("POST", "/v1/people/eager/tokens")).json()) as { token: string };
+    const list = () => fetch(`${hub.url}/v1/people/eager/messages?token=${token}`);
+    const limited = (await Promise.all(many(10, list))).find(({ ok }) => !ok)!;
+    expect(await limited.json()).toMatchObject({ status: 429, code: "CONCORD_TOO_MANY_REQUESTS", retryable: true });
+    expect(Number(limited.headers.get("retry-after"))).toBeGreaterThan(1);
+  });
+
+  test.runIf(IS_DEEP)("a query is stopped after 30 seconds", async () => {
+    const json = { sql: "select sum(range) from range(1e13::bigint)" };
+    const response = await hub.fetch("POST", "/v1/people/limits/sql", { json });
+    expect(await response.json()).toMatchObject({ status: 504, code: "CONCORD_TIMEOUT" });
+  });
+
   test("overload rejects SQL before reads, with Retry-After, and never a probe", async () => {
     const lag = (ms: number) => many(9, () => hub.overload.record(ms, ms));
     onTestFinished(() => void lag(0));
@@ -295,7 +312,7 @@ describe("files", () => {
     expect(stored()).toBe(before);
   });
 
-  test("a client that leaves ends its download", async () => {
+  test.runIf(IS_DEEP)("a client that leaves ends its download", async () => {
     const { request, response } = open("GET", await fileOf("leaving", 24 << 20), { "x-request-id": "leaving" });
     request.end();
     (await response).destroy();
@@ -320,7 +337,7 @@ describe("files", () => {
   });
 });
 
-test("a query is aborted when its client leaves", async () => {
+test.runIf(IS_DEEP)("a query is aborted when its client leaves", async () => {
   const sql = vi.spyOn(hub.engine, "sql");
   onTestFinished(() => sql.mockRestore());
   const { request } = open("POST", "/v1/people/slow/sql", { "x-request-id": "slow" });
