@@ -1,6 +1,7 @@
 import { X509Certificate } from "node:crypto";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { createLogger, silentLogger } from "../../operator/runtime/logger.ts";
+import type { RunningOperator } from "../support/fake-apiserver/cluster.ts";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
 
 const level = process.env["CONCORD_TEST_LOG"];
@@ -28,16 +29,18 @@ describe("the operator on a cluster", () => {
   const claims = () => fake.server.storage.list("/persistentvolumeclaims").map(({ metadata }) => metadata.name);
   const events = () => fake.server.storage.list("/events").map((event) => event["reason"]);
 
-  /** Nothing but Events is written for a while. */
-  async function quiet(): Promise<void> {
-    let before = -1;
+  /** Waits until the operator has no work, and nothing but Events was written since it last had none. */
+  async function quiet({ operator }: RunningOperator): Promise<void> {
+    const work = /^workqueue_(?:depth|unfinished_work_seconds)\S* (?!0$)/m;
     const writes = () => fake.server.storage.writes.filter((write) => !write.includes(" /events ")).length;
-    await fake.until("no more writes", () => {
-      const now = writes();
-      const same = now === before;
-      before = now;
+    let before = -1;
+    const isQuiet = async (): Promise<boolean> => {
+      if (work.test(await operator.metrics.registry.metrics())) return false;
+      const same = writes() === before;
+      before = writes();
       return same;
-    });
+    };
+    await vi.waitUntil(isQuiet, { timeout: 180_000, interval: 25 });
   }
 
   test("creates three members and founds them once", async () => {
@@ -165,18 +168,18 @@ describe("the operator on a cluster", () => {
   test("writes nothing in the steady state, also after a restart", async () => {
     const first = fake.startOperator();
     await ready();
-    await quiet();
+    await quiet(first);
     await first.stop();
     const before = fake.server.storage.version;
     const seen = fake.server.requests.length;
-    fake.startOperator();
+    const running = fake.startOperator();
     // The second operator applies everything once, and nothing of it changes anything.
     await fake.until("the last object to be applied", () =>
       fake.server.requests
         .slice(seen)
         .some(({ method, path }) => method === "PATCH" && path.includes("poddisruptionbudgets")),
     );
-    await quiet();
+    await quiet(running);
     const settled = fake.server.requests.length;
     fake.kubelet.kick();
     await fake.until("silence", () => fake.server.requests.slice(settled).every(({ write }) => !write));
@@ -247,10 +250,10 @@ describe("the operator on a cluster", () => {
   });
 
   test("a paused cluster is left alone", async () => {
-    fake.startOperator();
+    const running = fake.startOperator();
     await ready();
     fake.patchCluster("demo", { spec: { paused: true, replicas: 5 } });
-    await quiet();
+    await quiet(running);
     expect(fake.server.storage.list("apps/statefulsets")).toHaveLength(3);
     fake.patchCluster("demo", { spec: { paused: false } });
     await fake.until("five members", () => fake.isReady("demo") && fake.members.clusters[0]?.members.length === 5);
@@ -266,12 +269,12 @@ describe("the operator on a cluster", () => {
   });
 
   test("a deleted cluster leaves its volumes", async () => {
-    fake.startOperator();
+    const running = fake.startOperator();
     await ready();
     const before = claims();
     fake.server.storage.delete({ resource: "concord.io/concordclusters", namespace: "default", name: "demo" });
     await fake.until("all pods gone", () => Object.keys(pods()).length === 0);
-    await quiet();
+    await quiet(running);
     expect(fake.server.storage.list("apps/statefulsets")).toEqual([]);
     expect(claims()).toEqual(before);
   });

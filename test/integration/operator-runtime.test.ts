@@ -258,7 +258,7 @@ describe("LeaderElector", () => {
     await a.lost;
     expect(a.isLeader).toBe(false);
     server.faults = () => undefined;
-    const b = elector("b", soon);
+    const b = elector("b");
     await b.acquire();
     expect([a.isLeader, b.isLeader, holder()]).toEqual([false, true, "b"]);
     await Promise.all([a.close(), b.close()]);
