@@ -51,6 +51,7 @@ const DOCUMENTS: readonly (readonly [path: string, parts: Readonly<Record<string
   ["docs/hub/running.md", { settings: hubSettings }],
   ["node/ARCHITECTURE.md", { rooms: () => mapOf("node") }],
   ["operator/ARCHITECTURE.md", { rooms: () => mapOf("operator") }],
+  ["hub/ARCHITECTURE.md", { rooms: () => mapOf("hub") }],
 ];
 
 /** Path and content of every generated file, and of every document with a generated part. */
