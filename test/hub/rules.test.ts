@@ -117,6 +117,18 @@ describe("rule 2: a repeated request makes one message", () => {
     expect(await rig.engine.get("ann", "m1")).toMatchObject({ text: "øha", changed: 2 });
   });
 
+  test("a group's deltas that are repeated after a crash change nothing", async () => {
+    await using rig = await Rig.open();
+    await rig.engine.append("group", [{ id: "g1", text: "a", status: "open", copyTo: ["ann"] }]);
+    await rig.calm();
+    rig.arm("crash before", 2, /journal.append/);
+    await rig.engine.update("group", "g1", { delta: "b" });
+    await rig.calm();
+    await rig.engine.flush();
+    expect(rig.faults).toHaveLength(1);
+    expect(await rig.engine.list("ann")).toMatchObject({ changed: 2, items: [{ text: "ab" }] });
+  });
+
   test("a group's copy that is repeated after a crash changes nothing", async () => {
     await using rig = await Rig.open();
     // The group's message and the copy are written, but the record that confirms the copy is not.
@@ -445,5 +457,37 @@ describe("an erasure is final", () => {
     await rig.engine.erase("ann");
     await rig.restart();
     expect((await rig.engine.people()).items).toEqual([]);
+  });
+});
+
+describe("an erasure ends", () => {
+  test("while the group is being written to", async () => {
+    await using rig = await Rig.open({ partitions: 4 });
+    const state = { writes: 0, isErased: false };
+    const writers = numbers(5).map(async (writer) => {
+      // Writers that start at different times keep the group from ever being idle.
+      for (const each of numbers(writer)) await rig.store.put("other", String(each));
+      while (!state.isErased && state.writes < 500)
+        await say(rig.engine, "group", `g${(state.writes += 1)}`, ["ann", "bob"]);
+    });
+    await say(rig.engine, "group", "before", ["ann", "bob"]);
+    await otherWork(rig);
+    await rig.engine.erase("group");
+    state.isErased = true;
+    await Promise.all(writers);
+    expect(state.writes).toBeLessThan(500);
+    expect(await texts(rig.engine, "group")).not.toContain("before");
+    expect(await texts(rig.engine, "ann")).toHaveLength(state.writes + 1);
+  });
+
+  test("when another person's key is damaged", async () => {
+    await using rig = await Rig.open();
+    await say(rig.engine, "bob", "b");
+    const [row] = await rig.store.list({ prefix: "hub/data/people/" });
+    await say(rig.engine, "ann", "a");
+    await rig.store.put(row!.key, "damaged");
+    await crashAndRestart(rig);
+    await rig.engine.erase("ann");
+    expect(await texts(rig.engine, "ann")).toEqual([]);
   });
 });
