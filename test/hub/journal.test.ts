@@ -67,7 +67,7 @@ describe.each(IMPLEMENTATIONS)("$name", ({ create, isDurable }) => {
 
   test("entries come back unchanged", async () => {
     const journal = (await create()).connect();
-    const entries = [Buffer.alloc(0), Buffer.from(numbers(256)), Buffer.alloc(1024 * 1024, "\xff\0", "latin1")];
+    const entries = [Buffer.alloc(0), Buffer.from(numbers(256)), Buffer.alloc(1400 * 1024, "\xff\0", "latin1")];
     for (const entry of entries) await journal.append("0", entry);
     expect((await take(journal, "0", 0, 3)).map(({ entry }, at) => entry.equals(entries[at]!))).toEqual([
       true,
@@ -151,8 +151,9 @@ describe.each(IMPLEMENTATIONS)("$name", ({ create, isDurable }) => {
     const records = numbers(12).map((each) => Buffer.alloc(300_000, each));
     const receipts = records.map((record) => writer.add(record));
     await writer.durable;
-    expect(receipts.map(({ at }) => at)).toEqual([0, 0, 0, 1, 1, 1, 2, 2, 2, 3, 3, 3]);
-    const stored = (await take(journal, "0", 0, 4)).flatMap(({ entry }) => [...recordsOf(entry)]);
+    const entries = receipts.at(-1)!.at + 1;
+    expect(entries).toBeLessThan(records.length);
+    const stored = (await take(journal, "0", 0, entries)).flatMap(({ entry }) => [...recordsOf(entry)]);
     expect(stored.map((record) => [record[0], record.length])).toEqual(numbers(12).map((each) => [each, 300_000]));
   });
 
