@@ -219,6 +219,16 @@ export const ROUTES: readonly Route[] = [
       access.audited(admission, () => exchange.download(engine.export(names.person), "history.zip", {})),
   }),
   route({
+    id: "importSalt",
+    method: "GET",
+    path: `${P}/import-salt`,
+    permission: "write",
+    priority: "read",
+    summary: "Returns the secret with which importers derive this person's message ids from content",
+    response: json(Type.Object({ salt: Type.String() })),
+    handle: async ({ engine, names }) => ({ salt: await engine.importSalt(names.person) }),
+  }),
+  route({
     id: "erase",
     method: "DELETE",
     path: P,

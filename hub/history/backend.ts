@@ -74,6 +74,8 @@ export interface Backend {
   deleteFile(person: string, id: string): Promise<void>;
   /** Returns the bytes of a ZIP archive. */
   export(person: string): AsyncIterable<Uint8Array>;
+  /** Returns a stable secret for this person, with which an import derives ids from content. */
+  importSalt(person: string): Promise<string>;
   erase(person: string): Promise<void>;
   people(options?: PageOptions): Promise<Page<PersonInfo>>;
   flush(): Promise<void>;

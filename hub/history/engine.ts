@@ -1,4 +1,4 @@
-import type { KeyObject } from "node:crypto";
+import { createHmac, type KeyObject } from "node:crypto";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { isNotFound, newAttachmentId, unknownFile } from "./attachments.ts";
 import type {
@@ -158,6 +158,12 @@ export class Engine implements Backend {
     } finally {
       person.partition.release(person);
     }
+  }
+
+  importSalt(name: string): Promise<string> {
+    return this.#use(name, () =>
+      Promise.resolve(createHmac("sha256", this.secret("imports")).update(name).digest("hex")),
+    );
   }
 
   async erase(name: string): Promise<void> {

@@ -139,6 +139,10 @@ export class RemoteBackend implements Backend {
     yield* this.#connection.chunks(await this.#open(pathOf(`${P}/export`, { person })));
   }
 
+  async importSalt(person: string): Promise<string> {
+    return (await this.#get<{ salt: string }>(pathOf(`${P}/import-salt`, { person }))).salt;
+  }
+
   async erase(person: string): Promise<void> {
     await this.#send({ method: "DELETE", path: pathOf(P, { person }), effect: "write" });
   }

@@ -4,7 +4,7 @@ import { Readable } from "node:stream";
 import { unzipSync } from "fflate";
 import { describe, expect, test } from "vitest";
 import { History } from "../../hub/history/index.ts";
-import { contentIds } from "../../hub/history/transfer/formats/draft.ts";
+import { contentIds, digestWith } from "../../hub/history/transfer/formats/draft.ts";
 import { startTestHub } from "../support/hub.ts";
 import { collect, jsonLines, useImports, zipOf } from "../support/imports.ts";
 
@@ -72,8 +72,15 @@ describe("JSON Lines", () => {
     expect(await ann.import(jsonLines({ text: "another file" }) + ok)).toMatchObject({ added: 2 });
   });
 
+  test("derived ids are keyed, so the same line has another id in another history", async () => {
+    const [ann, bob] = [person(), person()];
+    const file = jsonLines({ text: "yes", time: "2024-01-01T00:00:00Z" });
+    for (const each of [ann, bob]) await each.import(file);
+    expect((await ann.messages())[0]!.id).not.toBe((await bob.messages())[0]!.id);
+  });
+
   test("derived ids stay unique and stable beyond the lines that are counted in memory", () => {
-    const idOf = contentIds();
+    const idOf = contentIds(digestWith("salt"));
     for (let line = 0; line < 250_000; line++) idOf(line);
     expect([idOf(0), idOf("new"), idOf("new")].map((id) => id.slice(24))).toEqual(["-1", "-at250002", "-at250003"]);
   });

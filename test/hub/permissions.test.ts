@@ -5,7 +5,7 @@ import { type SecuredHub, securedHub } from "./secured-hub.ts";
 /** Written down apart from the route table, so that a new or changed route fails until somebody has decided here. */
 const REQUIRED: Record<string, string[]> = {
   read: ["list", "get", "conversations", "follow", "sql", "download", "export", "createToken"],
-  write: ["append", "update", "upload"],
+  write: ["append", "update", "upload", "importSalt"],
   delete: ["delete", "deleteConversation", "deleteFile", "erase"],
   admin: ["people", "status", "pseudonym"],
   operate: ["flush", "backup"],

@@ -99,6 +99,7 @@ async function exercise(url: string, root: string, flushes: boolean): Promise<Re
     "events?after=0",
     "export",
     "pseudonym",
+    "import-salt",
     `files/${String(file["id"])}`,
   ])
     await ok(`GET ${P}/${path}`);

@@ -1,6 +1,7 @@
 import { ConcordError } from "../../../node/contract/errors.ts";
 import type { Backend } from "../backend.ts";
 import { checkedName } from "../input.ts";
+import { digestWith } from "./formats/draft.ts";
 import { type Zone, zoneOf } from "./formats/time.ts";
 import { DATE_ORDERS, type DateOrder } from "./formats/whatsapp-time.ts";
 import { type Context, detect, type ImportFormat, READERS } from "./read.ts";
@@ -43,9 +44,14 @@ export async function importFile(
       throw unreadable("dateOrder (--date-order) must be dmy, mdy or ymd");
     const zone = timeZone === undefined ? undefined : checkZone(timeZone);
     using source = await openSource(path);
+    const digest = digestWith(await backend.importSalt(person));
     let format: ImportFormat | undefined;
     for (const file of source.documents) {
-      const read = await importDocument(file, { backend, person, source, conversation, dateOrder, zone }, tally);
+      const read = await importDocument(
+        file,
+        { backend, person, source, digest, conversation, dateOrder, zone },
+        tally,
+      );
       format ??= read;
     }
     if (format !== undefined && counts.added + counts.known > 0) return { format, ...counts };

@@ -1,6 +1,6 @@
 import type { Backend } from "../backend.ts";
 import { readChatGpt } from "./formats/chatgpt.ts";
-import { digest, type Fields, fieldsOf, type Item, listOf, skip, textOf } from "./formats/draft.ts";
+import { type Digest, type Fields, fieldsOf, type Item, listOf, skip, textOf } from "./formats/draft.ts";
 import { JsonLinesReader, parseLine, peopleOf } from "./formats/json-lines.ts";
 import { messengerReader } from "./formats/messenger.ts";
 import { readTelegram } from "./formats/telegram.ts";
@@ -18,6 +18,7 @@ export interface Context {
   readonly backend: Backend;
   readonly person: string;
   readonly source: Source;
+  readonly digest: Digest;
   readonly conversation: string | undefined;
   readonly dateOrder: DateOrder | undefined;
   readonly zone: Zone | undefined;
@@ -70,7 +71,7 @@ export async function detect(file: SourceFile, source: Source): Promise<ImportFo
   );
 }
 
-async function* jsonLines(file: SourceFile, { person, zone }: Context): AsyncGenerator<Item> {
+async function* jsonLines(file: SourceFile, { person, zone, digest }: Context): AsyncGenerator<Item> {
   let first: string | undefined;
   let [several, included] = [false, false];
   for await (const [line] of readLines(file)) {
@@ -84,7 +85,7 @@ async function* jsonLines(file: SourceFile, { person, zone }: Context): AsyncGen
       `it has the messages of several people, such as ${JSON.stringify(first)}, and none of ${JSON.stringify(person)}; import it once for each person, under the name in the field "person"`,
     );
   }
-  const reader = new JsonLinesReader(zone, several ? person : undefined);
+  const reader = new JsonLinesReader(digest, zone, several ? person : undefined);
   for await (const [line, where] of readLines(file)) {
     if (line.trim() === "") continue;
     const fields = parseLine(line);
@@ -121,9 +122,9 @@ async function* concord(file: SourceFile, context: Context): AsyncGenerator<Item
     yield skip(`attachment ${textOf(id) ?? ""}`, "no message refers to it, so it was not imported", 0);
 }
 
-async function* chatgpt(file: SourceFile): AsyncGenerator<Item> {
+async function* chatgpt(file: SourceFile, { digest }: Context): AsyncGenerator<Item> {
   for await (const { path, value } of readJson(file, ["$.*"]))
-    yield* readChatGpt(value, `conversation ${Number(path[0]) + 1}`);
+    yield* readChatGpt(value, `conversation ${Number(path[0]) + 1}`, digest);
 }
 
 /** Yields each message with these fields of its chat, which may come after the messages. */
@@ -147,15 +148,15 @@ async function* chatMessages(
   }
 }
 
-async function* telegram(file: SourceFile, { zone }: Context): AsyncGenerator<Item> {
+async function* telegram(file: SourceFile, { digest, zone }: Context): AsyncGenerator<Item> {
   for await (const [message, chat, where] of chatMessages(file, ["id", "type", "name"]))
-    yield* readTelegram(message, chat, where, zone);
+    yield* readTelegram(message, chat, where, digest, zone);
 }
 
-async function* messenger(file: SourceFile): AsyncGenerator<Item> {
+async function* messenger(file: SourceFile, { digest }: Context): AsyncGenerator<Item> {
   let read: ReturnType<typeof messengerReader> | undefined;
   for await (const [message, chat, where] of chatMessages(file, ["title", "thread_path"]))
-    yield (read ??= messengerReader(chat))(message, where);
+    yield (read ??= messengerReader(chat, digest))(message, where);
 }
 
 async function* readBlocks(file: SourceFile): AsyncGenerator<Block> {
@@ -185,6 +186,7 @@ async function* whatsapp(file: SourceFile, context: Context): AsyncGenerator<Ite
     // Anyone in a chat can type a file name, so the files beside a text file are not searched.
     const reader = whatsAppReader(
       conversation,
+      context.digest,
       calendar,
       context.zone,
       (name) => context.source.archive?.has(name.normalize()) ?? false,
@@ -192,7 +194,7 @@ async function* whatsapp(file: SourceFile, context: Context): AsyncGenerator<Ite
     for await (const block of readBlocks(file)) yield reader(block);
   }
   // An export does not name its chat, so the first message does. Chats that begin alike are numbered.
-  const name = `whatsapp-${digest(identityOf(first, calendar.read(first.stamp) ?? 0))}`;
+  const name = `whatsapp-${context.digest(identityOf(first, calendar.read(first.stamp) ?? 0))}`;
   let conversation = context.conversation ?? name;
   for (
     let number = 2;

@@ -1,5 +1,5 @@
 import {
-  digest,
+  type Digest,
   type Fields,
   fieldsOf,
   isFields,
@@ -13,7 +13,7 @@ import {
 import { isoOf, NO_TIME_NOTE, readTime } from "./time.ts";
 
 /** Reads one entry of ChatGPT's conversations.json. It is a tree, of which the user sees one path. */
-export function* readChatGpt(entry: unknown, where: string): Generator<Item, void, undefined> {
+export function* readChatGpt(entry: unknown, where: string, digest: Digest): Generator<Item, void, undefined> {
   const { mapping, title, current_node: current, create_time: created, conversation_id: key, id } = fieldsOf(entry);
   if (!isFields(mapping)) return yield skip(where, 'the conversation has no "mapping" with its messages');
   const nodes = new Map(Object.entries(mapping).map(([name, node]) => [name, fieldsOf(node)]));

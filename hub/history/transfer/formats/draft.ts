@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { createHmac } from "node:crypto";
 import type { NewMessage } from "../../schema.ts";
 
 /** A message that was read from a file. The backend validates it. */
@@ -41,14 +41,21 @@ export const exactNumber = (source: string): number | string =>
 const sortFields = (_key: string, value: unknown): unknown =>
   isFields(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value;
 
-/** Stored ids are derived from this. If it changes, importing a file again duplicates its messages. */
-export const digest = (...parts: unknown[]): string =>
-  createHash("sha256").update(JSON.stringify(parts, sortFields)).digest("hex").slice(0, 24);
+export type Digest = (...parts: unknown[]) => string;
+
+/**
+ * Stored ids are derived from this, so any change to it makes a repeated import add duplicates. Ids are not encrypted.
+ * Without the secret salt, whoever has the files could confirm a guessed message or chat.
+ */
+export const digestWith =
+  (salt: string): Digest =>
+  (...parts) =>
+    createHmac("sha256", salt).update(JSON.stringify(parts, sortFields)).digest("hex").slice(0, 24);
 
 const COUNTED_MAX = 250_000;
 
 /** Returns a function that derives ids from content. Equal content gets a different id each time that it occurs. */
-export function contentIds(): (...content: unknown[]) => string {
+export function contentIds(digest: Digest): Digest {
   const counts = new Map<number, number>();
   let calls = 0;
   return (...content) => {

@@ -1,7 +1,7 @@
 import { NewMessage } from "../../schema.ts";
 import {
   contentIds,
-  digest,
+  type Digest,
   exactNumber,
   type Fields,
   fieldsOf,
@@ -64,13 +64,16 @@ export const peopleOf = (line: Fields): string[] =>
 
 /** Reads lines that are one message, or a whole conversation as `{"messages": […]}`. */
 export class JsonLinesReader {
-  readonly #idOf = contentIds();
+  readonly #digest: Digest;
+  readonly #idOf: Digest;
   readonly #zone: Zone | undefined;
   /** If it is set, the messages of everyone else are skipped. */
   readonly #person: string | undefined;
   #first: string | undefined;
 
-  constructor(zone: Zone | undefined, person: string | undefined) {
+  constructor(digest: Digest, zone: Zone | undefined, person: string | undefined) {
+    this.#digest = digest;
+    this.#idOf = contentIds(digest);
     this.#zone = zone;
     this.#person = person;
   }
@@ -81,7 +84,7 @@ export class JsonLinesReader {
     if (messages.length === 0) return yield skip(where, 'the list "messages" is empty');
     const { known, extra } = split(header);
     const { id, person, conversation, time, ...rest } = known;
-    const key = id === undefined ? this.#idOf(line) : digest(id);
+    const key = id === undefined ? this.#idOf(line) : this.#digest(id);
     const others = Object.keys({ ...rest, ...extra }).length > 0 ? { line: { ...rest, ...extra } } : {};
     for (const [index, entry] of messages.entries()) {
       const original = fieldsOf(entry);
@@ -146,7 +149,7 @@ export class JsonLinesReader {
       if (typeof fields[name] === "number") fields[name] = String(fields[name]);
     }
     // Without a time, equal lines of different files are different messages. The first line tells the files apart.
-    const origin = (): unknown => readTime(written, Number) ?? (this.#first ??= digest(fields));
+    const origin = (): unknown => readTime(written, Number) ?? (this.#first ??= this.#digest(fields));
     const id = fields["id"] ?? derivedId ?? `line-${this.#idOf(origin(), fields)}`;
     // Stored messages keep the order of their history, which need not be that of their times.
     const rank = typeof position === "number" && changed !== undefined ? position : time;

@@ -1,5 +1,15 @@
 import { isUtf8 } from "node:buffer";
-import { contentIds, digest, type Fields, fieldsOf, type Item, messageOf, skip, textOf, titleOf } from "./draft.ts";
+import {
+  contentIds,
+  type Digest,
+  type Fields,
+  fieldsOf,
+  type Item,
+  messageOf,
+  skip,
+  textOf,
+  titleOf,
+} from "./draft.ts";
 import { isoOf, readTime } from "./time.ts";
 
 /** Facebook escapes each byte of UTF-8 as a character of its own, so that "é" arrives as "Ã©". */
@@ -13,10 +23,10 @@ function repair(value: unknown): Fields {
 }
 
 /** Returns a reader for the messages of one message_N.json, which are newest first and have no ids. */
-export function messengerReader(chat: Fields): (entry: unknown, where: string) => Item {
+export function messengerReader(chat: Fields, digest: Digest): (entry: unknown, where: string) => Item {
   const { title, thread_path: thread } = repair(chat);
   const conversation = `messenger-${digest(thread ?? title)}`;
-  const idOf = contentIds();
+  const idOf = contentIds(digest);
   return (entry, where) => {
     const { sender_name: sender, timestamp_ms: written, content: text, ...rest } = repair(entry);
     const time = readTime(written);

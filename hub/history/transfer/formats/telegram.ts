@@ -1,4 +1,4 @@
-import { digest, type Fields, fieldsOf, isFields, type Item, messageOf, skip, textOf, titleOf } from "./draft.ts";
+import { type Digest, type Fields, fieldsOf, isFields, type Item, messageOf, skip, textOf, titleOf } from "./draft.ts";
 import { isoOf, readTime, UTC_NOTE, type Zone } from "./time.ts";
 
 /** Reads one message of Telegram Desktop's result.json. `chat` has the `id`, `type` and `name` of its chat. */
@@ -6,6 +6,7 @@ export function* readTelegram(
   entry: unknown,
   chat: Fields,
   where: string,
+  digest: Digest,
   zone?: Zone,
 ): Generator<Item, void, undefined> {
   const { text, text_entities: entities, date, date_unixtime: unix, from, actor, ...rest } = fieldsOf(entry);

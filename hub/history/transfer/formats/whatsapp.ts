@@ -1,5 +1,5 @@
 import { LIMITS } from "../../limits.ts";
-import { contentIds, type Item, messageOf, skip, textOf } from "./draft.ts";
+import { contentIds, type Digest, type Item, messageOf, skip, textOf } from "./draft.ts";
 import { isoOf, type Zone } from "./time.ts";
 import { type Calendar, parseStamp, type Stamp } from "./whatsapp-time.ts";
 
@@ -75,11 +75,12 @@ export function identityOf({ sender, text }: Block, wallClock: number): unknown[
 /** Returns a reader for the blocks of one chat. `hasFile` says whether the export contains a file. */
 export function whatsAppReader(
   conversation: string,
+  digest: Digest,
   calendar: Calendar,
   zone: Zone | undefined,
   hasFile: (name: string) => boolean,
 ): (block: Block) => Item {
-  const idOf = contentIds();
+  const idOf = contentIds(digest);
   return (block) => {
     const { where, stamp, sender, text } = block;
     if (stamp === undefined) return skip(where, "the text does not begin with a date and a time");
