@@ -98,9 +98,9 @@ export function hubSettings(): string {
 }
 
 function flagItem(option: Option, description: string, depth = 0): string {
-  const { flags, argChoices } = option;
-  const defaultValue: unknown = option.defaultValueDescription ?? option.defaultValue;
-  const given = defaultValue === undefined || defaultValue === false ? "" : String(defaultValue);
+  const { flags, defaultValue, defaultValueDescription, argChoices } = option;
+  const isAbsent = defaultValue === undefined || defaultValue === false;
+  const given = defaultValueDescription ?? (isAbsent ? "" : String(defaultValue));
   const facts = [
     argChoices === undefined ? "" : `one of ${argChoices.map(code).join(", ")}`,
     given === "" ? "" : `default ${code(given)}`,
