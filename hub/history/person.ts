@@ -137,13 +137,13 @@ export class Person {
 
   /** Applies a change, hands it to the journal and queues it for the followers. The caller holds `writing`. */
   commit(change: Change): Row {
-    const { type, message, delta, timeMs, copyTo } = change;
+    const { type, message, delta, origin, timeMs, copyTo } = change;
     const { position, changed } = message;
     invariant(changed === this.tail.changed + 1, "Changes are numbered consecutively");
     // The first change to a message after a flush is recorded whole, so that a replay never needs a file.
     const isBaseRecorded = (this.tail.rows.get(position)?.changed ?? 0) > this.#snapshotted;
     const isCompact = delta !== undefined && isBaseRecorded;
-    this.#retain(isCompact ? { type: "delta", position, changed, delta, timeMs, copyTo } : change);
+    this.#retain(isCompact ? { type: "delta", position, changed, delta, origin, timeMs, copyTo } : change);
     const row = this.tail.apply(change);
     this.lastChangeMs = timeMs;
     this.partition.changed(this);

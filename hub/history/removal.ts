@@ -60,7 +60,7 @@ export async function expire(person: Person, flusher: Flusher): Promise<number> 
 /** Deletes the person's key, which makes the erasure final, and then the files. */
 export async function erase(people: People, person: Person): Promise<void> {
   const { cleanup } = people.services;
-  const erased = await person.filing.run(async () => {
+  const deleteWhenCopied = async (): Promise<PersonKey | undefined> => {
     for (;;) {
       await finishCopies(people);
       const result = await person.copying.run(() =>
@@ -69,7 +69,9 @@ export async function erase(people: People, person: Person): Promise<void> {
       );
       if (result !== "again") return result;
     }
-  });
+  };
+  // New writes wait, because a busy group would otherwise always have copies to finish.
+  const erased = await person.admitting.run(() => person.filing.run(deleteWhenCopied));
   // If the person is unknown, this may be the retry of an erasure that could not remove the files.
   await (erased === undefined ? cleanup.finishAll() : cleanup.finish(erased.id));
 }
@@ -79,7 +81,14 @@ async function finishCopies(people: People): Promise<void> {
   const partitions = await people.allRunning();
   const retaining = partitions.flatMap((partition) => [...partition.retaining]);
   const groups = retaining.filter(({ recovered, tail }) => recovered !== undefined || tail.copies.length > 0);
-  await mapInParallel(groups, ({ pseudonym }) => people.use(pseudonym, (group) => copyToMembers(people, group)));
+  await mapInParallel(groups, ({ pseudonym }) =>
+    people
+      .use(pseudonym, (group) => copyToMembers(people, group))
+      .catch((error: unknown) => {
+        // One damaged history must not keep everybody else from being erased.
+        if (!isDamaged(error)) throw error;
+      }),
+  );
   await Promise.allSettled(partitions.map(({ writer }) => writer.durable));
   for (const partition of partitions) partition.checkRunning();
 }

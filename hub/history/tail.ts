@@ -23,7 +23,13 @@ export interface Change extends Effects {
 export type JournalRecord =
   | Change
   /** A delta whose message is in the journal since the last flush. */
-  | (Effects & { readonly type: "delta"; readonly position: number; readonly changed: number; readonly delta: Delta })
+  | (Effects &
+      Pick<Change, "origin"> & {
+        readonly type: "delta";
+        readonly position: number;
+        readonly changed: number;
+        readonly delta: Delta;
+      })
   /** A message that is still open after a flush. */
   | { readonly type: "open"; readonly position: number; readonly timeMs: number }
   /** The members have all changes up to this number. */
@@ -75,7 +81,7 @@ export class Tail {
       if (base === undefined) return;
       const old = messageOf(base);
       const message = { ...old, changed: record.changed, text: (old.text ?? "") + record.delta.text };
-      this.apply({ ...record, type: "updated", message, origin: base.origin });
+      this.apply({ ...record, type: "updated", message });
     } else if (record.message.changed > filed(record.message.position)) this.apply(record);
     else this.#note(record, rowOf(record.message, record.origin));
   }
