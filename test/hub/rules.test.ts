@@ -99,10 +99,16 @@ describe("rule 2: a repeated request makes one message", () => {
 
   test("a crash keeps all of a batch of up to 1 MiB, or none of it", async () => {
     await using rig = await Rig.open();
-    await say(rig.engine, "ann", "first");
     const batch = numbers(4).map(() => ({ text: "x".repeat(250_000) }));
-    rig.arm("crash after", 0, /journal.append/);
-    await Promise.allSettled([rig.engine.append("ann", batch), rig.engine.append("ann", batch)]);
+    // Both batches wait behind the first entry, so the writer could combine them.
+    const held = rig.hold(/journal.append/);
+    const first = say(rig.engine, "ann", "first");
+    await held.reached;
+    const batches = Promise.allSettled([rig.engine.append("ann", batch), rig.engine.append("ann", batch)]);
+    await otherWork(rig);
+    rig.arm("crash after", 1, /journal.append/);
+    held.release();
+    await Promise.all([first, batches]);
     await rig.recover();
     expect((await rig.engine.list("ann")).changed).toBe(5);
   });
