@@ -163,7 +163,10 @@ export class GatewayStream implements MessageStream<object> {
     if (this.#over) return;
     this.#requests = this.#splitter.push(chunk);
     this.#pump();
-    if (this.#splitter.midway) this.load.received(chunk.length, (error) => this.fail(this.#options.statusOf(error)));
+    if (this.#splitter.midway) {
+      const turn = this.load.received(chunk.length, (error) => this.fail(this.#options.statusOf(error)));
+      if (turn !== undefined && !this.#yielding) void this.#yieldUntil(turn);
+    }
     this.#resumeBody();
   }
 

@@ -175,7 +175,8 @@ abstract class Call implements CallFacts {
   }
 
   #count(bytes: number): void {
-    this.load.received(bytes, (error) => this.conclude(this.options.statusOf(error)));
+    const turn = this.load.received(bytes, (error) => this.conclude(this.options.statusOf(error)));
+    if (turn !== undefined) this.waitFor(turn);
   }
 
   /** Hands out messages that are whole, one after the other. */

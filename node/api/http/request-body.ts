@@ -31,7 +31,12 @@ export function readBody(
       length += chunk.length;
       chunks.push(chunk);
       if (length > bytesMax) fail(tooLarge());
-      else if (length > UNCOUNTED_BYTES || chunks.length > 2) load.received(chunk.length, fail);
+      else if (length > UNCOUNTED_BYTES || chunks.length > 2) {
+        const turn = load.received(chunk.length, fail);
+        if (turn === undefined) return;
+        request.pause();
+        void turn.then(() => request.resume());
+      }
     });
     request.on("error", fail).on("end", () => {
       load.arrived();

@@ -6,12 +6,17 @@ import type { RequestLoad } from "../../service/load/load.ts";
 /** A message up to this size, and so any control frame, is not counted. */
 const UNCOUNTED_BYTES = 64 * 1024;
 
-/** Counts what the WebSocket library buffers of an incomplete message among the uploads of the member. */
+/**
+ * Counts what the WebSocket library buffers of an incomplete message among the uploads of the member.
+ *
+ * @param pause - stops reading until the given turn
+ */
 export function countPartialMessages(
   webSocket: WebSocket,
   socket: Socket,
   load: RequestLoad,
   abort: (error: ConcordError) => void,
+  pause?: (turn: Promise<void>) => void,
 ): void {
   let bytes = 0;
   const reset = (): void => {
@@ -25,7 +30,8 @@ export function countPartialMessages(
   socket.prependListener("data", (chunk: Buffer) => {
     const wasCounted = bytes > UNCOUNTED_BYTES;
     bytes += chunk.length;
-    if (wasCounted) load.received(chunk.length, abort);
+    const turn = wasCounted ? load.received(chunk.length, abort) : undefined;
+    if (turn !== undefined) pause?.(turn);
   });
   webSocket.prependListener("message", reset).on("ping", onControl).on("pong", onControl).once("close", reset);
 }

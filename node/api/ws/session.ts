@@ -96,7 +96,13 @@ export class Session {
     this.#options = options;
     this.#client = clientOf(options.connection);
     this.#frames = services.load.begin(this.#client);
-    countPartialMessages(socket, options.connection, this.#frames, () => socket.terminate());
+    countPartialMessages(
+      socket,
+      options.connection,
+      this.#frames,
+      () => socket.terminate(),
+      (turn) => this.#inbox.wait(turn),
+    );
     this.#inbox = new Inbox(socket);
     this.#outbox = new Outbox(socket, {
       bufferBytesMax: options.limits.bufferBytesMax,

@@ -68,7 +68,7 @@ describe("uploads beyond the limit", () => {
   function upload(load: Load, bytes: number) {
     const request = load.begin(client());
     const state: { request: typeof request; error?: ConcordError } = { request };
-    request.received(bytes, (error) => (state.error = error));
+    void request.received(bytes, (error) => (state.error = error));
     return state;
   }
 
@@ -88,6 +88,19 @@ describe("uploads beyond the limit", () => {
     expect(upload(load, UPLOAD_POOL_BYTES / 4).error).toBeUndefined();
     expect(upload(load, 1).error?.code).toBe("CONCORD_TOO_MANY_REQUESTS");
   });
+});
+
+test("uploads that arrive in one iteration of the event loop continue one after the other", async () => {
+  const load = new Load(2 ** 40);
+  const requests = Array.from({ length: 4 }, () => load.begin(client()));
+  const receive = (at: number) => requests[at]!.received(1_000_000, () => undefined);
+  const [first, second, third, fourth] = requests.map((_, at) => receive(at));
+  expect([first, second]).toEqual([undefined, undefined]);
+  let isFourthDue = false;
+  void fourth!.then(() => (isFourthDue = true));
+  await third!;
+  expect([receive(2), isFourthDue]).toEqual([undefined, false]);
+  await fourth!;
 });
 
 test("a client that does not read its response is disconnected only while another one waits for the memory", () => {

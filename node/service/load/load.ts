@@ -20,6 +20,8 @@ const PACED_BYTES = 256 * 1024;
 /** A stream may hand over about 128 small messages, or one large one, before other clients get a turn. */
 const STREAM_SHARE_BYTES = 32 * 1024;
 const MESSAGE_BYTES = 256;
+/** Uploads that bring more than this in one iteration of the event loop continue in turns. */
+const INTAKE_BYTES = 2 * 1024 * 1024;
 /** A request that takes longer is waiting, for example for a lock, and no longer keeps others from being decoded. */
 const DECODED_MS_MAX = 1_000;
 /** While others wait for memory, a client must read `STALL_BYTES` of its responses in this time. */
@@ -60,6 +62,7 @@ export class Load {
   readonly responseBytesMax: number;
   #progress = new Map<Client, { readonly sentBytes: number; readonly stalledMs: number }>();
   #stallCheck: NodeJS.Timeout | undefined;
+  #intakeBytes = 0;
 
   /** @param memoryBytes - what the process may use */
   constructor(memoryBytes = availableMemory()) {
@@ -77,6 +80,13 @@ export class Load {
   /** The caller closes the result when the response is sent or the client is gone. */
   begin(client: Client, format: Format = "binary"): RequestLoad {
     return new RequestLoad(this, client, format);
+  }
+
+  /** Counts bytes of uploads. @returns whether this iteration of the event loop has read enough of them */
+  countIntake(bytes: number): boolean {
+    if (this.#intakeBytes === 0) setImmediate(() => (this.#intakeBytes = 0));
+    this.#intakeBytes += bytes;
+    return this.#intakeBytes > INTAKE_BYTES;
   }
 
   /** Checks for stalled readers for as long as a request waits for response memory. */
@@ -117,6 +127,7 @@ export class RequestLoad implements ResponseMemory {
   #response: ResponseReservation | undefined;
   #decodedTimer: NodeJS.Timeout | undefined;
   #streamedBytes = 0;
+  #isPaused = false;
   #isClosed = false;
 
   constructor(load: Load, client: Client, format: Format) {
@@ -142,10 +153,16 @@ export class RequestLoad implements ResponseMemory {
    * Counts a chunk of the request.
    *
    * @param abort - called with `CONCORD_TOO_MANY_REQUESTS`, now or before `arrived`, if the member is out of memory
+   * @returns a turn that the caller waits for before it reads more, if many uploads arrive at once
    */
-  received(bytes: number, abort: (error: ConcordError) => void): void {
-    if (this.#isClosed) return;
+  received(bytes: number, abort: (error: ConcordError) => void): Promise<void> | undefined {
+    if (this.#isClosed) return undefined;
     this.#load.uploads.add((this.#upload ??= { bytes: 0, abort }), bytes + OBJECT_BYTES);
+    if (!this.#load.countIntake(bytes) || this.#isPaused) return undefined;
+    this.#isPaused = true;
+    return this.turn().then(() => {
+      this.#isPaused = false;
+    });
   }
 
   arrived(): void {
