@@ -82,7 +82,7 @@ const VARYING = new Set([
   ...["term", "raft_term", "raftTerm", "concord-term", "lastLogTerm", "stalenessMs", "concord-staleness-ms"],
   ...["commitIndex", "appliedIndex", "matchIndex", "lastLogIndex", "raftIndex", "raftAppliedIndex", "machineVersion"],
   ...["databaseBytes", "databaseBytesInUse", "dbSize", "dbSizeInUse", "dbSizeQuota", "hash"],
-  ...["health", "timeMs", "detail", "next"],
+  ...["health", "pendingWrites", "timeMs", "detail", "next"],
 ]);
 /** What is left of a time to live may differ by so much of it. */
 const TTL_TOLERANCE = 0.01;
