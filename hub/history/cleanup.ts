@@ -49,7 +49,8 @@ export class Cleanup {
     const [personId = "", attachmentId] = task.split("/");
     if (attachmentId === undefined) {
       await writeBytes(this.#folder, messagesFolder(personId) + ERASED, new Uint8Array());
-      await this.#remove(messagesFolder(personId), (name) => name !== ERASED);
+      // A second cleanup of this person may be writing the same file, so its partial file must stay too.
+      await this.#remove(messagesFolder(personId), (name) => !name.startsWith(ERASED));
     }
     await this.#remove(attachmentsFolder(personId), (name) => name.startsWith(attachmentId ?? ""));
     await this.#store.delete(this.#prefix + task);

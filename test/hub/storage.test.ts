@@ -319,6 +319,12 @@ describe("erasure", () => {
     expect((await add(engine, "a")).messages[0]?.position).toBe(1);
   });
 
+  test("the marker that a concurrent cleanup is still writing is left alone", async () => {
+    await writeFile((await twoFiles()).replace("1-2-2.parquet", "erased.0a1b2c3d.partial"), "");
+    await (await open()).erase("ann");
+    expect(await names()).toEqual(["erased", "erased.0a1b2c3d.partial"]);
+  });
+
   test("if the files cannot be removed, the caller is told, and they are removed at the next start", async () => {
     await twoFiles();
     const remove = () => Promise.reject(placeError("Cannot remove", "the disk is read-only"));
