@@ -17,7 +17,7 @@ import type {
 export interface AppendOptions {
   /** Derives the ids of messages that have none, so that a retry with the same key adds nothing. */
   readonly idempotencyKey?: string | undefined;
-  /** What happens to a message whose id is known with other content. @default "reject" */
+  /** Decides how to treat a message whose id is known with other content. @default "reject" */
   readonly onConflict?: "reject" | "skip" | undefined;
 }
 

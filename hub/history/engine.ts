@@ -29,7 +29,7 @@ import { SqlRunner } from "./sql/runner.ts";
 import { exportArchive } from "./transfer/export.ts";
 import { appendMessages, deleteMessage, keyForWriting, removeReleased, updateMessage } from "./writes.ts";
 
-/** What is not flushed by then stays in the journal until the next start. */
+/** Changes that are not flushed in this time stay in the journal until the next start. */
 const CLOSING_FLUSH_MS = 10_000;
 
 /** Runs a history in this process. It checks arguments, and responds only with what is durable. */
@@ -246,7 +246,7 @@ export class Engine implements Backend {
 
   #write<Result>(name: string, write: (person: Person) => Promise<Result>): Promise<Result> {
     return this.#use(name, async (person) => {
-      // Waiting for room comes first and has its own queue, so that writes keep their order while flushes go on.
+      // Backpressure comes first and has its own queue, so that writes keep their order while flushes go on.
       await person.admitting.run(() => this.#flusher.admit(person.partition));
       const result = await person.writing
         .run(() => write(person))

@@ -20,7 +20,7 @@ export interface RecoveredRecord {
 /**
  * One person's history in memory: the list of its files, and the tail that is newer than they are.
  *
- * A change is applied here at once, before it is durable, so that the next change can be checked against it. Whoever
+ * A change is applied here at once, before it is durable, so that the next change can be checked against it. Code that
  * reveals this state must therefore wait for `settled` first.
  */
 export class Person {

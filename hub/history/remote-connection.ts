@@ -27,7 +27,7 @@ export interface RemoteCall {
   readonly headers?: Readonly<Record<string, string>>;
   readonly json?: unknown;
   readonly content?: AsyncIterable<Uint8Array>;
-  /** What a second attempt does after a response was lost. A `write` could be applied twice, so it gets none. */
+  /** Decides whether a call is retried after a lost response. A `write` is not, because it could be applied twice. */
   readonly effect: "read" | "repeatable" | "write";
   /** The hub may work for any length of time before it responds. */
   readonly isLong?: boolean;

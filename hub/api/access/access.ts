@@ -26,7 +26,7 @@ export interface AccessOptions {
   readonly logger: Logger;
 }
 
-/** What a request wants to do. */
+/** The operation and the permission that a request needs. */
 export interface Demand {
   /** The id of the route. */
   readonly operation: string;

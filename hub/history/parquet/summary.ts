@@ -22,7 +22,7 @@ export interface SummaryJson extends Size {
   readonly ids: string;
 }
 
-/** What a file contains. It is stored in the footer, so most questions need only the end of a file. */
+/** An index of a file. It is stored in the footer, so most lookups need only the end of a file. */
 export class Summary {
   static readonly EMPTY = new Summary(summarize([], 0));
   readonly size: Size;
