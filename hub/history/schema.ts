@@ -3,11 +3,12 @@ import { LIMITS } from "./limits.ts";
 
 // The one description of the history's JSON. The types, the validation and the OpenAPI document are derived from it.
 
-const CLOSED = { additionalProperties: false } as const;
-const name = (description: string) => Type.String({ minLength: 1, description });
-const text = (description: string) => Type.String({ description });
-const count = (description: string) => Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER, description });
-const optional = Type.Optional;
+export const CLOSED = { additionalProperties: false } as const;
+export const name = (description: string) => Type.String({ minLength: 1, description });
+export const text = (description: string) => Type.String({ description });
+export const count = (description: string) =>
+  Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER, description });
+export const optional = Type.Optional;
 
 const Metadata = Type.Record(Type.String(), Type.Unknown(), {
   description: "Your own fields, up to 1 KiB. They are not encrypted, so do not put personal data here.",
@@ -35,7 +36,78 @@ export const FileReference = Type.Object(
 );
 export type FileReference = Static<typeof FileReference>;
 
-const callerFields = {
+/** A file of a stored message. One that was received has an `id` once the hub has downloaded it. */
+export const MessageFile = Type.Object({
+  ...FileReference.properties,
+  channelId: optional(text("The channel's reference to a received file.")),
+  pending: optional(Type.Boolean({ description: "The download has not finished. `message.updated` will follow." })),
+  error: optional(text("Why a received file could not be downloaded.")),
+});
+export type MessageFile = Static<typeof MessageFile>;
+
+export const Choice = Type.Object(
+  { id: name("Comes back as `choice` in the reply."), text: name("The label of the button.") },
+  CLOSED,
+);
+
+export const Location = Type.Object(
+  {
+    latitude: Type.Number({ minimum: -90, maximum: 90 }),
+    longitude: Type.Number({ minimum: -180, maximum: 180 }),
+    name: optional(text("The name of the place.")),
+    address: optional(text("The street address.")),
+  },
+  CLOSED,
+);
+
+export const Template = Type.Object(
+  {
+    name: name("The name under which the channel approved the template."),
+    language: name("Its language code, such as `en_US`."),
+    values: optional(
+      Type.Union([Type.Array(Type.String()), Type.Record(Type.String(), Type.String())], {
+        description: "The values of the placeholders in its body, in order or by name.",
+      }),
+    ),
+  },
+  CLOSED,
+);
+
+export const FAILURE_REASONS = [
+  "window_closed",
+  "unreachable",
+  "opted_out",
+  "held_back",
+  "template",
+  "content",
+  "channel",
+  "expired",
+  "account_removed",
+] as const;
+
+export const Failure = Type.Object({
+  reason: Type.Enum(FAILURE_REASONS, { description: "Why the message was not delivered." }),
+  code: optional(text("The channel's error code.")),
+  detail: optional(text("The channel's description, or the last problem before the message expired.")),
+});
+export type Failure = Static<typeof Failure>;
+
+/** The content that only messages on a channel have. */
+export const channelFields = {
+  choices: optional(Type.Array(Choice, { description: "Buttons for the reply." })),
+  location: optional(Location),
+  template: optional(Template),
+  reaction: optional(text("An emoji for the message `replyTo`. An empty string removes the reaction.")),
+  thread: optional(name("A topic of a Telegram forum. A reply goes to the topic of the message `replyTo`.")),
+  native: optional(
+    Type.Unknown({
+      description: "When sending, an object that is merged into the channel's request. When receiving, its raw event.",
+    }),
+  ),
+  bulk: optional(Type.Boolean({ description: "The message waits while the account has other messages to send." })),
+};
+
+export const callerFields = {
   text: optional(text("The text of the message.")),
   sender: optional(text("Who wrote the message.")),
   role: optional(name("The role of the sender, such as `user`, `assistant` or `tool`. It is not encrypted.")),
@@ -67,6 +139,9 @@ export const NewMessage = Type.Object(
 );
 export type NewMessage = Omit<Static<typeof NewMessage>, "time"> & { time?: string | Date };
 
+/** An outgoing message only moves forward through these. A receipt can still follow `failed`. */
+export const SENDING_STATUSES = ["accepted", "sent", "failed", "delivered", "read"] as const;
+
 export const Message = Type.Object({
   id: name("Unique within the person's history."),
   person: name("Whose history this is."),
@@ -74,8 +149,24 @@ export const Message = Type.Object({
   position: count("The number of the change that added the message. Each person counts from 1."),
   changed: count("The number of the last change to the message."),
   time: text("When the message was written, in UTC."),
-  status: Type.Enum(["open", "complete", "interrupted", "deleted"]),
+  status: Type.Enum(["open", "complete", "interrupted", "deleted", "received", ...SENDING_STATUSES]),
   ...callerFields,
+  files: optional(Type.Array(MessageFile)),
+  account: optional(name("The account that sends or received the message.")),
+  address: optional(name("The person's address on the channel. Pass it as `to` to reply.")),
+  direction: optional(Type.Enum(["in", "out"])),
+  channelId: optional(name("The channel's id of the message.")),
+  channelIds: optional(
+    Type.Array(Type.String(), { description: "All ids, if the message was sent in several parts." }),
+  ),
+  senderName: optional(text("The sender's display name on the channel.")),
+  choice: optional(text("The id of the choice that the person picked.")),
+  album: optional(text("Is the same for files that were sent together as separate messages.")),
+  ...channelFields,
+  expires: optional(text("When the hub stops trying to send the message.")),
+  sent: optional(text("When the message was handed to the channel.")),
+  error: optional(Failure),
+  traceparent: optional(text("The W3C trace context of the request that sent the message, if tracing is on.")),
   edited: optional(text("When the text or content of the finished message was last replaced.")),
   group: optional(name("The group from whose history this message was copied.")),
 });
@@ -149,8 +240,24 @@ const eventOf = <Name extends TSchema, Data extends TSchema>(type: Name, data: D
   Type.Object({ type, timestamp: text("When the event was produced, in UTC."), data });
 const eventFields = { person: name("Whose history this is."), changed: count("Resume with this number as `after`.") };
 
+export const MESSAGE_EVENT_TYPES = [
+  "message.stored",
+  "message.received",
+  "message.accepted",
+  "message.sent",
+  "message.failed",
+  "message.delivered",
+  "message.read",
+  "message.updated",
+  "message.deleted",
+] as const;
+
+/** An event with the whole message. Endpoints get only these. */
+export const MessageEvent = eventOf(Type.Enum(MESSAGE_EVENT_TYPES), Message);
+export type MessageEvent = Static<typeof MessageEvent>;
+
 export const HistoryEvent = Type.Union([
-  eventOf(Type.Enum(["message.stored", "message.updated", "message.deleted"]), Message),
+  MessageEvent,
   eventOf(
     Type.Literal("message.delta"),
     Type.Object({

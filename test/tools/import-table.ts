@@ -309,11 +309,24 @@ export const ROOMS: readonly Room[] = [
     packages: [ANY],
   },
   {
+    folder: "hub/connectors/",
+    what: "One connector for each channel. A connector translates messages, and does no I/O.",
+    imports: ["hub/history/schema.ts", "node/contract/", "node/text/"],
+    packages: ["node:crypto", "typebox", "mime", "standardwebhooks"],
+  },
+  {
+    folder: "hub/delivery/",
+    what: "Accounts, endpoints and their queues: sending, receiving, webhooks and the HTTP client.",
+    imports: ["hub/connectors/", "hub/history/", ...HUB_BASE, "node/api/http/schema-check.ts"],
+    packages: [ANY],
+  },
+  {
     folder: "hub/api/",
     what:
       "REST, Server-Sent Events and WebSocket. `access/` has tokens, permissions, rate limits and the audit log, and " +
       "`observability/` the request log, metrics and traces.",
     imports: [
+      "hub/delivery/",
       "hub/history/",
       ...HUB_BASE,
       "node/api/http/",

@@ -1,0 +1,245 @@
+import type { TSchema } from "typebox";
+import type { Failure, Message, MessageFile } from "../history/schema.ts";
+
+// A connector translates between the hub's messages and one channel. It does no I/O: its generators yield HTTP
+// requests and receive the responses. The hub adds timeouts, pacing, retries and storage.
+
+/** An attachment from the person's history. The hub streams it into the request. */
+export interface FormFile {
+  readonly fileId: string;
+  readonly name: string;
+  readonly type: string;
+}
+
+/** A request to a channel. It has at most one of `json`, `form` and `body`. */
+export interface HttpRequest {
+  readonly method: "GET" | "POST" | "DELETE";
+  readonly url: string;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  readonly json?: unknown;
+  /** Sent as `multipart/form-data`. */
+  readonly form?: Readonly<Record<string, string | FormFile>> | undefined;
+  readonly body?: string | undefined;
+  /** How long the channel may be silent. @default 30 seconds */
+  readonly timeoutMs?: number | undefined;
+}
+
+export interface HttpResponse {
+  readonly status: number;
+  /** The names are in lower case. */
+  readonly headers: Readonly<Record<string, string | undefined>>;
+  readonly text: string;
+  /** Undefined unless the body is JSON. An integer beyond 2⁵³ is a string with its exact digits. */
+  readonly json: unknown;
+}
+
+/** If a request gets no response, the generator is not resumed, and the hub retries the whole step later. */
+export type Exchange<Result> = Generator<HttpRequest, Result, HttpResponse>;
+
+/** A channel's request to `/v1/hooks/{account}`. */
+export interface Hook extends Pick<HttpResponse, "headers" | "json"> {
+  /** The raw bytes, which a signature covers. */
+  readonly body: Uint8Array;
+}
+
+export interface Account<Settings> {
+  readonly name: string;
+  /** They match the connector's schema, and defaults are filled in. */
+  readonly settings: Settings;
+  /** Where the channel can reach this account. Undefined without `--public-url`. */
+  readonly hookUrl: string | undefined;
+  /** A stable secret that only this hub knows for this account, in base64url. */
+  readonly hookSecret: string;
+}
+
+export interface Limits {
+  /** Messages a second for an account. */
+  readonly perSecond: number;
+  readonly perSecondInConversation: number;
+  /** How many messages a quiet conversation may get at once. */
+  readonly burstInConversation: number;
+}
+
+/** A message that the caller wants to send. Its attachments have their `name`, `type` and `bytes`. */
+export type Draft = Pick<
+  Message,
+  "text" | "files" | "choices" | "location" | "template" | "reaction" | "replyTo" | "thread" | "native"
+> & { readonly address: string };
+
+export interface Outgoing extends Message {
+  readonly address: string;
+  /** How many parts the channel has already accepted. See `Sent.more`. */
+  readonly part: number;
+  /** The message `replyTo`, if it still exists. */
+  readonly original: Message | undefined;
+  /** Identifies the message in receipts and echoes, in under 100 ASCII characters. Attach it to the last part only. */
+  readonly reference: string;
+}
+
+export interface Sent {
+  readonly result: "sent";
+  /** Absent if the channel gives none, as for a reaction. */
+  readonly channelId?: string | undefined;
+  /** The message needs another request. The hub records this one and calls `send` again with the next `part`. */
+  readonly more?: boolean | undefined;
+  /** Other addresses of the same person that the response revealed. */
+  readonly aliases?: readonly string[] | undefined;
+  /** The address that replaces the one that was used. */
+  readonly movedTo?: string | undefined;
+  /** The conversation waits until this part is delivered, but no longer than this. */
+  readonly holdMs?: number | undefined;
+  /** For a channel that delivers at once. */
+  readonly status?: "delivered" | "read" | undefined;
+}
+
+/** A step that failed for now. */
+export interface Retry {
+  readonly result: "retry";
+  /**
+   * - `conversation`: this conversation is too fast.
+   * - `account`: the account is too fast.
+   * - `channel`: the channel has a problem.
+   * - `attention`: the owner of the account must act, for example replace a token.
+   */
+  readonly cause: "conversation" | "account" | "channel" | "attention";
+  /** The least time to wait. */
+  readonly afterMs?: number | undefined;
+  readonly code?: string | undefined;
+  /** Names the cause and the next step. It is shown as the account's problem, with its secrets removed. */
+  readonly detail: string;
+}
+
+/** A step that will never succeed. */
+export interface Rejected extends Failure {
+  readonly result: "rejected";
+}
+
+interface Addressed {
+  /** The channel's id of the account, if the event names one. See `Connector.idOf`. */
+  readonly accountId?: string | undefined;
+  readonly address: string;
+  /** Other addresses of the same person. */
+  readonly aliases?: readonly string[] | undefined;
+  /** When it happened, in Unix milliseconds. @default now */
+  readonly timeMs?: number | undefined;
+}
+
+/** The hub downloads a file that has a `channelId`, by passing it to `Connector.download`. It keeps a `url` as a link. */
+export type IncomingFile = Pick<MessageFile, "channelId" | "url" | "name" | "type" | "bytes" | "error">;
+
+type Content = Pick<
+  Message,
+  "text" | "sender" | "senderName" | "choice" | "location" | "reaction" | "thread" | "album" | "native"
+> & { readonly files?: readonly IncomingFile[] };
+type Loose<Fields> = { readonly [Name in keyof Fields]?: Fields[Name] | undefined };
+
+/** Something that a person wrote or pressed, including a reaction. An `echo` was written by the account. */
+export interface MessageReceived extends Addressed, Loose<Content> {
+  readonly kind: "message" | "echo";
+  readonly channelId?: string | undefined;
+  /** Tells a repeated delivery from a new event, within the conversation. @default channelId */
+  readonly key?: string | undefined;
+  /** The channel's id of the message that this one quotes or reacts to. */
+  readonly replyTo?: string | undefined;
+  /** The `Outgoing.reference` that came back with an echo. */
+  readonly reference?: string | undefined;
+}
+
+/** The new content of a message. If the original has not arrived, this takes its place. */
+export interface MessageEdited extends Addressed, Loose<Content> {
+  readonly kind: "edit";
+  readonly channelId: string;
+  /** The account edited its own message. */
+  readonly byAccount?: boolean | undefined;
+}
+
+export interface MessageDeleted extends Addressed {
+  readonly kind: "delete";
+  readonly channelId: string;
+}
+
+/** It names its message by `reference`, `id` or `channelId`, or applies to all that were sent up to a time. */
+export interface Receipt extends Addressed {
+  readonly kind: "receipt";
+  readonly status: "sent" | "failed" | "delivered" | "read";
+  readonly reference?: string | undefined;
+  /** The hub's id of the message. */
+  readonly id?: string | undefined;
+  readonly channelId?: string | undefined;
+  readonly upToMs?: number | undefined;
+  readonly error?: Failure | undefined;
+}
+
+/** The person has another address from now on. */
+export interface Moved extends Addressed {
+  readonly kind: "moved";
+  readonly to: string;
+}
+
+/** Anything that no person wrote. It is stored with the role `system`, for the person or else for the account. */
+export interface Notice extends Loose<Addressed> {
+  readonly kind: "notice";
+  readonly native: unknown;
+  /** Becomes the account's problem, as when the channel has restricted it. */
+  readonly problem?: string | undefined;
+}
+
+export type ChannelEvent = MessageReceived | MessageEdited | MessageDeleted | Receipt | Moved | Notice;
+
+export interface Received {
+  readonly events: readonly ChannelEvent[];
+  /** Made once the events are durable, without a queue or a retry. */
+  readonly requests?: readonly HttpRequest[] | undefined;
+}
+
+export interface Polled extends Received {
+  readonly result: "polled";
+  /** Passed to the next poll once the events are durable. */
+  readonly after: string;
+}
+
+export interface Located {
+  readonly result: "located";
+  /** Its response is the content. After a failure, the hub calls `download` again for a new link. */
+  readonly request: HttpRequest;
+  readonly name?: string | undefined;
+  readonly type?: string | undefined;
+}
+
+export interface Checked<Settings> {
+  readonly result: "checked";
+  /** Settings to store, such as a renewed token. */
+  readonly settings?: Partial<Settings> | undefined;
+}
+
+export interface Connector<Settings = Record<string, unknown>> {
+  /** The `type` of its accounts. */
+  readonly name: string;
+  /** A JSON Schema of an object. `writeOnly: true` marks a secret. */
+  readonly settings: TSchema;
+  readonly limits: Limits;
+  /** Names people `<account>:<address>` instead of `<type>:<address>`, because accounts share no addresses. */
+  readonly hasOwnAddresses?: boolean;
+  /** The limits for a message that has stricter ones, such as one to a group. */
+  limitsFor?(message: Outgoing): Partial<Limits>;
+  /** The channel's id of an account. One hook can have events for several accounts. */
+  idOf?(settings: Settings): string;
+  /** Returns the channel's form of an address that a caller typed. Throws an error with the cause if it is none. */
+  address?(given: string): string;
+  /** Throws an error that names the limit if the channel would reject the message. */
+  validate?(draft: Draft): void;
+  send(message: Outgoing, account: Account<Settings>): Exchange<Sent | Retry | Rejected>;
+  /** Says whether a hook is authentic. Without this method, a hook needs a token that may send with the account. */
+  verify?(hook: Hook, account: Account<Settings>): boolean;
+  /** Returns the body for the `GET` with which a channel tests the hook, or undefined to reject it. */
+  challenge?(query: URLSearchParams, account: Account<Settings>): string | undefined;
+  /** Translates an authentic hook. If it throws, the hub stores the whole body as a notice. */
+  receive(hook: Hook, account: Account<Settings>): Received;
+  /** Runs in a loop while the account has no `hookUrl`. `after` is empty at first. */
+  poll?(account: Account<Settings>, after: string): Exchange<Polled | Retry>;
+  /** @param last - the person's last message in this conversation */
+  typing?(address: string, last: Message | undefined, account: Account<Settings>): Exchange<void>;
+  download?(channelId: string, account: Account<Settings>): Exchange<Located | Retry | Rejected>;
+  /** Runs when the account is saved or the hub starts, and then daily. It renews tokens and subscriptions. */
+  check?(account: Account<Settings>): Exchange<Checked<Settings> | Retry>;
+}

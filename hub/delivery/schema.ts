@@ -1,0 +1,128 @@
+import { type Static, Type } from "typebox";
+import {
+  callerFields,
+  channelFields,
+  CLOSED,
+  count,
+  MESSAGE_EVENT_TYPES,
+  MessageEvent,
+  name,
+  optional,
+  text,
+} from "../history/schema.ts";
+
+// The JSON of sending, accounts and endpoints. The types, the validation and the OpenAPI document are derived from it.
+
+const DAY_SECONDS = 86_400;
+
+export const DELIVERY_LIMITS = {
+  ttlSeconds: DAY_SECONDS,
+  ttlSecondsMax: 6 * DAY_SECONDS,
+  waitingInConversation: 1000,
+  waitingForAccount: 1_000_000,
+  waitingBytesForEndpoint: 1024 ** 3,
+} as const;
+
+const recipientFields = {
+  account: name("The account that sends."),
+  to: Type.Union([Type.String({ minLength: 1 }), Type.Integer()], {
+    description: "The person's address on the channel, such as a chat id or a phone number with its country code.",
+  }),
+};
+
+export const SendRequest = Type.Object(
+  {
+    ...recipientFields,
+    id: optional(name("Makes a retry safe: a message with a known id is not sent again. Generated if absent.")),
+    ...Type.Omit(Type.Object(callerFields), ["copyTo"]).properties,
+    ...channelFields,
+    ttlSeconds: optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: DELIVERY_LIMITS.ttlSecondsMax,
+        description: "How long the message may wait before it fails as `expired`. The default is a day.",
+      }),
+    ),
+  },
+  CLOSED,
+);
+export type SendRequest = Static<typeof SendRequest>;
+
+export const TypingRequest = Type.Object(recipientFields, CLOSED);
+export type TypingRequest = Static<typeof TypingRequest>;
+
+const rate = (description: string) => optional(Type.Number({ exclusiveMinimum: 0, description }));
+
+/** The settings of every account. Its connector adds more. */
+export const AccountRequest = Type.Object(
+  {
+    type: name("`telegram`, `whatsapp`, `messenger`, `instagram`, `webhook`, `sandbox`, or a loaded connector."),
+    headers: optional(
+      Type.Record(Type.String(), Type.String(), {
+        writeOnly: true,
+        description: "Added to every request to the channel's API. They are never returned.",
+      }),
+    ),
+    perSecond: rate("Replaces the channel's pace for the account."),
+    perSecondInConversation: rate("Replaces the channel's pace for one conversation."),
+  },
+  { additionalProperties: true },
+);
+export type AccountRequest = Static<typeof AccountRequest> & Record<string, unknown>;
+
+const healthFields = {
+  waiting: count("The number of messages or events in the queue."),
+  problem: optional(text("The current problem, and how to solve it.")),
+  managed: optional(Type.Boolean({ description: "It comes from `--config-file`, so the API cannot change it." })),
+};
+
+/** An account with those of its settings that are not secret. */
+export const AccountInfo = Type.Object(
+  {
+    name: name("The name of the account."),
+    ...Type.Omit(AccountRequest, ["headers"]).properties,
+    state: Type.Enum(["active", "paused", "attention"], {
+      description: "`paused` after repeated failures of the channel, and `attention` if you must act.",
+    }),
+    hookUrl: optional(text("The callback URL to enter at the channel. It needs `--public-url`.")),
+    ...healthFields,
+  },
+  { additionalProperties: true },
+);
+export type AccountInfo = Static<typeof AccountInfo> & Record<string, unknown>;
+
+export const EndpointRequest = Type.Object(
+  {
+    url: name("The URL that gets events as POST requests."),
+    types: optional(Type.Array(Type.Enum(MESSAGE_EVENT_TYPES), { description: "The default is all types." })),
+    secret: optional(text("`whsec_` and 24 to 64 bytes in base64. If a new endpoint has none, one is created.")),
+  },
+  CLOSED,
+);
+export type EndpointRequest = Static<typeof EndpointRequest>;
+
+export const EndpointInfo = Type.Object({
+  name: name("The name of the endpoint."),
+  ...EndpointRequest.properties,
+  secret: optional(text("Present only in the response that created it.")),
+  state: Type.Enum(["active", "paused", "disabled"], {
+    description: "`paused` after repeated failures, and `disabled` if too many events were waiting.",
+  }),
+  failed: count("The number of events that were set aside."),
+  ...healthFields,
+});
+export type EndpointInfo = Static<typeof EndpointInfo>;
+
+export const FailedEvent = Type.Object({
+  id: name("The `webhook-id` of the event."),
+  ...MessageEvent.properties,
+  problem: text("Why the last attempt failed."),
+});
+export type FailedEvent = Static<typeof FailedEvent>;
+
+export const RetryRequest = Type.Object(
+  { ids: optional(Type.Array(Type.String(), { description: "The events to send again. The default is all." })) },
+  CLOSED,
+);
+export const RetryReport = Type.Object({ retried: count("The number of events that are in the queue again.") });
+export type RetryReport = Static<typeof RetryReport>;
