@@ -1,7 +1,9 @@
 import { badRequest } from "../../node/api/http/exchange.ts";
+import type { Following } from "../history/backend.ts";
+import type { Demand } from "./access/access.ts";
 import type { Exchange } from "./exchange.ts";
 import { readParameters } from "./parameters.ts";
-import { JSON_TYPE, type Route, type Services, statusOf } from "./route.ts";
+import { JSON_TYPE, type ProtectedRoute, type Route, type Services, statusOf } from "./route.ts";
 
 /** A write that ignored one of these would change more than its sender intended. */
 const CONDITIONS = ["If-Match", "If-None-Match", "If-Unmodified-Since", "Content-Range"];
@@ -10,22 +12,35 @@ const CONDITIONS = ["If-Match", "If-None-Match", "If-Unmodified-Since", "Content
 export async function dispatch(route: Route, services: Services, exchange: Exchange): Promise<void> {
   const { request, response } = exchange;
   const { names, query, token } = readParameters(request.url, request.params as Record<string, string>, route.query);
-  const { id: operation, permission } = route;
   response.status(statusOf(route));
   let result: unknown;
   if (route.permission === "public") result = await route.handle({ ...services, exchange });
   else {
-    const demand = { operation, permission: route.permission, person: names["person"], queryToken: token };
-    const admission = await services.access.admit(request, demand);
+    const demand = demandOf(route, names, request.socket.remoteAddress, token);
+    const admission = await services.access.admit(request.headers.authorization, demand);
     checkHeaders(route, exchange);
     const body = await readBody(route, exchange);
     result = await route.handle({ ...services, exchange, admission, names, query, body });
+    if (route.isStream) await services.followers.serve(exchange, admission, result as Following);
   }
   if (exchange.isDetached || response.headersSent) return;
-  if (result === undefined) return void response.end();
-  const { items, messages } = result as Partial<Record<string, unknown[]>>;
-  if (permission !== "public") exchange.observation.rows += (items ?? messages)?.length ?? 1;
+  if (result === undefined || route.isStream) return void response.end();
+  if (route.permission !== "public") exchange.observation.rows += rowsOf(result);
   exchange.send(JSON.stringify(result), JSON_TYPE);
+}
+
+export function demandOf(
+  { id: operation, permission, method }: ProtectedRoute,
+  names: Readonly<Record<string, string>>,
+  from: string | undefined,
+  queryToken?: string,
+): Demand {
+  return { operation, permission, person: names["person"], isReadOnly: method === "GET", from, queryToken };
+}
+
+export function rowsOf(result: unknown): number {
+  const { items, messages } = result as Partial<Record<string, unknown[]>>;
+  return (items ?? messages)?.length ?? 1;
 }
 
 function checkHeaders({ method, path, headers = {} }: Route, { request, response }: Exchange): void {

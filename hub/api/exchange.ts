@@ -5,6 +5,7 @@ import type { Request, Response } from "express";
 import { badRequest, printable } from "../../node/api/http/exchange.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { LIMITS } from "../history/limits.ts";
+import type { FileInfo } from "../history/schema.ts";
 import { decodeUtf8, readJson } from "./json.ts";
 import type { Observation } from "./observability/observer.ts";
 import type { Overload } from "./overload.ts";
@@ -74,6 +75,15 @@ export class Exchange {
     return value === undefined ? undefined : decodeUtf8(Buffer.from(value, "latin1"), name);
   }
 
+  setHeader(name: string, value: string): void {
+    this.response.setHeader(name, value);
+  }
+
+  /** Returns the one of these media types that the client prefers. */
+  accepts(...types: string[]): string | false {
+    return this.request.accepts(types);
+  }
+
   /** Checks the headers of the body at once. The body is requested from the client only when it is iterated. */
   body(bytesMax: number): AsyncIterable<Buffer> {
     const { "content-length": length, "content-encoding": encoding = "identity" } = this.request.headers;
@@ -107,10 +117,10 @@ export class Exchange {
   }
 
   /** Sends a download. Its headers wait for the first chunk, so that an early failure can still be a problem. */
-  async download(content: AsyncIterable<Uint8Array>, fileName: string, headers: Record<string, string>): Promise<void> {
+  async download(content: AsyncIterable<Uint8Array>, file: FileInfo | Pick<FileInfo, "name">): Promise<void> {
     const { response, signal } = this;
     const start = (): void => {
-      if (!response.headersSent) response.attachment(fileName).writeHead(200, headers);
+      if (!response.headersSent) response.attachment(file.name).writeHead(200, "id" in file ? fileHeaders(file) : {});
     };
     for await (const chunk of this.request.method === "HEAD" ? [] : content) {
       start();
@@ -164,6 +174,12 @@ export class Exchange {
     if (bytes > bytesMax) throw tooLarge(bytesMax);
   }
 }
+
+const fileHeaders = (file: FileInfo): Record<string, string> => ({
+  "Content-Type": file.type,
+  "Content-Length": String(file.bytes),
+  "Concord-File": encodeURIComponent(JSON.stringify(file)),
+});
 
 const cancelled = (): ConcordError => new ConcordError("CONCORD_CANCELLED", "The client closed the connection");
 export const unsupported = (message: string): ConcordError =>

@@ -20,9 +20,15 @@ export interface Services {
 
 type NamesOf<Path> = Path extends `${string}{${infer Name}}${infer Rest}` ? Name | NamesOf<Rest> : never;
 
+/** The part of an exchange that gRPC provides too. Its headers are gRPC's metadata. */
+export type CommonExchange = Pick<
+  Exchange,
+  "observation" | "signal" | "header" | "setHeader" | "accepts" | "body" | "send" | "download"
+>;
+
 /** A request that was admitted. The engine validates its names, query and body. */
 export interface Call<Path = string, Query = Record<string, unknown>> extends Services {
-  readonly exchange: Exchange;
+  readonly exchange: CommonExchange;
   readonly admission: Admission;
   readonly names: Readonly<Record<NamesOf<Path>, string>>;
   readonly query: Query;
@@ -47,6 +53,7 @@ interface Description {
   /** The schema for each media type. */
   readonly response?: Readonly<Record<string, TSchema>>;
   readonly responseHeaders?: Readonly<Record<string, string>>;
+  /** The handler returns a `Following`, whose events the transport delivers. */
   readonly isStream?: true;
 }
 

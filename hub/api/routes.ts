@@ -5,11 +5,11 @@ import { checked, checkedName } from "../history/input.ts";
 import { LIMITS } from "../history/limits.ts";
 import * as schema from "../history/schema.ts";
 import { PersonToken, TokenRequest } from "./access/person-tokens.ts";
-import { CURL_DEFAULT_TYPE, type Exchange, unsupported } from "./exchange.ts";
+import { CURL_DEFAULT_TYPE, unsupported } from "./exchange.ts";
 import { decodeUtf8 } from "./json.ts";
 import { openApiDocument } from "./openapi.ts";
 import { readInteger } from "./parameters.ts";
-import { JSON_TYPE, type PublicRoute, type Route, route } from "./route.ts";
+import { type CommonExchange, JSON_TYPE, type PublicRoute, type Route, route } from "./route.ts";
 
 const P = "/v1/people/{person}";
 const ARROW_TYPE = "application/vnd.apache.arrow.stream";
@@ -52,8 +52,8 @@ export const ROUTES: readonly Route[] = [
       access.checkCopies(admission, given.flatMap(membersOf));
       const options = { ...query, idempotencyKey: idempotencyKeyOf(exchange) };
       const { messages, added } = await engine.append(names.person, given as schema.NewMessage[], options);
-      exchange.response.setHeader("Concord-Added", added);
-      if (added === 0 && messages.length > 0) exchange.response.setHeader("Concord-Replayed", "true");
+      exchange.setHeader("Concord-Added", String(added));
+      if (added === 0 && messages.length > 0) exchange.setHeader("Concord-Replayed", "true");
       const visible = added === messages.length ? messages : messages.map((each) => access.visible(admission, each));
       return batch === undefined ? visible[0] : { messages: visible };
     },
@@ -139,10 +139,10 @@ export const ROUTES: readonly Route[] = [
     headers: { "Last-Event-ID": "Takes the place of `after` when a client reconnects." },
     response: { "text/event-stream": schema.HistoryEvent },
     responseHeaders: { "Concord-Changed": "The number after which the stream misses no change." },
-    handle({ engine, followers, admission, exchange, names, query }) {
+    handle({ engine, exchange, names, query }) {
       const lastId = exchange.header("Last-Event-ID") ?? "";
       const after = lastId === "" ? query.after : readInteger("Last-Event-ID", lastId);
-      return followers.serve(exchange, admission, engine.follow(names.person, { after }));
+      return engine.follow(names.person, { after });
     },
   }),
   route({
@@ -155,7 +155,7 @@ export const ROUTES: readonly Route[] = [
     body: schema.SqlQuery,
     response: { ...json(schema.SqlResult), [ARROW_TYPE]: BYTES },
     async handle({ engine, exchange, names, body }) {
-      const format = exchange.request.accepts(JSON_TYPE, ARROW_TYPE) === ARROW_TYPE ? "arrow" : "json";
+      const format = exchange.accepts(JSON_TYPE, ARROW_TYPE) === ARROW_TYPE ? "arrow" : "json";
       const result = await engine.sql(names.person, body as schema.SqlQuery, format, exchange.signal);
       exchange.send(result, format === "arrow" ? ARROW_TYPE : JSON_TYPE);
     },
@@ -191,11 +191,7 @@ export const ROUTES: readonly Route[] = [
     responseHeaders: { "Concord-File": "The attachment's `id`, `name`, `type` and `bytes` as percent-encoded JSON." },
     async handle({ engine, exchange, names }) {
       const { content, ...file } = await engine.download(names.person, names.id);
-      await exchange.download(content, file.name, {
-        "Content-Type": file.type,
-        "Content-Length": String(file.bytes),
-        "Concord-File": encodeURIComponent(JSON.stringify(file)),
-      });
+      await exchange.download(content, file);
     },
   }),
   route({
@@ -216,7 +212,7 @@ export const ROUTES: readonly Route[] = [
     summary: "Returns the history and its attachments as a ZIP archive",
     response: { "application/zip": BYTES },
     handle: ({ engine, access, admission, exchange, names }) =>
-      access.audited(admission, () => exchange.download(engine.export(names.person), "history.zip", {})),
+      access.audited(admission, () => exchange.download(engine.export(names.person), { name: "history.zip" })),
   }),
   route({
     id: "importSalt",
@@ -346,13 +342,13 @@ function membersOf(message: unknown): string[] {
 }
 
 /** As in the store's API, a key that a header cannot carry is sent as `:base64:` (RFC 9651). */
-function idempotencyKeyOf(exchange: Exchange): string | undefined {
+function idempotencyKeyOf(exchange: CommonExchange): string | undefined {
   const key = exchange.header("Idempotency-Key");
   const base64 = /^:([\w+/]*={0,2}):$/.exec(key ?? "")?.[1];
   return base64 === undefined ? key : decodeUtf8(Buffer.from(base64, "base64"), "Idempotency-Key");
 }
 
-function fileTypeOf(exchange: Exchange): string | undefined {
+function fileTypeOf(exchange: CommonExchange): string | undefined {
   const type = exchange.header("Content-Type");
   if (/^multipart\/form-data/i.test(type ?? ""))
     throw unsupported("The body is a form. Send the file's bytes instead, as curl does with --data-binary");

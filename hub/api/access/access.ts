@@ -1,5 +1,4 @@
 import type { KeyObject } from "node:crypto";
-import type { IncomingMessage } from "node:http";
 import { ConcordError } from "../../../node/contract/errors.ts";
 import type { Logger } from "../../../node/observability/log.ts";
 import { isAuthRefusal } from "../../../node/service/access/denials.ts";
@@ -27,20 +26,17 @@ export interface AccessOptions {
 }
 
 /** The operation and the permission that a request needs. */
-export interface Demand {
-  /** The id of the route. */
-  readonly operation: string;
+export interface Demand extends Omit<Action, "caller"> {
   readonly permission: Permission;
-  readonly person?: string | undefined;
+  readonly isReadOnly: boolean;
   /** The parameter `token` of the URL. */
   readonly queryToken?: string | undefined;
 }
 
 /** A request that was admitted. */
-export interface Admission extends Action, Demand {
+export interface Admission extends Demand {
   readonly caller: Caller;
   readonly headerToken: string | undefined;
-  readonly isReadOnly: boolean;
 }
 
 const EVERYBODY: Caller = { may: () => true };
@@ -70,10 +66,9 @@ export class Access {
   }
 
   /** Authenticates a request, checks its permission, and counts it against the rate limits. */
-  async admit(request: IncomingMessage, demand: Demand): Promise<Admission> {
-    const headerToken = BEARER.exec(request.headers.authorization ?? "")?.[1];
-    const isReadOnly = request.method === "GET" || request.method === "HEAD";
-    const admission = await this.#authorize({ ...demand, headerToken, isReadOnly, from: request.socket.remoteAddress });
+  async admit(authorization: string | undefined, demand: Demand): Promise<Admission> {
+    const headerToken = BEARER.exec(authorization ?? "")?.[1];
+    const admission = await this.#authorize({ ...demand, headerToken });
     // The caller's own limit comes first, so that a caller who exceeds it cannot use up the total.
     const { person, user } = admission.caller;
     if (person !== undefined) await this.#rates.person.count(person);

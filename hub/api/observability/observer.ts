@@ -68,7 +68,7 @@ export class Observer {
     return new Observer(options, new HubTracing(options.logger));
   }
 
-  begin({ headers, method = "" }: IncomingMessage): Observation {
+  begin({ headers, method = "" }: Pick<IncomingMessage, "headers" | "method">): Observation {
     const startedMs = performance.now();
     const span = this.#tracing?.requestStarted(headers);
     const given = String(headers["x-request-id"] ?? "");
