@@ -311,8 +311,8 @@ export const ROOMS: readonly Room[] = [
   {
     folder: "hub/connectors/",
     what: "One connector for each channel. A connector translates messages, and does no I/O.",
-    imports: ["hub/history/schema.ts", "node/contract/", "node/text/"],
-    packages: ["node:crypto", "typebox", "mime", "standardwebhooks"],
+    imports: ["hub/history/schema.ts", "node/contract/", "node/text/", "node/api/http/schema-check.ts"],
+    packages: ["node:crypto", "node:fs", "node:url", "typebox", "mime", "standardwebhooks"],
   },
   {
     folder: "hub/delivery/",

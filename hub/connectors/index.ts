@@ -1,0 +1,5 @@
+import type { Connector } from "./connector.ts";
+import { sandbox } from "./sandbox.ts";
+import { webhook } from "./webhook.ts";
+
+export const BUILT_IN: readonly Connector[] = [sandbox, webhook];

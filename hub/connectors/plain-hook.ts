@@ -1,0 +1,81 @@
+import { Type } from "typebox";
+import { fits } from "../../node/api/http/schema-check.ts";
+import { channelFields, Failure, FileReference, optional } from "../history/schema.ts";
+import type { ChannelEvent, Hook, Limits, Received } from "./connector.ts";
+import { fieldsOf, idOf, listOf, present } from "./content.ts";
+
+// The JSON that the hooks of `webhook` and `sandbox` accounts accept.
+
+/** These channels have no pace of their own. An account can set one with `perSecond`. */
+export const UNPACED: Limits = { perSecond: 1e6, perSecondInConversation: 1e6, burstInConversation: 1 };
+
+const Id = Type.Union([Type.String({ minLength: 1 }), Type.Integer()]);
+const Text = optional(Type.String());
+
+const PlainMessage = Type.Object({
+  from: Id,
+  channelId: optional(Id),
+  replyTo: optional(Id),
+  ...{ text: Text, sender: Text, senderName: Text, choice: Text, reaction: Text, time: Text },
+  location: channelFields.location,
+  files: optional(Type.Array(Type.Object({ ...FileReference.properties, url: Type.String({ minLength: 1 }) }))),
+  edited: optional(Type.Boolean()),
+  deleted: optional(Type.Boolean()),
+});
+
+const PlainReceipt = Type.Object({
+  to: Id,
+  id: Type.String({ minLength: 1 }),
+  status: Type.Enum(["sent", "failed", "delivered", "read"]),
+  error: optional(Failure),
+});
+
+/** Other languages often write null for a field without a value. */
+const withoutNulls = (item: unknown): object =>
+  Object.fromEntries(Object.entries(fieldsOf(item)).filter(([, value]) => value !== null));
+
+export function receivePlain({ json, headers }: Hook): Received {
+  const { messages, receipts, ...rest } = fieldsOf(json);
+  const delivery = headers["webhook-id"];
+  const events = [
+    // Without a `channelId`, the place in the delivery identifies a repeated message.
+    ...listOf(messages).map((item, at) => messageOf(item, delivery && `${delivery}/${at}`)),
+    ...listOf(receipts).map(receiptOf),
+  ];
+  const isUnderstood = [messages, receipts].every((list) => Array.isArray(list ?? [])) && !Object.keys(rest).length;
+  if (events.length === 0 && !Array.isArray(messages ?? receipts))
+    throw new Error('The body has no list "messages" or "receipts". Send at least one of them');
+  return { events: isUnderstood ? events : [...events, { kind: "notice", native: unread(json) }] };
+}
+
+const unread = (json: unknown): object =>
+  Object.fromEntries(
+    Object.entries(fieldsOf(json)).filter(
+      ([name, list]) => !/^(messages|receipts)$/.test(name) || !Array.isArray(list),
+    ),
+  );
+
+function messageOf(native: unknown, place: string | undefined): ChannelEvent {
+  const item = withoutNulls(native);
+  if (!fits(PlainMessage, item)) return { kind: "notice", address: idOf(fieldsOf(native)["from"]), native };
+  const { from, channelId: id, replyTo, text, sender, senderName, choice, reaction, location, ...others } = item;
+  const { time, files, edited, deleted, ...unknown } = others;
+  const channelId = idOf(id);
+  const content = {
+    ...{ address: String(from), text, sender, senderName, choice, reaction, location },
+    timeMs: Date.parse(time ?? "") || undefined,
+    files: files?.map(({ url, name, type, bytes }) => present({ url, name, type, bytes })),
+    native: Object.keys(unknown).length > 0 ? native : undefined,
+  };
+  if (!edited && !deleted)
+    return { kind: "message", ...content, channelId, key: channelId ?? place, replyTo: idOf(replyTo) };
+  if (channelId === undefined) return { kind: "notice", address: content.address, native };
+  return deleted ? { kind: "delete", address: content.address, channelId } : { kind: "edit", ...content, channelId };
+}
+
+function receiptOf(native: unknown): ChannelEvent {
+  const item = withoutNulls(native);
+  if (!fits(PlainReceipt, item)) return { kind: "notice", address: idOf(fieldsOf(native)["to"]), native };
+  const error = item.status === "failed" ? (item.error ?? { reason: "channel" }) : undefined;
+  return { kind: "receipt", address: String(item.to), id: item.id, status: item.status, error };
+}

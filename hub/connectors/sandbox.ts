@@ -1,0 +1,17 @@
+import { Type } from "typebox";
+import type { Connector } from "./connector.ts";
+import { receivePlain, UNPACED } from "./plain-hook.ts";
+
+/** A channel for trying the hub. Nothing leaves the process, and you play the people through its hook. */
+export const sandbox: Connector = {
+  name: "sandbox",
+  settings: Type.Object({}),
+  limits: UNPACED,
+  // eslint-disable-next-line require-yield -- The sandbox makes no requests.
+  *send({ id, address }) {
+    return address === "unreachable"
+      ? { result: "rejected", reason: "unreachable", detail: 'The sandbox fails every message to "unreachable"' }
+      : { result: "sent", channelId: id, status: "read" };
+  },
+  receive: receivePlain,
+};

@@ -1,0 +1,26 @@
+import { Webhook, WebhookVerificationError } from "standardwebhooks";
+import type { Hook } from "./connector.ts";
+
+// Signatures as in Standard Webhooks 1.0. A secret is `whsec_` followed by its bytes in base64.
+
+/** The signature includes the current time, so each attempt needs new headers. Its `id` must stay the same. */
+export function signedHeaders(secret: string, id: string, body: string): Record<string, string> {
+  const now = new Date();
+  return {
+    "content-type": "application/json",
+    "webhook-id": id,
+    "webhook-timestamp": String(Math.floor(now.getTime() / 1000)),
+    "webhook-signature": new Webhook(secret).sign(id, now, body),
+  };
+}
+
+/** Checks the signature of the raw bytes, and that its time is within 5 minutes of now. */
+export function isSigned(secret: string, { headers, body }: Pick<Hook, "headers" | "body">): boolean {
+  try {
+    new Webhook(secret).verify(body, headers as Record<string, string>, { jsonParse: false });
+    return true;
+  } catch (error) {
+    if (error instanceof WebhookVerificationError) return false;
+    throw error;
+  }
+}
