@@ -9,6 +9,7 @@ import type { Priority } from "./overload.ts";
 import type { QuerySchema } from "./parameters.ts";
 
 export const JSON_TYPE = "application/json";
+export const json = (body: TSchema): Record<string, TSchema> => ({ [JSON_TYPE]: body });
 
 /** The parts of the hub that handlers use. */
 export interface Services {
@@ -38,7 +39,7 @@ export interface Call<Path = string, Query = Record<string, unknown>> extends Se
 /** Describes an operation for the router and for the OpenAPI document. */
 interface Description {
   readonly id: string;
-  readonly method: "GET" | "POST" | "PATCH" | "DELETE";
+  readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly path: string;
   readonly summary: string;
   /** Under overload, `query` is rejected first. */

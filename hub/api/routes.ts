@@ -1,26 +1,18 @@
-import { type TSchema, Type } from "typebox";
-import { badRequest } from "../../node/api/http/exchange.ts";
+import { Type } from "typebox";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { checked, checkedName } from "../history/input.ts";
 import { LIMITS } from "../history/limits.ts";
 import * as schema from "../history/schema.ts";
 import { PersonToken, TokenRequest } from "./access/person-tokens.ts";
+import { addMessages, addsMessages, namesIn } from "./batches.ts";
 import { CURL_DEFAULT_TYPE, unsupported } from "./exchange.ts";
-import { decodeUtf8 } from "./json.ts";
 import { openApiDocument } from "./openapi.ts";
 import { readInteger } from "./parameters.ts";
-import { type CommonExchange, JSON_TYPE, type PublicRoute, type Route, route } from "./route.ts";
+import { type CommonExchange, json, JSON_TYPE, type PublicRoute, type Route, route } from "./route.ts";
 
 const P = "/v1/people/{person}";
 const ARROW_TYPE = "application/vnd.apache.arrow.stream";
 const BYTES = Type.Unknown();
-
-const json = (body: TSchema): Record<string, TSchema> => ({ [JSON_TYPE]: body });
-const oneOrBatch = (message: TSchema): TSchema =>
-  Type.Union([
-    message,
-    Type.Object({ messages: Type.Array(message, { maxItems: LIMITS.batchMessages }) }, { additionalProperties: false }),
-  ]);
 
 /** Every operation of the HTTP API. The router and the OpenAPI document are both derived from this table. */
 export const ROUTES: readonly Route[] = [
@@ -38,25 +30,13 @@ export const ROUTES: readonly Route[] = [
         }),
       ),
     }),
-    headers: { "Idempotency-Key": "Derives the ids of messages that have none, so that a retry adds nothing." },
-    body: oneOrBatch(schema.NewMessage),
     status: 201,
-    response: json(oneOrBatch(schema.Message)),
-    responseHeaders: {
-      "Concord-Added": "How many of the messages are new.",
-      "Concord-Replayed": "`true` if all of them were already stored.",
-    },
-    async handle({ engine, access, admission, exchange, names, query, body }) {
-      const batch = batchOf(body);
-      const given = batch ?? [body];
-      access.checkCopies(admission, given.flatMap(membersOf));
-      const options = { ...query, idempotencyKey: idempotencyKeyOf(exchange) };
-      const { messages, added } = await engine.append(names.person, given as schema.NewMessage[], options);
-      exchange.setHeader("Concord-Added", String(added));
-      if (added === 0 && messages.length > 0) exchange.setHeader("Concord-Replayed", "true");
-      const visible = added === messages.length ? messages : messages.map((each) => access.visible(admission, each));
-      return batch === undefined ? visible[0] : { messages: visible };
-    },
+    ...addsMessages(schema.NewMessage),
+    handle: (call) =>
+      addMessages(call, (given, idempotencyKey) => {
+        call.access.checkCopies(call.admission, namesIn(given, "copyTo"));
+        return call.engine.append(call.names.person, given as schema.NewMessage[], { ...call.query, idempotencyKey });
+      }),
   }),
   route({
     id: "list",
@@ -326,26 +306,6 @@ function publicRoute(id: string, path: string, summary: string, handle: PublicRo
     response: json(Type.Object({})),
     handle,
   };
-}
-
-/** Returns undefined if the body is a single message. */
-function batchOf(body: unknown): unknown[] | undefined {
-  if (typeof body !== "object" || body === null || !("messages" in body)) return undefined;
-  if (Array.isArray(body.messages) && Object.keys(body).length === 1) return body.messages as unknown[];
-  throw badRequest('A batch must be {"messages": […]}, with a list and no other field');
-}
-
-/** The engine has not validated the message yet. It will reject whatever this skips. */
-function membersOf(message: unknown): string[] {
-  const { copyTo } = (message ?? {}) as { copyTo?: unknown };
-  return Array.isArray(copyTo) ? copyTo.filter((member) => typeof member === "string") : [];
-}
-
-/** As in the store's API, a key that a header cannot carry is sent as `:base64:` (RFC 9651). */
-function idempotencyKeyOf(exchange: CommonExchange): string | undefined {
-  const key = exchange.header("Idempotency-Key");
-  const base64 = /^:([\w+/]*={0,2}):$/.exec(key ?? "")?.[1];
-  return base64 === undefined ? key : decodeUtf8(Buffer.from(base64, "base64"), "Idempotency-Key");
 }
 
 function fileTypeOf(exchange: CommonExchange): string | undefined {

@@ -224,6 +224,8 @@ export interface Connector<Settings = Record<string, unknown>> {
   limitsFor?(message: Outgoing): Partial<Limits>;
   /** The channel's id of an account. One hook can have events for several accounts. */
   idOf?(settings: Settings): string;
+  /** The day from which the account's version of the channel's API may stop working, such as `2028-11-04`. */
+  apiEnds?(settings: Settings): string | undefined;
   /** Returns the channel's form of an address that a caller typed. Throws an error with the cause if it is none. */
   address?(given: string): string;
   /** Throws an error that names the limit if the channel would reject the message. */
