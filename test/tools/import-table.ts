@@ -317,7 +317,7 @@ export const ROOMS: readonly Room[] = [
   {
     folder: "hub/delivery/",
     what: "Accounts, endpoints and their queues: sending, receiving, webhooks and the HTTP client.",
-    imports: ["hub/connectors/", "hub/history/", ...HUB_BASE, "node/api/http/schema-check.ts"],
+    imports: ["hub/connectors/", "hub/history/", ...HUB_BASE, "node/api/http/schema-check.ts", "node/package.ts"],
     packages: [ANY],
   },
   {

@@ -1,0 +1,203 @@
+import { createHmac } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
+import type { TSchema } from "typebox";
+import type { Account, Connector, Limits, Retry } from "../connectors/connector.ts";
+import { checked, invalid } from "../history/input.ts";
+import { type Managed, Registry, type StorageOptions } from "./registry.ts";
+import { type AccountInfo, AccountRequest } from "./schema.ts";
+import * as rules from "./settings.ts";
+import { type Problem, Upkeep, type UpkeepOptions } from "./upkeep.ts";
+
+type Settings = rules.Settings;
+
+export interface ActiveAccount extends Account<Record<string, unknown>> {
+  readonly connector: Connector;
+  /** The connector's limits with the account's overrides. */
+  readonly limits: Limits;
+  /** The limits that the user has set. They also replace those of `Connector.limitsFor`. */
+  readonly overrides: Partial<Limits>;
+  /** The origin of the account's API. */
+  readonly origin: string | undefined;
+  /** The names are in lower case. */
+  readonly headers: Readonly<Record<string, string>>;
+  /** Removes the account's secrets from a text that came from its channel. */
+  redact(text: string): string;
+}
+
+export interface AccountHealth {
+  readonly state: AccountInfo["state"];
+  readonly waiting: number;
+  readonly problem?: string | undefined;
+}
+
+export interface AccountsOptions extends UpkeepOptions, StorageOptions {
+  readonly connectors: readonly Connector[];
+  readonly publicUrl?: string | undefined;
+  readonly hooks: UpkeepOptions["hooks"] & {
+    /** The account was saved, renewed or removed. */
+    changed(name: string): void;
+    health(name: string): Promise<AccountHealth>;
+  };
+}
+
+interface Row extends Managed {
+  /** Defaults are not stored, so that a later version can raise the version in a channel's `apiUrl`. */
+  readonly given: AccountRequest;
+  /** The results of `check`. They are separate, so that saving the original token again does not undo its renewal. */
+  readonly renewed?: Settings;
+}
+
+const RESERVED_HEADERS = /^(host|connection|keep-alive|upgrade|expect|te|transfer-encoding|content-(type|length))$/i;
+
+/** The bots, phone numbers and Pages that the hub sends and receives for. */
+export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
+  readonly #options: AccountsOptions;
+  readonly #types: ReadonlyMap<string, { readonly connector: Connector; readonly schema: TSchema }>;
+  readonly #upkeep: Upkeep;
+
+  private constructor(options: AccountsOptions) {
+    super("account", options);
+    this.#options = options;
+    this.#types = new Map(options.connectors.map((one) => [one.name, { connector: one, schema: schemaOf(one) }]));
+    this.#upkeep = new Upkeep(options, (account, settings) => this.#renew(account, settings));
+  }
+
+  static async open(options: AccountsOptions): Promise<Accounts> {
+    const accounts = new Accounts(options);
+    await Promise.all([accounts.load({ sandbox: { given: { type: "sandbox" } } }), accounts.#upkeep.load()]);
+    return accounts;
+  }
+
+  get connectors(): readonly Connector[] {
+    return this.#options.connectors;
+  }
+
+  /** Begins to poll and check the accounts. */
+  start(): void {
+    this.#upkeep.start(this.all());
+  }
+
+  /** Shows a problem that the channel has reported, for a day or until the account is saved. */
+  note(name: string, problem: string): void {
+    this.#upkeep.note(name, problem);
+  }
+
+  close(): Promise<void> {
+    return this.#upkeep.close();
+  }
+
+  protected rowOf(name: string, body: unknown, old: Row | undefined, managed: boolean): Row {
+    const type = String(rules.normalized(AccountRequest, { type: (body as Settings | null)?.["type"] })["type"]);
+    const { connector, schema } = this.#types.get(type) ?? {};
+    if (connector === undefined || schema === undefined) {
+      if (managed && old?.given.type === type) return old;
+      throw invalid(`type must be one of ${[...this.#types.keys()].join(", ")}. Load others with --connectors`);
+    }
+    if (connector.hasOwnAddresses === true && name !== type && (name === "account" || this.#types.has(name)))
+      throw invalid(`The people of "${name}" would share their histories with others. Choose another name`);
+
+    const request = rules.normalized(schema, body, old?.given);
+    const originOf = (settings: Settings): unknown => rules.originOf(rules.withDefaults(schema, settings));
+    const before = old?.given.type === type && originOf(old.given) === originOf(request) ? old : undefined;
+    // The file describes an account completely, so a secret that it omits is removed.
+    const kept = managed ? {} : rules.secretsOf(schema, before?.given ?? {});
+    const given = { ...kept, ...request } as AccountRequest;
+    const settings = checked("account", schema, rules.withDefaults(schema, given)) as Settings;
+    for (const field of rules.URL_FIELDS)
+      if (typeof settings[field] === "string") this.#options.http.checkUrl(field, settings[field]);
+    checkHeaders(given.headers ?? {});
+    const { renewed } = before ?? {};
+    const isSame = (field: string): boolean => isDeepStrictEqual(given[field], before?.given[field]);
+    return { given, ...(renewed && Object.keys(renewed).every(isSame) && { renewed }) };
+  }
+
+  protected entryOf(name: string, { given, renewed = {} }: Row): ActiveAccount {
+    const { type, headers = {}, perSecond, perSecondInConversation, ...own } = given;
+    const { connector = standIn(type), schema = AccountRequest } = this.#types.get(type) ?? {};
+    const { publicUrl, secrets } = this.#options;
+    const settings = rules.withDefaults(schema, { ...own, ...renewed });
+    const hookSecret = createHmac("sha256", secrets.secret("hooks")).update(name).digest("base64url");
+    const overrides = { ...(perSecond && { perSecond }), ...(perSecondInConversation && { perSecondInConversation }) };
+    return {
+      ...{ name, connector, settings, hookSecret, overrides },
+      hookUrl: publicUrl === undefined ? undefined : `${publicUrl.replace(/\/$/, "")}/v1/hooks/${name}`,
+      limits: { ...connector.limits, ...overrides },
+      origin: rules.originOf(settings),
+      headers: Object.fromEntries(Object.entries(headers).map(([key, value]) => [key.toLowerCase(), value.trim()])),
+      redact: rules.redactor(schema, [given, renewed], hookSecret),
+    };
+  }
+
+  protected async infoOf(name: string, row: Row): Promise<AccountInfo> {
+    const { type } = row.given;
+    const { schema } = this.#types.get(type) ?? {};
+    const account = this.find(name) ?? this.entryOf(name, row);
+    const { waiting, ...sending } = await this.#options.hooks.health(name);
+    const problems: readonly (Problem | typeof sending)[] =
+      schema === undefined
+        ? [{ state: "attention", problem: notLoaded(type) }]
+        : [sending, ...this.#upkeep.problems(name)];
+    const worst = (state: string) => problems.find((each) => each.state === state);
+    const { state, problem } = worst("attention") ?? worst("paused") ?? sending;
+    return {
+      ...{ name, type },
+      // Without its connector, it is unknown which settings are secret.
+      ...(schema && rules.shown(schema, row.given)),
+      ...{ state, waiting },
+      ...(problem !== undefined && { problem: account.redact(problem) }),
+      ...(account.hookUrl !== undefined && { hookUrl: account.hookUrl }),
+      ...(row.managed === true && { managed: true }),
+    };
+  }
+
+  protected changed(name: string, old: Row | undefined, row: Row | undefined): void {
+    // A renewal keeps `given`, and must not cause another check.
+    this.#upkeep.update(name, this.find(name), row?.given === old?.given);
+    this.#options.hooks.changed(name);
+  }
+
+  /** Stores the result of a check, unless the account has meanwhile been saved with other settings. */
+  async #renew({ name, connector, settings }: ActiveAccount, changes: Settings): Promise<void> {
+    if (isDeepStrictEqual({ ...settings, ...changes }, settings)) return;
+    await this.change(name, (old) => {
+      const now = this.find(name);
+      if (now?.connector !== connector || !isDeepStrictEqual(now.settings, settings)) return old;
+      return old && { ...old, renewed: { ...old.renewed, ...changes } };
+    });
+  }
+}
+
+function schemaOf({ settings }: Connector): TSchema {
+  const properties = { ...AccountRequest.properties, ...rules.fieldsOf(settings) };
+  return { ...settings, type: "object", properties, additionalProperties: false };
+}
+
+function checkHeaders(headers: Readonly<Record<string, string>>): void {
+  for (const [name, value] of Object.entries(headers)) {
+    if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name) || !/^[\t -~]*$/.test(value.trim()))
+      throw invalid('headers has an invalid name or value, expected printable ASCII like {"X-Api-Key": "…"}');
+    if (RESERVED_HEADERS.test(name)) throw invalid(`headers has ${name}, which the hub sets itself. Remove it`);
+  }
+}
+
+const notLoaded = (type: string): string => `The connector "${type}" is not loaded. Start the hub with --connectors`;
+
+/** Keeps an account's waiting messages until its connector is loaded again. The channel repeats the rejected hooks. */
+function standIn(type: string): Connector {
+  const reject = (): never => {
+    throw new Error(notLoaded(type));
+  };
+  return {
+    name: type,
+    settings: {},
+    limits: { perSecond: 1, perSecondInConversation: 1, burstInConversation: 1 },
+    *send() {
+      yield* [];
+      return { result: "retry", cause: "attention", detail: notLoaded(type) } satisfies Retry;
+    },
+    // Only the connector knows whose history a new message belongs to.
+    validate: reject,
+    verify: () => false,
+    receive: reject,
+  };
+}

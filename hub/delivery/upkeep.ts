@@ -1,0 +1,148 @@
+import { pause } from "../../node/client/store/timers.ts";
+import type { Logger } from "../../node/observability/log.ts";
+import type { Received, Retry } from "../connectors/connector.ts";
+import type { ActiveAccount } from "./accounts.ts";
+import type { HttpClient } from "./http-client.ts";
+import { type StorageOptions, Table } from "./registry.ts";
+import type { Settings } from "./settings.ts";
+import { DELIVERIES } from "./telemetry.ts";
+
+const DAY_MS = 86_400_000;
+const FIRST_RETRY_MS = 1000;
+/** Polls back off less far than checks, because people wait for a reply meanwhile. */
+const LONGEST_RETRY_MS = { poll: 60_000, check: 600_000 };
+/** The least time between the starts of two polls without progress, for a server that does not hold them open. */
+const EMPTY_POLL_MS = 250;
+
+type Step = "poll" | "check";
+type Renew = (account: ActiveAccount, settings: Settings) => Promise<void>;
+
+export interface Problem {
+  readonly state: "paused" | "attention";
+  readonly problem: string;
+}
+
+export interface UpkeepOptions extends StorageOptions {
+  readonly http: HttpClient;
+  readonly logger: Logger;
+  /** `ingest` resolves when the events are durable. */
+  readonly hooks: { ingest(account: ActiveAccount, received: Received): Promise<void> };
+}
+
+/** The loops of an account, from one save to the next. */
+interface Run {
+  account: ActiveAccount;
+  readonly stop: AbortController;
+  readonly problems: Map<Step | "notice", Problem & { readonly untilMs?: number }>;
+}
+
+/** Polls and checks accounts in the background. */
+export class Upkeep {
+  readonly #options: UpkeepOptions;
+  readonly #renew: Renew;
+  /** A cursor of one bot would skip the updates of another, so each is stored with its `source`. */
+  readonly #cursors: Table<{ readonly source: string; readonly after: string }>;
+  readonly #runs = new Map<string, Run>();
+  readonly #loops = new Set<Promise<void>>();
+  #isRunning = false;
+
+  constructor(options: UpkeepOptions, renew: Renew) {
+    this.#options = options;
+    this.#renew = renew;
+    this.#cursors = new Table("cursors", options);
+  }
+
+  load(): Promise<void> {
+    return this.#cursors.load();
+  }
+
+  start(accounts: readonly ActiveAccount[]): void {
+    this.#isRunning = true;
+    for (const account of accounts) this.update(account.name, account, false);
+  }
+
+  /** Restarts the loops of an account that was saved, or stops them if it was removed. */
+  update(name: string, account: ActiveAccount | undefined, isRenewal: boolean): void {
+    const old = this.#runs.get(name);
+    if (isRenewal && old !== undefined && account !== undefined) return void (old.account = account);
+    old?.stop.abort();
+    this.#runs.delete(name);
+    if (account === undefined || !this.#isRunning) return;
+    const run: Run = { account, stop: new AbortController(), problems: new Map() };
+    this.#runs.set(name, run);
+    for (const step of account.hookUrl === undefined ? (["check", "poll"] as const) : (["check"] as const)) {
+      if (account.connector[step] === undefined) continue;
+      const loop = this.#repeat(run, step).finally(() => this.#loops.delete(loop));
+      this.#loops.add(loop);
+    }
+  }
+
+  note(name: string, problem: string): void {
+    this.#runs.get(name)?.problems.set("notice", { state: "attention", problem, untilMs: Date.now() + DAY_MS });
+  }
+
+  problems(name: string): Problem[] {
+    return [...(this.#runs.get(name)?.problems.values() ?? [])].filter(
+      ({ untilMs = Infinity }) => untilMs > Date.now(),
+    );
+  }
+
+  async close(): Promise<void> {
+    this.#isRunning = false;
+    for (const { stop } of this.#runs.values()) stop.abort();
+    await Promise.all(this.#loops);
+  }
+
+  async #repeat(run: Run, step: Step): Promise<void> {
+    const { signal } = run.stop;
+    for (let failures = 0, waitMs = 0; await pause(waitMs, signal);) {
+      const { account } = run;
+      const startMs = performance.now();
+      const attempt = step === "poll" ? this.#poll(account, signal) : this.#check(account, signal);
+      const outcome = await attempt.catch(retryOf);
+      if (signal.aborted) return;
+      const event = { step, target: account.name, durationMs: performance.now() - startMs };
+      if (typeof outcome === "number") {
+        if (run.problems.delete(step)) this.#options.logger.info("account recovered", { account: account.name, step });
+        DELIVERIES.publish({ ...event, result: "ok" });
+        [failures, waitMs] = [0, Math.max(0, outcome - event.durationMs)];
+        continue;
+      }
+      const { cause, code, afterMs = 0 } = outcome;
+      const problem = account.redact(outcome.detail);
+      if (run.problems.get(step)?.problem !== problem)
+        this.#options.logger.warn("account has a problem", { account: account.name, step, problem });
+      run.problems.set(step, { state: cause === "attention" ? "attention" : "paused", problem });
+      DELIVERIES.publish({ ...event, result: "retry", reason: cause, code });
+      const backoffMs = Math.min(FIRST_RETRY_MS * 2 ** failures++, LONGEST_RETRY_MS[step]);
+      waitMs = afterMs > backoffMs ? Math.min(afterMs, DAY_MS) : backoffMs;
+    }
+  }
+
+  /** Like `#check`, it returns the time from its start to that of the next one. */
+  async #poll(account: ActiveAccount, signal: AbortSignal): Promise<number | Retry> {
+    const { name, connector, settings } = account;
+    if (connector.poll === undefined) return DAY_MS;
+    const source = JSON.stringify([connector.name, account.origin, connector.idOf?.(settings)]);
+    const cursor = this.#cursors.rows.get(name);
+    const after = cursor?.source === source ? cursor.after : "";
+    const polled = await this.#options.http.run(connector.poll(account, after), { account, signal });
+    if (polled.result === "retry") return polled;
+    if (polled.events.length > 0 || polled.requests !== undefined) await this.#options.hooks.ingest(account, polled);
+    if (polled.after === after) return EMPTY_POLL_MS;
+    if (!signal.aborted) await this.#cursors.set(name, { source, after: polled.after });
+    return polled.events.length > 0 ? 0 : EMPTY_POLL_MS;
+  }
+
+  async #check(account: ActiveAccount, signal: AbortSignal): Promise<number | Retry> {
+    const exchange = account.connector.check?.(account);
+    const checked = exchange && (await this.#options.http.run(exchange, { account, signal }));
+    if (checked?.result === "retry") return checked;
+    if (checked?.settings !== undefined) await this.#renew(account, checked.settings);
+    return DAY_MS;
+  }
+}
+
+function retryOf(error: unknown): Retry {
+  return { result: "retry", cause: "channel", detail: error instanceof Error ? error.message : String(error) };
+}
