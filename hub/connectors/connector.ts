@@ -229,7 +229,7 @@ export interface Connector<Settings = Record<string, unknown>> {
   /** Returns the channel's form of an address that a caller typed. Throws an error with the cause if it is none. */
   address?(given: string): string;
   /** Throws an error that names the limit if the channel would reject the message. */
-  validate?(draft: Draft): void;
+  validate?(draft: Draft, account: Account<Settings>): void;
   send(message: Outgoing, account: Account<Settings>): Exchange<Sent | Retry | Rejected>;
   /** Says whether a hook is authentic. Without this method, a hook needs a token that may send with the account. */
   verify?(hook: Hook, account: Account<Settings>): boolean;

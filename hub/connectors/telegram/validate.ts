@@ -1,0 +1,63 @@
+import type { Draft } from "../connector.ts";
+import { characters, checkLimit, fieldsOf, invalid, textOf } from "../content.ts";
+import type { Bot } from "./api.ts";
+
+export const MB = 1024 * 1024;
+
+/** The emoji of `ReactionTypeEmoji`. Telegram writes them without U+FE0F, which keyboards add to some. */
+const REACTIONS = new Set(
+  `❤ 👍 👎 🔥 🥰 👏 😁 🤔 🤯 😱 🤬 😢 🎉 🤩 🤮 💩 🙏 👌 🕊 🤡 🥱 🥴 😍 🐳 ❤‍🔥 🌚 🌭 💯 🤣 ⚡ 🍌 🏆 💔 🤨 😐 🍓 🍾
+  💋 🖕 😈 😴 😭 🤓 👻 👨‍💻 👀 🎃 🙈 😇 😨 🤝 ✍ 🤗 🫡 🎅 🎄 ☃ 💅 🤪 🗿 🆒 💘 🙉 🦄 😘 💊 🙊 😎 👾 🤷‍♂ 🤷 🤷‍♀ 😡`.split(
+    /\s+/,
+  ),
+);
+export const emojiOf = (reaction: string): string => reaction.replaceAll("\ufe0f", "");
+
+/** Telegram removes spaces and these invisible characters before it checks whether a text is empty. */
+export const isBlank = (text: string): boolean =>
+  !/[^\s\p{Cc}\u180e\u200b-\u200f\u202a-\u202e\u2800\ufffc]/u.test(text);
+
+/** The limit applies after formatting is parsed. This removes all that may be markup, so it never counts too much. */
+const withoutMarkup = (text: string): string =>
+  text.replace(/<[^<>]*>|\]\([^()]*\)|[[\]\\*_~`|>!]/g, "").replace(/&#?\w+;/g, "&");
+
+export function address(given: string): string {
+  const chat = given.trim().toLowerCase();
+  if (/^(-?[1-9]\d{0,18}|@[a-z]\w{2,31})$/.test(chat)) return chat;
+  throw invalid(
+    "to is not a Telegram chat. Use the `address` of a received message, such as 4711, or @name for a channel. " +
+      "A bot cannot write to a phone number",
+  );
+}
+
+export function validate(draft: Draft, { settings }: Bot): void {
+  const { files = [], choices = [], reaction, thread } = draft;
+  const native = fieldsOf(draft.native);
+  if (draft.template !== undefined) throw invalid("Telegram has no templates. Send `text` instead");
+  if ("chat_id" in native) throw invalid("native.chat_id would send the message to another person. Use `to`");
+  if (thread !== undefined && !/^[1-9]\d{0,9}$/.test(thread))
+    throw invalid("thread is not the number of a Telegram topic. Use the `thread` of a received message");
+  if (reaction !== undefined) {
+    if (reaction === "" || REACTIONS.has(emojiOf(reaction))) return;
+    throw invalid(`reaction is not one of Telegram's ${REACTIONS.size} emoji. Use one of ${[...REACTIONS].join(" ")}`);
+  }
+  const text = textOf(native["text"]) ?? draft.text ?? "";
+  checkLimit("Telegram", "text", characters(native["parse_mode"] ? withoutMarkup(text) : text), 4096);
+  if (isBlank(text) && files.length === 0 && draft.location === undefined)
+    throw invalid(
+      "text is empty or invisible, but Telegram needs at least 1 character. Add text, a file or a location",
+    );
+  checkLimit("Telegram", "choices", choices.length, 100, "items");
+  for (const [at, { id, text: label }] of choices.entries()) {
+    checkLimit("Telegram", `choices[${at}].id`, Buffer.byteLength(id), 64, "bytes");
+    if (isBlank(label)) throw invalid(`choices[${at}].text is invisible. Give the button a label`);
+  }
+  for (const [at, { url, bytes }] of files.entries()) {
+    const limit = url !== undefined ? 20 : settings.localServer ? 2000 : 50;
+    if (url !== undefined && !/^https?:$/.test(URL.parse(url)?.protocol ?? ""))
+      throw invalid(`files[${at}].url is not an HTTP or HTTPS URL, so Telegram cannot fetch it. Upload the file`);
+    if (bytes === 0) throw invalid(`files[${at}] is empty, but Telegram needs at least 1 byte. Leave it out`);
+    if (bytes !== undefined && bytes > limit * MB)
+      throw invalid(`files[${at}] has ${bytes} bytes, but Telegram allows at most ${limit} MB. Send a link as text`);
+  }
+}
