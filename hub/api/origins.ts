@@ -5,7 +5,8 @@ import { originOf } from "../../node/config/values.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 
 const EXPOSED_HEADERS =
-  "Concord-Added, Concord-Changed, Concord-File, Concord-Replayed, Content-Disposition, Retry-After, X-Request-Id";
+  "Concord-Added, Concord-Changed, Concord-File, Concord-Replayed, Concord-Unknown-Route, Content-Disposition, " +
+  "Retry-After, X-Request-Id";
 
 /** Decides which web pages may use the hub. WebSockets need this too, because browsers do not apply CORS to them. */
 export class Origins {

@@ -153,7 +153,7 @@ class Router {
     this.app.enable("strict routing").enable("case sensitive routing").disable("x-powered-by");
     for (const [path, routes] of Map.groupBy(ROUTES, ({ path }) => path))
       this.app.all(path.replace(/\{(\w+)\}/g, ":$1"), (request, response) => this.#start(request, response, routes));
-    this.app.use((request, response) => this.#start(request, response, notFound(request)));
+    this.app.use((request, response) => this.#start(request, response, notFound(request, response)));
     // The router fails only on a path that it cannot decode. Express recognizes this handler by its four parameters.
     // eslint-disable-next-line @typescript-eslint/no-unused-vars -- see above
     this.app.use((_error: unknown, request: Request, response: Response, _next: NextFunction) =>
@@ -210,7 +210,9 @@ function routeOf({ method }: Request, response: Response, target: readonly Route
   throw new ConcordError("CONCORD_METHOD_NOT_ALLOWED", `This path does not support ${method}, only ${allowed}`);
 }
 
-function notFound({ method, path }: Request): ConcordError {
+function notFound({ method, path }: Request, response: Response): ConcordError {
+  // This lets a client distinguish a wrong URL from a missing message.
+  response.setHeader("Concord-Unknown-Route", "true");
   const hint = /\/(\/|$)/.test(path.slice(1)) ? "A name is missing, or the path was normalized" : "See /openapi.json";
   return new ConcordError("CONCORD_NOT_FOUND", `There is no route ${method} ${printable(path)}. ${hint}`);
 }

@@ -189,7 +189,9 @@ export class RemoteConnection {
     if (status === 401) this.#tokens?.refused(token);
     progress.hasNewToken = status === 401 && token !== (await this.#token());
     progress.retryAfterMs = 1000 * (Number(response.headers["retry-after"]) || 0);
-    throw problemError(status, body, this.#url.origin) ?? this.#foreignResponse(status);
+    const error = problemError(status, body, this.#url.origin) ?? this.#foreignResponse(status);
+    if (!("concord-unknown-route" in response.headers)) throw error;
+    throw new ConcordError(error.code, error.message, { details: { status, isUnknownRoute: true } });
   }
 
   #exchange(

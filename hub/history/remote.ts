@@ -55,11 +55,7 @@ export class RemoteBackend implements Backend {
       return await this.#get<schema.Message>(pathOf(`${P}/messages/{id}`, { person, id }));
     } catch (error) {
       // A wrong URL gives a 404 too, which must not look like a missing message.
-      if (
-        ConcordError.is(error) &&
-        error.code === "CONCORD_NOT_FOUND" &&
-        !error.message.startsWith("There is no route")
-      )
+      if (ConcordError.is(error) && error.code === "CONCORD_NOT_FOUND" && error.details["isUnknownRoute"] !== true)
         return undefined;
       throw error;
     }
