@@ -16,7 +16,7 @@ export const Settings = Type.Object({
 export type Bot = Account<Static<typeof Settings>>;
 
 export const urlOf = ({ settings }: Bot, prefix: "bot" | "file/bot", path: string): string =>
-  `${settings.apiUrl.replace(/\/$/, "")}/${prefix}${settings.token}/${path}`;
+  `${settings.apiUrl}/${prefix}${settings.token}/${path}`;
 
 export function call(bot: Bot, method: string, fields: Fields = {}, files?: Record<string, FormFile>): HttpRequest {
   const request = { method: "POST", url: urlOf(bot, "bot", method) } as const;

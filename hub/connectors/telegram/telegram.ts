@@ -20,6 +20,8 @@ export const telegram: Connector<Bot["settings"]> = {
   limits: { perSecond: 30, perSecondInConversation: 1, burstInConversation: 1 },
   // Groups and channels have negative ids or names.
   limitsFor: (message) => (/^[-@]/.test(message.address) ? { perSecondInConversation: 20 / 60 } : {}),
+  // A token begins with the id of its bot.
+  idOf: ({ token }) => token.split(":")[0] ?? token,
   address,
   validate,
   send,
