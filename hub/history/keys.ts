@@ -16,14 +16,14 @@ export class PersonKey {
   /** Names the person's folders. It is random, so a history that is started again after an erasure gets a new one. */
   readonly id: string;
   readonly cipher: KeyObject;
-  readonly #hashing: Buffer;
+  readonly #hashing: KeyObject;
 
   constructor({ name, id, secret }: StoredKey) {
     const bytes = Buffer.from(secret, "base64");
     this.name = name;
     this.id = id;
     this.cipher = createSecretKey(bytes.subarray(0, KEY_BYTES));
-    this.#hashing = bytes.subarray(KEY_BYTES);
+    this.#hashing = createSecretKey(bytes.subarray(KEY_BYTES));
   }
 
   /** Returns a digest that reveals nothing about the text without this key. */
