@@ -20,5 +20,3 @@ export interface DeliveryEvent {
 
 /** Publishes every finished step of every hub in this process. Subscribers run synchronously. */
 export const DELIVERIES = channel("concord:hub:delivery") as Channel<unknown, DeliveryEvent>;
-
-export type Report = (event: DeliveryEvent) => void;

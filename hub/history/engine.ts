@@ -13,10 +13,12 @@ import type {
 } from "./backend.ts";
 import { runBackgroundJobs } from "./background.ts";
 import { backUp } from "./backup.ts";
+import { Feed } from "./feed.ts";
 import { Flusher } from "./flusher.ts";
 import { Followers } from "./followers.ts";
 import { copyToMembers } from "./groups.ts";
 import { checked, checkedMessages, checkedName, checkedPatch, checkedUpload, invalid } from "./input.ts";
+import type { PersonKey } from "./keys.ts";
 import { ignore } from "./mutex.ts";
 import { listConversations, listMessages, listPeople } from "./pages.ts";
 import { closedError, type People } from "./people.ts";
@@ -51,7 +53,7 @@ export class Engine implements Backend {
     this.#people = people;
     this.#parts = parts;
     this.#flusher = new Flusher(people);
-    this.#followers = new Followers((name) => people.acquire(this.#pseudonymOf(name)));
+    this.#followers = new Followers((name) => people.acquire(this.pseudonymOf(name)));
     this.#background = runBackgroundJobs(people, this.#flusher, this.#stopping.signal);
   }
 
@@ -61,23 +63,25 @@ export class Engine implements Backend {
     if (idempotencyKey !== undefined) checkedName("idempotencyKey", idempotencyKey);
     if (messages.some(({ copyTo }) => copyTo?.includes(name)))
       throw invalid("copyTo names the person whose history gets the message anyway. List only the other members");
-    return this.#write(name, (person) => appendMessages(person, name, messages, { idempotencyKey, onConflict }));
+    return this.write(this.pseudonymOf(name), (person) =>
+      appendMessages(person, name, messages, { idempotencyKey, onConflict }),
+    );
   }
 
   async update(name: string, id: string, given: schema.MessagePatch): Promise<schema.Message> {
     const patch = checkedPatch(given);
     checkedName("id", id);
-    return this.#write(name, (person) => updateMessage(person, id, patch));
+    return this.write(this.pseudonymOf(name), (person) => updateMessage(person, id, patch));
   }
 
   async delete(name: string, id: string): Promise<void> {
     checkedName("id", id);
-    await this.#write(name, (person) => deleteMessage(person, id));
+    await this.write(this.pseudonymOf(name), (person) => deleteMessage(person, id));
   }
 
   async deleteConversation(name: string, conversation: string): Promise<void> {
     checkedName("conversation", conversation);
-    await this.#use(name, async (person) => {
+    await this.#use(this.pseudonymOf(name), async (person) => {
       const skips = lacksConversation(person, conversation);
       try {
         await deleteMatching(person, this.#flusher, skips, (row) => row.conversation === conversation && isLive(row));
@@ -89,18 +93,18 @@ export class Engine implements Backend {
 
   async get(name: string, id: string): Promise<schema.Message | undefined> {
     checkedName("id", id);
-    const row = await this.#read(name, (person) => findRow(person, id));
+    const row = await this.read(this.pseudonymOf(name), (person) => findRow(person, id));
     return row !== undefined && isLive(row) ? messageOf(row) : undefined;
   }
 
   async list(name: string, given: schema.ListOptions = {}): Promise<schema.MessagePage> {
     const options = checked("options", schema.ListOptions, given);
-    return this.#read(name, (person) => listMessages(person, options));
+    return this.read(this.pseudonymOf(name), (person) => listMessages(person, options));
   }
 
   async conversations(name: string, given: schema.PageOptions = {}): Promise<schema.Page<schema.Conversation>> {
     const options = checked("options", schema.PageOptions, given);
-    return this.#read(name, (person) => listConversations(person, options));
+    return this.read(this.pseudonymOf(name), (person) => listConversations(person, options));
   }
 
   async people(given: schema.PageOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
@@ -111,17 +115,41 @@ export class Engine implements Backend {
     return this.#followers.follow(name, options);
   }
 
+  /** Follows the changes of all people from now on. The iteration fails if its reader falls behind. */
+  followAll(signal?: AbortSignal): AsyncIterable<schema.HistoryEvent> {
+    return this.#people.services.broadcast.follow(signal);
+  }
+
+  /** Opens the one durable reader of all changes. Close it before the engine. */
+  openFeed(): Promise<Feed> {
+    return Feed.open(this.#people);
+  }
+
+  keyOf(pseudonym: string): Promise<PersonKey | undefined> {
+    return this.#people.keyOf(pseudonym);
+  }
+
   async sql(name: string, given: schema.SqlQuery, format: SqlFormat, signal?: AbortSignal): Promise<Uint8Array> {
     const query = checked("query", schema.SqlQuery, given);
-    return this.#use(name, (person) => this.#sql.query(sourceOf(person), query, format, signal));
+    return this.#use(this.pseudonymOf(name), (person) => this.#sql.query(sourceOf(person), query, format, signal));
   }
 
   async upload(name: string, content: AsyncIterable<Uint8Array>, given: UploadOptions): Promise<schema.FileInfo> {
-    const options = checkedUpload(given);
+    const keyOf = (person: Person): Promise<PersonKey> => person.writing.run(() => keyForWriting(person, name));
+    return this.attach(this.pseudonymOf(name), keyOf, content, checkedUpload(given));
+  }
+
+  /** Stores an attachment. `keyOf` decides whether an unknown person is created or rejected. */
+  attach(
+    pseudonym: string,
+    keyOf: (person: Person) => PersonKey | Promise<PersonKey>,
+    content: AsyncIterable<Uint8Array>,
+    options: UploadOptions,
+  ): Promise<schema.FileInfo> {
     const { attachments, cleanup } = this.#people.services;
     // An upload takes as long as its caller wants, so closing does not wait for it.
-    return this.#people.use(this.#pseudonymOf(name), async (person) => {
-      const key = await person.writing.run(() => keyForWriting(person, name));
+    return this.#people.use(pseudonym, async (person) => {
+      const key = await keyOf(person);
       const id = newAttachmentId();
       return cleanup.upload(key.id, id, async () => {
         const info = await attachments.write(key, id, content, options);
@@ -134,7 +162,10 @@ export class Engine implements Backend {
   async download(name: string, id: string): Promise<Download> {
     const { attachments } = this.#people.services;
     const find = (holder: string) =>
-      this.#use(holder, async ({ key }) => ({ key, ...(await attachments.find(key, checkedName("id", id))) }));
+      this.#use(this.pseudonymOf(holder), async ({ key }) => ({
+        key,
+        ...(await attachments.find(key, checkedName("id", id))),
+      }));
     const { owner, ...own } = await find(name);
     const { key, info } = owner === undefined ? own : await find(owner);
     if (key === undefined) throw unknownFile(id);
@@ -143,7 +174,7 @@ export class Engine implements Backend {
 
   async deleteFile(name: string, id: string): Promise<void> {
     const { attachments } = this.#people.services;
-    await this.#use(name, (person) =>
+    await this.#use(this.pseudonymOf(name), (person) =>
       person.writing.run(async () => {
         await attachments.find(person.key, checkedName("id", id));
         await attachments.remove(person.existingKey, id);
@@ -152,7 +183,7 @@ export class Engine implements Backend {
   }
 
   async *export(name: string): AsyncGenerator<Uint8Array> {
-    const person = await this.#people.acquire(this.#pseudonymOf(name));
+    const person = await this.#people.acquire(this.pseudonymOf(name));
     try {
       yield* exportArchive(sourceOf(person), this.#downloads(person));
     } finally {
@@ -160,14 +191,14 @@ export class Engine implements Backend {
     }
   }
 
-  importSalt(name: string): Promise<string> {
-    return this.#use(name, () =>
+  async importSalt(name: string): Promise<string> {
+    return this.#use(this.pseudonymOf(name), () =>
       Promise.resolve(createHmac("sha256", this.secret("imports")).update(name).digest("hex")),
     );
   }
 
   async erase(name: string): Promise<void> {
-    await this.#use(name, async (person) => {
+    await this.#use(this.pseudonymOf(name), async (person) => {
       const { cacheKey } = person;
       await erase(this.#people, person).finally(() => this.#sql.forget(cacheKey));
     });
@@ -212,6 +243,7 @@ export class Engine implements Backend {
   async #close(): Promise<void> {
     this.#stopping.abort();
     this.#followers.close();
+    this.#people.services.broadcast.close();
     await Promise.allSettled([this.#sql.close(), ...this.#running, this.#background]);
     await Promise.allSettled(this.#people.partitions.map(({ writer }) => writer.durable));
     // The journal has whatever cannot be flushed now, and the failure is in the log.
@@ -221,13 +253,14 @@ export class Engine implements Backend {
     if (this.#lostWrite !== undefined) throw unknownOutcome(this.#lostWrite);
   }
 
-  #pseudonymOf(name: string): string {
+  pseudonymOf(name: string): string {
     if (this.#stopping.signal.aborted) throw closedError();
     return this.#people.services.keys.pseudonymOf(checkedName("person", name));
   }
 
-  async #use<Result>(name: string, work: (person: Person) => Promise<Result>): Promise<Result> {
-    const running = this.#people.use(this.#pseudonymOf(name), work);
+  async #use<Result>(pseudonym: string, work: (person: Person) => Promise<Result>): Promise<Result> {
+    if (this.#stopping.signal.aborted) throw closedError();
+    const running = this.#people.use(pseudonym, work);
     this.#running.add(running);
     try {
       return await running;
@@ -236,16 +269,18 @@ export class Engine implements Backend {
     }
   }
 
-  #read<Result>(name: string, read: (person: Person) => Promise<Result>): Promise<Result> {
-    return this.#use(name, async (person) => {
+  /** Runs a read, and resolves when everything that it saw is durable. */
+  read<Result>(pseudonym: string, read: (person: Person) => Promise<Result>): Promise<Result> {
+    return this.#use(pseudonym, async (person) => {
       const result = await read(person);
       await person.settled();
       return result;
     });
   }
 
-  #write<Result>(name: string, write: (person: Person) => Promise<Result>): Promise<Result> {
-    return this.#use(name, async (person) => {
+  /** Runs a write under the person's lock, and resolves when it is durable. */
+  write<Result>(pseudonym: string, write: (person: Person) => Promise<Result>): Promise<Result> {
+    return this.#use(pseudonym, async (person) => {
       // Backpressure comes first and has its own queue, so that writes keep their order while flushes go on.
       await person.admitting.run(() => this.#flusher.admit(person.partition));
       const result = await person.writing

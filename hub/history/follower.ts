@@ -8,7 +8,7 @@ import type { Change } from "./tail.ts";
 /** A follower that falls further behind than this drops its queue and catches up from the stored messages. */
 const QUEUE_BYTES = 4 * 1024 * 1024;
 
-interface Notice {
+export interface Notice {
   readonly type: Change["type"];
   readonly row: Row;
   readonly delta?: Delta | undefined;
@@ -73,7 +73,7 @@ export class Follower {
       if (this.#isErased) {
         this.#isErased = false;
         this.#delivered = 0;
-        yield { type: "person.erased", timestamp: new Date().toISOString(), data: { person: this.#name, changed: 0 } };
+        yield erasedEvent(this.#name);
       } else if (this.#delivered < this.#behindUntil) yield* this.#catchUp();
       else if (this.#queue.length > 0) yield* this.#drain();
       else await new Promise<void>((resolve) => (this.#resume = resolve));
@@ -140,12 +140,16 @@ export class Follower {
   }
 }
 
+export function erasedEvent(person: string): HistoryEvent {
+  return { type: "person.erased", timestamp: new Date().toISOString(), data: { person, changed: 0 } };
+}
+
 function wholeEvent(row: Row): HistoryEvent {
   const type = isLive(row) ? "message.stored" : "message.deleted";
   return { type, timestamp: new Date().toISOString(), data: messageOf(row) };
 }
 
-function eventOf({ type, row, delta, timeMs }: Notice, person: string): HistoryEvent {
+export function eventOf({ type, row, delta, timeMs }: Notice, person: string): HistoryEvent {
   const timestamp = new Date(timeMs).toISOString();
   if (delta === undefined) return { type: `message.${type}`, timestamp, data: messageOf(row) };
   return { type: "message.delta", timestamp, data: { id: row.id, person, changed: row.changed, ...delta } };

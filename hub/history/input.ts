@@ -1,8 +1,8 @@
-import type { Static, TSchema } from "typebox";
+import type { Static, TObject, TSchema } from "typebox";
 import { firstMismatch, fits } from "../../node/api/http/schema-check.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { LIMITS } from "./limits.ts";
-import { type FileReference, MessagePatch, NewMessage, UploadOptions } from "./schema.ts";
+import { type FileReference, type Message, MessagePatch, NewMessage, UploadOptions } from "./schema.ts";
 
 // Checks what callers pass. Every function returns a copy that JSON can carry unchanged, or throws a `ConcordError`.
 
@@ -26,14 +26,20 @@ export function checked<Schema extends TSchema>(what: string, schema: Schema, va
   return matching(what, schema, value === undefined ? value : new JsonCopier().copy(what, value));
 }
 
-export function checkedMessages(messages: unknown): CheckedMessage[] {
+export const checkedMessages = (messages: unknown): CheckedMessage[] => checkedBatch(messages, checkedMessage);
+
+/** @param check - gets a copy of each message */
+export function checkedBatch<Checked>(
+  messages: unknown,
+  check: (what: string, message: unknown) => Checked,
+): Checked[] {
   if (!Array.isArray(messages)) throw invalid("messages is not a list, expected a list of messages");
   if (messages.length > LIMITS.batchMessages)
     throw invalid(`The batch has ${messages.length} messages, expected at most ${LIMITS.batchMessages}. Split it`);
   const copier = new JsonCopier();
   return Array.from(messages, (message, at) => {
     const what = messages.length === 1 ? "message" : `messages[${at}]`;
-    return checkedMessage(what, copier.copy(what, message));
+    return check(what, copier.copy(what, message));
   });
 }
 
@@ -46,50 +52,65 @@ export function checkedPatch(given: unknown): MessagePatch {
   return patch;
 }
 
+export const MEDIA_TYPE = /^[\w.+-]{1,127}\/[\w.+-]{1,127}( ?;[ -~]{1,200})?$/;
+
 export function checkedUpload(given: unknown): Static<typeof UploadOptions> {
   const options = checked("options", UploadOptions, given);
   checkedName("name", options.name);
-  if (options.type !== undefined && !/^[\w.+-]{1,127}\/[\w.+-]{1,127}( ?;[ -~]{1,200})?$/.test(options.type))
+  if (options.type !== undefined && !MEDIA_TYPE.test(options.type))
     throw invalid('type is not a media type, expected one like "image/png"');
   return options;
 }
 
 /** Only what the caller wrote counts, so that an exported message can always be imported again. */
-export function checkSize(what: string, { text, sender, content, metadata, files }: SizedFields): void {
+export function checkSize(what: string, message: SizedFields): void {
+  const { text, sender, content, metadata, files, choices, location, template, reaction, native } = message;
   const metadataBytes = metadata === undefined ? 0 : Buffer.byteLength(JSON.stringify(metadata));
   if (metadataBytes > LIMITS.metadataBytes)
     throw tooLarge(
       `${what}.metadata has ${metadataBytes} bytes, expected at most ${LIMITS.metadataBytes}. Use content`,
     );
-  const bytes = Buffer.byteLength(JSON.stringify({ text, sender, content, metadata, files }));
+  const bytes = Buffer.byteLength(
+    JSON.stringify({ text, sender, content, metadata, files, choices, location, template, reaction, native }),
+  );
   if (bytes > LIMITS.messageBytes)
     throw tooLarge(`${what} has ${bytes} bytes as JSON, expected at most ${LIMITS.messageBytes}. Upload it as a file`);
 }
 
-type SizedFields = Pick<CheckedMessage, "text" | "sender" | "content" | "metadata" | "files">;
+type SizedFields = Omit<Partial<Message>, "status">;
+
+/** Checks the fields that appended and sent messages share. */
+export function checkedFields<Schema extends TObject>(what: string, schema: Schema, given: unknown): Static<Schema> {
+  const message = matching(what, schema, withoutEmptyFields(schema, given));
+  const shared = message as SizedFields;
+  for (const field of ["id", "conversation", "role", "replyTo"] as const)
+    if (shared[field] !== undefined) checkedName(`${what}.${field}`, shared[field]);
+  shared.files?.forEach((file, at) => checkFile(`${what}.files[${at}]`, file));
+  checkSize(what, shared);
+  return message;
+}
 
 function checkedMessage(what: string, given: unknown): CheckedMessage {
-  const message = matching(what, NewMessage, withoutEmptyFields(given));
-  for (const field of ["id", "conversation", "role", "replyTo"] as const)
-    if (message[field] !== undefined) checkedName(`${what}.${field}`, message[field]);
+  const message = checkedFields(what, NewMessage, given);
   if (message.copyTo !== undefined)
     message.copyTo = [...new Set(message.copyTo.map((name, at) => checkedName(`${what}.copyTo[${at}]`, name)))];
-  message.files?.forEach((file, at) => checkFile(`${what}.files[${at}]`, file));
   if (message.time !== undefined) message.time = utcTime(`${what}.time`, message.time);
   const { text, content, files, metadata, status = "complete" } = message;
   if (status === "complete" && [text, content, files, metadata].every((field) => field === undefined))
     throw invalid(`${what} is empty, expected text, content, files or metadata`);
-  checkSize(what, message);
   return message;
 }
 
 /** Many clients send null or an empty list for a field that they do not use. In `content`, both are values. */
-function withoutEmptyFields(message: unknown): unknown {
+function withoutEmptyFields(schema: TObject, message: unknown): unknown {
   if (typeof message !== "object" || message === null || Array.isArray(message)) return message;
   const isEmpty = (field: string, value: unknown): boolean =>
     value === null
-      ? field !== "content" && Object.hasOwn(NewMessage.properties, field)
-      : (field === "files" || field === "copyTo") && Array.isArray(value) && value.length === 0;
+      ? field !== "content" && Object.hasOwn(schema.properties, field)
+      : ["files", "copyTo", "choices"].includes(field) &&
+        Object.hasOwn(schema.properties, field) &&
+        Array.isArray(value) &&
+        value.length === 0;
   return Object.fromEntries(Object.entries(message).filter(([field, value]) => !isEmpty(field, value)));
 }
 

@@ -1,5 +1,5 @@
 import { ConcordError } from "../../node/contract/errors.ts";
-import { type CheckedMessage, checkSize } from "./input.ts";
+import { checkSize } from "./input.ts";
 import type { Message, MessagePatch } from "./schema.ts";
 
 // The rules for how a message changes. Numbers and times are arguments, so these functions are pure.
@@ -16,15 +16,18 @@ export interface Edit {
   readonly delta?: Delta | undefined;
 }
 
+/** A checked message without the fields that the history assigns. */
+export type MessageInput = Partial<Omit<Message, "person" | "position" | "changed">>;
+
 export const DEFAULT_CONVERSATION = "default";
 
-export function newMessage(person: string, id: string, number: number, now: string, input: CheckedMessage): Message {
+export function newMessage(person: string, id: string, number: number, now: string, input: MessageInput): Message {
   const { conversation = DEFAULT_CONVERSATION, time = now, status = "complete" } = input;
   return { id, person, conversation, position: number, changed: number, time, status, ...input };
 }
 
 /** Returns the same text for two inputs that mean the same, whatever the order of their fields. */
-export function canonicalText(input: CheckedMessage): string {
+export function canonicalText(input: MessageInput): string {
   return JSON.stringify({ conversation: DEFAULT_CONVERSATION, status: "complete", ...input }, (_, value: unknown) =>
     typeof value === "object" && value !== null && !Array.isArray(value)
       ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
@@ -32,9 +35,11 @@ export function canonicalText(input: CheckedMessage): string {
   );
 }
 
-/** Keeps only what followers need in order to remove their copy. */
-export function deletedMessage({ id, person, conversation, position, time }: Message, changed: number): Message {
-  return { id, person, conversation, position, changed, time, status: "deleted" };
+/** Keeps what followers need to remove their copy, and the ids that keep a channel from delivering it again. */
+export function deletedMessage(old: Message, changed: number): Message {
+  const { id, person, conversation, position, time, channelId, channelIds } = old;
+  const ids = { ...(channelId !== undefined && { channelId }), ...(channelIds && { channelIds }) };
+  return { id, person, conversation, position, changed, time, status: "deleted", ...ids };
 }
 
 /**

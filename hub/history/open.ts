@@ -9,6 +9,7 @@ import { Concord } from "../../node/index.ts";
 import type { Logger } from "../../node/observability/log.ts";
 import { ConcordJournal } from "../journal/concord-journal.ts";
 import { Attachments } from "./attachments.ts";
+import { Broadcast } from "./broadcast.ts";
 import { Cleanup } from "./cleanup.ts";
 import { Engine } from "./engine.ts";
 import { openIdentity } from "./identity.ts";
@@ -62,6 +63,7 @@ export async function openEngine(options: OpenOptions): Promise<Engine> {
     files: new ParquetFiles(folder),
     attachments: new Attachments(folder),
     cleanup: new Cleanup(store, `${prefix}cleanup/`, folder),
+    broadcast: new Broadcast(),
   });
   void lock?.lost.then(({ message }) => {
     logger?.error("The history has stopped, because it lost its lock in the store", { detail: message });

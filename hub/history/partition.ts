@@ -3,7 +3,7 @@ import { ConcordError } from "../../node/contract/errors.ts";
 import { JournalWriter, type Mark, type Receipt, recordsOf } from "../journal/writer.ts";
 import { ID_BYTES } from "./keys.ts";
 import { Mutex } from "./mutex.ts";
-import { Person } from "./person.ts";
+import { Person, type RecoveredRecord } from "./person.ts";
 import type { Services } from "./services.ts";
 
 // These three limits are for all partitions together. They bound memory however many people there are.
@@ -52,9 +52,9 @@ export class Partition {
     }
     const partition = new Partition(services, name, start, { at: end, offset });
     for (const { record, ...mark } of records) {
-      const person = partition.#activate(record.toString("hex", 0, ID_BYTES));
-      const personId = record.toString("hex", ID_BYTES, 2 * ID_BYTES);
-      person.recovered?.push({ personId, encrypted: record.subarray(2 * ID_BYTES) });
+      const { pseudonym, ...recovered } = partsOf(record);
+      const person = partition.#activate(pseudonym);
+      person.recovered?.push(recovered);
       // The time 0 makes the flush due at once.
       person.needs ??= { ...mark, timeMs: 0 };
       partition.changed(person);
@@ -94,6 +94,11 @@ export class Partition {
     return person;
   }
 
+  /** Returns the person if they are in memory. */
+  peek(pseudonym: string): Person | undefined {
+    return this.isRunning ? (this.#active.get(pseudonym) ?? this.#idle.peek(pseudonym)) : undefined;
+  }
+
   release(person: Person): void {
     person.users -= 1;
     if (person.users > 0 || person.needs !== undefined) return;
@@ -131,6 +136,9 @@ export class Partition {
       let before = this.writer.durableEnd.at;
       for (const { needs } of this.retaining) before = Math.min(before, needs?.at ?? before);
       if (before <= this.#trimmed || !this.isRunning) return;
+      const feed = await feedPositionOf(this.services, this.#name);
+      if (feed?.isOpen === true) before = Math.min(before, feed.at);
+      if (before <= this.#trimmed) return;
       await this.services.store.put(positionKey(this.services, this.#name), String(before));
       await this.services.journal.trim(this.#name, before);
       this.#trimmed = before;
@@ -161,12 +169,36 @@ export class Partition {
   }
 }
 
+export function partsOf(record: Buffer): RecoveredRecord & { readonly pseudonym: string } {
+  return {
+    pseudonym: record.toString("hex", 0, ID_BYTES),
+    personId: record.toString("hex", ID_BYTES, 2 * ID_BYTES),
+    encrypted: record.subarray(2 * ID_BYTES),
+  };
+}
+
 const NEVER = new AbortController().signal;
 type Storage = Pick<Services, "store" | "prefix" | "journal">;
 const positionKey = ({ prefix }: Storage, partition: string): string => `${prefix}positions/${partition}`;
 
+export const feedKey = ({ prefix }: Storage, partition: string): string => `${prefix}feed/${partition}`;
+
+/** How far the `Feed` has come. It holds back trimming unless it was closed, so that a library alone can trim. */
+export interface FeedPosition {
+  readonly at: number;
+  readonly isOpen: boolean;
+}
+
+export async function feedPositionOf(storage: Storage, partition: string): Promise<FeedPosition | undefined> {
+  const row = await storage.store.read(feedKey(storage, partition));
+  return row && (JSON.parse(row.text()) as FeedPosition);
+}
+
 /** The position is kept in the store, because a journal may keep entries that were trimmed. */
-async function boundsOf(storage: Storage, number: number): Promise<{ name: string; start: number; end: number }> {
+export async function boundsOf(
+  storage: Storage,
+  number: number,
+): Promise<{ name: string; start: number; end: number }> {
   const name = `history-${number}`;
   const start = Number((await storage.store.read(positionKey(storage, name)))?.text() ?? 0);
   return { name, start, end: await storage.journal.end(name) };

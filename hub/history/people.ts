@@ -1,4 +1,5 @@
 import { ConcordError } from "../../node/contract/errors.ts";
+import type { PersonKey } from "./keys.ts";
 import { Partition } from "./partition.ts";
 import type { Person } from "./person.ts";
 import type { Services } from "./services.ts";
@@ -22,9 +23,18 @@ export class People {
     return new People(services, await Promise.all(Array.from({ length }, (_, at) => Partition.open(services, at))));
   }
 
+  numberOf(pseudonym: string): number {
+    return Number.parseInt(pseudonym.slice(0, 8), 16) % this.partitions.length;
+  }
+
+  /** Returns a person's key without loading their history. */
+  async keyOf(pseudonym: string): Promise<PersonKey | undefined> {
+    return this.partitions[this.numberOf(pseudonym)]?.peek(pseudonym)?.key ?? this.services.keys.find(pseudonym);
+  }
+
   /** Returns the loaded person. The caller passes it to `partition.release` afterwards. */
   async acquire(pseudonym: string): Promise<Person> {
-    const partition = await this.running(Number.parseInt(pseudonym.slice(0, 8), 16) % this.partitions.length);
+    const partition = await this.running(this.numberOf(pseudonym));
     const person = partition.acquire(pseudonym);
     try {
       await person.load();

@@ -148,6 +148,7 @@ export class Person {
     this.lastChangeMs = timeMs;
     this.partition.changed(this);
     for (const follower of this.followers) follower.notify({ type, row, delta, timeMs });
+    this.partition.services.broadcast.notify({ type, row, delta, timeMs }, message.person, this.#durable);
     return row;
   }
 
@@ -171,7 +172,7 @@ export class Person {
       if (row.changed > this.#snapshotted) continue;
       this.lastChangeMs = Date.now();
       const timeMs = this.tail.open.get(row.position) ?? this.lastChangeMs;
-      this.#retain({ type: "updated", message: messageOf(row), origin: row.origin, timeMs });
+      this.#retain({ type: "updated", message: messageOf(row), origin: row.origin, timeMs, isRepeat: true });
     }
     await this.#durable;
     this.needs = this.#needsAfterFlush;
@@ -180,6 +181,7 @@ export class Person {
 
   /** Makes this an unknown person again, after the key was deleted. */
   clear(): void {
+    if (this.key !== undefined) this.partition.services.broadcast.notifyErased(this.key.name);
     this.key = this.needs = this.#needsAfterFlush = this.#cacheKey = undefined;
     this.files = [];
     this.hasLeftovers = false;

@@ -5,7 +5,7 @@ import { mapInParallel } from "./mutex.ts";
 import { fileAt, firstIndex, type Range, type StoredFile } from "./parquet/layout.ts";
 import { addTally, hashOfId, type Summary, type Tally, tallyConversations } from "./parquet/summary.ts";
 import type { Person } from "./person.ts";
-import { attachmentsOf, isLive, messageOf, type Row } from "./row.ts";
+import { attachmentsOf, channelIdsOf, channelKey, isLive, messageOf, type Row } from "./row.ts";
 
 // Reads a person's files and tail as one history. Results can include changes that are not durable yet.
 
@@ -121,6 +121,21 @@ const asError = (error: unknown): Error => (error instanceof Error ? error : new
 
 export const findRow = async (person: Person, id: string): Promise<Row | undefined> =>
   (await findRows(person, [id])).get(id);
+
+/** Finds the newest message, even a deleted one, to which a channel gave this id. */
+export function findByChannelId(person: Person, conversation: string, channelId: string): Promise<Row | undefined> {
+  const key = channelKey(conversation, channelId);
+  return consistently(person, async () => {
+    const recent = person.tail.byChannelId.get(key);
+    if (recent !== undefined) return person.tail.rows.get(recent);
+    for (const file of person.files.toReversed())
+      for (const position of (await summaryOf(person, file)).positionsWith(hashOfId(key)).reverse()) {
+        const row = await rowAt(person, position);
+        if (row !== undefined && channelIdsOf(messageOf(row)).includes(key)) return row;
+      }
+    return undefined;
+  });
+}
 
 /** Counts the messages of each conversation. It reads the rows of a file only if one of them was just deleted. */
 export function tallyAll(person: Person): Promise<Map<string, Tally>> {

@@ -23,3 +23,10 @@ export const messageOf = ({ json }: Pick<Row, "json">): Message => JSON.parse(js
 export const isLive = ({ status }: Pick<Row, "status">): boolean => status !== "deleted";
 
 export const attachmentsOf = ({ files = [] }: Message): string[] => files.flatMap(({ id }) => id ?? []);
+
+/** A channel's ids are unique only within a conversation. */
+export const channelKey = (conversation: string, channelId: string): string => `${conversation}\n${channelId}`;
+
+export function channelIdsOf({ conversation, channelId, channelIds }: Message): string[] {
+  return (channelIds ?? (channelId === undefined ? [] : [channelId])).map((id) => channelKey(conversation, id));
+}

@@ -3,6 +3,7 @@ import type { KeyValueStore } from "../../node/client/store/store.ts";
 import type { Logger } from "../../node/observability/log.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { Attachments } from "./attachments.ts";
+import type { Broadcast } from "./broadcast.ts";
 import type { Cleanup } from "./cleanup.ts";
 import type { Keys } from "./keys.ts";
 import type { Settings } from "./options.ts";
@@ -23,4 +24,5 @@ export interface Services {
   readonly files: ParquetFiles;
   readonly attachments: Attachments;
   readonly cleanup: Cleanup;
+  readonly broadcast: Broadcast;
 }

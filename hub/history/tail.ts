@@ -1,22 +1,25 @@
 import type { Delta } from "./messages.ts";
-import { messageOf, type Row, rowOf } from "./row.ts";
-import type { Message } from "./schema.ts";
+import { channelIdsOf, messageOf, type Row, rowOf } from "./row.ts";
+import type { Message, MessageEvent } from "./schema.ts";
 
 /** What a journal record says besides the state of a message. */
 interface Effects {
   readonly timeMs: number;
   /** The members whose copies must follow this change. */
   readonly copyTo?: readonly string[] | undefined;
-  /** The attachments that the deleted message had. */
+  /** The attachments that the message no longer has. */
   readonly released?: readonly string[] | undefined;
 }
 
 /** A change to one message. */
 export interface Change extends Effects {
-  readonly type: "stored" | "updated" | "deleted";
+  /** The type of its event, after `message.`. */
+  readonly type: MessageEvent["type"] extends `message.${infer Type}` ? Type : never;
   readonly message: Message;
   readonly origin: string | undefined;
   readonly delta?: Delta | undefined;
+  /** The journal had this change before, so it is no new event. */
+  readonly isRepeat?: true;
 }
 
 /** The content of a journal record, which is encrypted with the person's key. */
@@ -50,6 +53,8 @@ export class Tail {
   /** The messages that are newer than their files, by position. */
   readonly rows = new Map<number, Row>();
   readonly #positions = new Map<string, number>();
+  /** The newest message with each id of a channel, as `channelIdsOf` names them. */
+  readonly byChannelId = new Map<string, number>();
   /** When each open message last changed, by position. */
   readonly open = new Map<number, number>();
   copies: PendingCopy[] = [];
@@ -67,6 +72,8 @@ export class Tail {
   apply(change: Change): Row {
     const row = rowOf(change.message, change.origin);
     this.#put(row);
+    for (const id of channelIdsOf(change.message))
+      this.byChannelId.set(id, Math.max(row.position, this.byChannelId.get(id) ?? 0));
     this.#note(change, row);
     return row;
   }
@@ -97,6 +104,7 @@ export class Tail {
       this.rows.delete(position);
       this.#positions.delete(id);
     }
+    for (const [id, position] of this.byChannelId) if (!this.rows.has(position)) this.byChannelId.delete(id);
   }
 
   #put(row: Row): void {

@@ -1,9 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { ConcordError } from "../../node/contract/errors.ts";
 import type { Appended, AppendOptions } from "./backend.ts";
-import type { CheckedMessage } from "./input.ts";
 import type { PersonKey } from "./keys.ts";
-import { canonicalText, deletedMessage, newMessage, patchedMessage } from "./messages.ts";
+import { canonicalText, deletedMessage, type MessageInput, newMessage, patchedMessage } from "./messages.ts";
 import { mapInParallel } from "./mutex.ts";
 import type { Person } from "./person.ts";
 import { attachmentsInUse, findRow, findRows } from "./reads.ts";
@@ -16,44 +15,64 @@ export async function keyForWriting(person: Person, name: string): Promise<Perso
   return (person.key ??= await person.partition.services.keys.create(name));
 }
 
+/** The additional steps for messages that are sent to a channel. */
+export interface Sending {
+  /** Checks a new message, and adds the fields in which a retry may differ. */
+  readonly accept?: (input: MessageInput, index: number, newBefore: number) => Promise<MessageInput>;
+  /** Runs every check, but commits nothing. */
+  readonly isDryRun?: boolean;
+}
+
 /** Commits all of the new messages, or none if one is rejected. */
 export async function appendMessages(
   person: Person,
   name: string,
-  inputs: readonly CheckedMessage[],
-  { idempotencyKey, onConflict }: AppendOptions,
+  inputs: readonly MessageInput[],
+  { idempotencyKey, onConflict, accept, isDryRun }: AppendOptions & Sending,
 ): Promise<Appended> {
   if (inputs.length === 0) return { messages: [], added: 0 };
   // An unknown person has no attachments. Checking first keeps a rejected request from creating a key.
-  if (person.key === undefined) for (const input of inputs) await withAttachments(person, input);
+  const completed = async (given: MessageInput, index: number, newBefore: number): Promise<MessageInput> => {
+    const input = await withAttachments(person, given);
+    return accept === undefined ? input : accept(input, index, newBefore);
+  };
+  if (person.key === undefined) {
+    for (const [index, input] of inputs.entries()) await completed(input, index, index);
+    if (isDryRun === true) return { messages: [], added: 0 };
+  }
   const key = await keyForWriting(person, name);
   const requests = inputs.map((input, at) => {
     if (input.id !== undefined) return { input, id: input.id, origin: key.hash(canonicalText(input)) };
     if (idempotencyKey === undefined) return { input, id: `ms_${randomUUID().replaceAll("-", "")}`, origin: undefined };
-    const id = `ms_${key.hash(`id ${at} ${idempotencyKey}`)}`;
+    const id = idOfKey(key, idempotencyKey, at);
     return { input, id, origin: key.hash(`${inputs.length} ${canonicalText(input)}`) };
   });
   const repeatable = requests.flatMap(({ id, origin }) => (origin === undefined ? [] : id));
   const rows = repeatable.length === 0 ? new Map<string, Row>() : await findRows(person, repeatable);
 
-  const fresh = new Map<string, { readonly input: CheckedMessage; readonly origin: string | undefined }>();
-  for (const { input, id, origin } of requests) {
+  const fresh = new Map<string, { readonly input: MessageInput; readonly origin: string | undefined }>();
+  for (const [index, { input, id, origin }] of requests.entries()) {
     const known = rows.get(id) ?? fresh.get(id);
-    if (known === undefined) fresh.set(id, { input: await withAttachments(person, input), origin });
+    if (known === undefined) fresh.set(id, { input: await completed(input, index, fresh.size), origin });
     else if (known.origin !== origin && onConflict !== "skip") throw conflict(input.id);
   }
+  if (isDryRun === true) return { messages: [], added: 0 };
   const timeMs = Date.now();
   const now = new Date(timeMs).toISOString();
   person.partition.writer.keepTogether();
   for (const [id, { input, origin }] of fresh) {
     const message = newMessage(name, id, person.tail.changed + 1, now, input);
-    rows.set(id, person.commit({ type: "stored", message, origin, timeMs, copyTo: message.copyTo }));
+    const type = accept === undefined ? "stored" : "accepted";
+    rows.set(id, person.commit({ type, message, origin, timeMs, copyTo: message.copyTo }));
   }
   return { messages: requests.flatMap(({ id }) => rows.get(id) ?? []).map(messageOf), added: fresh.size };
 }
 
+export const idOfKey = (key: PersonKey, idempotencyKey: string, at: number): string =>
+  `ms_${key.hash(`id ${at} ${idempotencyKey}`)}`;
+
 /** Completes each reference to an attachment with its name, type and size. */
-async function withAttachments(person: Person, input: CheckedMessage): Promise<CheckedMessage> {
+async function withAttachments(person: Person, input: MessageInput): Promise<MessageInput> {
   if (input.files === undefined) return input;
   const complete = async (file: FileReference): Promise<FileReference> => {
     if (file.id === undefined) return file;

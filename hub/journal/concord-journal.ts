@@ -1,4 +1,4 @@
-import { op, when } from "../../node/client/store/operations.ts";
+import { op, type Selection, when } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import type { Journal, JournalEntry } from "./journal.ts";
@@ -49,7 +49,11 @@ export class ConcordJournal implements Journal {
         yield { at, entry: value };
         next = at + 1;
       }
-      if (rows.length === 0) await this.#appendedAfter(partition, revision, signal);
+      if (rows.length > 0) continue;
+      for await (const entry of this.#appendedAfter(selection, revision, signal)) {
+        yield entry;
+        next = entry.at + 1;
+      }
     }
   }
 
@@ -62,12 +66,13 @@ export class ConcordJournal implements Journal {
       await this.#store.delete({ from: this.#entryKey(partition, 0), to: this.#entryKey(partition, before) });
   }
 
-  async #appendedAfter(partition: string, revision: number, signal: AbortSignal): Promise<void> {
-    const changes = this.#store.watch({ key: this.#endKey(partition) }, { fromRevision: revision + 1, signal });
+  /** Ends early if compaction overtakes the watch. */
+  async *#appendedAfter(selection: Selection, revision: number, signal: AbortSignal): AsyncGenerator<JournalEntry> {
     try {
-      await changes.next();
-    } finally {
-      await changes.return?.();
+      for await (const { value: row } of this.#store.watch(selection, { fromRevision: revision + 1, signal }))
+        if (row !== undefined) yield { at: Number(row.key.slice(-DIGITS)), entry: row.value };
+    } catch (error) {
+      if (!ConcordError.is(error) || error.code !== "CONCORD_COMPACTED") throw error;
     }
   }
 

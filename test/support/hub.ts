@@ -6,6 +6,8 @@ import { Access, type AccessOptions } from "../../hub/api/access/access.ts";
 import { Observer } from "../../hub/api/observability/observer.ts";
 import { Overload } from "../../hub/api/overload.ts";
 import { type Api, type ApiOptions, serveApi } from "../../hub/api/server.ts";
+import { BUILT_IN } from "../../hub/connectors/index.ts";
+import { Delivery, type DeliveryOptions } from "../../hub/delivery/delivery.ts";
 import type { Engine } from "../../hub/history/engine.ts";
 import { openEngine, STORE_SETTINGS } from "../../hub/history/open.ts";
 import type { OpenOptions } from "../../hub/history/options.ts";
@@ -14,6 +16,7 @@ import type { Logger } from "../../node/observability/log.ts";
 
 export interface TestHubOptions {
   readonly engine?: Partial<OpenOptions>;
+  readonly delivery?: Partial<DeliveryOptions>;
   readonly access?: Partial<AccessOptions>;
   readonly api?: Partial<ApiOptions>;
 }
@@ -31,6 +34,7 @@ export interface TestHub extends AsyncDisposable {
   readonly dataDir: string;
   readonly storeUrl: string;
   readonly engine: Engine;
+  readonly delivery: Delivery;
   readonly access: Access;
   /** It does not watch the event loop, which the tests share with the hub. */
   readonly overload: Overload;
@@ -57,6 +61,8 @@ export async function startTestHub(options: TestHubOptions = {}): Promise<TestHu
   const store = closing(await Concord.open({ ...STORE_SETTINGS, ...own }));
   const token = (await readFile(join(own.dataDir, "root-token"), "utf8")).trim();
   const engine = closing(await openEngine({ dataDir, store, logger, ...options.engine }));
+  const channels = { prefix: options.engine?.prefix ?? "hub/", connectors: BUILT_IN, isOnLoopback: true };
+  const delivery = closing(await Delivery.open({ engine, store, logger, ...channels, ...options.delivery }));
   const security = { auth: "on", storeUrl, prefix: "hub/", auditDir: join(dataDir, "audit") } as const;
   const access = closing(new Access({ ...security, secrets: engine, logger, ...options.access }));
   const observer = closing(await Observer.open({ engine, audit: access.audit, logger }));
@@ -79,7 +85,7 @@ export async function startTestHub(options: TestHubOptions = {}): Promise<TestHu
   const port = Number(new URL(url).port);
   const running = parts.move();
   return {
-    ...{ url, port, token, dataDir, storeUrl, engine, access, overload, log },
+    ...{ url, port, token, dataDir, storeUrl, engine, delivery, access, overload, log },
     fetch: (method, path, { json, headers, ...rest } = {}) =>
       fetch(new URL(path, url), {
         method,

@@ -7,9 +7,8 @@ export function publicColumns(messages: readonly Message[]): ColumnSource[] {
   return [
     column("id", "STRING", ({ id }) => id),
     column("conversation", "STRING", ({ conversation }) => conversation),
-    // Only messages on a channel have an account and a direction.
-    column("account", "STRING", () => undefined),
-    column("direction", "STRING", () => undefined),
+    column("account", "STRING", ({ account }) => account),
+    column("direction", "STRING", ({ direction }) => direction),
     column("status", "STRING", ({ status }) => status),
     column("role", "STRING", ({ role }) => role),
     column("position", "INT64", ({ position }) => BigInt(position)),

@@ -1,5 +1,5 @@
 import { crc32 } from "node:zlib";
-import { attachmentsOf, isLive, type Row } from "../row.ts";
+import { attachmentsOf, channelIdsOf, isLive, type Row } from "../row.ts";
 import type { Message } from "../schema.ts";
 import { firstIndex, type Size } from "./layout.ts";
 
@@ -7,6 +7,8 @@ import { firstIndex, type Size } from "./layout.ts";
 export const BLOCK_ROWS = 1000;
 /** An entry of the id index is a 32-bit hash and the number of a block. */
 const ENTRY_BYTES = 5;
+/** An entry of the index of channel ids is a 32-bit hash and a 48-bit position. */
+const CHANNEL_ENTRY_BYTES = 10;
 
 /** A conversation's number of messages and the position of its last one. */
 export type Tally = readonly [count: number, last: number];
@@ -20,6 +22,8 @@ export interface SummaryJson extends Size {
   /** Each attachment with the position of a message that has it. */
   readonly attachments: readonly (readonly [string, number])[];
   readonly ids: string;
+  /** Indexes the ids that channels gave to messages. Absent if there are none. */
+  readonly channelIds?: string | undefined;
 }
 
 /** An index of a file. It is stored in the footer, so most lookups need only the end of a file. */
@@ -31,41 +35,63 @@ export class Summary {
   readonly conversations: ReadonlyMap<string, Tally>;
   readonly attachments: SummaryJson["attachments"];
   readonly #ids: Buffer;
+  readonly #channelIds: Buffer;
 
-  constructor({ rows, bytes, blocks, oldestMs, conversations, attachments, ids }: SummaryJson) {
+  constructor({ rows, bytes, blocks, oldestMs, conversations, attachments, ids, channelIds = "" }: SummaryJson) {
     this.size = { rows, bytes };
     this.blocks = blocks;
     this.oldestMs = oldestMs ?? Infinity;
     this.conversations = new Map(conversations);
     this.attachments = attachments;
     this.#ids = Buffer.from(ids, "base64");
+    this.#channelIds = Buffer.from(channelIds, "base64");
   }
 
   /** An estimate, for the cache. */
   get memoryBytes(): number {
-    return 1000 + this.#ids.length + 200 * (this.conversations.size + this.attachments.length);
+    return (
+      1000 + this.#ids.length + this.#channelIds.length + 200 * (this.conversations.size + this.attachments.length)
+    );
   }
 
   /** Returns the first position of each block that may have an id with this hash. */
   blocksWith(hash: number): number[] {
-    const count = this.#ids.length / ENTRY_BYTES;
-    const hashAt = (at: number): number => this.#ids.readUInt32LE(at * ENTRY_BYTES);
-    const found: number[] = [];
-    for (let at = firstIndex(count, (each) => hashAt(each) >= hash); at < count && hashAt(at) === hash; at += 1)
-      found.push(this.blocks[this.#ids.readUInt8(at * ENTRY_BYTES + 4)] ?? 0);
-    return found;
+    return valuesWith(this.#ids, ENTRY_BYTES, hash).map((block) => this.blocks[block] ?? 0);
   }
+
+  /** Returns the positions of the messages that may have a channel id with this hash, in order. */
+  positionsWith(hash: number): number[] {
+    return valuesWith(this.#channelIds, CHANNEL_ENTRY_BYTES, hash);
+  }
+}
+
+const HASH_BYTES = 4;
+
+function encodeIndex(entries: { readonly hash: number; readonly value: number }[], entryBytes: number): string {
+  const index = Buffer.alloc(entries.length * entryBytes);
+  for (const [at, { hash, value }] of entries.sort((a, b) => a.hash - b.hash).entries()) {
+    index.writeUInt32LE(hash, at * entryBytes);
+    index.writeUIntLE(value, at * entryBytes + HASH_BYTES, entryBytes - HASH_BYTES);
+  }
+  return index.toString("base64");
+}
+
+function valuesWith(index: Buffer, entryBytes: number, hash: number): number[] {
+  const count = index.length / entryBytes;
+  const hashAt = (at: number): number => index.readUInt32LE(at * entryBytes);
+  const found: number[] = [];
+  for (let at = firstIndex(count, (each) => hashAt(each) >= hash); at < count && hashAt(at) === hash; at += 1)
+    found.push(index.readUIntLE(at * entryBytes + HASH_BYTES, entryBytes - HASH_BYTES));
+  return found;
 }
 
 export const hashOfId = (id: string): number => crc32(id);
 
 export function summarize(messages: readonly Message[], bytes: number): SummaryJson {
-  const entries = messages.map(({ id }, at) => ({ hash: hashOfId(id), block: Math.floor(at / BLOCK_ROWS) }));
-  const ids = Buffer.alloc(entries.length * ENTRY_BYTES);
-  for (const [at, { hash, block }] of entries.sort((a, b) => a.hash - b.hash).entries()) {
-    ids.writeUInt32LE(hash, at * ENTRY_BYTES);
-    ids.writeUInt8(block, at * ENTRY_BYTES + 4);
-  }
+  const ids = messages.map(({ id }, at) => ({ hash: hashOfId(id), value: Math.floor(at / BLOCK_ROWS) }));
+  const channelIds = messages.flatMap((message) =>
+    channelIdsOf(message).map((id) => ({ hash: hashOfId(id), value: message.position })),
+  );
   return {
     rows: messages.length,
     bytes,
@@ -73,7 +99,8 @@ export function summarize(messages: readonly Message[], bytes: number): SummaryJ
     oldestMs: messages.length === 0 ? null : Math.min(...messages.map(({ time }) => Date.parse(time))),
     conversations: [...tallyConversations(messages)],
     attachments: messages.flatMap((message) => attachmentsOf(message).map((id) => [id, message.position] as const)),
-    ids: ids.toString("base64"),
+    ids: encodeIndex(ids, ENTRY_BYTES),
+    channelIds: channelIds.length === 0 ? undefined : encodeIndex(channelIds, CHANNEL_ENTRY_BYTES),
   };
 }
 

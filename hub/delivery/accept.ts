@@ -1,0 +1,190 @@
+import { ConcordError } from "../../node/contract/errors.ts";
+import type { Appended } from "../history/backend.ts";
+import { checked, checkedBatch, checkedFields, checkedName, invalid } from "../history/input.ts";
+import type { MessageInput } from "../history/messages.ts";
+import { ignore } from "../history/mutex.ts";
+import type { Person } from "../history/person.ts";
+import { findRow, newestRows } from "../history/reads.ts";
+import { isLive, messageOf } from "../history/row.ts";
+import type { Message } from "../history/schema.ts";
+import { appendMessages, idOfKey } from "../history/writes.ts";
+import type { ActiveAccount } from "./accounts.ts";
+import type { Context } from "./context.ts";
+import { personAt } from "./directory.ts";
+import { DELIVERY_LIMITS, SendRequest, TypingRequest } from "./schema.ts";
+
+// Checks what a caller wants to send, and records it as `accepted`. The feed then puts it into the account's queue.
+
+export interface SendOptions {
+  readonly idempotencyKey?: string | undefined;
+  readonly traceparent?: string | undefined;
+}
+
+interface Recipient {
+  readonly account: ActiveAccount;
+  readonly address: string;
+}
+
+interface Checked extends Recipient {
+  /** Names the request in errors. */
+  readonly what: string;
+  readonly input: MessageInput;
+  readonly ttlSeconds: number;
+}
+
+/** Accepts all of the messages, or none if one is rejected. */
+export async function accept(context: Context, given: readonly unknown[], options: SendOptions): Promise<Appended> {
+  const requests = checkedBatch(given, (what, request) => checkedRequest(context, what, request));
+  if (options.idempotencyKey !== undefined) checkedName("idempotencyKey", options.idempotencyKey);
+  const resolved = await Promise.all(
+    requests.map(async (request, at) => ({ ...request, at, ...(await destinationOf(context, request, options)) })),
+  );
+  const groups = [...Map.groupBy(resolved, ({ person }) => person)];
+  // Each person has their own lock and partition, so a batch for several is checked before any of it is written.
+  if (groups.length > 1)
+    await Promise.all(groups.map(([person, group]) => appendFor(context, person, group, options, true)));
+  const outcomes = await Promise.allSettled(
+    groups.map(([person, group]) => appendFor(context, person, group, options, false)),
+  );
+  const messages = new Array<Message>(requests.length);
+  let added = 0;
+  for (const [number, outcome] of outcomes.entries()) {
+    if (outcome.status === "rejected") throw groups.length > 1 ? partlyAccepted(outcome.reason) : outcome.reason;
+    for (const [at, message] of outcome.value.messages.entries()) messages[groups[number]?.[1][at]?.at ?? 0] = message;
+    added += outcome.value.added;
+  }
+  return { messages, added };
+}
+
+/** Marks the conversation as read and shows typing. It is a hint, so a failure of the channel is no error. */
+export async function showTyping(context: Context, given: unknown): Promise<void> {
+  const { engine, directory, http, signal } = context;
+  const { account, address } = recipientOf(context, "request", checked("request", TypingRequest, given));
+  if (account.connector.typing === undefined) return;
+  const { person, movedTo } = await directory.resolve(account, address);
+  const last = await engine.read(engine.pseudonymOf(person), (history) => lastReceived(history, account.name));
+  const exchange = account.connector.typing(movedTo ?? address, last, account);
+  await http
+    .run(exchange, { account, signal: AbortSignal.any([signal, AbortSignal.timeout(TYPING_MS)]) })
+    .catch(ignore);
+}
+
+const TYPING_MS = 5000;
+/** Bounds the search in a conversation to which the person has not written for long. */
+const TYPING_SEARCH_ROWS = 1000;
+
+async function lastReceived(person: Person, conversation: string): Promise<Message | undefined> {
+  let searched = 0;
+  for await (const row of newestRows(person, person.tail.changed, conversation)) {
+    const message = row.status === "received" ? messageOf(row) : undefined;
+    if (message !== undefined && message.reaction === undefined) return message;
+    if ((searched += 1) === TYPING_SEARCH_ROWS) break;
+  }
+  return undefined;
+}
+
+function recipientOf({ accounts }: Context, what: string, request: TypingRequest): Recipient {
+  const account = accounts.require(request.account);
+  if (typeof request.to === "number" && !Number.isSafeInteger(request.to))
+    throw invalid(`${what}.to is too large for a JSON number, and may have been rounded. Pass it as a string`);
+  const typed = String(request.to);
+  const address = rejecting(`${what}.to`, () => account.connector.address?.(typed) ?? typed);
+  checkedName(`${what}.to`, address);
+  checkedName(`The person of ${what}.to`, personAt(account, address));
+  return { account, address };
+}
+
+function checkedRequest(context: Context, what: string, given: unknown): Checked {
+  const request = checkedFields(what, SendRequest, given);
+  const { account, to, ttlSeconds = DELIVERY_LIMITS.ttlSeconds, bulk, ...fields } = request;
+  const { text = "", files, choices, location, template, reaction, replyTo, native } = fields;
+  const hasContent = text !== "" || [files, location, template].some((field) => field !== undefined);
+  if (reaction !== undefined && (hasContent || choices !== undefined || replyTo === undefined))
+    throw invalid(`${what}.reaction needs replyTo and no other content`);
+  if (!hasContent && reaction === undefined && native === undefined)
+    throw invalid(`${what} is empty, expected text, files, location, template, reaction or native`);
+  if (native !== undefined && (typeof native !== "object" || Array.isArray(native)))
+    throw invalid(`${what}.native must be an object`);
+  if (choices !== undefined && new Set(choices.map(({ id }) => id)).size < choices.length)
+    throw invalid(`${what}.choices has the same id twice. Give each choice its own id`);
+  const channel = { conversation: account, account, direction: "out", status: "accepted" } as const;
+  const input = { ...channel, ...fields, ...(bulk === true && { bulk }) };
+  return { what, input, ttlSeconds, ...recipientOf(context, what, { account, to }) };
+}
+
+/** Follows the aliases of an address, unless the request repeats one from before the alias was known. */
+async function destinationOf(
+  { engine, directory }: Context,
+  { account, address, input }: Checked,
+  { idempotencyKey }: SendOptions,
+): Promise<{ readonly person: string; readonly address: string }> {
+  const { person, movedTo = address } = await directory.resolve(account, address);
+  const former = personAt(account, address);
+  const isRepeat = async (history: Person): Promise<boolean> => {
+    const id = input.id ?? (history.key && idempotencyKey && idOfKey(history.key, idempotencyKey, 0));
+    return id !== undefined && (await findRow(history, id)) !== undefined;
+  };
+  const isFormer = person !== former && (await engine.read(engine.pseudonymOf(former), isRepeat));
+  return { person: isFormer ? former : person, address: movedTo };
+}
+
+async function appendFor(
+  context: Context,
+  name: string,
+  requests: readonly Checked[],
+  { idempotencyKey, traceparent }: SendOptions,
+  isDryRun: boolean,
+): Promise<Appended> {
+  const pseudonym = context.engine.pseudonymOf(name);
+  // The limits count the messages in the queues, which must include those that were just accepted.
+  await context.feed.caughtUp(pseudonym);
+  return context.engine.write(pseudonym, (person) => {
+    const inputs = requests.map(({ input }) => input);
+    const complete = async (input: MessageInput, at: number, earlier: number): Promise<MessageInput> => {
+      const { what, account, address, ttlSeconds } = requests[at] as Checked;
+      const { replyTo } = input;
+      const isInBatch = (): boolean => inputs.slice(0, at).some(({ id }) => id === replyTo);
+      if (replyTo !== undefined && !isInBatch()) await checkReply(person, what, account.name, replyTo);
+      rejecting(what, () => account.connector.validate?.({ ...input, address }, account));
+      checkQueue(context, account.name, person, earlier);
+      const expires = new Date(Date.now() + 1000 * ttlSeconds).toISOString();
+      return { ...input, address, expires, ...(traceparent !== undefined && { traceparent }) };
+    };
+    return appendMessages(person, name, inputs, { idempotencyKey, accept: complete, isDryRun });
+  });
+}
+
+async function checkReply(person: Person, what: string, conversation: string, id: string): Promise<void> {
+  const row = await findRow(person, id);
+  if (row !== undefined && isLive(row) && row.conversation === conversation) return;
+  throw new ConcordError(
+    "CONCORD_NOT_FOUND",
+    `${what}.replyTo is no message of this conversation. Pass the id of a message, not its channelId`,
+  );
+}
+
+function checkQueue({ queues }: Context, account: string, { key }: Person, earlier: number): void {
+  const queue = queues.get(`send/${account}`);
+  const { waitingInConversation, waitingForAccount } = DELIVERY_LIMITS;
+  const full = (what: string, limit: number): ConcordError =>
+    new ConcordError("CONCORD_TOO_MANY_REQUESTS", `At most ${limit} messages can wait ${what}. Try again later`);
+  if (queue.sizeOf(key?.id ?? "") + earlier >= waitingInConversation)
+    throw full("in a conversation", waitingInConversation);
+  if (queue.size + earlier >= waitingForAccount) throw full(`for the account "${account}"`, waitingForAccount);
+}
+
+/** Turns the error of a connector's check into a response to the caller. */
+function rejecting<Result>(what: string, check: () => Result): Result {
+  try {
+    return check();
+  } catch (cause) {
+    throw invalid(`${what} cannot be sent: ${cause instanceof Error ? cause.message : String(cause)}`);
+  }
+}
+
+const partlyAccepted = (cause: unknown): ConcordError =>
+  new ConcordError(
+    "CONCORD_OUTCOME_UNKNOWN",
+    "Only a part of the batch may have been accepted. Repeat it with the same ids or idempotency key",
+    { cause },
+  );

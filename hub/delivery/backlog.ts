@@ -1,0 +1,143 @@
+import { op } from "../../node/client/store/operations.ts";
+import type { KeyValueStore } from "../../node/client/store/store.ts";
+import { invariant } from "../../node/machine/assert.ts";
+import type { Feed, FeedItem } from "../history/feed.ts";
+import { Mutex } from "../history/mutex.ts";
+
+/** Work that a queue has to do. It holds no content or address in plain text. */
+export interface Task {
+  /** `<kind>/<account or endpoint>`. */
+  readonly queue: string;
+  /** The tasks of one lane run one at a time, by `order`. */
+  readonly lane: string;
+  readonly order: number;
+  readonly pseudonym: string;
+  readonly personId: string;
+  /** The position of the message in the person's history. */
+  readonly position: number;
+  readonly createdMs: number;
+  readonly expiresMs?: number | undefined;
+  readonly isBulk?: boolean | undefined;
+  /** The size of the payload. */
+  readonly bytes: number;
+  /** Encrypted data. It is dropped from memory once the task is saved: use `Backlog.payloadOf`. */
+  payload?: Uint8Array | undefined;
+}
+
+/** Describes the work for a change, in the lane of its person. */
+export function taskFor(queue: string, { pseudonym, personId, change }: FeedItem): Task {
+  const { position, changed } = change.message;
+  return { queue, lane: personId, order: changed, pseudonym, personId, position, createdMs: change.timeMs, bytes: 0 };
+}
+
+export const encodeTask = (task: Task, payload = task.payload): string =>
+  JSON.stringify({ ...task, payload: payload && Buffer.from(payload).toString("base64") });
+
+export function decodeTask(json: string): Task {
+  const { payload, ...task } = JSON.parse(json) as Omit<Task, "payload"> & { payload?: string };
+  return { ...task, payload: payload === undefined ? undefined : Buffer.from(payload, "base64") };
+}
+
+// A transaction stays below both limits of the store.
+const TXN_OPERATIONS = 400;
+const TXN_BYTES = 800 * 1024;
+/** Rows can be large, and the store shortens a page that would be. */
+const PAGE_ROWS = 1000;
+
+/**
+ * Makes tasks durable. A task starts as a change in the journal, and most finish within a second. A checkpoint saves
+ * the others as rows and then moves the feed's positions, so a task is always in the journal or in a row.
+ */
+export class Backlog {
+  readonly #store: KeyValueStore;
+  readonly #prefix: string;
+  readonly #feed: Feed;
+  readonly #unsaved = new Set<Task>();
+  /** Tasks that a running checkpoint has taken. They leave this set when they finish. */
+  readonly #saving = new Set<Task>();
+  /** Rows to put, or to delete if there is no value. */
+  readonly #writes = new Map<string, string | undefined>();
+  readonly #checkpointing = new Mutex();
+
+  constructor(store: KeyValueStore, prefix: string, feed: Feed) {
+    this.#store = store;
+    this.#prefix = prefix;
+    this.#feed = feed;
+  }
+
+  /** Yields the saved tasks, each lane in order. */
+  async *load(): AsyncGenerator<Task> {
+    for (let from: string | undefined = this.#prefix; from !== undefined;) {
+      const { rows } = await this.#store.page({ from, to: `${this.#prefix}\x7f` }, { limit: PAGE_ROWS });
+      for (const row of rows) yield { ...decodeTask(row.text()), payload: undefined };
+      const last: string | undefined = rows.at(-1)?.key;
+      from = last === undefined ? undefined : `${last}\0`;
+    }
+  }
+
+  add(task: Task): void {
+    this.#unsaved.add(task);
+  }
+
+  finish(task: Task): void {
+    if (this.#unsaved.delete(task)) return;
+    this.#saving.delete(task);
+    this.#writes.set(this.#keyOf(task), undefined);
+  }
+
+  /** Adds a small row to the next checkpoint, for a result of a change that must not be lost either. */
+  put(key: string, value: string): void {
+    this.#writes.set(key, value);
+  }
+
+  async payloadOf(task: Task): Promise<Uint8Array> {
+    if (task.payload !== undefined) return task.payload;
+    const row = await this.#store.read(this.#keyOf(task));
+    const payload = row && decodeTask(row.text()).payload;
+    invariant(payload !== undefined, "An unfinished task has its payload in memory or in its row");
+    return payload;
+  }
+
+  /** Resolves when every task that was added is durable. @param isLast - releases the journal */
+  checkpoint(isLast = false): Promise<void> {
+    return this.#checkpointing.run(async () => {
+      const positions = this.#feed.positions();
+      const writes = [...this.#writes];
+      // After a failed checkpoint, this set still has the tasks that were not confirmed.
+      for (const task of this.#unsaved) this.#saving.add(task);
+      this.#unsaved.clear();
+      // Removals go first, because a task that was replayed can have the key of one that has finished.
+      while (writes.length > 0) {
+        const batch = writes.splice(-TXN_OPERATIONS);
+        const then = batch.map(([key, value]) => (value === undefined ? op.delete({ key }) : op.put(key, value)));
+        await this.#store.txn({ then });
+        for (const [key] of batch) this.#writes.delete(key);
+      }
+      await this.#save();
+      await this.#feed.save(positions, !isLast);
+    });
+  }
+
+  async #save(): Promise<void> {
+    let batch: Task[] = [];
+    let bytes = 0;
+    const write = async (): Promise<void> => {
+      const tasks = batch.filter((task) => this.#saving.has(task));
+      [batch, bytes] = [[], 0];
+      if (tasks.length === 0) return;
+      const then = tasks.map((task) => op.put(this.#keyOf(task), encodeTask(task)));
+      await this.#store.txn({ then }, { compress: false });
+      for (const task of tasks) if (this.#saving.delete(task)) task.payload = undefined;
+    };
+    for (const task of this.#saving) {
+      if (batch.length === TXN_OPERATIONS || bytes + task.bytes > TXN_BYTES) await write();
+      batch.push(task);
+      bytes += task.bytes;
+    }
+    await write();
+  }
+
+  #keyOf({ queue, lane, order }: Task): string {
+    return `${this.#prefix}${queue}/${lane}/${String(order).padStart(16, "0")}`;
+  }
+}

@@ -1,0 +1,69 @@
+import type { KeyValueStore } from "../../node/client/store/store.ts";
+import type { Logger } from "../../node/observability/log.ts";
+import type { Retry } from "../connectors/connector.ts";
+import type { Engine } from "../history/engine.ts";
+import type { Feed } from "../history/feed.ts";
+import type { Person } from "../history/person.ts";
+import { rowAt } from "../history/reads.ts";
+import { isLive, type Row } from "../history/row.ts";
+import type { Accounts, ActiveAccount } from "./accounts.ts";
+import type { Backlog, Task } from "./backlog.ts";
+import type { Directory } from "./directory.ts";
+import type { HttpClient } from "./http-client.ts";
+import type { Timing } from "./queue.ts";
+import type { Queues } from "./queues.ts";
+
+/** The times of the delivery. Tests shorten them. */
+export interface Times extends Timing {
+  readonly checkpointMs: number;
+  /** How long an endpoint may take to respond. */
+  readonly webhookMs: number;
+  readonly setAsideMs: number;
+  /** How long a shutdown waits for running calls. */
+  readonly graceMs: number;
+}
+
+export const TIMES: Times = {
+  retryMs: 1000,
+  retryMaxMs: 600_000,
+  checkpointMs: 1000,
+  webhookMs: 15_000,
+  setAsideMs: 3_600_000,
+  graceMs: 10_000,
+};
+
+/** The parts that all of the delivery shares. */
+export interface Context {
+  readonly engine: Engine;
+  readonly store: KeyValueStore;
+  /** Every key of the delivery in the store starts with this. */
+  readonly prefix: string;
+  readonly feed: Feed;
+  readonly backlog: Backlog;
+  readonly queues: Queues;
+  readonly accounts: Accounts;
+  readonly directory: Directory;
+  readonly http: HttpClient;
+  readonly logger: Logger;
+  readonly times: Times;
+  /** Aborts the calls that are still running when the grace period of a shutdown has passed. */
+  readonly signal: AbortSignal;
+}
+
+/** Returns undefined if the task's message was deleted, or its person erased. */
+export async function rowFor(
+  person: Person,
+  { personId, position }: Pick<Task, "personId" | "position">,
+): Promise<Row | undefined> {
+  const row = person.key?.id === personId ? await rowAt(person, position) : undefined;
+  return row !== undefined && isLive(row) ? row : undefined;
+}
+
+/** Describes a call that got no response, or a connector that threw an error. */
+export const retryAfter = (error: unknown, account?: ActiveAccount): Retry => {
+  const detail = error instanceof Error ? error.message : String(error);
+  return { result: "retry", cause: "channel", detail: account?.redact(detail) ?? detail };
+};
+
+/** Sorts rows newest first, as part of a key. */
+export const newestFirst = (timeMs: number): string => String(10 ** 14 - timeMs).padStart(15, "0");

@@ -1,0 +1,96 @@
+import type { KeyValueStore } from "../../node/client/store/store.ts";
+import { decrypt, encrypt } from "../history/cipher.ts";
+import type { Engine } from "../history/engine.ts";
+import type { PersonKey } from "../history/keys.ts";
+import type { ActiveAccount } from "./accounts.ts";
+
+/** The row of an address. It is void once the person has been erased. */
+interface Alias {
+  readonly pseudonym: string;
+  readonly personId: string;
+  /** The address that replaces this one, encrypted with the person's key. */
+  readonly movedTo?: string | undefined;
+}
+
+export interface Resolved {
+  readonly person: string;
+  readonly movedTo?: string | undefined;
+}
+
+/** Returns the name that a person gets who first appears with this address. */
+export const personAt = ({ name, connector }: ActiveAccount, address: string): string =>
+  `${connector.hasOwnAddresses === true ? name : connector.name}:${address}`;
+
+/** Leads from each address of a person to their one history. */
+export class Directory {
+  readonly #engine: Engine;
+  readonly #store: KeyValueStore;
+  readonly #prefix: string;
+
+  constructor(engine: Engine, store: KeyValueStore, prefix: string) {
+    this.#engine = engine;
+    this.#store = store;
+    this.#prefix = prefix;
+  }
+
+  /** Returns the person of the first address that is known. If none is, the first address names a new person. */
+  async resolve(account: ActiveAccount, address: string, aliases: readonly string[] = []): Promise<Resolved> {
+    const name = personAt(account, address);
+    if (aliases.length === 0) return (await this.#alias(name)) ?? { person: name };
+    for (const each of [address, ...aliases]) {
+      const known = await this.#known(personAt(account, each));
+      if (known !== undefined) return each === address ? known : { person: known.person };
+    }
+    return { person: name };
+  }
+
+  /** Makes the addresses lead to the person, except those that already belong to another history. */
+  async link(account: ActiveAccount, person: string, addresses: readonly string[]): Promise<void> {
+    for (const name of new Set(addresses.map((address) => personAt(account, address))))
+      if (name !== person && (await this.#known(name)) === undefined) await this.#save(name, person);
+  }
+
+  /**
+   * Records that the channel knows the recipient of a message by other addresses. If one of them has a history, later
+   * messages go there, because the person's replies do.
+   */
+  async learn(account: ActiveAccount, person: string, address: string, aliases: readonly string[]): Promise<void> {
+    const [first, ...others] = aliases.filter((alias) => alias !== address);
+    if (first === undefined) return;
+    const replying = await this.#known(personAt(account, first));
+    if (replying !== undefined && replying.person !== person)
+      await this.#save(personAt(account, address), replying.person);
+    await this.link(account, replying?.person ?? person, [first, ...others]);
+  }
+
+  /** Sends later messages for an address to another one, or ends that without `to`. */
+  async move(account: ActiveAccount, person: string, address: string, to?: string): Promise<void> {
+    if (to !== undefined) await this.link(account, person, [to]);
+    await this.#save(personAt(account, address), person, to);
+  }
+
+  async #known(name: string): Promise<Resolved | undefined> {
+    return (await this.#alias(name)) ?? ((await this.#keyOf(name)) && { person: name });
+  }
+
+  async #alias(name: string): Promise<Resolved | undefined> {
+    const row = await this.#store.read(this.#prefix + this.#engine.pseudonymOf(name));
+    if (row === undefined) return undefined;
+    const { pseudonym, personId, movedTo } = JSON.parse(row.text()) as Alias;
+    const key = await this.#engine.keyOf(pseudonym);
+    if (key?.id !== personId) return undefined;
+    return { person: key.name, movedTo: movedTo && decrypt(key.cipher, "address", Buffer.from(movedTo, "base64")) };
+  }
+
+  async #save(name: string, person: string, to?: string): Promise<void> {
+    const key = await this.#keyOf(person);
+    if (key === undefined) return;
+    const movedTo = to && encrypt(key.cipher, "address", to).toString("base64");
+    const alias: Alias = { pseudonym: this.#engine.pseudonymOf(person), personId: key.id, movedTo };
+    await this.#store.put(this.#prefix + this.#engine.pseudonymOf(name), JSON.stringify(alias));
+  }
+
+  #keyOf(person: string): Promise<PersonKey | undefined> {
+    return this.#engine.keyOf(this.#engine.pseudonymOf(person));
+  }
+}

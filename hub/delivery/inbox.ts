@@ -1,0 +1,207 @@
+import type { KeyObject } from "node:crypto";
+import { ConcordError } from "../../node/contract/errors.ts";
+import { invariant } from "../../node/machine/assert.ts";
+import type { ChannelEvent, Hook, Notice, Received } from "../connectors/connector.ts";
+import { decrypt, encrypt } from "../history/cipher.ts";
+import { ignore } from "../history/mutex.ts";
+import type { ActiveAccount } from "./accounts.ts";
+import type { Task } from "./backlog.ts";
+import type { Context } from "./context.ts";
+import { parseJson } from "./http-client.ts";
+import { Conversation } from "./incoming.ts";
+import { type Outcome, SKIPPED } from "./queue.ts";
+import { parseReference, type Reference } from "./reference.ts";
+import type { Sender } from "./sender.ts";
+import { isAddress } from "./storable.ts";
+import { DELIVERIES } from "./telemetry.ts";
+
+const PARALLEL_EARLY_EVENTS = 512;
+/** A deferred event must fit into a row of the store. Receipts and echoes are far smaller. */
+const EARLY_EVENT_BYTES = 512 * 1024;
+
+/** An event, and the history that it belongs to. */
+interface Routed {
+  readonly event: ChannelEvent;
+  readonly person: string;
+  readonly reference: Reference | undefined;
+  /** The event comes from an address that was believed to have moved. */
+  readonly isBack: boolean;
+}
+
+/** Makes the events of channels durable. */
+export class Inbox {
+  readonly #context: Context;
+  readonly #sender: Sender;
+  readonly #key: KeyObject;
+  #lastOrder = 0;
+
+  constructor(context: Context, sender: Sender) {
+    this.#context = context;
+    this.#sender = sender;
+    this.#key = context.engine.secret("early-events");
+    context.queues.register("early", { parallel: PARALLEL_EARLY_EVENTS, run: (name, task) => this.#retry(name, task) });
+  }
+
+  /** @param authorize - checks the caller's token, for a connector without signatures */
+  async receive(name: string, request: Omit<Hook, "json">, authorize: () => Promise<void>): Promise<void> {
+    const account = this.#context.accounts.require(name);
+    const { connector } = account;
+    let json: unknown;
+    // The body is parsed on first use, so that a forged request costs little.
+    const hook = {
+      ...request,
+      get json(): unknown {
+        return (json ??= parseJson(request.body));
+      },
+    };
+    if (connector.verify === undefined) await authorize();
+    else if (!connector.verify(hook, account))
+      throw new ConcordError(
+        "CONCORD_TOKEN_INVALID",
+        `The signature is missing or wrong. Check that the account "${name}" has the channel's current secret`,
+      );
+    const { events, requests } = translated(account, hook);
+    const owners = new Map<string | undefined, ActiveAccount | undefined>([[undefined, account]]);
+    for (const { accountId } of events)
+      if (!owners.has(accountId)) owners.set(accountId, this.#ownerOf(account, accountId, hook));
+    const byOwner = Map.groupBy(events, ({ accountId }) => owners.get(accountId));
+    const unowned = (byOwner.get(undefined) ?? []).map((event) => noticeOf(event, UNKNOWN_ACCOUNT));
+    await Promise.all([
+      this.ingest(account, { events: [...(byOwner.get(account) ?? []), ...unowned], requests }),
+      ...[...byOwner].flatMap(([owner, owned]) =>
+        owner === undefined || owner === account ? [] : this.ingest(owner, { events: owned }),
+      ),
+    ]);
+  }
+
+  /** Resolves when the events are durable. */
+  async ingest(account: ActiveAccount, { events, requests = [] }: Received): Promise<void> {
+    const { http, signal } = this.#context;
+    const startedMs = performance.now();
+    await this.#apply(account, events, true);
+    for (const request of requests) http.request(request, { account, signal }).catch(ignore);
+    const report = { step: "receive", target: account.name, result: "ok" } as const;
+    for (const { kind } of events)
+      if (kind !== "receipt") DELIVERIES.publish({ ...report, durationMs: performance.now() - startedMs });
+  }
+
+  /** One callback URL serves all accounts of an app. An account gets only events that its own secret has signed. */
+  #ownerOf(account: ActiveAccount, id: string | undefined, hook: Hook): ActiveAccount | undefined {
+    const { connector } = account;
+    if ((connector.idOf?.(account.settings) ?? id) === id) return account;
+    const isOwner = (other: ActiveAccount): boolean =>
+      other.connector === connector &&
+      connector.idOf?.(other.settings) === id &&
+      connector.verify?.(hook, other) === true;
+    return this.#context.accounts.all().find(isOwner);
+  }
+
+  async #apply(account: ActiveAccount, events: readonly ChannelEvent[], mayDefer: boolean): Promise<void> {
+    // An event can introduce an address that a later one uses, so aliases are saved in between.
+    for (let rest = [...events]; rest.length > 0;) {
+      const count = rest.findIndex(({ kind }) => kind === "moved") + 1 || rest.length;
+      const routed = await Promise.all(rest.slice(0, count).map((event) => this.#route(account, event)));
+      const byPerson = [...Map.groupBy(routed, ({ person }) => person)];
+      await Promise.all(byPerson.map(([person, group]) => this.#applyTo(account, person, group, mayDefer)));
+      rest = rest.slice(count);
+    }
+  }
+
+  async #route(account: ActiveAccount, given: ChannelEvent): Promise<Routed> {
+    const { engine, directory } = this.#context;
+    if (!isAddress(account, given.address)) {
+      const event = given.kind === "notice" ? { ...given, address: undefined } : noticeOf(given);
+      return { event, person: `account:${account.name}`, reference: undefined, isBack: false };
+    }
+    const event = { ...given, aliases: given.aliases?.filter((alias) => isAddress(account, alias)) };
+    const reference = "reference" in event ? parseReference(event.reference) : undefined;
+    const key = reference && (await engine.keyOf(reference.pseudonym));
+    if (key !== undefined) return { event, person: key.name, reference, isBack: false };
+    const others = event.kind === "moved" && isAddress(account, event.to) ? [event.to] : [];
+    const { person, movedTo } = await directory.resolve(account, given.address, [...(event.aliases ?? []), ...others]);
+    return { event, person, reference, isBack: movedTo !== undefined && event.kind === "message" };
+  }
+
+  async #applyTo(account: ActiveAccount, name: string, routed: readonly Routed[], mayDefer: boolean): Promise<void> {
+    const { engine, directory, accounts, queues, backlog } = this.#context;
+    const pseudonym = engine.pseudonymOf(name);
+    const early: ChannelEvent[] = [];
+    const { receipts, lane } = await engine.write(pseudonym, async (person) => {
+      const conversation = new Conversation(person, name, account);
+      for (const { event, reference } of routed) {
+        const isSending =
+          mayDefer && reference === undefined && this.#sendsBefore(account.name, pseudonym, event).length > 0;
+        if (!(await conversation.apply(event, reference, isSending))) early.push(event);
+      }
+      return { receipts: conversation.receipts, lane: person.key?.id ?? "" };
+    });
+    for (const { event, isBack } of routed) {
+      if (event.kind === "notice" && event.problem !== undefined) accounts.note(account.name, event.problem);
+      if (event.address === undefined) continue;
+      await directory.link(account, name, [event.address, ...(event.aliases ?? [])]);
+      if (isBack) await directory.move(account, name, event.address);
+      if (event.kind === "moved" && isAddress(account, event.to))
+        await directory.move(account, name, event.address, event.to);
+    }
+    for (const { message, channelId } of receipts) {
+      if (channelId !== undefined) queues.get(`send/${account.name}`).release(lane, channelId);
+      const { status, error, traceparent } = message;
+      const result = status === "failed" ? "failed" : "ok";
+      const report = { step: "receipt", target: account.name, durationMs: 0, traceparent } as const;
+      DELIVERIES.publish({ ...report, result, reason: error?.reason, code: error?.code });
+    }
+    if (early.length === 0) return;
+    for (const event of early) queues.add(this.#deferred(account.name, pseudonym, event));
+    await backlog.checkpoint();
+  }
+
+  /** Returns the running sends that the event may be about. */
+  #sendsBefore(account: string, pseudonym: string, event: ChannelEvent): Promise<unknown>[] {
+    if (event.kind === "message" || event.kind === "notice" || event.kind === "moved") return [];
+    if (JSON.stringify(event).length > EARLY_EVENT_BYTES / 3) return [];
+    // A receipt can have an address that only the response will reveal as an alias.
+    const isForAnybody = event.kind === "receipt" && event.upToMs === undefined;
+    return this.#sender.running(account, isForAnybody ? undefined : pseudonym);
+  }
+
+  /** The channel may wait for our 200 before it responds to the send, so the event waits in a queue instead. */
+  #deferred(account: string, pseudonym: string, event: ChannelEvent): Task {
+    const payload = encrypt(this.#key, "event", JSON.stringify(event));
+    const createdMs = Date.now();
+    const order = (this.#lastOrder = Math.max(this.#lastOrder + 1, 1000 * createdMs));
+    const task = { queue: `early/${account}`, lane: pseudonym, order, pseudonym, personId: "", position: 0 };
+    return { ...task, createdMs, payload, bytes: payload.length };
+  }
+
+  async #retry(name: string, task: Task): Promise<Outcome> {
+    const json = decrypt(this.#key, "event", await this.#context.backlog.payloadOf(task));
+    invariant(json !== undefined, "The hub can decrypt an event that it has deferred");
+    const event = JSON.parse(json) as ChannelEvent;
+    await Promise.allSettled(this.#sendsBefore(name, task.pseudonym, event));
+    const account = this.#context.accounts.find(name);
+    if (account !== undefined) await this.#apply(account, [event], false);
+    return SKIPPED;
+  }
+}
+
+const UNKNOWN_ACCOUNT =
+  "The hook got an event for a number, Page or user that no account has. Check the account's id, or add an account";
+
+const noticeOf = (native: unknown, problem?: string): Notice => ({ kind: "notice", native, problem });
+
+/** An authentic delivery is kept even if the connector cannot read it. */
+function translated(account: ActiveAccount, hook: Hook): Received {
+  try {
+    const received = account.connector.receive(hook, account);
+    // The history cannot encode JSON that is nested thousands of levels deep.
+    JSON.stringify(received.events);
+    return received;
+  } catch {
+    const text = Buffer.from(hook.body).toString();
+    try {
+      return { events: [noticeOf(JSON.parse(JSON.stringify(hook.json ?? text)))] };
+    } catch {
+      return { events: [noticeOf(text)] };
+    }
+  }
+}

@@ -1,0 +1,64 @@
+import type { Person } from "../history/person.ts";
+import { messageOf, type Row } from "../history/row.ts";
+import { type Failure, type Message, SENDING_STATUSES } from "../history/schema.ts";
+import type { Change } from "../history/tail.ts";
+
+// The rules for how an outgoing message moves forward, whatever the order of responses and receipts.
+
+/** News about an outgoing message. */
+export interface Progress {
+  /** `accepted` records a part of a message that needs more requests. */
+  readonly status: (typeof SENDING_STATUSES)[number];
+  readonly channelId?: string | undefined;
+  readonly sent?: string | undefined;
+  readonly error?: Failure | undefined;
+}
+
+export interface Step {
+  readonly type: Change["type"];
+  readonly message: Message;
+}
+
+export const rankOf = (status: Message["status"]): number => (SENDING_STATUSES as readonly string[]).indexOf(status);
+
+export const partsOf = ({ channelId, channelIds }: Message): readonly string[] =>
+  channelIds ?? (channelId === undefined ? [] : [channelId]);
+
+/** Returns the changes that the news causes. There are none if it is old. */
+export function stepsFor(old: Message, { status, channelId, sent, error }: Progress): Step[] {
+  const message = { ...old };
+  const parts = partsOf(old);
+  // The number of ids says which part is next, so a part without an id is recorded with an empty one.
+  if (status === "accepted" || (channelId !== undefined && !parts.includes(channelId))) {
+    if (status === "accepted" || parts.length > 0) message.channelIds = [...parts, channelId ?? ""];
+    if (channelId !== undefined) message.channelId ??= channelId;
+  }
+  if (rankOf(status) <= rankOf(old.status))
+    return partsOf(message).length > parts.length ? [{ type: "updated", message }] : [];
+  if (sent !== undefined) message.sent ??= sent;
+  delete message.error;
+  if (status === "failed") return [{ type: status, message: { ...message, status, error: error ?? NO_CAUSE } }];
+  // A receipt can overtake the response. Applications still get `message.sent` first.
+  const statuses = old.status === "accepted" && status !== "sent" ? (["sent", status] as const) : [status];
+  return statuses.map((type) => ({ type, message: { ...message, status: type } }));
+}
+
+const NO_CAUSE: Failure = { reason: "channel" };
+
+/** Commits a new version of a message. The caller holds `person.writing`. */
+export function commitStep(
+  person: Person,
+  row: Pick<Row, "origin">,
+  step: Step,
+  released?: readonly string[],
+): Message {
+  const message = { ...step.message, changed: person.tail.changed + 1 };
+  person.commit({ type: step.type, message, origin: row.origin, timeMs: Date.now(), released });
+  return message;
+}
+
+/** Commits the changes that the news causes, and returns the message. */
+export function commitProgress(person: Person, row: Row, progress: Progress): Message {
+  const old = messageOf(row);
+  return stepsFor(old, progress).reduce((_, step) => commitStep(person, row, step), old);
+}

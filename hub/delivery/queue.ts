@@ -1,0 +1,335 @@
+import type { Limits, Retry } from "../connectors/connector.ts";
+import { firstIndex } from "../history/parquet/layout.ts";
+import type { Task } from "./backlog.ts";
+
+/** Delays a lane until `release` names the id, or the time has passed. */
+export interface Hold {
+  readonly id: string;
+  readonly ms: number;
+}
+
+/** The result of running a task. */
+export type Outcome =
+  /** The other side has responded. With `more`, the task runs again. */
+  | { readonly result: "done"; readonly more?: boolean; readonly limits?: Limits; readonly hold?: Hold | undefined }
+  /** The task is finished without a call, so it uses no pace and says nothing about the other side. */
+  | { readonly result: "skipped" }
+  | Retry;
+
+export const DONE: Outcome = { result: "done" };
+export const SKIPPED: Outcome = { result: "skipped" };
+
+/** The earlier failures of a lane. */
+export interface Attempt {
+  readonly failures: number;
+  /** For how long it has failed, if another lane has succeeded meanwhile. Otherwise 0. */
+  readonly failingAloneMs: number;
+}
+
+export interface Timing {
+  /** The first pause after a failure, and the pause between the attempts that test a paused queue. */
+  readonly retryMs: number;
+  readonly retryMaxMs: number;
+}
+
+export interface QueueOptions extends Timing {
+  readonly parallel: number;
+  /** @default no limit */
+  readonly perSecond?: () => number;
+  /** It must not reject. */
+  readonly run: (task: Task, attempt: Attempt) => Promise<Outcome>;
+  readonly finished: (task: Task) => void;
+}
+
+export interface Health {
+  readonly state: "active" | "paused" | "attention";
+  readonly waiting: number;
+  readonly problem?: string;
+}
+
+const FAILURES_BEFORE_PAUSE = 10;
+/** Timers are late by a few milliseconds. A queue may make up for this much, so that it reaches its pace. */
+const PACE_SLACK_MS = 20;
+
+class Lane {
+  readonly normal: Task[] = [];
+  readonly bulk: Task[] = [];
+  running: Task | undefined;
+  failures = 0;
+  failingSinceMs = 0;
+  retryAtMs = 0;
+  heldFor: string | undefined;
+  heldUntilMs = 0;
+  /** When the conversation's pace allows the next call, and when its whole burst is available again. */
+  pacedUntilMs = 0;
+  restedAtMs = 0;
+  timer: NodeJS.Timeout | undefined;
+  line: Line | undefined;
+  readonly name: string;
+
+  constructor(name: string) {
+    this.name = name;
+  }
+
+  get size(): number {
+    return this.normal.length + this.bulk.length;
+  }
+}
+
+/** Lanes that are ready, first in, first out. A lane leaves by changing its `line`. */
+class Line {
+  #in: Lane[] = [];
+  #out: Lane[] = [];
+
+  push(lane: Lane): void {
+    if (lane.line !== this) this.#in.push(lane);
+    lane.line = this;
+  }
+
+  get first(): Lane | undefined {
+    for (;;) {
+      if (this.#out.length === 0 && this.#in.length > 0) [this.#out, this.#in] = [this.#in.reverse(), []];
+      const lane = this.#out.at(-1);
+      if (lane === undefined || lane.line === this) return lane;
+      this.#out.pop();
+    }
+  }
+
+  shift(): void {
+    this.#out.pop();
+  }
+}
+
+/**
+ * Schedules the tasks of one account or endpoint. Each lane runs in order, and a lane that fails delays no other.
+ * After many failures in a row the queue pauses, and single attempts test the other side.
+ */
+export class Queue {
+  size = 0;
+  bytes = 0;
+  readonly #options: QueueOptions;
+  readonly #lanes = new Map<string, Lane>();
+  readonly #lines = { fresh: new Line(), retrying: new Line(), bulk: new Line() };
+  readonly #running = new Set<Promise<void>>();
+  #started = 0;
+  #nextStartMs = 0;
+  #timer: NodeJS.Timeout | undefined;
+  /** Failures of the other side, and rejections for the account's pace, since the last success. */
+  #failures = 0;
+  #throttles = 0;
+  #throttledUntilMs = 0;
+  #probeAtMs = 0;
+  #lastFailure: Retry | undefined;
+  #lastSuccessMs = 0;
+  #firstExpiryMs = Infinity;
+  #isStopped = false;
+
+  constructor(options: QueueOptions) {
+    this.#options = options;
+  }
+
+  get health(): Health {
+    const state = this.#lastFailure?.cause === "attention" ? "attention" : this.#isPaused ? "paused" : "active";
+    return { state, waiting: this.size, ...(this.#lastFailure && { problem: this.#lastFailure.detail }) };
+  }
+
+  get #isPaused(): boolean {
+    return this.#failures >= FAILURES_BEFORE_PAUSE;
+  }
+
+  sizeOf(lane: string): number {
+    return this.#lanes.get(lane)?.size ?? 0;
+  }
+
+  /** Returns false if the queue has the task already. */
+  add(task: Task): boolean {
+    const lane = this.#lanes.get(task.lane) ?? new Lane(task.lane);
+    const tasks = task.isBulk === true ? lane.bulk : lane.normal;
+    const at = indexOf(tasks, task.order);
+    if (tasks[at]?.order === task.order) return false;
+    tasks.splice(at, 0, task);
+    this.#lanes.set(lane.name, lane);
+    this.size += 1;
+    this.bytes += task.bytes;
+    this.#firstExpiryMs = Math.min(this.#firstExpiryMs, task.expiresMs ?? Infinity);
+    if (tasks.length === 1) this.#schedule(lane);
+    return true;
+  }
+
+  /** Finishes a task that is no longer needed, unless it is running. */
+  cancel(name: string, order: number): void {
+    const lane = this.#lanes.get(name);
+    if (lane === undefined || lane.running?.order === order) return;
+    const task = [lane.normal, lane.bulk].map((tasks) => tasks[indexOf(tasks, order)]).find((t) => t?.order === order);
+    if (task === undefined) return;
+    this.#remove(lane, task);
+    this.#options.finished(task);
+    this.#schedule(lane);
+  }
+
+  /** Removes the waiting tasks that expire by this time, and returns them unfinished. `Infinity` takes all. */
+  takeExpired(nowMs: number): Task[] {
+    if (nowMs < this.#firstExpiryMs) return [];
+    this.#firstExpiryMs = Infinity;
+    const expired: Task[] = [];
+    const changed: Lane[] = [];
+    for (const lane of this.#lanes.values()) {
+      const before = expired.length;
+      for (const task of [...lane.normal, ...lane.bulk]) {
+        const { expiresMs = Infinity } = task;
+        if (expiresMs <= nowMs && task !== lane.running) expired.push(task);
+        else this.#firstExpiryMs = Math.min(this.#firstExpiryMs, expiresMs);
+      }
+      for (const task of expired.slice(before).reverse()) this.#remove(lane, task);
+      if (expired.length > before) changed.push(lane);
+    }
+    for (const lane of changed) this.#schedule(lane, false);
+    return expired;
+  }
+
+  release(name: string, id: string): void {
+    const lane = this.#lanes.get(name);
+    if (lane?.heldFor !== id) return;
+    lane.heldUntilMs = 0;
+    this.#schedule(lane);
+  }
+
+  /** Forgets all failures and pauses, because the settings have changed. */
+  reset(): void {
+    this.#recovered();
+    this.#nextStartMs = this.#throttledUntilMs = 0;
+    for (const lane of this.#lanes.values()) {
+      lane.failures = lane.retryAtMs = lane.pacedUntilMs = lane.restedAtMs = 0;
+      this.#schedule(lane, false);
+    }
+    this.#pump();
+  }
+
+  /** Starts no more tasks, and resolves when the running ones have ended. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    clearTimeout(this.#timer);
+    for (const { timer } of this.#lanes.values()) clearTimeout(timer);
+    await Promise.all(this.#running);
+  }
+
+  #remove(lane: Lane, task: Task): void {
+    const tasks = task.isBulk === true ? lane.bulk : lane.normal;
+    const at = indexOf(tasks, task.order);
+    if (at === 0) tasks.shift();
+    else tasks.splice(at, 1);
+    this.size -= 1;
+    this.bytes -= task.bytes;
+    // The backoff belongs to the task that failed, so it must not delay the next one.
+    if (at === 0 && (tasks === lane.normal || lane.normal.length === 0)) lane.failures = lane.retryAtMs = 0;
+  }
+
+  /** Puts a lane into its line, or sets its timer. An empty lane stays for as long as it limits the pace. */
+  #schedule(lane: Lane, mayStart = true): void {
+    if (lane.running !== undefined || this.#isStopped) return;
+    clearTimeout(lane.timer);
+    const dueMs = Math.max(lane.heldUntilMs, lane.retryAtMs, lane.size === 0 ? lane.restedAtMs : lane.pacedUntilMs);
+    const waitMs = dueMs - performance.now();
+    if (waitMs > 0 || lane.size === 0) lane.line = undefined;
+    if (waitMs > 0) lane.timer = setTimeout(() => this.#schedule(lane), Math.min(waitMs, TIMER_MAX_MS));
+    else if (lane.size === 0) this.#lanes.delete(lane.name);
+    else {
+      this.#lines[lane.normal.length === 0 ? "bulk" : lane.failures === 0 ? "fresh" : "retrying"].push(lane);
+      if (mayStart) this.#pump();
+    }
+  }
+
+  #nextLine(): Line | undefined {
+    const { fresh, retrying, bulk } = this.#lines;
+    // A lane that has not failed yet is the best test of a paused queue. Otherwise both kinds take turns.
+    const lines = this.#isPaused || this.#started % 2 === 0 ? [fresh, retrying] : [retrying, fresh];
+    // Bulk messages leave half of the slots free, so that slow calls cannot delay a normal message.
+    if (this.#running.size < this.#options.parallel / 2) lines.push(bulk);
+    return lines.find(({ first }) => first !== undefined);
+  }
+
+  #pump(): void {
+    clearTimeout(this.#timer);
+    while (!this.#isStopped && this.#running.size < this.#options.parallel) {
+      const line = this.#nextLine();
+      const lane = line?.first;
+      const task = lane?.normal[0] ?? lane?.bulk[0];
+      if (line === undefined || lane === undefined || task === undefined) return;
+      const nowMs = performance.now();
+      const waitMs = Math.max(this.#nextStartMs, this.#throttledUntilMs, this.#isPaused ? this.#probeAtMs : 0) - nowMs;
+      if (waitMs > 0) return void (this.#timer = setTimeout(() => this.#pump(), Math.min(waitMs, TIMER_MAX_MS)));
+      line.shift();
+      const intervalMs = 1000 / (this.#options.perSecond?.() ?? Infinity);
+      this.#nextStartMs = Math.max(this.#nextStartMs, nowMs - PACE_SLACK_MS) + intervalMs;
+      this.#probeAtMs = nowMs + this.#options.retryMs;
+      this.#started += 1;
+      lane.line = undefined;
+      lane.running = task;
+      const isAlone = lane.failures > 0 && this.#lastSuccessMs > lane.failingSinceMs;
+      const attempt = { failures: lane.failures, failingAloneMs: isAlone ? nowMs - lane.failingSinceMs : 0 };
+      const running = this.#options.run(task, attempt).then((outcome) => {
+        this.#running.delete(running);
+        lane.running = undefined;
+        this.#settle(lane, task, outcome, intervalMs);
+        this.#schedule(lane, false);
+        this.#pump();
+      });
+      this.#running.add(running);
+    }
+  }
+
+  #settle(lane: Lane, task: Task, outcome: Outcome, intervalMs: number): void {
+    const nowMs = performance.now();
+    if (outcome.result === "retry") return this.#failed(lane, outcome, nowMs);
+    if (outcome.result === "skipped") {
+      this.#nextStartMs -= intervalMs;
+      this.#probeAtMs = 0;
+    } else {
+      this.#recovered();
+      this.#lastSuccessMs = nowMs;
+      lane.failures = 0;
+      lane.heldFor = outcome.hold?.id;
+      lane.heldUntilMs = nowMs + (outcome.hold?.ms ?? 0);
+      if (outcome.limits !== undefined) {
+        const { perSecond, perSecondInConversation, burstInConversation } = outcome.limits;
+        const pauseMs = 1000 / perSecondInConversation;
+        this.#nextStartMs += Math.max(0, 1000 / perSecond - intervalMs);
+        lane.restedAtMs = Math.max(lane.restedAtMs, nowMs) + pauseMs;
+        lane.pacedUntilMs = lane.restedAtMs - (burstInConversation - 1) * pauseMs;
+      }
+      if (outcome.more === true) return;
+    }
+    this.#remove(lane, task);
+    this.#options.finished(task);
+  }
+
+  #failed(lane: Lane, failure: Retry, nowMs: number): void {
+    const { retryMs, retryMaxMs } = this.#options;
+    const backoffMs = (failures: number): number => Math.min(retryMaxMs, retryMs * 2 ** failures);
+    const { cause, afterMs } = failure;
+    if (cause === "account") {
+      // Calls that were in flight together are rejected together, and count once.
+      const pauseMs = nowMs < this.#throttledUntilMs ? 0 : backoffMs(this.#throttles++);
+      this.#throttledUntilMs = Math.max(this.#throttledUntilMs, nowMs + Math.max(pauseMs, afterMs ?? 0));
+    } else {
+      if (lane.failures === 0) lane.failingSinceMs = nowMs;
+      const hasExactPause = cause === "conversation" && afterMs !== undefined;
+      lane.retryAtMs = nowMs + Math.max(hasExactPause ? retryMs : backoffMs(lane.failures), afterMs ?? 0);
+      lane.failures += 1;
+    }
+    if (cause === "conversation") return;
+    this.#lastFailure = failure;
+    if (cause !== "account") this.#failures += cause === "attention" ? FAILURES_BEFORE_PAUSE : 1;
+  }
+
+  #recovered(): void {
+    this.#failures = this.#throttles = 0;
+    this.#lastFailure = undefined;
+  }
+}
+
+/** Node.js runs a longer timer at once. */
+const TIMER_MAX_MS = 2 ** 31 - 1;
+
+const indexOf = (tasks: readonly Task[], order: number): number =>
+  firstIndex(tasks.length, (at) => (tasks[at]?.order ?? 0) >= order);

@@ -1,0 +1,85 @@
+import { ConcordError } from "../../node/contract/errors.ts";
+import { InvariantError } from "../../node/machine/assert.ts";
+import type { Logger } from "../../node/observability/log.ts";
+import { STORAGE_CODES } from "../history/telemetry.ts";
+import type { Backlog, Task } from "./backlog.ts";
+import { type Attempt, type Outcome, Queue, type Timing } from "./queue.ts";
+
+/** One kind of work. */
+export interface Worker {
+  readonly parallel: number;
+  /** @param name - of the account or endpoint */
+  run(name: string, task: Task, attempt: Attempt): Promise<Outcome>;
+  perSecond?(name: string): number;
+}
+
+/** The queues of all accounts and endpoints, named `<kind>/<name>`. Their tasks are kept in the backlog. */
+export class Queues {
+  readonly #backlog: Backlog;
+  readonly #timing: Timing;
+  readonly #logger: Logger;
+  readonly #workers = new Map<string, Worker>();
+  readonly #queues = new Map<string, Queue>();
+  #isStopped = false;
+
+  constructor(backlog: Backlog, timing: Timing, logger: Logger) {
+    this.#backlog = backlog;
+    this.#timing = timing;
+    this.#logger = logger;
+  }
+
+  register(kind: string, worker: Worker): void {
+    this.#workers.set(kind, worker);
+  }
+
+  /** Adds a new task. It is durable after the next checkpoint. */
+  add(task: Task): void {
+    if (this.get(task.queue).add(task)) this.#backlog.add(task);
+  }
+
+  get(key: string): Queue {
+    const known = this.#queues.get(key);
+    if (known !== undefined) return known;
+    const [kind = "", name = ""] = key.split("/");
+    const worker = this.#workers.get(kind);
+    if (worker === undefined)
+      throw new ConcordError("CONCORD_DATA_NEWER", `The hub has queued work of the kind "${kind}". Upgrade Concord`);
+    const queue = new Queue({
+      ...this.#timing,
+      parallel: worker.parallel,
+      perSecond: () => worker.perSecond?.(name) ?? Infinity,
+      run: (task, attempt) => worker.run(name, task, attempt).catch((error: unknown) => this.#retry(key, error)),
+      finished: (task) => this.#backlog.finish(task),
+    });
+    if (this.#isStopped) void queue.stop();
+    this.#queues.set(key, queue);
+    return queue;
+  }
+
+  /** Unlike `get`, this creates no queue. */
+  find(key: string): Queue | undefined {
+    return this.#queues.get(key);
+  }
+
+  /** Returns the names of the accounts or endpoints that have had work of this kind. */
+  names(kind: string): string[] {
+    return [...this.#queues.keys()].flatMap((key) => (key.startsWith(`${kind}/`) ? key.slice(kind.length + 1) : []));
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await Promise.all([...this.#queues.values()].map((queue) => queue.stop()));
+  }
+
+  /** The hub's own storage has failed, which says nothing about the channel or endpoint. */
+  #retry(queue: string, error: unknown): Outcome {
+    if (error instanceof InvariantError) throw error;
+    const code = ConcordError.is(error) ? error.code : "CONCORD_INTERNAL";
+    // Other messages can quote content, which must stay out of the log.
+    const detail = STORAGE_CODES.has(code) ? (error as Error).message : stackOf(error);
+    this.#logger.error("A task failed and will be retried", { queue, code, detail });
+    return { result: "retry", cause: "conversation", code, detail };
+  }
+}
+
+const stackOf = (error: unknown): string => (error as Error | undefined)?.stack?.match(/^ +at .*$/m)?.[0].trim() ?? "";

@@ -1,0 +1,19 @@
+import type { PersonKey } from "../history/keys.ts";
+
+// A reference travels with a message to the channel, and comes back in its receipts. It reveals no name or address.
+
+export interface Reference {
+  readonly pseudonym: string;
+  readonly position: number;
+  readonly text: string;
+}
+
+/** The digest ties it to one history, because positions start again after an erasure. */
+export const referenceTo = (key: PersonKey, pseudonym: string, position: number): string =>
+  `${pseudonym}.${position}.${key.hash(`reference ${position}`)}`;
+
+/** Returns undefined for data that another application has attached. */
+export function parseReference(text = ""): Reference | undefined {
+  const [, pseudonym, position] = /^([0-9a-f]{32})\.(\d{1,15})\.[\w-]{20}$/.exec(text) ?? [];
+  return pseudonym === undefined ? undefined : { pseudonym, position: Number(position), text };
+}

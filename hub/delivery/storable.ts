@@ -1,0 +1,68 @@
+import { Type } from "typebox";
+import type { MessageEdited, MessageReceived } from "../connectors/connector.ts";
+import { checked, checkedName, checkSize } from "../history/input.ts";
+import { Message } from "../history/schema.ts";
+import type { ActiveAccount } from "./accounts.ts";
+import { personAt } from "./directory.ts";
+
+// A channel's delivery is never rejected for its content, so these functions make any content fit the history.
+
+const FIELDS = ["text", "sender", "senderName", "choice", "location", "reaction", "thread", "album", "files"] as const;
+const Content = Type.Pick(Message, [...FIELDS, "channelId", "native"]);
+export type Content = Pick<Message, (typeof FIELDS)[number] | "channelId" | "native">;
+
+const DESCRIPTION_CHARACTERS = 1000;
+/** Even if every character needs an escape, this much text is below the size limit of a message. */
+const TEXT_CHARACTERS = 32 * 1024;
+
+export const storableText = (text: string, length = DESCRIPTION_CHARACTERS): string =>
+  text.slice(0, length).toWellFormed();
+
+function passes(check: () => unknown): boolean {
+  try {
+    check();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+export const isName = (name: unknown): name is string => passes(() => checkedName("name", name));
+
+export const isAddress = (account: ActiveAccount, address: unknown): address is string =>
+  isName(address) && isName(personAt(account, address));
+
+/** Falls back to the current time if the channel's is missing or absurd. */
+export const timeOf = (timeMs = NaN): string =>
+  new Date(timeMs > 0 && timeMs < Date.UTC(9999) ? timeMs : Date.now()).toISOString();
+
+export interface Storable {
+  readonly content: Content;
+  /** The whole event as JSON, if it is too large for a message. It becomes an attachment. */
+  readonly overflow?: string;
+}
+
+export function storable(event: Partial<MessageReceived> | Partial<MessageEdited>): Storable {
+  const wellFormed = (value: unknown): unknown => (typeof value === "string" ? value.toWellFormed() : value);
+  const fields = Object.fromEntries(FIELDS.map((field) => [field, wellFormed(event[field])]));
+  const channelId = isName(event.channelId) ? event.channelId : undefined;
+  const files = event.files?.map((file) => ({
+    ...file,
+    name: wellFormed(file.name),
+    pending: file.channelId !== undefined && file.error === undefined ? true : undefined,
+  }));
+  const known = { ...fields, channelId, files: files?.length === 0 ? undefined : files };
+  const text = typeof event.text === "string" ? event.text.toWellFormed() : undefined;
+  // Each candidate keeps everything, in a form that is less convenient than the one before.
+  const candidates = [
+    () => ({ ...known, native: event.native }),
+    () => ({ ...known, native: JSON.stringify(event.native) }),
+    () => ({ channelId, text, native: JSON.stringify(event) }),
+  ];
+  for (const candidate of candidates) {
+    let content: Content = {};
+    if (passes(() => checkSize("event", (content = checked("event", Content, candidate()))))) return { content };
+  }
+  const content = checked("event", Content, { channelId, text: text && storableText(text, TEXT_CHARACTERS) });
+  return { content, overflow: JSON.stringify(event) };
+}

@@ -1,0 +1,155 @@
+import type { Retry } from "../connectors/connector.ts";
+import { signedHeaders } from "../connectors/signature.ts";
+import { changeIn, type FeedItem } from "../history/feed.ts";
+import { checked } from "../history/input.ts";
+import { deletedMessage } from "../history/messages.ts";
+import { mapInParallel } from "../history/mutex.ts";
+import type { MessageEvent, Page, PageOptions } from "../history/schema.ts";
+import { decodeTask, encodeTask, type Task, taskFor } from "./backlog.ts";
+import { type Context, newestFirst, retryAfter, rowFor } from "./context.ts";
+import type { Endpoint, Endpoints } from "./endpoints.ts";
+import { pageOfRows } from "./failed-messages.ts";
+import { type Attempt, DONE, type Outcome, SKIPPED } from "./queue.ts";
+import { type FailedEvent, RetryRequest, type RetryReport } from "./schema.ts";
+import { DELIVERIES } from "./telemetry.ts";
+
+const PARALLEL_CALLS = 256;
+
+/** An event that was set aside. */
+type FailedTask = Task & { readonly problem?: string };
+
+/** Sends every event to the endpoints that want it, in each person's order. */
+export class Webhooks {
+  readonly #context: Context;
+  readonly #endpoints: Endpoints;
+  readonly #waitingBytesMax: number;
+
+  constructor(context: Context, endpoints: Endpoints, waitingBytesMax: number) {
+    this.#context = context;
+    this.#endpoints = endpoints;
+    this.#waitingBytesMax = waitingBytesMax;
+    const run = (name: string, task: Task, attempt: Attempt): Promise<Outcome> => this.#run(name, task, attempt);
+    context.queues.register("webhook", { parallel: PARALLEL_CALLS, run });
+  }
+
+  consume(item: FeedItem): void {
+    const { type, timeMs } = item.change;
+    let payload: Uint8Array | undefined;
+    for (const { name, types, isDisabled, createdMs } of this.#endpoints.all()) {
+      if (isDisabled || timeMs < createdMs || types?.includes(`message.${type}`) === false) continue;
+      // The record is a view of its whole journal entry, which a waiting task must not keep in memory.
+      payload ??= Buffer.from(item.encrypted);
+      this.#context.queues.add({ ...taskFor(`webhook/${name}`, item), payload, bytes: payload.length });
+    }
+  }
+
+  /** Disables the endpoints whose events would fill the store. */
+  async sweep(): Promise<void> {
+    for (const { name, isDisabled } of this.#endpoints.all()) {
+      if (isDisabled || this.#context.queues.get(`webhook/${name}`).bytes <= this.#waitingBytesMax) continue;
+      this.#context.logger.error("An endpoint was disabled, because too many events were waiting", { endpoint: name });
+      await this.#endpoints.disable(name);
+    }
+  }
+
+  /** Reacts to an endpoint that was saved, disabled or removed. */
+  async changed(name: string): Promise<void> {
+    const { queues, backlog, store } = this.#context;
+    const queue = queues.get(`webhook/${name}`);
+    const endpoint = this.#endpoints.find(name);
+    if (endpoint?.isDisabled !== false) for (const task of queue.takeExpired(Infinity)) backlog.finish(task);
+    queue.reset();
+    if (endpoint === undefined) await store.delete({ prefix: this.#failedPrefix(name) });
+  }
+
+  countFailed(name: string): Promise<number> {
+    return this.#context.store.count({ prefix: this.#failedPrefix(name) });
+  }
+
+  /** Lists the events that were set aside, newest first. */
+  async failed(name: string, options: PageOptions = {}): Promise<Page<FailedEvent>> {
+    this.#endpoints.require(name);
+    const page = await pageOfRows(this.#context, this.#failedPrefix(name), options);
+    const events = await mapInParallel(page.items.map(decodeTask), async (task: FailedTask) => {
+      const event = await this.#eventOf(task);
+      if (event === undefined) return [];
+      const row = await this.#context.engine.read(task.pseudonym, (person) => rowFor(person, task));
+      // The list must not show content that has been deleted since.
+      const data = row === undefined ? deletedMessage(event.data, event.data.changed) : event.data;
+      return [{ id: idOf(task), ...event, data, problem: task.problem ?? "" }];
+    });
+    return { ...page, items: events.flat() };
+  }
+
+  /** Puts events that were set aside back into the queue, and ends the pauses of the others. */
+  async retry(name: string, given: unknown): Promise<RetryReport> {
+    const { store, queues, backlog } = this.#context;
+    this.#endpoints.require(name);
+    const { ids } = checked("request", RetryRequest, given);
+    const wanted = ids && new Set(ids);
+    const rows = (await store.list({ prefix: this.#failedPrefix(name) }))
+      .map((row) => ({ key: row.key, task: decodeTask(row.text()) }))
+      .filter(({ task }) => wanted?.has(idOf(task)) !== false)
+      .sort((a, b) => a.task.order - b.task.order);
+    for (const { task } of rows) queues.add(task);
+    queues.get(`webhook/${name}`).reset();
+    await backlog.checkpoint();
+    await mapInParallel(rows, ({ key }) => store.delete(key));
+    return { retried: rows.length };
+  }
+
+  async #run(name: string, task: Task, { failingAloneMs }: Attempt): Promise<Outcome> {
+    const { backlog, store, times } = this.#context;
+    const event = await this.#eventOf(task);
+    const endpoint = this.#endpoints.find(name);
+    if (event === undefined || endpoint?.isDisabled !== false) return SKIPPED;
+    const startedMs = Date.now();
+    const failure = await this.#call(endpoint, idOf(task), event);
+    const isSetAside = failure !== undefined && failingAloneMs >= times.setAsideMs;
+    DELIVERIES.publish({
+      ...{ step: "webhook", target: name, code: failure?.code, traceparent: event.data.traceparent },
+      ...{ durationMs: Date.now() - startedMs, waitedMs: startedMs - task.createdMs },
+      result: failure === undefined ? "ok" : isSetAside ? "failed" : "retry",
+    });
+    if (failure === undefined) return DONE;
+    if (!isSetAside) return failure;
+    const failed: FailedTask = { ...task, problem: failure.detail };
+    const key = `${this.#failedPrefix(name)}${newestFirst(task.createdMs)}-${idOf(task)}`;
+    await store.put(key, encodeTask(failed, await backlog.payloadOf(task)));
+    return SKIPPED;
+  }
+
+  async #call({ url, secret }: Endpoint, id: string, event: MessageEvent): Promise<Retry | undefined> {
+    const { http, signal, times } = this.#context;
+    const body = JSON.stringify(event);
+    const { traceparent } = event.data;
+    const headers = { ...signedHeaders(secret, id, body), ...(traceparent && { traceparent }) };
+    try {
+      const response = await http.open({ method: "POST", url, headers, body, timeoutMs: times.webhookMs }, { signal });
+      response.discard();
+      const { status } = response;
+      if (status >= 200 && status < 300) return undefined;
+      const afterMs = Math.min(1000 * Number(response.headers["retry-after"]), times.retryMaxMs) || undefined;
+      const detail = `The endpoint returned the status ${status}, expected 2xx. Check its URL and its logs`;
+      return { result: "retry", cause: "channel", code: String(status), afterMs, detail };
+    } catch (error) {
+      return retryAfter(error);
+    }
+  }
+
+  /** Returns undefined if the person was erased. */
+  async #eventOf(task: Task): Promise<MessageEvent | undefined> {
+    const { engine, backlog } = this.#context;
+    const key = await engine.keyOf(task.pseudonym);
+    const change = key?.id === task.personId ? changeIn(key, await backlog.payloadOf(task)) : undefined;
+    if (change === undefined) return undefined;
+    return { type: `message.${change.type}`, timestamp: new Date(change.timeMs).toISOString(), data: change.message };
+  }
+
+  #failedPrefix(name: string): string {
+    return `${this.#context.prefix}failed-events/${name}/`;
+  }
+}
+
+/** It is the same for every attempt and every endpoint. */
+const idOf = ({ personId, order }: Task): string => `evt_${personId}_${order}`;

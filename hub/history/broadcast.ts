@@ -1,0 +1,71 @@
+import { Readable } from "node:stream";
+import { ConcordError } from "../../node/contract/errors.ts";
+import { erasedEvent, eventOf, type Notice } from "./follower.ts";
+import { ignore } from "./mutex.ts";
+import type { HistoryEvent } from "./schema.ts";
+
+/** A follower of all people cannot catch up from stored messages, so it fails when this much is unread. */
+const QUEUE_BYTES = 16 * 1024 * 1024;
+
+interface Queued {
+  readonly event: HistoryEvent;
+  readonly bytes: number;
+}
+
+/** Passes the durable changes of all people to live followers. */
+export class Broadcast {
+  /** The unread bytes of each follower. */
+  readonly #followers = new Map<Readable, number>();
+
+  notify(notice: Notice, person: string, durable: Promise<void>): void {
+    if (this.#followers.size === 0) return;
+    durable.then(() => this.#push({ event: eventOf(notice, person), bytes: notice.row.json.length }), ignore);
+  }
+
+  notifyErased(person: string): void {
+    this.#push({ event: erasedEvent(person), bytes: 0 });
+  }
+
+  /** Subscribes at once, not at the first iteration. */
+  follow(signal?: AbortSignal): AsyncIterable<HistoryEvent> {
+    const followers = this.#followers;
+    const queue = new Readable({ objectMode: true, read: ignore }).on("error", ignore);
+    const end = (): void => this.#end(queue);
+    followers.set(queue, 0);
+    signal?.addEventListener("abort", end);
+    if (signal?.aborted === true) end();
+    return (async function* (): AsyncGenerator<HistoryEvent> {
+      try {
+        for await (const { event, bytes } of queue as AsyncIterable<Queued>) {
+          const unread = followers.get(queue);
+          if (unread === undefined) return;
+          followers.set(queue, unread - bytes);
+          yield event;
+        }
+      } finally {
+        signal?.removeEventListener("abort", end);
+        followers.delete(queue);
+      }
+    })();
+  }
+
+  close(): void {
+    for (const queue of this.#followers.keys()) this.#end(queue);
+  }
+
+  #end(queue: Readable): void {
+    if (this.#followers.delete(queue)) queue.push(null);
+  }
+
+  #push(queued: Queued): void {
+    for (const [queue, unread] of this.#followers) {
+      this.#followers.set(queue, unread + queued.bytes);
+      if (unread < QUEUE_BYTES) queue.push(queued);
+      else {
+        this.#followers.delete(queue);
+        const message = "The follower reads too slowly and has missed events. Use an endpoint to get every event";
+        queue.destroy(new ConcordError("CONCORD_TOO_MANY_REQUESTS", message));
+      }
+    }
+  }
+}
