@@ -1,0 +1,32 @@
+// Meta adds fields, omits them and changes their types without notice. These readers never throw, so that one odd
+// item cannot hide the others of its delivery.
+
+export const objectOf = (value: unknown): Record<string, unknown> =>
+  typeof value === "object" && value !== null && !Array.isArray(value) ? (value as Record<string, unknown>) : {};
+
+export const valueAt = (value: unknown, ...path: string[]): unknown =>
+  path.reduce((found, name) => objectOf(found)[name], value);
+
+/** Also reads an id that arrives as a JSON number. An empty string counts as absent. */
+export function textAt(value: unknown, ...path: string[]): string | undefined {
+  const found = valueAt(value, ...path);
+  return typeof found === "number" || (typeof found === "string" && found !== "") ? String(found) : undefined;
+}
+
+/** A single item in place of a list counts as a list of one. */
+export const listAt = (value: unknown, ...path: string[]): unknown[] => [valueAt(value, ...path) ?? []].flat();
+
+export const hasOnly = (value: unknown, names: readonly string[]): boolean =>
+  Object.keys(objectOf(value)).every((name) => names.includes(name));
+
+/** Returns Unix milliseconds. Meta uses both seconds and milliseconds, even within one channel. */
+export function timeAt(value: unknown, ...path: string[]): number | undefined {
+  const time = Number(textAt(value, ...path));
+  return time > 0 && time < 1e14 ? Math.round(time < 1e11 ? time * 1000 : time) : undefined;
+}
+
+export function coordinatesAt(value: unknown, latitudeName: string, longitudeName: string) {
+  const latitude = Number(textAt(value, latitudeName));
+  const longitude = Number(textAt(value, longitudeName));
+  return Math.abs(latitude) <= 90 && Math.abs(longitude) <= 180 ? { latitude, longitude } : undefined;
+}
