@@ -1,11 +1,10 @@
+import { fieldsOf } from "../content.ts";
+
 // Meta adds fields, omits them and changes their types without notice. These readers never throw, so that one odd
 // item cannot hide the others of its delivery.
 
-export const objectOf = (value: unknown): Record<string, unknown> =>
-  typeof value === "object" && value !== null && !Array.isArray(value) ? (value as Record<string, unknown>) : {};
-
 export const valueAt = (value: unknown, ...path: string[]): unknown =>
-  path.reduce((found, name) => objectOf(found)[name], value);
+  path.reduce((found, name) => fieldsOf(found)[name], value);
 
 /** Also reads an id that arrives as a JSON number. An empty string counts as absent. */
 export function textAt(value: unknown, ...path: string[]): string | undefined {
@@ -17,7 +16,7 @@ export function textAt(value: unknown, ...path: string[]): string | undefined {
 export const listAt = (value: unknown, ...path: string[]): unknown[] => [valueAt(value, ...path) ?? []].flat();
 
 export const hasOnly = (value: unknown, names: readonly string[]): boolean =>
-  Object.keys(objectOf(value)).every((name) => names.includes(name));
+  Object.keys(fieldsOf(value)).every((name) => names.includes(name));
 
 /** Returns Unix milliseconds. Meta uses both seconds and milliseconds, even within one channel. */
 export function timeAt(value: unknown, ...path: string[]): number | undefined {

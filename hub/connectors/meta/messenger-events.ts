@@ -1,5 +1,6 @@
 import type { ChannelEvent, IncomingFile, MessageReceived, Notice } from "../connector.ts";
-import { coordinatesAt, hasOnly, listAt, objectOf, textAt, timeAt, valueAt } from "./fields.ts";
+import { fieldsOf } from "../content.ts";
+import { coordinatesAt, hasOnly, listAt, textAt, timeAt, valueAt } from "./fields.ts";
 
 // Messenger and Instagram use the same webhooks. Instagram forbids copies of media, and of messages that were unsent.
 
@@ -46,7 +47,7 @@ function readItem(item: unknown, accountId: string | undefined, platform: Platfo
   if (address === undefined) return [];
   const event = { ...rest, address };
   const kind = byAccount ? "echo" : "message";
-  const { message, message_edit: edit, reaction, postback, delivery, read } = objectOf(item);
+  const { message, message_edit: edit, reaction, postback, delivery, read } = fieldsOf(item);
   const channelId = textAt(message ?? edit ?? reaction ?? postback ?? read, "mid");
   // Reactions and older postbacks have no id of their own.
   const keyOf = (detail: unknown) => JSON.stringify([event.timeMs, detail]);
@@ -81,9 +82,9 @@ function readItem(item: unknown, accountId: string | undefined, platform: Platfo
 /** The deletion of a message does not reach a notice, so on Instagram a notice keeps only the message's id. */
 function noticeOf(list: string, item: unknown, accountId: string | undefined, platform: Platform): Notice {
   const { address, timeMs } = partiesOf(item, accountId);
-  const { message, message_edit: edit } = objectOf(item);
+  const { message, message_edit: edit } = fieldsOf(item);
   const content = platform === "Instagram" && (message ?? edit);
-  const kept = content ? { ...objectOf(item), [message ? "message" : "message_edit"]: { mid: textAt(content, "mid") } } : item;
+  const kept = content ? { ...fieldsOf(item), [message ? "message" : "message_edit"]: { mid: textAt(content, "mid") } } : item;
   const policy = valueAt(item, "policy-enforcement") ?? valueAt(item, "policy_enforcement");
   const problem =
     valueAt(policy, "action") === "block"

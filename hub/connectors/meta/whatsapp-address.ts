@@ -1,3 +1,5 @@
+import { invalid } from "../content.ts";
+
 /** A business-scoped user id, which stands for a person who hides their number. */
 export const isUserId = (address: string): boolean => /^[A-Z]{2}\.(ENT\.)?[A-Za-z\d]{1,128}$/.test(address);
 
@@ -24,9 +26,8 @@ const toAscii = (given: string): string =>
     .replace(/\p{Nd}/gu, asciiDigit)
     .trim();
 
-function invalid(cause: string): never {
-  throw new Error(`The WhatsApp address ${cause}. Use a number with its country code, such as +1 555 555 0101.`);
-}
+const noAddress = (cause: string) =>
+  invalid(`The WhatsApp address ${cause}. Use a number with its country code, such as +1 555 555 0101`);
 
 /** Returns the digits of a phone number, or the id of a user or group. It never guesses a missing or surplus digit. */
 export function whatsappAddress(given: string): string {
@@ -38,10 +39,10 @@ export function whatsappAddress(given: string): string {
   // In "+44 (0)20 …", the writer marks the zero as the one that is left out after a country code.
   const compact = typed.replace(/(?<=\d[\s).-]{0,3})\(\s?0\s?\)/, "").replace(SEPARATORS, "");
   const [, prefix, digits] = /^(\+|00)?(\d+)$/.exec(compact) ?? [];
-  if (digits === undefined) invalid("is not a phone number, a user id or a group id");
-  if (/^\d{7,}\.0+$/.test(typed)) invalid("is a decimal number, as spreadsheets write it");
+  if (digits === undefined) throw noAddress("is not a phone number, a user id or a group id");
+  if (/^\d{7,}\.0+$/.test(typed)) throw noAddress("is a decimal number, as spreadsheets write it");
   const looksNational = /^(\(|\d{3}\D\d{3}\D\d{4}$)/.test(typed);
-  if (digits.startsWith("0") || (prefix === undefined && looksNational)) invalid("has no country code");
-  if (digits.length < 7 || digits.length > 15) invalid(`has ${digits.length} digits, but phone numbers have 7 to 15`);
+  if (digits.startsWith("0") || (prefix === undefined && looksNational)) throw noAddress("has no country code");
+  if (digits.length < 7 || digits.length > 15) throw noAddress(`has ${digits.length} digits, but phone numbers have 7 to 15`);
   return digits;
 }

@@ -1,6 +1,7 @@
 import type { ChannelEvent, MessageReceived, Notice, Receipt } from "../connector.ts";
+import { fieldsOf, present } from "../content.ts";
 import { failureOf, WHATSAPP_ERRORS } from "./errors.ts";
-import { coordinatesAt, hasOnly, listAt, objectOf, textAt, timeAt, valueAt } from "./fields.ts";
+import { coordinatesAt, hasOnly, listAt, textAt, timeAt, valueAt } from "./fields.ts";
 
 /** The parts of a change that all its items share. */
 interface Change {
@@ -43,14 +44,13 @@ function contentOf(message: unknown): Pick<MessageReceived, "text" | "files" | "
   const type = textAt(message, "type") ?? "text";
   const body = valueAt(message, type);
   if (MEDIA_TYPES.includes(type)) {
-    const [channelId, name, mediaType] = ["id", "filename", "mime_type"].map((field) => textAt(body, field));
-    const file = channelId && { channelId, ...(name && { name }), ...(mediaType && { type: mediaType }) };
-    return { text: textAt(body, "caption"), files: file ? [file] : undefined };
+    const file = present({ channelId: textAt(body, "id"), name: textAt(body, "filename"), type: textAt(body, "mime_type") });
+    return { text: textAt(body, "caption"), files: file.channelId ? [file] : undefined };
   }
   if (type === "location") {
-    const [name, address] = [textAt(body, "name"), textAt(body, "address")];
+    const place = present({ name: textAt(body, "name"), address: textAt(body, "address") });
     const coordinates = coordinatesAt(body, "latitude", "longitude");
-    return { location: coordinates && { ...coordinates, ...(name && { name }), ...(address && { address }) } };
+    return { location: coordinates && { ...coordinates, ...place } };
   }
   if (type === "interactive") {
     const reply = valueAt(body, "button_reply") ?? valueAt(body, "list_reply");
@@ -94,7 +94,7 @@ function readMessage(item: unknown, change: Change, kind: "message" | "echo"): C
   }
   const content = contentOf(item);
   const isPlain = content.text !== undefined && hasOnly(item, PLAIN_TEXT) && change.errors === undefined;
-  const native = isPlain ? undefined : { ...(change.errors ? { errors: change.errors } : {}), ...objectOf(item) };
+  const native = isPlain ? undefined : { ...present({ errors: change.errors }), ...fieldsOf(item) };
   return [{ kind, ...common, channelId, replyTo: textAt(item, "context", "id"), ...content, native }];
 }
 
@@ -144,7 +144,7 @@ function restrictionOf(field: string | undefined, value: unknown): string | unde
 }
 
 function readChange(native: unknown): ChannelEvent[] {
-  const value = objectOf(valueAt(native, "value"));
+  const value = fieldsOf(valueAt(native, "value"));
   const accountId = textAt(value, "metadata", "phone_number_id");
   const field = textAt(native, "field");
   const contacts = new Map<string | undefined, unknown>();

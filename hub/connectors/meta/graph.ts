@@ -1,0 +1,147 @@
+import { createHash, createHmac, timingSafeEqual } from "node:crypto";
+import { Type } from "typebox";
+import type { MessageFile } from "../../history/schema.ts";
+import type { ChannelEvent, Connector, Draft, Exchange, Hook, HttpRequest, Received, Retry } from "../connector.ts";
+import { checkLimit, describeFile, fieldsOf, invalid } from "../content.ts";
+import { type ErrorTable, INVALID_TOKEN, problemOf } from "./errors.ts";
+import { listAt, textAt, valueAt } from "./fields.ts";
+
+// The parts of Meta's Graph API that WhatsApp, Messenger and Instagram share.
+
+/** Meta names the last day of a version only later, but guarantees two years from its release. */
+const GRAPH_API = { version: "v27.0", ends: "2028-11-04" };
+
+export const VERSION_IN_URL = /\/v\d+\.\d+\/*$/;
+export const MEGABYTE = 1024 * 1024;
+
+/** YAML and JSON let people write an id as a number. One beyond 2⁵³ may have been rounded, and must be a string. */
+export type GraphId = string | number;
+export const graphId = (description: string) =>
+  Type.Union([Type.String({ pattern: "^[\\w-]+$" }), Type.Integer({ minimum: 1, maximum: Number.MAX_SAFE_INTEGER })], {
+    description,
+  });
+
+export type GraphSettings = Readonly<Record<"token" | "appSecret" | "verifyToken" | "apiUrl", string>>;
+
+export const graphSettings = (host: string) => ({
+  token: Type.String({ pattern: "^[!-~]+$", writeOnly: true, description: "The access token." }),
+  appSecret: Type.String({ minLength: 1, writeOnly: true, description: "The secret with which Meta signs webhooks." }),
+  verifyToken: Type.String({
+    minLength: 1,
+    writeOnly: true,
+    description: "A secret of your choice, which you also enter beside the callback URL at Meta.",
+  }),
+  apiUrl: Type.String({ default: `https://${host}/${GRAPH_API.version}`, description: "The base URL of the API." }),
+});
+
+export const bearer = ({ token }: GraphSettings) => ({ authorization: `Bearer ${token}` });
+
+/** A request with a body is a POST. */
+export function graph(settings: GraphSettings, path: string, body?: Pick<HttpRequest, "json" | "form">): HttpRequest {
+  const url = `${settings.apiUrl.replace(/\/+$/, "")}/${path}`;
+  return { method: body ? "POST" : "GET", url, headers: bearer(settings), ...body };
+}
+
+const digestOf = (text: string) => createHash("sha256").update(text).digest();
+/** Comparing digests takes the same time for every length and content. */
+const isSame = (given: string, expected: string) => timingSafeEqual(digestOf(given), digestOf(expected));
+
+export const graphMethods: Pick<Connector<GraphSettings>, "verify" | "challenge" | "apiEnds"> = {
+  verify({ headers, body }, { settings }) {
+    const signature = createHmac("sha256", settings.appSecret).update(body).digest("hex");
+    return isSame(headers["x-hub-signature-256"]?.toLowerCase() ?? "", `sha256=${signature}`);
+  },
+  challenge(query, { settings }) {
+    const isAuthentic = isSame(query.get("hub.verify_token") ?? "", settings.verifyToken);
+    return isAuthentic && query.get("hub.mode") === "subscribe" ? (query.get("hub.challenge") ?? undefined) : undefined;
+  },
+  apiEnds: ({ apiUrl }) => (apiUrl.includes(`/${GRAPH_API.version}`) ? GRAPH_API.ends : undefined),
+};
+
+/** Reads every entry of a delivery. An entry or body without events becomes a notice. */
+export function readDelivery({ json, body }: Hook, readEntry: (entry: unknown) => ChannelEvent[]): Received {
+  const orNotice = (events: ChannelEvent[], native: () => unknown): ChannelEvent[] =>
+    events.length > 0 ? events : [{ kind: "notice", native: native() }];
+  const events = listAt(json, "entry").flatMap((entry) => orNotice(readEntry(entry), () => ({ entry: [entry] })));
+  return { events: orNotice(events, () => json ?? new TextDecoder().decode(body)) };
+}
+
+/** Meta rejects a text that has only white space. */
+export const visibleText = ({ text }: Draft): string | undefined => (text?.trim() ? text : undefined);
+
+const isEmoji = (text: string): boolean =>
+  text.length <= 32 &&
+  /[\p{Extended_Pictographic}\p{Regional_Indicator}]|\u20e3/u.test(text) &&
+  [...new Intl.Segmenter().segment(text)].length === 1;
+
+/** Checks the rules of all three channels. */
+export function checkDraft(channel: string, { thread, reaction, native }: Draft): void {
+  if (thread !== undefined) throw invalid(`${channel} has no threads. Remove thread`);
+  if (reaction && !isEmoji(reaction))
+    throw invalid(`A reaction on ${channel} is exactly one emoji. Pass one, or an empty string to remove it`);
+  // The message would be stored in one person's history and reach another.
+  if (["to", "recipient"].some((name) => name in fieldsOf(native)))
+    throw invalid("native cannot change the recipient. Name the person in to");
+}
+
+/** The size of a linked file is known only if the caller gives it. */
+export function checkFile(channel: string, file: MessageFile, kind: string, limit: number): void {
+  const what = `The ${kind} ${JSON.stringify(describeFile(file).name)}`;
+  if (file.bytes === 0) throw invalid(`${what} is empty, which ${channel} rejects. Upload it again with its content`);
+  checkLimit(`${channel} (${limit / MEGABYTE} MB)`, what, file.bytes ?? 0, limit, "bytes");
+  if (file.id === undefined && !/^https?:$/.test(URL.parse(file.url ?? "")?.protocol ?? ""))
+    throw invalid(`${what} has no HTTP or HTTPS URL, so ${channel} cannot fetch it. Upload it instead`);
+}
+
+/** Returns the channel's id of the attachment. */
+export function* upload(request: HttpRequest, idName: string, errors: ErrorTable) {
+  const response = yield request;
+  return problemOf(response, errors) ?? textAt(response.json, idName) ?? incomplete(idName);
+}
+
+export const incomplete = (field: string): Retry => ({
+  result: "retry",
+  cause: "channel",
+  detail: `Meta's response has no ${field}. If this continues, check the account's apiUrl.`,
+});
+
+export const NO_ORIGINAL = {
+  result: "rejected",
+  reason: "content",
+  detail: "The message to react to was deleted, or never reached the channel.",
+} as const;
+
+/** Providers implement only a part of the API, so a check reports no other error than an invalid token. */
+export function* inspect(request: HttpRequest, errors: ErrorTable): Exchange<{ json: unknown; problem?: Retry }> {
+  const response = yield request;
+  const problem = problemOf(response, errors);
+  const isInvalid = problem?.result === "retry" && problem.code === INVALID_TOKEN;
+  return { json: response.json, ...(isInvalid && { problem }) };
+}
+
+/**
+ * Subscribes the token's app to an account's webhooks, because Meta ends a subscription whose deliveries keep failing.
+ * A complete subscription is left alone, since a new one would reset its fields and its callback URL.
+ */
+export function* renewSubscription(
+  settings: GraphSettings,
+  id: GraphId,
+  fields: readonly string[],
+  errors: ErrorTable,
+): Exchange<Retry | undefined> {
+  const path = `${id}/subscribed_apps`;
+  const { json, problem } = yield* inspect(graph(settings, path), errors);
+  const apps = valueAt(json, "data");
+  if (problem || !Array.isArray(apps)) return problem;
+  // Instagram has no such path, and lists only the token's own app.
+  const appId = apps.length > 0 ? textAt((yield graph(settings, "app")).json, "id") : undefined;
+  const idOf = (app: unknown) => textAt(app, "id") ?? textAt(app, "whatsapp_business_api_data", "id");
+  const own: unknown = apps.find((app) => appId === undefined || idOf(app) === appId);
+  const current = listAt(own, "subscribed_fields");
+  if (own !== undefined && fields.every((field) => current.includes(field))) return undefined;
+
+  const all = [...new Set([...current, ...fields])].join(",");
+  const failure = problemOf(yield graph(settings, path, { json: all ? { subscribed_fields: all } : {} }), errors);
+  if (own !== undefined || failure?.result !== "retry" || failure.cause !== "attention") return undefined;
+  return { ...failure, detail: `The app gets no webhooks for this account, and cannot subscribe. ${failure.detail}` };
+}
