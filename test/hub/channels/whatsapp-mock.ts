@@ -1,0 +1,99 @@
+import { graphError, MockGraph } from "./meta-mock.ts";
+import type { MockFile, MockRequest, MockResponse } from "./mock.ts";
+
+interface Content {
+  id?: string;
+  link?: string;
+  body?: string | { text: string };
+  caption?: string;
+}
+
+const seconds = () => String(Math.floor(Date.now() / 1000));
+
+/** WhatsApp's Cloud API for one phone number. */
+export class MockWhatsApp extends MockGraph {
+  readonly id: string;
+  /** Uploaded and received files by id. */
+  readonly media = new Map<string, MockFile>();
+  /** The `wa_id` of each number for which it differs from the number. */
+  readonly waIds = new Map<string, string>();
+  /** How many of the next download links have already expired. */
+  expiredLinks = 0;
+
+  constructor(id = "100000000000001") {
+    super();
+    this.id = id;
+  }
+
+  get account() {
+    return { type: "whatsapp", phoneNumberId: this.id, ...this.settings };
+  }
+
+  /** Wraps the `value` of a change in a delivery. */
+  delivery(value: object, field = "messages") {
+    const metadata = { display_phone_number: "15555550100", phone_number_id: this.id };
+    const changes = [{ value: { messaging_product: "whatsapp", metadata, ...value }, field }];
+    return { object: "whatsapp_business_account", entry: [{ id: "100000000000002", changes }] };
+  }
+
+  /** Returns the delivery of a text, or of other fields such as `{type: "image", image}`. Sign it with `hook`. */
+  message(from: string, content: string | object, id = this.newId("wamid.in")) {
+    const fields = typeof content === "string" ? { type: "text", text: { body: content } } : content;
+    const contacts = [{ profile: { name: "Ann Example" }, wa_id: from }];
+    return this.delivery({ contacts, messages: [{ from, id, timestamp: seconds(), ...fields }] });
+  }
+
+  /** Returns the delivery of a receipt for a message that the person saw, by default the last. */
+  receipt(address: string, status: string, fields: object = {}, seen = this.seen(address).at(-1)) {
+    const reference = seen?.request.fields["biz_opaque_callback_data"];
+    const receipt = { id: seen?.channelId, status, timestamp: seconds(), recipient_id: address };
+    return this.delivery({ statuses: [{ ...receipt, biz_opaque_callback_data: reference, ...fields }] });
+  }
+
+  protected route(request: MockRequest, path: string): MockResponse | undefined {
+    if (path === `${this.id}/messages`) return this.#send(request);
+    if (path === `${this.id}/media` && request.files["file"] && request.fields["messaging_product"] === "whatsapp") {
+      const id = this.newId("5000");
+      this.media.set(id, request.files["file"]);
+      return { json: { id } };
+    }
+    const file = this.media.get(path.replace("links/", ""));
+    if (path.startsWith("links/")) return file ? { headers: { "content-type": file.type }, body: file.content } : { status: 404 };
+    const link = file && (this.expiredLinks-- > 0 ? "expired" : path);
+    return file && { json: { id: path, url: `${this.url}/links/${link}`, mime_type: file.type } };
+  }
+
+  protected recipientOf({ path, fields }: MockRequest): string | undefined {
+    const given = path.endsWith("/messages") ? ((fields["to"] ?? fields["recipient"]) as string | undefined) : undefined;
+    return given && (this.waIds.get(given) ?? given);
+  }
+
+  protected rateLimited(): MockResponse {
+    return graphError(130429, undefined, 429);
+  }
+
+  protected override listed(id: string): unknown {
+    return { whatsapp_business_api_data: { id } };
+  }
+
+  #send(request: MockRequest): MockResponse {
+    const { messaging_product, status, to, recipient, recipient_type, type = "text" } = request.fields as Record<string, string>;
+    if (messaging_product !== "whatsapp") return graphError(100);
+    if (status === "read") return { json: { success: true } };
+    const address = this.recipientOf(request);
+    const content = request.fields[type] as Content | undefined;
+    if (address === undefined || content === undefined) return graphError(100);
+    const isGroup = recipient_type === "group";
+    if (to !== undefined && /^\d+$/.test(to) === isGroup) return graphError(131009);
+    if (content.id !== undefined && !this.media.has(content.id)) return graphError(131053);
+    const text = typeof content.body === "object" ? content.body.text : (content.body ?? content.caption);
+    if (Array.from(text ?? "").length > (type === "text" ? 4096 : 1024)) return graphError(100);
+    if (type === "audio" && text !== undefined) return graphError(100);
+    if (type !== "template" && this.closedWindows.has(address)) return graphError(131047);
+
+    const channelId = this.newId("wamid.out");
+    this.show(address, { channelId, text, request });
+    const contact = to === undefined ? { input: recipient, user_id: recipient } : { input: to, ...(!isGroup && { wa_id: address }) };
+    return { json: { messaging_product, contacts: [contact], messages: [{ id: channelId }] } };
+  }
+}
