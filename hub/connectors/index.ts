@@ -1,6 +1,8 @@
 import type { Connector } from "./connector.ts";
+import { instagram, messenger } from "./meta/messenger.ts";
+import { whatsapp } from "./meta/whatsapp.ts";
 import { sandbox } from "./sandbox.ts";
 import { telegram } from "./telegram/telegram.ts";
 import { webhook } from "./webhook.ts";
 
-export const BUILT_IN: readonly Connector[] = [telegram, sandbox, webhook];
+export const BUILT_IN: readonly Connector[] = [telegram, whatsapp, messenger, instagram, sandbox, webhook];

@@ -1,7 +1,17 @@
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { Type } from "typebox";
 import type { MessageFile } from "../../history/schema.ts";
-import type { ChannelEvent, Connector, Draft, Exchange, Hook, HttpRequest, Received, Retry } from "../connector.ts";
+import type {
+  ChannelEvent,
+  Connector,
+  Draft,
+  Exchange,
+  Hook,
+  HttpRequest,
+  Received,
+  Rejected,
+  Retry,
+} from "../connector.ts";
 import { checkLimit, describeFile, fieldsOf, invalid } from "../content.ts";
 import { type ErrorTable, INVALID_TOKEN, problemOf } from "./errors.ts";
 import { listAt, textAt, valueAt } from "./fields.ts";
@@ -94,7 +104,7 @@ export function checkFile(channel: string, file: MessageFile, kind: string, limi
 }
 
 /** Returns the channel's id of the attachment. */
-export function* upload(request: HttpRequest, idName: string, errors: ErrorTable) {
+export function* upload(request: HttpRequest, idName: string, errors: ErrorTable): Exchange<string | Retry | Rejected> {
   const response = yield request;
   return problemOf(response, errors) ?? textAt(response.json, idName) ?? incomplete(idName);
 }

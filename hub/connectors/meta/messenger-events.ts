@@ -84,7 +84,9 @@ function noticeOf(list: string, item: unknown, accountId: string | undefined, pl
   const { address, timeMs } = partiesOf(item, accountId);
   const { message, message_edit: edit } = fieldsOf(item);
   const content = platform === "Instagram" && (message ?? edit);
-  const kept = content ? { ...fieldsOf(item), [message ? "message" : "message_edit"]: { mid: textAt(content, "mid") } } : item;
+  const kept = content
+    ? { ...fieldsOf(item), [message ? "message" : "message_edit"]: { mid: textAt(content, "mid") } }
+    : item;
   const policy = valueAt(item, "policy-enforcement") ?? valueAt(item, "policy_enforcement");
   const problem =
     valueAt(policy, "action") === "block"

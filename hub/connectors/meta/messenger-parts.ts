@@ -38,7 +38,8 @@ function quickRepliesOf(choices: NonNullable<Draft["choices"]>, platform: Platfo
   return choices.map(({ id, text }, index) => {
     checkLimit(platform, `choices[${index}].text`, characters(text), 20);
     checkLimit(platform, `choices[${index}].id`, characters(id), 1000);
-    if (text.trim() === "") throw invalid(`${platform} rejects choices[${index}], whose text is blank. Give it a label`);
+    if (text.trim() === "")
+      throw invalid(`${platform} rejects choices[${index}], whose text is blank. Give it a label`);
     return { content_type: "text", title: text, payload: id };
   });
 }

@@ -132,7 +132,10 @@ export const instagram: Connector<InstagramSettings> = {
     // A token lasts 60 days. Instagram rejects the renewal on its first day, and the next daily check repeats it.
     const query = new URLSearchParams({ grant_type: "ig_refresh_token", access_token: settings.token });
     const unversioned = { ...settings, apiUrl: settings.apiUrl.replace(VERSION_IN_URL, "") };
-    const { json, problem } = yield* inspect(graph(unversioned, `refresh_access_token?${query.toString()}`), MESSENGER_ERRORS);
+    const { json, problem } = yield* inspect(
+      graph(unversioned, `refresh_access_token?${query.toString()}`),
+      MESSENGER_ERRORS,
+    );
     const token = textAt(json, "access_token");
     return problem ?? { result: "checked", settings: token === undefined ? undefined : { token } };
   },

@@ -43,6 +43,7 @@ export function whatsappAddress(given: string): string {
   if (/^\d{7,}\.0+$/.test(typed)) throw noAddress("is a decimal number, as spreadsheets write it");
   const looksNational = /^(\(|\d{3}\D\d{3}\D\d{4}$)/.test(typed);
   if (digits.startsWith("0") || (prefix === undefined && looksNational)) throw noAddress("has no country code");
-  if (digits.length < 7 || digits.length > 15) throw noAddress(`has ${digits.length} digits, but phone numbers have 7 to 15`);
+  if (digits.length < 7 || digits.length > 15)
+    throw noAddress(`has ${digits.length} digits, but phone numbers have 7 to 15`);
   return digits;
 }

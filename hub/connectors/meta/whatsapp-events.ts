@@ -44,7 +44,11 @@ function contentOf(message: unknown): Pick<MessageReceived, "text" | "files" | "
   const type = textAt(message, "type") ?? "text";
   const body = valueAt(message, type);
   if (MEDIA_TYPES.includes(type)) {
-    const file = present({ channelId: textAt(body, "id"), name: textAt(body, "filename"), type: textAt(body, "mime_type") });
+    const file = present({
+      channelId: textAt(body, "id"),
+      name: textAt(body, "filename"),
+      type: textAt(body, "mime_type"),
+    });
     return { text: textAt(body, "caption"), files: file.channelId ? [file] : undefined };
   }
   if (type === "location") {
@@ -64,7 +68,8 @@ function contentOf(message: unknown): Pick<MessageReceived, "text" | "files" | "
 function readSystem(item: unknown, change: Change): ChannelEvent[] | undefined {
   const inSentence = / from (\S+) to \S+$/.exec(textAt(item, "system", "body") ?? "")?.[1];
   const address = textAt(item, "from") ?? textAt(item, "from_user_id") ?? inSentence;
-  const to = textAt(item, "system", "wa_id") ?? textAt(item, "system", "new_wa_id") ?? textAt(item, "system", "user_id");
+  const to =
+    textAt(item, "system", "wa_id") ?? textAt(item, "system", "new_wa_id") ?? textAt(item, "system", "user_id");
   if (address === undefined || to === undefined || to === address) return undefined;
   return [{ kind: "moved", accountId: change.accountId, address, to }];
 }

@@ -62,7 +62,9 @@ function templatePart(draft: Draft, { name, language, values = [] }: NonNullable
   const header = file && filePart(file);
   const parameters = Object.entries(values).map(([key, text]) => {
     if (/^\s*$|[\n\t]| {5}/.test(text))
-      throw invalid(`WhatsApp rejects the template value ${JSON.stringify(key)}. Use one line of text without tabs, and with at most 4 spaces in a row`);
+      throw invalid(
+        `WhatsApp rejects the template value ${JSON.stringify(key)}. Use one line of text without tabs, and with at most 4 spaces in a row`,
+      );
     check("A template value", text, 32_768);
     return { type: "text", text, ...(!Array.isArray(values) && { parameter_name: key }) };
   });
@@ -81,7 +83,8 @@ function templatePart(draft: Draft, { name, language, values = [] }: NonNullable
 export function whatsappParts(draft: Draft): Part[] {
   checkDraft("WhatsApp", draft);
   const { files = [], choices = [], location, template, reaction: emoji } = draft;
-  if (emoji !== undefined) return [{ content: ({ originalId }) => typed("reaction", { message_id: originalId, emoji }) }];
+  if (emoji !== undefined)
+    return [{ content: ({ originalId }) => typed("reaction", { message_id: originalId, emoji }) }];
   if (template) return [templatePart(draft, template)];
 
   const text = visibleText(draft);

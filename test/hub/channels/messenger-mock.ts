@@ -43,7 +43,13 @@ export class MockMessenger extends MockGraph {
   echo(address: string, seen = this.seen(address).at(-1)) {
     const { text, attachment, metadata } = (seen?.request.fields as SendRequest).message ?? {};
     const attachments = attachment && [{ type: attachment.type, payload: { url: `${this.url}/cdn/echo` } }];
-    const message = { mid: seen?.channelId, is_echo: true, text, attachments, ...(this.object === "page" && { metadata }) };
+    const message = {
+      mid: seen?.channelId,
+      is_echo: true,
+      text,
+      attachments,
+      ...(this.object === "page" && { metadata }),
+    };
     return this.event(this.id, { recipient: { id: address }, message });
   }
 

@@ -58,13 +58,16 @@ export class MockWhatsApp extends MockGraph {
       return { json: { id } };
     }
     const file = this.media.get(path.replace("links/", ""));
-    if (path.startsWith("links/")) return file ? { headers: { "content-type": file.type }, body: file.content } : { status: 404 };
+    if (path.startsWith("links/"))
+      return file ? { headers: { "content-type": file.type }, body: file.content } : { status: 404 };
     const link = file && (this.expiredLinks-- > 0 ? "expired" : path);
     return file && { json: { id: path, url: `${this.url}/links/${link}`, mime_type: file.type } };
   }
 
   protected recipientOf({ path, fields }: MockRequest): string | undefined {
-    const given = path.endsWith("/messages") ? ((fields["to"] ?? fields["recipient"]) as string | undefined) : undefined;
+    const given = path.endsWith("/messages")
+      ? ((fields["to"] ?? fields["recipient"]) as string | undefined)
+      : undefined;
     return given && (this.waIds.get(given) ?? given);
   }
 
@@ -77,7 +80,14 @@ export class MockWhatsApp extends MockGraph {
   }
 
   #send(request: MockRequest): MockResponse {
-    const { messaging_product, status, to, recipient, recipient_type, type = "text" } = request.fields as Record<string, string>;
+    const {
+      messaging_product,
+      status,
+      to,
+      recipient,
+      recipient_type,
+      type = "text",
+    } = request.fields as Record<string, string>;
     if (messaging_product !== "whatsapp") return graphError(100);
     if (status === "read") return { json: { success: true } };
     const address = this.recipientOf(request);
@@ -93,7 +103,8 @@ export class MockWhatsApp extends MockGraph {
 
     const channelId = this.newId("wamid.out");
     this.show(address, { channelId, text, request });
-    const contact = to === undefined ? { input: recipient, user_id: recipient } : { input: to, ...(!isGroup && { wa_id: address }) };
+    const contact =
+      to === undefined ? { input: recipient, user_id: recipient } : { input: to, ...(!isGroup && { wa_id: address }) };
     return { json: { messaging_product, contacts: [contact], messages: [{ id: channelId }] } };
   }
 }
