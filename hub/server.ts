@@ -17,6 +17,7 @@ import { openEngine, STORE_SETTINGS } from "./history/open.ts";
 /** The flags of `concord hub`, which `cli/serve.ts` describes. Durations are in milliseconds. */
 export interface HubSettings {
   readonly listen: { readonly host: string; readonly port: number };
+  readonly listenGrpc?: { readonly host: string; readonly port: number };
   readonly certFile?: string;
   readonly keyFile?: string;
   readonly allowPlainHttp?: boolean;
@@ -40,6 +41,7 @@ export interface HubSettings {
 
 export interface RunningHub {
   readonly url: string;
+  readonly grpcAddress: string | undefined;
   readonly storeUrl: string;
   /** Undefined once root's first token has been revoked. */
   readonly rootTokenFile: string | undefined;
@@ -98,15 +100,25 @@ export async function startHub(settings: HubSettings, env: NodeJS.ProcessEnv, lo
   access.audit.record({ operation: "start" }, { target: settings });
   const observer = closedBy(parts, await Observer.open({ engine, audit: access.audit, logger }));
   const allowOrigins = settings.allowOrigins ?? [];
-  const { url } = closedBy(
+  const { url, grpcAddress } = closedBy(
     parts,
-    await serveApi({ engine, access, observer, logger, ...settings.listen, tls, allowOrigins }),
+    await serveApi({
+      engine,
+      access,
+      observer,
+      logger,
+      ...settings.listen,
+      grpc: settings.listenGrpc,
+      tls,
+      allowOrigins,
+    }),
   );
 
   const { path } = new RootTokenFile(storeDir);
   const running = parts.move();
   return {
     url,
+    grpcAddress,
     storeUrl,
     rootTokenFile: existsSync(path) ? path : undefined,
     failed: store.failed,
@@ -118,11 +130,13 @@ function closedBy<Part extends { close(): Promise<void> }>(parts: AsyncDisposabl
   return parts.adopt(part, () => part.close());
 }
 
-function openTls({ listen, certFile, keyFile, allowPlainHttp }: HubSettings, logger: Logger): TlsSource | undefined {
+function openTls(settings: HubSettings, logger: Logger): TlsSource | undefined {
+  const { listen, listenGrpc = listen, certFile, keyFile, allowPlainHttp } = settings;
   if (certFile === undefined && keyFile === undefined) {
-    if (allowPlainHttp === true || isOfThisMachine({ ...listen, secure: false })) return undefined;
+    const open = [listen, listenGrpc].find((address) => !isOfThisMachine({ ...address, secure: false }));
+    if (allowPlainHttp === true || open === undefined) return undefined;
     throw invalid(
-      `Other machines can reach ${listen.host}, so the hub needs TLS. Set --cert-file and --key-file, or ` +
+      `Other machines can reach ${open.host}, so the hub needs TLS. Set --cert-file and --key-file, or ` +
         "--allow-plain-http if a proxy in front of the hub encrypts the connections",
     );
   }

@@ -3,7 +3,7 @@ import type { Following } from "../history/backend.ts";
 import type { Demand } from "./access/access.ts";
 import type { Exchange } from "./exchange.ts";
 import { readParameters } from "./parameters.ts";
-import { JSON_TYPE, type ProtectedRoute, type Route, type Services, statusOf } from "./route.ts";
+import { type CommonExchange, JSON_TYPE, type ProtectedRoute, type Route, type Services, statusOf } from "./route.ts";
 
 /** A write that ignored one of these would change more than its sender intended. */
 const CONDITIONS = ["If-Match", "If-None-Match", "If-Unmodified-Since", "Content-Range"];
@@ -18,7 +18,7 @@ export async function dispatch(route: Route, services: Services, exchange: Excha
   else {
     const demand = demandOf(route, names, request.socket.remoteAddress, token);
     const admission = await services.access.admit(request.headers.authorization, demand);
-    checkHeaders(route, exchange);
+    checkHeaders(route, request.headers, exchange);
     const body = await readBody(route, exchange);
     result = await route.handle({ ...services, exchange, admission, names, query, body });
     if (route.isStream) await services.followers.serve(exchange, admission, result as Following);
@@ -43,13 +43,17 @@ export function rowsOf(result: unknown): number {
   return (items ?? messages)?.length ?? 1;
 }
 
-function checkHeaders({ method, path, headers = {} }: Route, { request, response }: Exchange): void {
+export function checkHeaders(
+  { method, path, headers = {} }: Route,
+  given: Readonly<Record<string, unknown>>,
+  exchange: CommonExchange,
+): void {
   if (method === "GET") return;
-  const condition = CONDITIONS.find((name) => request.get(name) !== undefined);
+  const condition = CONDITIONS.find((name) => given[name.toLowerCase()] !== undefined);
   if (condition !== undefined) throw badRequest(`${method} ${path} does not support ${condition}. Remove the header`);
   // Many clients add a key to every write, so this is not an error.
-  if (request.get("Idempotency-Key") !== undefined && !("Idempotency-Key" in headers))
-    response.setHeader("Warning", '299 - "The Idempotency-Key header was ignored: a retry runs this request again"');
+  if (given["idempotency-key"] !== undefined && !("Idempotency-Key" in headers))
+    exchange.setHeader("Warning", '299 - "The Idempotency-Key header was ignored: a retry runs this request again"');
 }
 
 async function readBody({ method, path, body }: Route, exchange: Exchange): Promise<unknown> {

@@ -13,7 +13,7 @@ import type { Observation } from "./observability/observer.ts";
 import { problemOf } from "./problem.ts";
 
 /** One timer serves all followers. Counting its ticks instead of time keeps a pause of the process from ending them. */
-const TICKS = { blocked: 10, heartbeat: 15, recheck: 60 } as const;
+export const TICKS = { blocked: 10, heartbeat: 15, recheck: 60 } as const;
 const CLOSE_CODES = { goingAway: 1001, unexpectedData: 1003, policy: 1008, failure: 1011 } as const;
 const INCOMING_BYTES_MAX = 1024;
 
@@ -162,8 +162,14 @@ class Follower {
   }
 
   #mayGoOn(): boolean {
-    if (Date.now() >= (this.#admission.caller.expiresAtMs ?? Infinity))
-      this.end(new ConcordError("CONCORD_TOKEN_INVALID", "The token has expired. Reconnect with a new one"));
+    const expired = expiryOf(this.#admission);
+    if (expired !== undefined) this.end(expired);
     return !this.#hasEnded;
   }
+}
+
+/** Returns the error that ends a stream once its token has expired. */
+export function expiryOf({ caller }: Admission): ConcordError | undefined {
+  if (Date.now() < (caller.expiresAtMs ?? Infinity)) return undefined;
+  return new ConcordError("CONCORD_TOKEN_INVALID", "The token has expired. Reconnect with a new one");
 }

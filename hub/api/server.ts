@@ -1,17 +1,15 @@
-import { once } from "node:events";
 import { createServer, IncomingMessage, ServerResponse } from "node:http";
 import { createServer as createSecureServer } from "node:https";
-import { type AddressInfo, isIPv6, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import express, { type NextFunction, type Request, type Response } from "express";
 import { badRequest, printable } from "../../node/api/http/exchange.ts";
 import { refusalText } from "../../node/api/http/problem.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
-import type { Logger } from "../../node/observability/log.ts";
-import type { TlsSource } from "../../node/security/tls.ts";
 import { ignore } from "../history/mutex.ts";
 import { dispatch } from "./dispatch.ts";
 import { Exchange } from "./exchange.ts";
 import { Followers } from "./followers.ts";
+import { listen, type Listener, type ListenOptions } from "./listen.ts";
 import { Origins } from "./origins.ts";
 import { Overload } from "./overload.ts";
 import { invalidEncoding } from "./parameters.ts";
@@ -24,8 +22,6 @@ const STALLED_MS = 120_000;
 /** Longer than the minute for which load balancers commonly keep a connection. */
 const KEEP_ALIVE_MS = 75_000;
 const HEADERS_MS = 60_000;
-const GRACE_MS = 10_000;
-const BACKLOG = 4096;
 const CLIENT_LEFT = 499;
 
 /** Responses contain what users wrote, so a browser must neither store nor run them. */
@@ -50,12 +46,9 @@ class Incoming extends IncomingMessage {
   set upgrade(_: boolean) {}
 }
 
-export interface ApiOptions extends Omit<Services, "followers"> {
-  readonly logger: Logger;
-  readonly host: string;
-  readonly port: number;
-  /** The caller opens and closes it. */
-  readonly tls?: TlsSource | undefined;
+export interface ApiOptions extends Omit<Services, "followers">, ListenOptions {
+  /** Serves gRPC on this address too. */
+  readonly grpc?: Pick<ListenOptions, "host" | "port"> | undefined;
   readonly allowOrigins?: readonly string[] | undefined;
   /** @internal Lets tests shorten times and report a lag. */
   readonly testing?:
@@ -65,12 +58,13 @@ export interface ApiOptions extends Omit<Services, "followers"> {
 
 export interface Api {
   readonly url: string;
+  readonly grpcAddress: string | undefined;
   /** Ends streams, lets requests finish for up to 10 seconds, and then closes all connections. */
   close(): Promise<void>;
 }
 
 export async function serveApi(options: ApiOptions): Promise<Api> {
-  const { host, port, tls, logger, testing = {} } = options;
+  const { tls, testing = {} } = options;
   const router = new Router(options);
   const settings = {
     requestTimeout: 0,
@@ -78,11 +72,8 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
     keepAliveTimeout: KEEP_ALIVE_MS,
     IncomingMessage: Incoming,
   };
-  const secure = tls && createSecureServer(settings);
-  const server = secure ?? createServer(settings);
-  const sockets = new Set<Socket>();
+  const server = tls ? createSecureServer(settings) : createServer(settings);
   server.timeout = testing.stalledMs ?? STALLED_MS;
-  server.on("connection", (socket: Socket) => sockets.add(socket.on("close", () => sockets.delete(socket))));
   server.on("request", router.app).on("checkContinue", router.app);
   server.on("clientError", ({ code }: NodeJS.ErrnoException, socket: Socket) => {
     if (!socket.writable || hasResponse(socket) || code?.startsWith("HPE_") !== true) socket.destroy();
@@ -97,33 +88,23 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
     response.on("finish", () => socket.destroySoon()).assignSocket(socket);
     router.app(request, response);
   });
-  try {
-    await once(server.listen({ host, port, backlog: BACKLOG }), "listening");
-  } catch (cause) {
-    await router.close();
-    const message = `Cannot listen on ${host}:${port} (${(cause as NodeJS.ErrnoException).code ?? "unknown cause"})`;
-    throw new ConcordError("CONCORD_CONFIGURATION_INVALID", `${message}. Choose another address with --listen`, {
-      cause,
-    });
-  }
-  server.on("error", ({ message }) => logger.error("A connection could not be accepted", { detail: message }));
-  const detachTls = tls?.attach({
-    setSecureContext: (material) => secure?.setSecureContext({ ...material, minVersion: "TLSv1.3" }),
+  const http = await listen(server, options, "--listen", () => router.close());
+  const grpc = await openGrpc(options, router).catch(async (error: unknown) => {
+    await http.close();
+    throw error;
   });
-
-  const disconnectAll = (): void => sockets.forEach((socket) => socket.destroy());
-  const close = async (): Promise<void> => {
-    detachTls?.();
-    const closed = once(server.close(), "close");
-    const timer = setTimeout(disconnectAll, testing.graceMs ?? GRACE_MS);
-    await router.close();
-    clearTimeout(timer);
-    disconnectAll();
-    await closed;
+  return {
+    url: `${tls === undefined ? "http" : "https"}://${http.address}`,
+    grpcAddress: grpc?.address,
+    close: async () => void (await Promise.all([http.close(), grpc?.close()])),
   };
-  let closing: Promise<void> | undefined;
-  const address = `${isIPv6(host) ? `[${host}]` : host}:${(server.address() as AddressInfo).port}`;
-  return { url: `${tls === undefined ? "http" : "https"}://${address}`, close: () => (closing ??= close()) };
+}
+
+async function openGrpc(options: ApiOptions, { services, overload }: Router): Promise<Listener | undefined> {
+  if (options.grpc === undefined) return undefined;
+  const { serveGrpc } = await import("./grpc/server.ts");
+  const { tickMs = 1000, stalledMs = STALLED_MS } = options.testing ?? {};
+  return serveGrpc({ ...options, ...options.grpc }, { services, overload, tickMs, stalledMs });
 }
 
 /** Node.js has no public way to ask whether a response is using a socket. */
@@ -137,18 +118,18 @@ function unreadable(code: string): ConcordError {
 /** Takes each request to its route, and turns every failure into a problem. */
 class Router {
   readonly app = express();
-  readonly #services: Services;
+  readonly services: Services;
   readonly #origins: Origins;
-  readonly #overload: Overload;
+  readonly overload: Overload;
   readonly #stopMonitor: () => void;
   readonly #running = new Set<Promise<void>>();
   #stopped: ConcordError | undefined;
 
   constructor({ engine, access, observer, allowOrigins = [], testing = {} }: ApiOptions) {
     this.#origins = new Origins(allowOrigins, access.isOff);
-    this.#services = { engine, access, observer, followers: new Followers(access, testing.tickMs) };
-    this.#overload = testing.overload ?? new Overload();
-    this.#stopMonitor = testing.overload === undefined ? this.#overload.monitor() : () => undefined;
+    this.services = { engine, access, observer, followers: new Followers(access, testing.tickMs) };
+    this.overload = testing.overload ?? new Overload();
+    this.#stopMonitor = testing.overload === undefined ? this.overload.monitor() : () => undefined;
     // `fetch` turns `DELETE /v1/people/ann/messages/..` into `DELETE /v1/people/ann/`, which must not erase Ann.
     this.app.enable("strict routing").enable("case sensitive routing").disable("x-powered-by");
     for (const [path, routes] of Map.groupBy(ROUTES, ({ path }) => path))
@@ -165,7 +146,7 @@ class Router {
   async close(): Promise<void> {
     this.#stopped = new ConcordError("CONCORD_STOPPED", "The hub is shutting down. Retry later");
     this.#stopMonitor();
-    await Promise.all([this.#services.followers.close(this.#stopped), ...this.#running]);
+    await Promise.all([this.services.followers.close(this.#stopped), ...this.#running]);
   }
 
   #start(request: Request, response: Response, target: readonly Route[] | Error): void {
@@ -174,8 +155,8 @@ class Router {
   }
 
   async #serve(request: Request, response: Response, target: readonly Route[] | Error): Promise<void> {
-    const observation = this.#services.observer.begin(request);
-    const exchange = new Exchange(request, response, observation, this.#overload);
+    const observation = this.services.observer.begin(request);
+    const exchange = new Exchange(request, response, observation, this.overload);
     response.setHeaders(COMMON_HEADERS).setHeader("X-Request-Id", observation.requestId);
     let failure: unknown;
     try {
@@ -186,8 +167,8 @@ class Router {
         const { id, path, isStream, permission } = route;
         observation.route = { id, path, isStream, isProbe: permission === "public" };
         if (this.#stopped !== undefined) throw this.#stopped;
-        this.#overload.admit(route.priority);
-        await dispatch(route, this.#services, exchange);
+        this.overload.admit(route.priority);
+        await dispatch(route, this.services, exchange);
       }
     } catch (error) {
       failure = error;

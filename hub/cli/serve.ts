@@ -35,6 +35,7 @@ const choice = (flags: string, description: string, choices: readonly string[], 
 export function addServerOptions(command: Command): void {
   const options = [
     option("--listen <host:port>", "address of the API; any other than loopback needs TLS", ADDRESS, LISTEN_DEFAULT),
+    option("--listen-grpc <host:port>", "address of the gRPC API, which is off by default", ADDRESS),
     option("--cert-file <path>", "certificate for TLS 1.3 (PEM), reloaded when it changes", TEXT),
     option("--key-file <path>", "private key of the certificate (PEM)", TEXT),
     option("--allow-plain-http [boolean]", "serve other machines without TLS, as behind a proxy", BOOLEAN).preset(
@@ -77,6 +78,7 @@ export async function serve(flags: ServerFlags, io: CommandIo): Promise<number> 
   const { startHub } = await import("../server.ts");
   const hub = await startHub(flags, io.env, logger);
   io.stdout(`The hub is ready at ${hub.url}\n`);
+  if (hub.grpcAddress !== undefined) io.stdout(`gRPC is at ${hub.grpcAddress}\n`);
   if (flags.auth === "off") io.stdout("Auth is off: anyone who can connect can read and erase every history\n");
   else if (hub.rootTokenFile !== undefined) io.stdout(`Root's token is in ${hub.rootTokenFile}\n`);
   io.stdout(`Users and tokens are managed at the store: ${hub.storeUrl}\n`);

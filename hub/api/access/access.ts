@@ -77,6 +77,11 @@ export class Access {
     return admission;
   }
 
+  /** Checks only the token, for a transport that must read the request to learn what `admit` needs. */
+  async authenticate(authorization: string | undefined, demand: Demand): Promise<void> {
+    await this.#identify({ ...demand, headerToken: BEARER.exec(authorization ?? "")?.[1] });
+  }
+
   /** Rejects if the token of a stream has expired or lost its permission. It counts against no rate limit. */
   async recheck(admission: Admission): Promise<void> {
     await this.#authorize(admission);
@@ -124,13 +129,17 @@ export class Access {
   }
 
   async #authorize(request: Omit<Admission, "caller">): Promise<Admission> {
-    const caller = await this.#authenticate(request).catch((error: unknown) => {
-      if (isAuthRefusal(error)) this.audit.denied(request, error);
-      throw error;
-    });
+    const caller = await this.#identify(request);
     const admission = { ...request, caller };
     this.#require(admission, request.permission);
     return admission;
+  }
+
+  #identify(request: Omit<Admission, "caller">): Promise<Caller> {
+    return this.#authenticate(request).catch((error: unknown) => {
+      if (isAuthRefusal(error)) this.audit.denied(request, error);
+      throw error;
+    });
   }
 
   async #authenticate({ headerToken, queryToken }: Omit<Admission, "caller">): Promise<Caller> {

@@ -1,0 +1,132 @@
+import { isUtf8 } from "node:buffer";
+import protobuf, { type Field, type Reader, type Type, type Writer } from "protobufjs";
+import { ConcordError } from "../../../node/contract/errors.ts";
+import { invalid } from "../../history/input.ts";
+import { LIMITS } from "../../history/limits.ts";
+
+// Converts between protobuf and the JSON of the REST API. The decoder of protobufjs would skip unknown fields, replace
+// invalid UTF-8 and reject deep JSON that REST accepts, so this uses only its reader and writer.
+
+export type Json = Record<string, unknown>;
+type Scalar = "string" | "bytes" | "bool" | "double" | "int32" | "uint32" | "uint64";
+
+const LENGTH_DELIMITED = 2;
+/** One level of JSON is a `Value` and a `Struct`. The exact limit is checked later, as for REST. */
+const DEPTH_MAX = 2 * LIMITS.jsonDepth + 8;
+const WIRE_TYPES: Readonly<Record<string, number | undefined>> = protobuf.types.basic;
+
+const scalarOf = (field: Field): Scalar =>
+  field.resolvedType instanceof protobuf.Enum ? "int32" : (field.type as Scalar);
+const wireTypeOf = (field: Field): number => WIRE_TYPES[scalarOf(field)] ?? LENGTH_DELIMITED;
+const tagOf = (field: Field): number => (field.id << 3) | (field.map ? LENGTH_DELIMITED : wireTypeOf(field));
+
+/** A map is a repeated message with a key and a value. */
+export function entryOf(field: Field): Type {
+  let entry = ENTRIES.get(field);
+  if (entry === undefined) {
+    entry = new protobuf.Type(`${protobuf.util.ucFirst(field.name)}Entry`);
+    entry.add(new protobuf.Field("key", 1, "string")).add(new protobuf.Field("value", 2, field.type));
+    entry.parent = field.parent;
+    entry.fieldsArray.forEach((each) => each.resolve());
+    ENTRIES.set(field, entry);
+  }
+  return entry;
+}
+const ENTRIES = new Map<Field, Type>();
+
+export function decode(type: Type, bytes: Uint8Array): Json {
+  try {
+    return readMessage(type, bytes, 0) as Json;
+  } catch (error) {
+    if (ConcordError.is(error)) throw error;
+    throw invalid(`The request is not a valid ${type.name}. Generate the client from this hub's hub.proto`);
+  }
+}
+
+function readMessage(type: Type, bytes: Uint8Array, depth: number): unknown {
+  if (depth > DEPTH_MAX) throw invalid(`The request is nested more than ${LIMITS.jsonDepth} levels. Flatten it`);
+  const json: Json = {};
+  for (const reader = protobuf.Reader.create(bytes); reader.pos < reader.len;) {
+    const tag = reader.uint32();
+    const field = type.fieldsById[tag >>> 3];
+    if (field === undefined || tag !== tagOf(field))
+      throw invalid(`${type.name} has an unknown field ${tag >>> 3}. Generate the client from this hub's hub.proto`);
+    const value = field.map ? readMessage(entryOf(field), reader.bytes(), depth) : readValue(field, reader, depth);
+    if (field.map || field.repeated) ((json[field.name] ??= []) as unknown[]).push(value);
+    else if (field.name in json) throw invalid(`${type.name} has the field ${field.name} twice. Give it once`);
+    // Some libraries write the empty string of a field without presence, which still means that it is absent.
+    else if (value !== "" || field.partOf !== null || field.name === "value") json[field.name] = value;
+  }
+  for (const { map, name } of type.fieldsArray)
+    if (map && name in json)
+      json[name] = Object.fromEntries((json[name] as Json[]).map(({ key = "", value = "" }) => [key, value]));
+  return toRest(type, json);
+}
+
+function readValue(field: Field, reader: Reader, depth: number): unknown {
+  if (field.resolvedType instanceof protobuf.Type) return readMessage(field.resolvedType, reader.bytes(), depth + 1);
+  const scalar = scalarOf(field);
+  // An integer above 2^53 is rounded here, but the schemas reject all of those.
+  if (scalar.startsWith("uint")) return protobuf.util.LongBits.from(reader.uint64()).toNumber(true);
+  if (scalar !== "string") return reader[scalar]();
+  const bytes = reader.bytes() as Buffer;
+  if (!isUtf8(bytes)) throw invalid(`${field.name} is not valid UTF-8. Convert it to UTF-8`);
+  return bytes.toString();
+}
+
+function toRest({ name }: Type, json: Json): unknown {
+  if (name === "Struct") return json["fields"] ?? {};
+  if (name === "ListValue") return json["values"] ?? [];
+  if (name === "Value") {
+    if (Object.keys(json).length !== 1) throw invalid("A google.protobuf.Value needs exactly one kind. Set one");
+    return "nullValue" in json ? null : Object.values(json)[0];
+  }
+  if (!("settings" in json || "remove" in json)) return json;
+  const { settings = {}, remove = [], ...fields } = json as { settings?: Json; remove?: string[] };
+  const more = { ...settings, ...Object.fromEntries(remove.map((field) => [field, null])) };
+  const twice = Object.keys(more).find((field) => Object.hasOwn(fields, field));
+  if (twice === undefined) return { ...fields, ...more };
+  throw invalid(`${twice} is both a field and in ${remove.length > 0 ? "remove" : "settings"}. Give it once`);
+}
+
+export function encode(type: Type, json: unknown): Uint8Array {
+  return writeMessage(type, json, protobuf.Writer.create()).finish();
+}
+
+function writeMessage(type: Type, json: unknown, writer: Writer): Writer {
+  for (const [name, value] of Object.entries(fromRest(type, json))) {
+    const field = type.fields[name];
+    if (field === undefined || value === undefined) continue;
+    if (field.map)
+      for (const [key, item] of Object.entries(value as Json))
+        writeMessage(entryOf(field), { key, value: item }, writer.uint32(tagOf(field)).fork()).ldelim();
+    else for (const item of field.repeated ? (value as unknown[]) : [value]) writeValue(field, item, writer);
+  }
+  return writer;
+}
+
+function writeValue(field: Field, value: unknown, writer: Writer): void {
+  const type = field.resolvedType;
+  writer.uint32(tagOf(field));
+  if (!(type instanceof protobuf.Type)) writer[scalarOf(field)](value as never);
+  // A writer keeps an object for each value until it finishes, so the items of a list are finished one by one.
+  else if (field.repeated) writer.bytes(encode(type, value));
+  else writeMessage(type, value, writer.fork()).ldelim();
+}
+
+function fromRest({ name, fields }: Type, json: unknown): Json {
+  if (name === "Struct") return { fields: json };
+  if (name === "ListValue") return { values: json };
+  if (name === "Value") {
+    if (json === null) return { nullValue: 0 };
+    if (typeof json === "object") return Array.isArray(json) ? { listValue: json } : { structValue: json };
+    return { [typeof json === "boolean" ? "boolValue" : `${typeof json}Value`]: json };
+  }
+  if (!("settings" in fields)) return json as Json;
+  // A loaded connector may use the name of a built-in setting for another type.
+  const hasField = ([key, value]: [string, unknown]): boolean =>
+    key !== "settings" && key in fields && (fields[key]?.type === "string") === (typeof value === "string");
+  const groups = Map.groupBy(Object.entries(json as Json), hasField);
+  const others = groups.get(false);
+  return { ...Object.fromEntries(groups.get(true) ?? []), settings: others && Object.fromEntries(others) };
+}

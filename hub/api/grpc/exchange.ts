@@ -1,0 +1,203 @@
+import type { Following } from "../../history/backend.ts";
+import { invalid, tooLarge } from "../../history/input.ts";
+import { LIMITS } from "../../history/limits.ts";
+import { ignore } from "../../history/mutex.ts";
+import type { FileInfo } from "../../history/schema.ts";
+import type { Admission } from "../access/access.ts";
+import { checkHeaders, demandOf, rowsOf } from "../dispatch.ts";
+import { expiryOf, TICKS } from "../followers.ts";
+import type { Observation } from "../observability/observer.ts";
+import type { Overload } from "../overload.ts";
+import { problemOf } from "../problem.ts";
+import { type CommonExchange, JSON_TYPE, type ProtectedRoute, type Services, statusOf } from "../route.ts";
+import { ROUTES } from "../routes.ts";
+import type { Json } from "./codec.ts";
+import { CANCELLED, type Stream } from "./stream.ts";
+
+/** Any other method has the name of its route. */
+const ROUTE_IDS: Readonly<Record<string, string>> = {
+  Query: "sql",
+  ListConversations: "conversations",
+  ListPeople: "people",
+};
+/** Clients accept messages of 4 MiB unless they are configured for more. */
+const CHUNK_BYTES = 256 * 1024;
+/** Rows are converted on the event loop. Arrow is passed on as it is. */
+const ROWS_BYTES_MAX = 16 * 2 ** 20;
+
+export function routeOf(method: string, request?: Json): ProtectedRoute {
+  const isAll = method === "Follow" && request !== undefined && !("person" in request);
+  const id = isAll ? "followAll" : (ROUTE_IDS[method] ?? method.replace(/^./, (first) => first.toLowerCase()));
+  return ROUTES.find((route) => route.id === id) as ProtectedRoute;
+}
+
+export interface GrpcContext {
+  readonly services: Services;
+  readonly overload: Overload;
+  readonly tickMs: number;
+  readonly stalledMs: number;
+}
+
+/** Runs the route of a call. Logs and metrics get the HTTP status that REST would have sent. */
+export async function dispatch(stream: Stream, context: GrpcContext): Promise<void> {
+  const { name, parent } = stream.method;
+  const route = routeOf(name);
+  const observation = context.services.observer.begin({ method: "POST", headers: stream.headers });
+  observation.route = { id: route.id, path: `/${parent?.fullName.slice(1)}/${name}`, isStream: route.isStream };
+  stream.metadata.set("X-Request-Id", observation.requestId);
+  try {
+    using exchange = new GrpcExchange(stream, observation, context);
+    await exchange.run(route);
+    observation.end(statusOf(route));
+  } catch (error) {
+    observation.end(problemOf(error, "").status, error);
+    throw error;
+  }
+}
+
+class GrpcExchange implements CommonExchange {
+  readonly observation: Observation;
+  readonly #stream: Stream;
+  readonly #context: GrpcContext;
+  #reservedBytes = 0;
+  #first: Json = {};
+  #result: unknown;
+
+  constructor(stream: Stream, observation: Observation, context: GrpcContext) {
+    this.observation = observation;
+    this.#stream = stream;
+    this.#context = context;
+  }
+
+  async run(method: ProtectedRoute): Promise<void> {
+    const stream = this.#stream;
+    const { services, overload } = this.#context;
+    const { access } = services;
+    const { headers, remoteAddress } = stream;
+    overload.admit(method.priority);
+    // The permission depends on the request, but a client without a valid token must not make the hub buffer one.
+    await access.authenticate(headers["authorization"], demandOf(method, {}, remoteAddress));
+    const first = await this.#read();
+    if (first === undefined) throw invalid("The call has no request message. Send one");
+    const route = routeOf(stream.method.name, first);
+    this.observation.route = { ...this.observation.route, id: route.id };
+    const { names, query, body } = split(route, first);
+    if (route.body === "bytes") this.#first = first;
+    const admission = await access.admit(headers["authorization"], demandOf(route, names, remoteAddress));
+    checkHeaders(route, headers, this);
+    stream.signal.throwIfAborted();
+    const result = await route.handle({ ...services, exchange: this, admission, names, query, body });
+    if (route.isStream) return this.#follow(result as Following, admission);
+    if (stream.method.responseStream === true) return;
+    if (result !== undefined) this.observation.rows += rowsOf(result);
+    await this.#write(result ?? this.#result ?? {});
+  }
+
+  [Symbol.dispose](): void {
+    this.#context.overload.release(this.#reservedBytes);
+  }
+
+  get signal(): AbortSignal {
+    return this.#stream.signal;
+  }
+
+  header(name: string): string | undefined {
+    return this.#stream.headers[name.toLowerCase()];
+  }
+
+  setHeader(name: string, value: string): void {
+    this.#stream.metadata.set(name, value);
+  }
+
+  accepts(...types: string[]): string | false {
+    return types.find((type) => type === this.header("Accept")) ?? false;
+  }
+
+  async *body(bytesMax: number): AsyncGenerator<Buffer> {
+    const expected = this.#first["bytes"] as number | undefined;
+    let bytes = 0;
+    for (let message: Json | undefined = this.#first; message !== undefined; message = await this.#read()) {
+      const { data = Buffer.alloc(0), ...fields } = message as { data?: Buffer };
+      const [changed] = Object.entries(fields).find(([name, value]) => value !== this.#first[name]) ?? [];
+      if (changed !== undefined) throw invalid(`${changed} changed during the upload. Set it in the first message`);
+      if (Math.max((bytes += data.length), expected ?? 0) > bytesMax)
+        throw tooLarge(`The file is larger than ${bytesMax / 2 ** 20} MiB. Split it`);
+      yield data;
+    }
+    if (bytes !== (expected ?? bytes)) throw invalid(`The upload has ${bytes} bytes, not ${expected}. Send it again`);
+  }
+
+  send(body: string | Uint8Array, type: string): void {
+    if (type === JSON_TYPE && body.length > ROWS_BYTES_MAX)
+      throw tooLarge(`The result is larger than ${ROWS_BYTES_MAX / 2 ** 20} MiB. Select less, or use Arrow or REST`);
+    this.#result = type === JSON_TYPE ? JSON.parse(Buffer.from(body).toString()) : { arrow: body };
+  }
+
+  async download(content: AsyncIterable<Uint8Array>, file: Pick<FileInfo, "name">): Promise<void> {
+    let description: object | undefined = file;
+    for await (const chunk of content)
+      for (let at = 0; at < chunk.length; at += CHUNK_BYTES, description = undefined)
+        await this.#write({ ...description, data: chunk.subarray(at, at + CHUNK_BYTES) });
+    if (description !== undefined) await this.#write(description);
+  }
+
+  async #follow(following: Following, admission: Admission): Promise<void> {
+    const { services, tickMs } = this.#context;
+    const stream = this.#stream;
+    const events = following[Symbol.asyncIterator]();
+    const stop = (): void => void events.return?.().catch(ignore);
+    using _subscription = { [Symbol.dispose]: stop };
+    stream.signal.addEventListener("abort", stop);
+    const changed = (await following.started) as number | undefined;
+    stream.signal.throwIfAborted();
+    if (changed !== undefined) this.setHeader("Concord-Changed", String(changed));
+    stream.respond();
+    stream.stalledMs = TICKS.blocked * tickMs;
+    const checkExpiry = (): void => {
+      const expired = expiryOf(admission);
+      if (expired !== undefined) stream.abort(expired);
+    };
+    const recheck = (): void => void services.access.recheck(admission).catch((error: unknown) => stream.abort(error));
+    using _expiries = setInterval(checkExpiry, tickMs);
+    using _rechecks = setInterval(recheck, TICKS.recheck * tickMs);
+    for (let next = await events.next(); next.done !== true; next = await events.next()) {
+      checkExpiry();
+      await this.#write(next.value);
+      this.observation.rows += 1;
+    }
+    // Cancelling is how a client ends a subscription, so it is not a failure.
+    if (stream.signal.reason !== CANCELLED) stream.signal.throwIfAborted();
+  }
+
+  /** Only the latest message of a call is in memory, so only that one is reserved. */
+  #read(): Promise<Json | undefined> {
+    return this.#stream.read((bytes) => {
+      this.observation.bytes += bytes;
+      if (bytes > LIMITS.requestBytes)
+        throw tooLarge(`The request is larger than ${LIMITS.requestBytes / 2 ** 20} MiB. Send less at once`);
+      this.#context.overload.release(this.#reservedBytes);
+      this.#context.overload.reserve((this.#reservedBytes = bytes), bytes);
+    });
+  }
+
+  async #write(json: unknown): Promise<void> {
+    const bytes = await this.#stream.write(json);
+    this.observation.bytes += bytes;
+  }
+}
+
+/** Divides the fields of a request among the path, the query and the body of its route. */
+function split(route: ProtectedRoute, request: Json): { names: Record<string, string>; query: Json; body: Json } {
+  const inPath = [...route.path.matchAll(/\{(\w+)\}/g)].map(([, name = ""]) => name);
+  const missing = inPath.find((name) => (request[name] ?? "") === "");
+  if (missing !== undefined) throw invalid(`${missing} is empty. Set it in the request`);
+  const [names, query, body]: [Record<string, string>, Json, [string, unknown][]] = [{}, {}, []];
+  for (const [name, value] of Object.entries(request)) {
+    if (inPath.includes(name)) names[name] = value as string;
+    else if (Object.hasOwn(route.query?.properties ?? {}, name)) query[name] = value;
+    // Only `Follow` without a person can have a field that its route lacks.
+    else if (route.body === undefined) throw invalid(`${name} needs a person. Set person, or remove ${name}`);
+    else body.push([name, value]);
+  }
+  return { names, query, body: Object.fromEntries(body) };
+}
