@@ -3,7 +3,7 @@ import { Agent as SecureAgent, request as secureRequest } from "node:https";
 import { createSecureContext } from "node:tls";
 import { credentials, type ServiceError } from "@grpc/grpc-js";
 import { format } from "prettier";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, expect, test } from "vitest";
 import { GATEWAY_PATHS, gatewayRoute } from "../../node/api/gateway/routes.ts";
 import { ENDPOINT_GROUPS } from "../../node/api/http/endpoints.ts";
 import { ERROR_TABLE, isErrorCode } from "../../node/contract/errors.ts";
@@ -33,24 +33,30 @@ interface Row {
   readonly verdicts: readonly Verdict[];
 }
 
-let callers: Callers;
 /** Each caller keeps its connection: a TLS handshake costs far more than a request. */
 const agents = new Map<Caller, PlainAgent>();
-beforeAll(async () => {
-  callers = await openCallers();
+const membersOf = new Map<Caller, Callers>();
+
+/** A member delays its rejections, so the APIs are checked at the same time, each on members of its own. */
+async function ownCallers(): Promise<Callers> {
+  const callers = await openCallers();
+  await callers.reset();
   for (const caller of [...callers.on, ...callers.off]) {
     const { tls } = caller;
     const kept = { keepAlive: true };
     const secureContext = tls && createSecureContext(tls);
+    membersOf.set(caller, callers);
     agents.set(
       caller,
       secureContext ? new SecureAgent({ ...kept, secureContext, servername: "" }) : new PlainAgent(kept),
     );
   }
-});
+  return callers;
+}
+
 afterAll(async () => {
   for (const agent of agents.values()) agent.destroy();
-  await callers.close();
+  for (const callers of new Set(membersOf.values())) await callers.close();
 });
 
 /** Asks as each of them, in turn. */
@@ -62,7 +68,7 @@ async function ask(
 ): Promise<Row> {
   const verdicts: Verdict[] = [];
   for (const caller of all) {
-    await callers.reset();
+    await membersOf.get(caller)!.reset();
     let code = await once(caller);
     // After a pause of the machine, a member ends connections that were silent for too long.
     for (let tries = 0; LOST.includes(code) && tries < TRIES_MAX; tries++) code = await once(caller);
@@ -267,17 +273,20 @@ function part(title: string, rows: readonly Row[]): string {
 
 const letter = (at: number): string => String.fromCharCode(65 + at);
 
-async function chapter(title: string, all: readonly Caller[]): Promise<string> {
+async function chapter(title: string, [rest = [], sessions = [], etcd = []]: (readonly Caller[])[]): Promise<string> {
   const parts = [
-    all.map(({ role }, at) => item([`**${letter(at)}**: ${role}`])).join(""),
-    part("REST and administration", await restRows(all)),
-    part("Sessions", await sessionRows(all)),
-    part("etcd's API, over gRPC and as JSON", await etcdRows(all)),
+    rest.map(({ role }, at) => item([`**${letter(at)}**: ${role}`])).join(""),
+    ...(await Promise.all([
+      restRows(rest).then((rows) => part("REST and administration", rows)),
+      sessionRows(sessions).then((rows) => part("Sessions", rows)),
+      etcdRows(etcd).then((rows) => part("etcd's API, over gRPC and as JSON", rows)),
+    ])),
   ];
   return section(2, title, parts.join("\n"));
 }
 
 test("ACCESS.md says who may do what at every door [C49] [C50] [C54]", async () => {
+  const apis = [await ownCallers(), await ownCallers(), await ownCallers()];
   const text = [
     "# Who may do what\n",
     paragraph(
@@ -286,8 +295,8 @@ test("ACCESS.md says who may do what at every door [C49] [C50] [C54]", async () 
         "Their key, user, role and token belong to one tenant; their lease and most of their locks do not. " +
         "The administrator of another tenant gets lists without them, and is told that there is no such token.",
     ),
-    await chapter("With auth on", callers.on),
-    await chapter("With auth off", callers.off),
+    await chapter("With auth on", apis.map(({ on }) => on)),
+    await chapter("With auth off", apis.map(({ off }) => off)),
   ].join("\n");
   const page = await format(text, { parser: "markdown", printWidth: 120 });
   await expect(page).toMatchFileSnapshot("../../node/api/ACCESS.md");

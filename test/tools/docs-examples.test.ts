@@ -1,9 +1,8 @@
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
-import ts from "typescript";
 import { afterAll, expect, test } from "vitest";
 import {
   commandLines,
@@ -25,16 +24,17 @@ import { allCommands } from "./gen/reference.ts";
 
 const PACKAGE = JSON.parse(textOf("package.json")) as {
   readonly name: string;
-  readonly exports: Readonly<Record<string, { readonly types: string }>>;
+  readonly exports: Readonly<Record<string, { readonly types: string; readonly default: string }>>;
   readonly scripts: Readonly<Record<string, string>>;
 };
 
 /**
- * The package's entry points, by the name a program imports, and the source each is built from. Examples use the sources:
- * a missing or an old build makes no difference here.
+ * The package's entry points, by the name a program imports, and the source each is built from. Examples are checked
+ * against the sources, and run with the bundled library, which `fresh-program.ts` keeps current.
  */
-const ENTRIES = Object.entries(PACKAGE.exports).map(([subpath, { types }]) => ({
+const ENTRIES = Object.entries(PACKAGE.exports).map(([subpath, { types, default: bundle }]) => ({
   subpath,
+  bundle,
   name: PACKAGE.name + subpath.slice(1),
   source: types.replace(/^\.\/dist\//, "").replace(/\.d\.ts$/, ".ts"),
 }));
@@ -55,60 +55,52 @@ test("every example is a fenced block of TypeScript that begins with what it imp
   expect(EXAMPLES.map(({ path }) => path)).toEqual(expect.arrayContaining(["README.md", "node/index.ts"]));
 });
 
-/** Type-checks the examples as files beside the document they stand in, which are nowhere but in memory. */
-function complaints(examples: readonly Example[]): readonly string[] {
-  const config = ts.parseConfigFileTextToJson("tsconfig.json", textOf("tsconfig.json")).config as {
-    readonly compilerOptions: object;
-  };
-  const { options } = ts.convertCompilerOptionsFromJson(
-    {
-      ...config.compilerOptions,
-      noEmit: true,
-      rewriteRelativeImportExtensions: false,
-      allowImportingTsExtensions: true,
-      noUnusedLocals: false,
-      paths: Object.fromEntries(ENTRIES.map(({ name, source }) => [name, [`./${source}`]])),
-    },
-    ROOT,
-  );
-  const files = new Map(examples.map((each, at) => [join(ROOT, dirname(each.path), `example-${at}.ts`), each]));
-  const host = ts.createCompilerHost(options);
-  const read = host.readFile.bind(host);
-  const exists = host.fileExists.bind(host);
-  host.readFile = (name) => files.get(name)?.code ?? read(name);
-  host.fileExists = (name) => files.has(name) || exists(name);
-  const program = ts.createProgram([...files.keys()], options, host);
-  return [...files].flatMap(([name, example]) => {
-    const source = program.getSourceFile(name);
-    return [...program.getSyntacticDiagnostics(source), ...program.getSemanticDiagnostics(source)].map(
-      ({ start = 0, messageText }) => {
-        const line = example.line + (source?.getLineAndCharacterOfPosition(start).line ?? 0);
-        return `${example.path}:${line} ${ts.flattenDiagnosticMessageText(messageText, " ")}`;
-      },
-    );
-  });
-}
-
-test("examples compile", () => {
-  // One that is wrong shows that the compiler looks. It goes with the others: reading the sources takes seconds.
-  const wrong = { path: "README.md", line: 1, code: 'import { Concord } from "concord-kv";\nawait Concord.open(7);\n' };
-  expect(complaints([...EXAMPLES, wrong])).toEqual([expect.stringContaining("README.md:2 ")]);
-});
-
 const directory = mkdtempSync(join(tmpdir(), "concord-examples-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 // Examples may use other packages, such as AI frameworks. Node.js finds them in the parent of a program's folder.
 symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
 
-/** A program's folder, with the package installed: its entry points lead to the sources. */
+/** Returns the compiler's errors, each with the line of its document. */
+function typeErrors(examples: readonly Example[]): readonly string[] {
+  for (const [at, { path, code }] of examples.entries()) {
+    const moved = code.replaceAll('from "./', `from "${join(ROOT, dirname(path))}/`);
+    writeFileSync(join(directory, `example-${at}.mts`), moved);
+  }
+  const compilerOptions = {
+    noEmit: true,
+    declaration: false,
+    rewriteRelativeImportExtensions: false,
+    allowImportingTsExtensions: true,
+    noUnusedLocals: false,
+    paths: Object.fromEntries(ENTRIES.map(({ name, source }) => [name, [join(ROOT, source)]])),
+  };
+  const config = { extends: join(ROOT, "tsconfig.json"), compilerOptions, include: ["example-*.mts"] };
+  writeFileSync(join(directory, "tsconfig.json"), JSON.stringify(config));
+  const tsc = [join(ROOT, "node_modules/typescript-7/bin/tsc"), "--pretty", "false"];
+  const { stdout } = spawnSync(process.execPath, tsc, { cwd: directory, encoding: "utf8" });
+  return (stdout.match(/^\S.*/gm) ?? []).map((error) =>
+    error.replace(/^example-(\d+)\.mts\((\d+),\d+\):/, (_, at: string, line: string) => {
+      const example = examples[Number(at)]!;
+      return `${example.path}:${example.line + Number(line) - 1}`;
+    }),
+  );
+}
+
+test("examples compile", () => {
+  // One that is wrong shows that the compiler looks. It goes with the others: reading the sources takes seconds.
+  const wrong = { path: "README.md", line: 1, code: 'import { Concord } from "concord-kv";\nawait Concord.open(7);\n' };
+  expect(typeErrors([...EXAMPLES, wrong])).toEqual([expect.stringContaining("README.md:2 ")]);
+});
+
+/** A program's folder, with the package installed: its entry points lead to the bundled library. */
 function programDirectory(name: string): string {
   const program = join(directory, name);
   const installed = join(program, "node_modules", PACKAGE.name);
   mkdirSync(installed, { recursive: true });
-  const files = ENTRIES.map(({ subpath, source }, at) => {
+  const files = ENTRIES.map(({ subpath, bundle }, at) => {
     const file = `./entry-${at}.js`;
-    writeFileSync(join(installed, file), `export * from ${JSON.stringify(pathToFileURL(join(ROOT, source)).href)};\n`);
+    writeFileSync(join(installed, file), `export * from ${JSON.stringify(pathToFileURL(join(ROOT, bundle)).href)};\n`);
     return [subpath, file];
   });
   writeFileSync(
@@ -125,7 +117,7 @@ interface Run {
 }
 
 function run(cwd: string, args: readonly string[]): Promise<Run> {
-  // Most of an example's time goes into compiling the sources, so the first one does it for all.
+  // Most of an example's time goes into compiling the library, so the first one does it for all.
   const env = { ...process.env, NODE_COMPILE_CACHE: join(directory, "compiled") };
   const child = spawn(process.execPath, args, { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
   const text = { stdout: "", stderr: "" };

@@ -2,7 +2,7 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildConsole } from "./console-build.ts";
-import { buildProgram } from "./program.ts";
+import { buildLibrary, buildProgram } from "./program.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const SOURCES = [
@@ -14,10 +14,11 @@ const SOURCES = [
   "test/tools/console-build.ts",
 ];
 
-/** Before the tests: the executable that they start, and the console that it serves, are those of the sources. */
+/** Before the tests: the executable, the library and the console that they use are those of the sources. */
 export async function setup(): Promise<void> {
   const changed = Math.max(...SOURCES.map(newest));
   if (changed > modifiedAt("dist/program/hub.js")) await buildProgram();
+  if (changed > modifiedAt("dist/library/history.js")) await buildLibrary();
   if (changed > modifiedAt("dist/console/index.html")) await buildConsole();
 }
 

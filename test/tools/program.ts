@@ -158,7 +158,7 @@ export async function buildProgram(): Promise<void> {
 }
 
 /** What programs import. Its types are those of the sources. */
-async function buildLibrary(): Promise<void> {
+export async function buildLibrary(): Promise<void> {
   const entries = { index: "node/index.ts", client: "node/client/index.ts", history: "hub/history/index.ts" };
   clean("library");
   await bundle("library", entries, (chunk) => licencesIn(chunk) + NODE_CHECK);

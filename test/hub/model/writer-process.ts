@@ -1,3 +1,4 @@
+import { EventEmitter, once } from "node:events";
 import { writeSync } from "node:fs";
 import { openEngine } from "../../../hub/history/open.ts";
 import { LEDGER_PEOPLE, writeOf } from "./ledger.ts";
@@ -7,11 +8,13 @@ import { LEDGER_PEOPLE, writeOf } from "./ledger.ts";
 
 const [dataDir, ...starts] = process.argv.slice(2);
 const engine = await openEngine({ dataDir, partitions: 2 });
+const writes = new EventEmitter();
 
 async function writeForever(person: string, start: number): Promise<never> {
   for (let number = start; ; number += 1) {
     await writeOf(number).send(engine, person);
     writeSync(1, `${person} ${number}\n`);
+    writes.emit("acknowledged");
   }
 }
 
@@ -19,7 +22,8 @@ async function flushForever(): Promise<never> {
   for (;;) {
     await engine.flush();
     writeSync(1, "flushed\n");
-    await new Promise((resolve) => setTimeout(resolve, 5));
+    // A flush without changes resolves at once, and a loop of those would starve the writers.
+    await once(writes, "acknowledged");
   }
 }
 
