@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { CHANNELS } from "../../node/observability/channels.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
+import { IS_DEEP } from "../support/depth.ts";
 import { measureChannels } from "./channels.ts";
 import { generate } from "./generator.ts";
 import { type CallResult, GrpcConnection } from "./grpc-connection.ts";
@@ -69,7 +70,7 @@ test("what the diagnostics channels cost is measured, and nobody listens afterwa
   expect(Object.values(CHANNELS).some(({ hasSubscribers }) => hasSubscribers)).toBe(false);
 });
 
-test("everything that touches all keys is done, and told apart from what it holds up", async () => {
+test.runIf(IS_DEEP)("everything that touches all keys is done, and told apart from what it holds up", async () => {
   const { steps } = await workThrough(subject, 3_000, 256);
   expect(steps.map(({ name }) => name)).toEqual([
     "fill",

@@ -7,6 +7,7 @@ import { AdminClient } from "../../node/client/admin-client.ts";
 import { loadConfiguration } from "../../node/config/load.ts";
 import { ConfigurationSource } from "../../node/config/source.ts";
 import { NodeServer } from "../../node/server.ts";
+import { IS_DEEP } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
 import { STEADY_LEADER } from "../support/server-cluster.ts";
 
@@ -116,20 +117,23 @@ test("members are added before they run, with the ids that they get", async () =
   expect(left.members?.map(({ name }) => name).sort()).toEqual(["a", "b", "c"]);
 });
 
-test("a member that is added as a voter never answers as a learner, as one that is added as a learner does", async () => {
-  const [a, b, c] = [await place("a"), await place("b"), await place("c")];
-  const refusal = "etcdserver: rpc not supported for learner";
-  await start(a, [a], []);
-  await vi.waitFor(async () => expect(await put(a)).toHaveProperty("header"), WAIT);
-  await call(a, "cluster/member/add", { peerURLs: [b.peer] });
-  await call(a, "cluster/member/add", { peerURLs: [c.peer], isLearner: true });
-  for (const joins of [c, b]) await start(joins, [a, b, c], ["--initial-cluster-state=existing"]);
-  const votes = async (): Promise<boolean> =>
-    (await listed(a)).some(({ name, isLearner }) => name === "b" && isLearner !== true);
-  // Without a pause, so that requests arrive between its joining and its promotion.
-  while (!(await votes())) expect((await put(b)).message).not.toBe(refusal);
-  await vi.waitFor(async () => expect(await put(c)).toMatchObject({ message: refusal }), WAIT);
-});
+test.runIf(IS_DEEP)(
+  "a member that is added as a voter never answers as a learner, as one that is added as a learner does",
+  async () => {
+    const [a, b, c] = [await place("a"), await place("b"), await place("c")];
+    const refusal = "etcdserver: rpc not supported for learner";
+    await start(a, [a], []);
+    await vi.waitFor(async () => expect(await put(a)).toHaveProperty("header"), WAIT);
+    await call(a, "cluster/member/add", { peerURLs: [b.peer] });
+    await call(a, "cluster/member/add", { peerURLs: [c.peer], isLearner: true });
+    for (const joins of [c, b]) await start(joins, [a, b, c], ["--initial-cluster-state=existing"]);
+    const votes = async (): Promise<boolean> =>
+      (await listed(a)).some(({ name, isLearner }) => name === "b" && isLearner !== true);
+    // Without a pause, so that requests arrive between its joining and its promotion.
+    while (!(await votes())) expect((await put(b)).message).not.toBe(refusal);
+    await vi.waitFor(async () => expect(await put(c)).toMatchObject({ message: refusal }), WAIT);
+  },
+);
 
 test("a learner is in the member list once it is ready, and is promoted by the first request", async () => {
   const [a, b] = [await place("a"), await place("b")];

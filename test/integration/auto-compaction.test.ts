@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { put } from "../model/machine-fixture.ts";
+import { IS_DEEP } from "../support/depth.ts";
 import { Prng } from "../support/prng.ts";
 import { SimClock } from "../support/sim-clock.ts";
 import { QUOTA_BYTES, SimMember } from "../support/sim-member.ts";
@@ -56,27 +57,30 @@ test("history goes as the policy has it at the time, which may change while the 
   expect(member.replica.machine.compactRevision).toBe(compactRevision);
 });
 
-test("history stays for durable watches, until their positions expire or the store is nearly full", () => {
-  const { member, write, history } = started();
-  const { machine } = member.replica;
-  const save = (name: string, revision: unknown, ttlMs: number): void => {
-    const position = { ...put(`.concord/watch/${name}`, JSON.stringify({ revision, of: "" })), ttlMs };
-    member.replica.propose(position, 5_000, () => undefined);
-  };
-  // More rows than one slice reads, and none of them a position.
-  for (let count = 0; count < 50; count += 1) save(String(count), "1", 60 * MINUTE_MS);
-  save("brief", 10, 1.5 * MINUTE_MS);
-  save("lasting", 20, 60 * MINUTE_MS);
-  member.autoCompaction = { mode: "revision", revisions: 5 };
-  write(62);
-  expect(machine.compactRevision).toBe(10);
-  save("overtaken", 3, 60 * MINUTE_MS);
-  write(62);
-  expect(machine.compactRevision).toBe(20);
-  while (machine.stats().bytes < 0.8 * QUOTA_BYTES) {
-    member.replica.propose(put("k", "x".repeat(QUOTA_BYTES / 64)), 5_000, () => undefined);
-    write(1);
-  }
-  write(62);
-  expect(history()).toBeLessThan(70);
-});
+test.runIf(IS_DEEP)(
+  "history stays for durable watches, until their positions expire or the store is nearly full",
+  () => {
+    const { member, write, history } = started();
+    const { machine } = member.replica;
+    const save = (name: string, revision: unknown, ttlMs: number): void => {
+      const position = { ...put(`.concord/watch/${name}`, JSON.stringify({ revision, of: "" })), ttlMs };
+      member.replica.propose(position, 5_000, () => undefined);
+    };
+    // More rows than one slice reads, and none of them a position.
+    for (let count = 0; count < 50; count += 1) save(String(count), "1", 60 * MINUTE_MS);
+    save("brief", 10, 1.5 * MINUTE_MS);
+    save("lasting", 20, 60 * MINUTE_MS);
+    member.autoCompaction = { mode: "revision", revisions: 5 };
+    write(62);
+    expect(machine.compactRevision).toBe(10);
+    save("overtaken", 3, 60 * MINUTE_MS);
+    write(62);
+    expect(machine.compactRevision).toBe(20);
+    while (machine.stats().bytes < 0.8 * QUOTA_BYTES) {
+      member.replica.propose(put("k", "x".repeat(QUOTA_BYTES / 64)), 5_000, () => undefined);
+      write(1);
+    }
+    write(62);
+    expect(history()).toBeLessThan(70);
+  },
+);

@@ -11,6 +11,7 @@ import type { ConcordBackupStatus } from "../../operator/api/v1alpha1/backup.ts"
 import { type BackupFacts, type BackupPlan, FINALIZER, planBackup } from "../../operator/plan/backup.ts";
 import { continuousLocation } from "../../operator/resources/shipper.ts";
 import { type CommandResult, runCommand } from "../support/command.ts";
+import { IS_DEEP } from "../support/depth.ts";
 import { FakeBucket } from "../support/fake-bucket.ts";
 import { freePort } from "../support/free-port.ts";
 import { NOW } from "../support/operator-observed.ts";
@@ -151,7 +152,7 @@ describe("backups of the same name in one bucket", () => {
   });
 });
 
-test("continuous backups of the same name: each cluster removes and restores its own", async () => {
+test.runIf(IS_DEEP)("continuous backups of the same name: each cluster removes and restores its own", async () => {
   const place = continuousLocation(DESTINATION, NAMES);
   const shippedBy = async (uid: string): Promise<string | undefined> => {
     const env = { ...bucket.env, CONCORD_SHIPPED_BY: uid };

@@ -7,6 +7,7 @@ import { type LogMark, type LogRecord, LogStreamDecoder } from "../../node/codec
 import { CHANNELS } from "../../node/observability/channels.ts";
 import type { Checkpointed } from "../../node/observability/events.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
+import { IS_DEEP } from "../support/depth.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
 let cluster: ServerCluster;
@@ -50,33 +51,38 @@ test("any member gives the log behind an entry, says how far the cluster is, and
   expect(keys).toEqual(["a", "b"]);
 });
 
-test("a member keeps what its last reader may have lost, others let go of it behind their checkpoints", async () => {
-  await using store = await connect({ endpoints: cluster.urls });
-  await using other = new AdminClient(cluster.urls[1]!);
-  const { appliedIndex: after } = await admin.status();
-  const { revision: lost } = await store.put("sent", "and lost");
-  await readUntil(await admin.log(after), (mark) => mark.revision >= lost);
-  const checkpoints = new Map<string, number>();
-  const hear = (event: unknown): void => {
-    const { node, index, step } = event as Checkpointed;
-    if (step === "written") checkpoints.set(node.name, index);
-  };
-  CHANNELS.checkpoint.subscribe(hear);
-  try {
-    const value = Buffer.alloc(250);
-    for (let at = 0; at < 7_000; at += 500) {
-      await Promise.all(Array.from({ length: 500 }, (_, more) => store.put(`k${at + more}`, value)));
-      // The reader comes back in time, however slow the machine is.
-      (await admin.log(after)).on("error", () => undefined).destroy();
+test.runIf(IS_DEEP)(
+  "a member keeps what its last reader may have lost, others let go of it behind their checkpoints",
+  async () => {
+    await using store = await connect({ endpoints: cluster.urls });
+    await using other = new AdminClient(cluster.urls[1]!);
+    const { appliedIndex: after } = await admin.status();
+    const { revision: lost } = await store.put("sent", "and lost");
+    await readUntil(await admin.log(after), (mark) => mark.revision >= lost);
+    const checkpoints = new Map<string, number>();
+    const hear = (event: unknown): void => {
+      const { node, index, step } = event as Checkpointed;
+      if (step === "written") checkpoints.set(node.name, index);
+    };
+    CHANNELS.checkpoint.subscribe(hear);
+    try {
+      const value = Buffer.alloc(250);
+      for (let at = 0; at < 7_000; at += 500) {
+        await Promise.all(Array.from({ length: 500 }, (_, more) => store.put(`k${at + more}`, value)));
+        // The reader comes back in time, however slow the machine is.
+        (await admin.log(after)).on("error", () => undefined).destroy();
+      }
+      // It need not cover the last write: a pause brings the checkpoint forward, and the rest is too little for another.
+      const done = () => ["a", "b"].every((name) => (checkpoints.get(name) ?? 0) >= after + 2_000);
+      await expect.poll(done).toBe(true);
+    } finally {
+      CHANNELS.checkpoint.unsubscribe(hear);
     }
-    // It need not cover the last write: a pause brings the checkpoint forward, and the rest is too little for another.
-    const done = () => ["a", "b"].every((name) => (checkpoints.get(name) ?? 0) >= after + 2_000);
-    await expect.poll(done).toBe(true);
-  } finally {
-    CHANNELS.checkpoint.unsubscribe(hear);
-  }
-  await expect(other.log(after)).rejects.toMatchObject({ code: "CONCORD_COMPACTED" });
-  const { revision } = await admin.status();
-  const records = await readUntil(await admin.log(after), (mark) => mark.revision === revision);
-  expect(records.flatMap((record) => (record.type === "entries" ? record.entries : [])).length).toBeGreaterThan(6_999);
-});
+    await expect(other.log(after)).rejects.toMatchObject({ code: "CONCORD_COMPACTED" });
+    const { revision } = await admin.status();
+    const records = await readUntil(await admin.log(after), (mark) => mark.revision === revision);
+    expect(records.flatMap((record) => (record.type === "entries" ? record.entries : [])).length).toBeGreaterThan(
+      6_999,
+    );
+  },
+);

@@ -10,6 +10,7 @@ import { ConfigurationSource } from "../../node/config/source.ts";
 import { systemEnvironment } from "../../node/runtime/system-environment.ts";
 import { NodeServer } from "../../node/server.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
+import { IS_DEEP } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
 
 // What clients meet at a member whose cluster was founded for two, and has one.
@@ -88,32 +89,35 @@ test("a member that stops lets nobody wait for its founding", async () => {
   expect(await written).toMatchObject({ code: "CONCORD_STOPPED", outcome: "failed" });
 });
 
-test("two of three: the log names the missing one once, and the list that the others can begin with", async () => {
-  const list: Record<string, string> = {};
-  for (const name of ["a", "b", "c"]) list[name] = `http://127.0.0.1:${await freePort()}`;
-  const initialCluster = (names: readonly string[]): string =>
-    `--initial-cluster=${names.map((name) => `${name}=${list[name] ?? ""}`).join(",")}`;
-  const warnings: unknown[] = [];
-  const run = async (name: string, flag: string): Promise<NodeServer> => {
-    const warn = (_message: string, fields: object = {}): void => {
-      // On a slow machine a and c may also miss each other for a while.
-      if ("missing" in fields && String(fields.missing) === "b") warnings.push(fields);
+test.runIf(IS_DEEP)(
+  "two of three: the log names the missing one once, and the list that the others can begin with",
+  async () => {
+    const list: Record<string, string> = {};
+    for (const name of ["a", "b", "c"]) list[name] = `http://127.0.0.1:${await freePort()}`;
+    const initialCluster = (names: readonly string[]): string =>
+      `--initial-cluster=${names.map((name) => `${name}=${list[name] ?? ""}`).join(",")}`;
+    const warnings: unknown[] = [];
+    const run = async (name: string, flag: string): Promise<NodeServer> => {
+      const warn = (_message: string, fields: object = {}): void => {
+        // On a slow machine a and c may also miss each other for a while.
+        if ("missing" in fields && String(fields.missing) === "b") warnings.push(fields);
+      };
+      const own = [`--name=${name}`, `--data-dir=${join(directory, name)}`, `--listen-peer-urls=${list[name] ?? ""}`];
+      const all = [...own, `--listen-client-urls=http://127.0.0.1:${await freePort()}`, flag];
+      const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(all, {})), { ...LOGGER_OFF, warn });
+      open.push(server);
+      await server.start();
+      return server;
     };
-    const own = [`--name=${name}`, `--data-dir=${join(directory, name)}`, `--listen-peer-urls=${list[name] ?? ""}`];
-    const all = [...own, `--listen-client-urls=http://127.0.0.1:${await freePort()}`, flag];
-    const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(all, {})), { ...LOGGER_OFF, warn });
-    open.push(server);
-    await server.start();
-    return server;
-  };
-  for (const name of ["a", "c"]) await run(name, initialCluster(["a", "b", "c"]));
-  await vi.waitFor(() => expect(warnings).toHaveLength(2), { timeout: WAIT_MS });
-  const withoutThem = initialCluster(["a", "c"]);
-  expect(warnings).toEqual([
-    { missing: ["b"], withoutThem },
-    { missing: ["b"], withoutThem },
-  ]);
-  await Promise.all(open.splice(0).map((server) => server.stop()));
-  await Promise.all((await Promise.all(["a", "c"].map((name) => run(name, withoutThem)))).map((it) => it.ready()));
-  expect(warnings).toHaveLength(2);
-});
+    for (const name of ["a", "c"]) await run(name, initialCluster(["a", "b", "c"]));
+    await vi.waitFor(() => expect(warnings).toHaveLength(2), { timeout: WAIT_MS });
+    const withoutThem = initialCluster(["a", "c"]);
+    expect(warnings).toEqual([
+      { missing: ["b"], withoutThem },
+      { missing: ["b"], withoutThem },
+    ]);
+    await Promise.all(open.splice(0).map((server) => server.stop()));
+    await Promise.all((await Promise.all(["a", "c"].map((name) => run(name, withoutThem)))).map((it) => it.ready()));
+    expect(warnings).toHaveLength(2);
+  },
+);

@@ -12,6 +12,7 @@ import { EtcdSource } from "../../node/migration/etcd-source.ts";
 import { migrate as migrateFrom } from "../../node/migration/migrate.ts";
 import { NodeServer } from "../../node/server.ts";
 import { runCommand } from "../support/command.ts";
+import { IS_DEEP } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
 
 // Concord speaks etcd's API, so it can be migrated as well. test/compat does the same with etcd itself.
@@ -83,7 +84,7 @@ test("rows that only one side has are differences", async () => {
   });
 });
 
-test("what is cancelled, or cannot be had, leaves no file", async () => {
+test.runIf(IS_DEEP)("what is cancelled, or cannot be had, leaves no file", async () => {
   const interrupted = AbortSignal.abort();
   const cancelled = await runCommand(["migrate", "save", file], { endpoints: url, interrupted });
   expect(cancelled).toMatchObject({ status: 130, err: expect.stringContaining("CONCORD_CANCELLED") });

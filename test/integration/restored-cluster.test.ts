@@ -13,6 +13,7 @@ import type { MemberStatus } from "../../node/contract/admin.ts";
 import { connect } from "../../node/client/connect.ts";
 import { ProcessCluster } from "../chaos/cluster.ts";
 import { runCommand } from "../support/command.ts";
+import { IS_DEEP } from "../support/depth.ts";
 
 const EXECUTABLE = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.url));
 const BUMP = 1_000_000_000;
@@ -109,7 +110,7 @@ test("three members restored from one file are the cluster that was lost, under 
   expect(await run("get", "more")).toMatchObject({ out: "v\n" });
 });
 
-test("one member alone, with its revisions as they were", async () => {
+test.runIf(IS_DEEP)("one member alone, with its revisions as they were", async () => {
   const lost = await lose();
   const cluster = await start(1, async ([member]) => {
     const own = ["--name", member!.name, "--initial-advertise-peer-urls", member!.peerUrl, "--revision-bump", "0"];
@@ -121,7 +122,7 @@ test("one member alone, with its revisions as they were", async () => {
   expect(await kv.read("k7")).toMatchObject({ modRevision: lost.k7 });
 });
 
-test("a restore that is killed leaves nothing that starts, and can be repeated", async () => {
+test.runIf(IS_DEEP)("a restore that is killed leaves nothing that starts, and can be repeated", async () => {
   const cluster = await start(1);
   await using kv = await connect({ endpoints: [cluster.members[0]!.clientUrl] });
   for (let at = 0; at < 20; at += 1) await kv.put(`k${at}`, randomBytes(1_000_000));

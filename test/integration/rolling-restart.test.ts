@@ -2,6 +2,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect } from "../../node/client/connect.ts";
 import { ProcessCluster } from "../chaos/cluster.ts";
 import { etcd3Client, grpcClient, keepAliveClient, sessionClient, SteadyWriter } from "../chaos/steady-writers.ts";
+import { sized } from "../support/depth.ts";
 
 // Real processes that are told to stop as Kubernetes does it, while clients of every kind write through all of them.
 
@@ -19,7 +20,7 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-test("no client sees a request fail, nor a watch a gap, while every member is restarted in turn", async () => {
+test("no client sees a request fail, nor a watch a gap, while members are restarted in turn", async () => {
   const { endpoints } = cluster;
   const clients = [
     grpcClient(endpoints),
@@ -33,7 +34,8 @@ test("no client sees a request fail, nor a watch a gap, while every member is re
   const writers = clients.map((client) => new SteadyWriter(client, "w/", LANES));
   const progress = (): Promise<unknown> => Promise.all(writers.map(async (writer) => writer.advance(WRITES_BETWEEN)));
   const ends = [];
-  for (const member of cluster.members) {
+  const restarted = sized([await cluster.leader()], cluster.members);
+  for (const member of restarted) {
     await progress();
     ends.push(await cluster.end(member, "SIGTERM"));
     await progress();
@@ -44,7 +46,7 @@ test("no client sees a request fail, nor a watch a gap, while every member is re
   await Promise.all(writers.map(async (writer) => writer.stop()));
 
   expect(writers.flatMap(({ name, failures }) => failures.map((failure) => `${name}: ${failure}`))).toEqual([]);
-  expect(ends).toMatchObject(cluster.members.map(() => ({ status: 0, signal: null })));
+  expect(ends).toMatchObject(restarted.map(() => ({ status: 0, signal: null })));
   const acknowledged = new Map(writers.flatMap((writer) => [...writer.acknowledged]));
   const seen = new Map<string, string>();
   for await (const { key, value } of watch) {

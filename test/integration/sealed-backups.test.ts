@@ -12,6 +12,7 @@ import { ConfigurationSource } from "../../node/config/source.ts";
 import { Concord } from "../../node/index.ts";
 import { NodeServer } from "../../node/server.ts";
 import { type CommandResult, runCommand } from "../support/command.ts";
+import { IS_DEEP } from "../support/depth.ts";
 import { FakeBucket } from "../support/fake-bucket.ts";
 import { freePort } from "../support/free-port.ts";
 
@@ -190,7 +191,7 @@ describe("a sealed continuous backup", () => {
 
   const wholeBackups = (): number => [...bucket.objects.keys()].filter((key) => key.includes("/snapshot-")).length;
 
-  test("is turned on, resumed and given a new key, and each key restores its own time", async () => {
+  test.runIf(IS_DEEP)("is turned on, resumed and given a new key, and each key restores its own time", async () => {
     const folder = "s3://bucket/prod/";
     let stop = ship(folder);
     const plain = await shipped("plain", folder);
@@ -241,30 +242,33 @@ describe("a sealed continuous backup", () => {
     await verifies(at("b/"), first);
   });
 
-  test("takes no log of another cluster, no unsealed log and no data directory for its own", async () => {
-    const other = await startMember("other");
-    await using theirs = await connect({ endpoints: [other] });
-    const stops = [ship(at("b"), first), ship(at("plain")), ship(at("theirs"), first, `--endpoints=${other}`)];
-    await Promise.all([verifies(at("b/"), first), verifies(at("plain/")), verifies(at("theirs/"), first)]);
-    const target = await shipped("ours", at("b"), first);
-    for (const value of ["1", "2", "3"]) await theirs.put("secret", value);
-    await Promise.all([verifies(at("theirs"), first, target), verifies(at("plain"), target)]);
-    await Promise.all(stops.map((stop) => stop()));
-    const logIn = (name: string): string =>
-      join(
-        at(name),
-        readdirSync(at(name), { recursive: true, encoding: "utf8" }).find((each) => each.includes("log-"))!,
-      );
-    for (const [name, reason] of [
-      ["theirs", "It begins behind entry"],
-      ["plain", "is not sealed"],
-    ] as const) {
-      writeFileSync(logIn("b"), readFileSync(logIn(name)));
-      expectRefusal(await snapshot("verify", at("b"), first, target), reason);
-    }
-    for (const name of ["log", "lock"]) mkdirSync(at(`theirs/${name}`));
-    expectRefusal(await snapshot("verify", at("theirs"), first), "is not sealed");
-  });
+  test.runIf(IS_DEEP)(
+    "takes no log of another cluster, no unsealed log and no data directory for its own",
+    async () => {
+      const other = await startMember("other");
+      await using theirs = await connect({ endpoints: [other] });
+      const stops = [ship(at("b"), first), ship(at("plain")), ship(at("theirs"), first, `--endpoints=${other}`)];
+      await Promise.all([verifies(at("b/"), first), verifies(at("plain/")), verifies(at("theirs/"), first)]);
+      const target = await shipped("ours", at("b"), first);
+      for (const value of ["1", "2", "3"]) await theirs.put("secret", value);
+      await Promise.all([verifies(at("theirs"), first, target), verifies(at("plain"), target)]);
+      await Promise.all(stops.map((stop) => stop()));
+      const logIn = (name: string): string =>
+        join(
+          at(name),
+          readdirSync(at(name), { recursive: true, encoding: "utf8" }).find((each) => each.includes("log-"))!,
+        );
+      for (const [name, reason] of [
+        ["theirs", "It begins behind entry"],
+        ["plain", "is not sealed"],
+      ] as const) {
+        writeFileSync(logIn("b"), readFileSync(logIn(name)));
+        expectRefusal(await snapshot("verify", at("b"), first, target), reason);
+      }
+      for (const name of ["log", "lock"]) mkdirSync(at(`theirs/${name}`));
+      expectRefusal(await snapshot("verify", at("theirs"), first), "is not sealed");
+    },
+  );
 
   test("is found beside an older one with another key, and not guessed beside a newer one", async () => {
     const stop = ship(at("b"), second, `--endpoints=${await startMember("other", "--cluster-uid=theirs")}`);

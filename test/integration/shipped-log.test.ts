@@ -13,7 +13,7 @@ import { CHANNELS } from "../../node/observability/channels.ts";
 import type { Checkpointed } from "../../node/observability/events.ts";
 import { NodeServer } from "../../node/server.ts";
 import { runCommand } from "../support/command.ts";
-import { sized } from "../support/depth.ts";
+import { IS_DEEP, sized } from "../support/depth.ts";
 import { FakeBucket } from "../support/fake-bucket.ts";
 import { freePort } from "../support/free-port.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
@@ -151,7 +151,7 @@ describe("a cluster whose log is shipped", () => {
     expect(await contentsOf(founded)).toEqual(history.get(middle)!.contents);
   });
 
-  test("that no member has any more begins anew with a whole backup, and the gap is told", async () => {
+  test.runIf(IS_DEEP)("that no member has any more begins anew with a whole backup, and the gap is told", async () => {
     const dataDir = join(directory, "a");
     const before = await startMember(dataDir);
     const store = await connect({ endpoints: [before.url] });
@@ -184,7 +184,7 @@ describe("a cluster whose log is shipped", () => {
 });
 
 describe("a bucket", () => {
-  test("that is away for a while, and two shippers at once, leave no gap", async () => {
+  test.runIf(IS_DEEP)("that is away for a while, and two shippers at once, leave no gap", async () => {
     const bucket = await FakeBucket.open();
     ends.push(() => bucket.close());
     const place = "s3://bucket/pre/fix";

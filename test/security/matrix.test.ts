@@ -295,8 +295,14 @@ test("ACCESS.md says who may do what at every door [C49] [C50] [C54]", async () 
         "Their key, user, role and token belong to one tenant; their lease and most of their locks do not. " +
         "The administrator of another tenant gets lists without them, and is told that there is no such token.",
     ),
-    await chapter("With auth on", apis.map(({ on }) => on)),
-    await chapter("With auth off", apis.map(({ off }) => off)),
+    await chapter(
+      "With auth on",
+      apis.map(({ on }) => on),
+    ),
+    await chapter(
+      "With auth off",
+      apis.map(({ off }) => off),
+    ),
   ].join("\n");
   const page = await format(text, { parser: "markdown", printWidth: 120 });
   await expect(page).toMatchFileSnapshot("../../node/api/ACCESS.md");

@@ -117,9 +117,7 @@ interface Run {
 }
 
 function run(cwd: string, args: readonly string[]): Promise<Run> {
-  // Most of an example's time goes into compiling the library, so the first one does it for all.
-  const env = { ...process.env, NODE_COMPILE_CACHE: join(directory, "compiled") };
-  const child = spawn(process.execPath, args, { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
+  const child = spawn(process.execPath, args, { cwd, stdio: ["ignore", "pipe", "pipe"] });
   const text = { stdout: "", stderr: "" };
   child.stdout.on("data", (chunk: Buffer) => (text.stdout += chunk.toString()));
   child.stderr.on("data", (chunk: Buffer) => (text.stderr += chunk.toString()));

@@ -140,6 +140,7 @@ test("every source file is used", () => {
     "node/console/main.tsx",
     "operator/main.ts",
     "hub/main.ts",
+    "hub/console/main.tsx",
     "hub/history/index.ts",
   ];
   const used = new Set(CODE.flatMap((path) => imports(path).map(({ to }) => to)));

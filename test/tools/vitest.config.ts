@@ -16,6 +16,9 @@ const WITHOUT_AWS = {
   AWS_SHARED_CREDENTIALS_FILE: "/dev/null",
 };
 
+/** Threads and processes that run the sources would each strip the same types again, which doubles the time of many tests. */
+const NODE_COMPILE_CACHE = tool("../../node_modules/.cache/compiled");
+
 /** For tests of any depth. */
 export const SHARED = {
   root: new URL("../..", import.meta.url).pathname,
@@ -25,11 +28,11 @@ export const SHARED = {
   expect: { poll: { timeout: 60_000 } },
   pool: "forks",
   // Many tests wait for members, more than they compute.
-  maxWorkers: availableParallelism() + 2,
+  maxWorkers: availableParallelism() + 3,
   // Node.js runs the sources as they are, and a file finds the modules that the files before it have loaded: a third of the time.
   experimental: { viteModuleRunner: false },
   isolate: false,
-  env: { CONCORD_TEST_RIGHTS: rights, ...WITHOUT_AWS },
+  env: { CONCORD_TEST_RIGHTS: rights, NODE_COMPILE_CACHE, ...WITHOUT_AWS },
   setupFiles: [tool("file-setup.ts")],
   globalSetup: [tool("fresh-program.ts"), tool("rights-directory.ts")],
 } satisfies ViteUserConfig["test"];
