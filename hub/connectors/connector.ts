@@ -180,6 +180,8 @@ export interface Moved extends Addressed {
 export interface Notice extends Loose<Addressed> {
   readonly kind: "notice";
   readonly native: unknown;
+  /** Lets a later deletion of this message remove the notice. */
+  readonly channelId?: string | undefined;
   /** Becomes the account's problem, as when the channel has restricted it. */
   readonly problem?: string | undefined;
 }

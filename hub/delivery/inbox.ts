@@ -65,7 +65,7 @@ export class Inbox {
     for (const { accountId } of events)
       if (!owners.has(accountId)) owners.set(accountId, this.#ownerOf(account, accountId, hook));
     const byOwner = Map.groupBy(events, ({ accountId }) => owners.get(accountId));
-    const unowned = (byOwner.get(undefined) ?? []).map((event) => noticeOf(event, UNKNOWN_ACCOUNT));
+    const unowned = (byOwner.get(undefined) ?? []).map((event) => forAccount(event, UNKNOWN_ACCOUNT));
     await Promise.all([
       this.ingest(account, { events: [...(byOwner.get(account) ?? []), ...unowned], requests }),
       ...[...byOwner].flatMap(([owner, owned]) =>
@@ -110,7 +110,7 @@ export class Inbox {
   async #route(account: ActiveAccount, given: ChannelEvent): Promise<Routed> {
     const { engine, directory } = this.#context;
     if (!isAddress(account, given.address)) {
-      const event = given.kind === "notice" ? { ...given, address: undefined } : noticeOf(given);
+      const event = given.kind === "notice" ? { ...given, address: undefined } : forAccount(given);
       return { event, person: `account:${account.name}`, reference: undefined, isBack: false };
     }
     const event = { ...given, aliases: given.aliases?.filter((alias) => isAddress(account, alias)) };
@@ -137,7 +137,7 @@ export class Inbox {
     });
     for (const { event, isBack } of routed) {
       if (event.kind === "notice" && event.problem !== undefined) accounts.note(account.name, event.problem);
-      if (event.address === undefined) continue;
+      if (!isAddress(account, event.address)) continue;
       await directory.link(account, name, [event.address, ...(event.aliases ?? [])]);
       if (isBack) await directory.move(account, name, event.address);
       if (event.kind === "moved" && isAddress(account, event.to))
@@ -187,7 +187,13 @@ export class Inbox {
 const UNKNOWN_ACCOUNT =
   "The hook got an event for a number, Page or user that no account has. Check the account's id, or add an account";
 
-const noticeOf = (native: unknown, problem?: string): Notice => ({ kind: "notice", native, problem });
+const noticeOf = (native: unknown): Notice => ({ kind: "notice", native });
+
+/** Keeps an event that belongs to no conversation in the account's history, where a deletion must still reach it. */
+function forAccount(event: ChannelEvent, problem?: string): ChannelEvent {
+  if (event.kind === "delete") return { ...event, address: "", aliases: [] };
+  return { ...noticeOf(event), problem, channelId: event.kind === "message" ? event.channelId : undefined };
+}
 
 /** An authentic delivery is kept even if the connector cannot read it. */
 function translated(account: ActiveAccount, hook: Hook): Received {

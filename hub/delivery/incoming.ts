@@ -164,10 +164,10 @@ export class Conversation {
     this.#commit(type, id, input);
   }
 
-  async #notice({ address, native, timeMs }: Notice): Promise<void> {
+  async #notice({ address, channelId, native, timeMs }: Notice): Promise<void> {
     const id = await this.#idFor("notice", JSON.stringify(native));
     if ((await findRow(this.#person, id)) !== undefined) return;
-    const content = await this.#contentOf({ native });
+    const content = await this.#contentOf({ channelId, native });
     this.#commit("stored", id, { role: "system", time: timeOf(timeMs), ...(address && { address }), ...content });
   }
 
