@@ -27,7 +27,8 @@ function passes(check: () => unknown): boolean {
   }
 }
 
-export const isName = (name: unknown): name is string => passes(() => checkedName("name", name));
+export const isName = (name: unknown): name is string =>
+  typeof name === "string" && passes(() => checkedName("name", name));
 
 export const isAddress = (account: ActiveAccount, address: unknown): address is string =>
   isName(address) && isName(personAt(account, address));
