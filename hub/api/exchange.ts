@@ -14,8 +14,8 @@ import { problemHeaders, problemOf } from "./problem.ts";
 /** curl sends this type unless it is told otherwise, so it says nothing about the body. */
 export const CURL_DEFAULT_TYPE = "application/x-www-form-urlencoded";
 const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;\s*charset="?utf-?8"?\s*)?$/i;
-/** Unlike a file, a JSON body is held in memory, so it must not trickle in forever. */
-const JSON_BODY_MS = 120_000;
+/** Unlike a file, a JSON body or a hook is held in memory, so it must not trickle in forever. */
+const WHOLE_BODY_MS = 120_000;
 /** Closing a connection with unread input resets it, and the client may then never see the response. */
 const DISCARD_MS = 10_000;
 
@@ -99,15 +99,27 @@ export class Exchange {
     if (length === "0" && chunked === undefined) return undefined;
     if (type !== undefined && type !== CURL_DEFAULT_TYPE && !JSON_TYPE.test(type))
       throw unsupported(`Content-Type is "${printable(type)}", expected application/json in UTF-8`);
-    const deadline = performance.now() + JSON_BODY_MS;
-    const chunks: Buffer[] = [];
-    for await (const chunk of this.body(LIMITS.requestBytes)) {
-      this.#reservedBytes += chunk.length;
-      this.#overload.reserve(chunk.length, this.#reservedBytes);
-      if (performance.now() > deadline) throw new ConcordError("CONCORD_REQUEST_TOO_SLOW");
-      chunks.push(chunk);
+    const bytes = await this.bytes();
+    return bytes.length === 0 ? undefined : readJson(bytes);
+  }
+
+  /** Reads the whole body into memory, whatever its type. */
+  async bytes(): Promise<Buffer> {
+    const { request } = this;
+    const source = this.body(LIMITS.requestBytes);
+    // A small body has usually arrived with its headers, and then needs no iterator.
+    if (request.complete && !request.destroyed) {
+      const whole = (request.read() as Buffer | null) ?? Buffer.alloc(0);
+      this.observation.bytes += whole.length;
+      return this.#reserve(whole);
     }
-    return this.#reservedBytes === 0 ? undefined : readJson(Buffer.concat(chunks));
+    const deadline = performance.now() + WHOLE_BODY_MS;
+    const chunks: Buffer[] = [];
+    for await (const chunk of source) {
+      chunks.push(this.#reserve(chunk));
+      if (performance.now() > deadline) throw new ConcordError("CONCORD_REQUEST_TOO_SLOW");
+    }
+    return Buffer.concat(chunks);
   }
 
   send(body: string | Uint8Array, type: string): void {
@@ -157,6 +169,12 @@ export class Exchange {
     request.resume();
     if (!request.complete) setTimeout(() => request.complete || request.socket.destroy(), DISCARD_MS).unref();
     return this.#closed;
+  }
+
+  #reserve(chunk: Buffer): Buffer {
+    this.#reservedBytes += chunk.length;
+    this.#overload.reserve(chunk.length, this.#reservedBytes);
+    return chunk;
   }
 
   async *#chunks(bytesMax: number): AsyncGenerator<Buffer> {

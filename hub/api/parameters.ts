@@ -41,6 +41,7 @@ export function readParameters(url: string, path: Record<string, string>, schema
 /** `URLSearchParams` would replace invalid UTF-8, which turns one name into another. */
 function readQuery(url: string): Map<string, string> {
   const given = new Map<string, string>();
+  if (!url.includes("?")) return given;
   for (const [, key = "", value = ""] of url.replace(/^[^?]*\??/, "").matchAll(/(?=[^&])([^&=]*)=?([^&]*)/g)) {
     const name = decode(key);
     if (given.has(name)) throw badRequest(`The query has "${printable(name)}" twice. Give it once`);

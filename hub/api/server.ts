@@ -1,7 +1,7 @@
-import { createServer, IncomingMessage, ServerResponse } from "node:http";
+import { createServer, IncomingMessage, type ServerOptions, ServerResponse } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import type { Socket } from "node:net";
-import express, { type NextFunction, type Request, type Response } from "express";
+import express, { type Express, type NextFunction, type Request, type Response } from "express";
 import { badRequest, printable } from "../../node/api/http/exchange.ts";
 import { refusalText } from "../../node/api/http/problem.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
@@ -35,15 +35,25 @@ const STREAM_PATHS = ROUTES.filter(({ isStream }) => isStream).map(({ path }) =>
 const STREAM_URL = new RegExp(`^(${STREAM_PATHS.join("|")})(\\?|$)`);
 
 /**
- * Node.js hands over the socket of a request whose `upgrade` is true, and frees its HTTP parser. That saves 8 KiB for
- * each stream of Server-Sent Events too. Any other request is an ordinary one, even if it offers to upgrade to HTTP/2.
+ * Express replaces the prototype of each request and response, which makes all later code that touches them slow.
+ * Instances of these classes have the right prototype from the start.
  */
-class Incoming extends IncomingMessage {
-  get upgrade(): boolean {
-    return this.method === "GET" && STREAM_URL.test(this.url ?? "");
-  }
+function messageClassesOf(app: Express): ServerOptions {
+  class Incoming extends IncomingMessage {
+    /**
+     * Node.js hands over the socket of a request whose `upgrade` is true, and frees its HTTP parser. That saves 8 KiB
+     * for each stream of Server-Sent Events too. Any other request is an ordinary one, even if it offers to upgrade.
+     */
+    get upgrade(): boolean {
+      return this.method === "GET" && STREAM_URL.test(this.url ?? "");
+    }
 
-  set upgrade(_: boolean) {}
+    set upgrade(_: boolean) {}
+  }
+  class Outgoing<Request extends IncomingMessage> extends ServerResponse<Request> {}
+  app.request = Object.setPrototypeOf(Incoming.prototype, app.request) as Express["request"];
+  app.response = Object.setPrototypeOf(Outgoing.prototype, app.response) as Express["response"];
+  return { IncomingMessage: Incoming, ServerResponse: Outgoing };
 }
 
 export interface ApiOptions extends Omit<Services, "followers">, ListenOptions {
@@ -70,7 +80,7 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
     requestTimeout: 0,
     headersTimeout: HEADERS_MS,
     keepAliveTimeout: KEEP_ALIVE_MS,
-    IncomingMessage: Incoming,
+    ...messageClassesOf(router.app),
   };
   const server = tls ? createSecureServer(settings) : createServer(settings);
   server.timeout = testing.stalledMs ?? STALLED_MS;
