@@ -1,7 +1,7 @@
 import { badRequest } from "../../node/api/http/exchange.ts";
-import type { Following } from "../history/backend.ts";
 import type { Demand } from "./access/access.ts";
 import type { Exchange } from "./exchange.ts";
+import type { Events } from "./followers.ts";
 import { readParameters } from "./parameters.ts";
 import { type CommonExchange, JSON_TYPE, type ProtectedRoute, type Route, type Services, statusOf } from "./route.ts";
 
@@ -11,17 +11,19 @@ const CONDITIONS = ["If-Match", "If-None-Match", "If-Unmodified-Since", "Content
 /** Runs one route: checks the caller, then reads the input, calls the handler and sends its result. */
 export async function dispatch(route: Route, services: Services, exchange: Exchange): Promise<void> {
   const { request, response } = exchange;
-  const { names, query, token } = readParameters(request.url, request.params as Record<string, string>, route.query);
+  // The query of a hook is the channel's, so the hub cannot know which parameters are mistakes.
+  const url = route.priority === "hook" ? "" : request.url;
+  const { names, query, token } = readParameters(url, request.params as Record<string, string>, route.query);
   response.status(statusOf(route));
   let result: unknown;
-  if (route.permission === "public") result = await route.handle({ ...services, exchange });
+  if (route.permission === "public") result = await route.handle({ ...services, exchange, names });
   else {
     const demand = demandOf(route, names, request.socket.remoteAddress, token);
     const admission = await services.access.admit(request.headers.authorization, demand);
     checkHeaders(route, request.headers, exchange);
     const body = await readBody(route, exchange);
     result = await route.handle({ ...services, exchange, admission, names, query, body });
-    if (route.isStream) await services.followers.serve(exchange, admission, result as Following);
+    if (route.isStream) await services.followers.serve(exchange, admission, result as Events);
   }
   if (exchange.isDetached || response.headersSent) return;
   if (result === undefined || route.isStream) return void response.end();

@@ -17,6 +17,9 @@ export const TICKS = { blocked: 10, heartbeat: 15, recheck: 60 } as const;
 const CLOSE_CODES = { goingAway: 1001, unexpectedData: 1003, policy: 1008, failure: 1011 } as const;
 const INCOMING_BYTES_MAX = 1024;
 
+/** The events of all people have no `started`, because each person has their own numbers. */
+export type Events = AsyncIterable<HistoryEvent> & Partial<Pick<Following, "started">>;
+
 /** Delivers events to the clients that follow a history. */
 export class Followers {
   readonly #access: Access;
@@ -38,20 +41,21 @@ export class Followers {
   }
 
   /** Responds once the subscription has started, and takes over the connection. */
-  async serve(exchange: Exchange, admission: Admission, following: Following): Promise<void> {
+  async serve(exchange: Exchange, admission: Admission, following: Events): Promise<void> {
     const { request, response, observation } = exchange;
     const events = following[Symbol.asyncIterator]();
     try {
       const changed = await following.started;
       if (this.#stopped !== undefined) throw this.#stopped;
-      response.setHeader("Content-Type", "text/event-stream").setHeader("Concord-Changed", changed);
+      response.setHeader("Content-Type", "text/event-stream");
+      if (changed !== undefined) response.setHeader("Concord-Changed", changed);
       response.setHeader("X-Accel-Buffering", "no").removeHeader("Transfer-Encoding");
       if (request.method === "HEAD") return;
       let webSocket: WebSocket | undefined;
       if (request.headers.upgrade?.toLowerCase() === "websocket")
         this.#webSockets.handleUpgrade(request, request.socket, Buffer.alloc(0), (opened) => (webSocket = opened));
       // An id without data dispatches no event, but a client that reconnects before the first one resumes from it.
-      else response.write(`id: ${changed}\n\n`);
+      else response.write(changed === undefined ? ":\n\n" : `id: ${changed}\n\n`);
       if (!request.socket.destroyed)
         new Follower(exchange.detach(), webSocket, observation, admission, events).start(this.#all);
     } finally {
@@ -154,7 +158,9 @@ class Follower {
   #send(next: IteratorResult<HistoryEvent>): boolean {
     if (next.done === true || !this.#mayGoOn()) return false;
     const json = JSON.stringify(next.value);
-    if (this.#webSocket === undefined) this.socket.write(`id: ${next.value.data.changed}\ndata: ${json}\n\n`);
+    // Only the stream of one person can be resumed.
+    const id = this.#admission.person === undefined ? "" : `id: ${next.value.data.changed}\n`;
+    if (this.#webSocket === undefined) this.socket.write(`${id}data: ${json}\n\n`);
     else this.#webSocket.send(json);
     this.#observation.rows += 1;
     this.#observation.bytes += Buffer.byteLength(json);

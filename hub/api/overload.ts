@@ -1,7 +1,7 @@
 import { ConcordError } from "../../node/contract/errors.ts";
 
-/** The event loop lag at which each kind of request is rejected. Expensive requests go first. */
-const LAG_MAX_MS = { query: 250, read: 500, write: 1000, probe: Infinity } as const;
+/** The event loop lag at which each kind of request is rejected. Channels repeat a hook late or never, so hooks go last. */
+const LAG_MAX_MS = { query: 250, read: 500, write: 1000, hook: 2000, probe: Infinity } as const;
 export type Priority = keyof typeof LAG_MAX_MS;
 
 const SAMPLE_MS = 100;

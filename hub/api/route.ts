@@ -1,4 +1,5 @@
 import type { Static, TSchema } from "typebox";
+import type { Delivery } from "../delivery/delivery.ts";
 import type { Engine } from "../history/engine.ts";
 import type { Access, Admission } from "./access/access.ts";
 import type { Permission } from "./access/caller.ts";
@@ -14,6 +15,7 @@ export const json = (body: TSchema): Record<string, TSchema> => ({ [JSON_TYPE]: 
 /** The parts of the hub that handlers use. */
 export interface Services {
   readonly engine: Engine;
+  readonly delivery: Delivery;
   readonly access: Access;
   readonly observer: Observer;
   readonly followers: Followers;
@@ -42,7 +44,7 @@ interface Description {
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly path: string;
   readonly summary: string;
-  /** Under overload, `query` is rejected first. */
+  /** Under overload, `query` is rejected first and `hook` last. */
   readonly priority: Priority;
   readonly query?: QuerySchema;
   /** The descriptions of the request headers that the handler reads. */
@@ -54,7 +56,7 @@ interface Description {
   /** The schema for each media type. */
   readonly response?: Readonly<Record<string, TSchema>>;
   readonly responseHeaders?: Readonly<Record<string, string>>;
-  /** The handler returns a `Following`, whose events the transport delivers. */
+  /** The handler returns `Events`, which the transport delivers. */
   readonly isStream?: true;
 }
 
@@ -64,9 +66,14 @@ export interface ProtectedRoute extends Description {
   handle(call: Call): unknown;
 }
 
+export interface PublicCall extends Services {
+  readonly exchange: Exchange;
+  readonly names: Readonly<Record<string, string>>;
+}
+
 export interface PublicRoute extends Description {
   readonly permission: "public";
-  handle(call: Services & { readonly exchange: Exchange }): unknown;
+  handle(call: PublicCall): unknown;
 }
 
 export type Route = ProtectedRoute | PublicRoute;

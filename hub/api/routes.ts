@@ -5,7 +5,10 @@ import { LIMITS } from "../history/limits.ts";
 import * as schema from "../history/schema.ts";
 import { PersonToken, TokenRequest } from "./access/person-tokens.ts";
 import { addMessages, addsMessages, namesIn } from "./batches.ts";
+import { DELIVERY_ROUTES } from "./delivery-routes.ts";
 import { CURL_DEFAULT_TYPE, unsupported } from "./exchange.ts";
+import { HOOK_ROUTES } from "./hook-routes.ts";
+import { hubStatus, Status } from "./observability/status.ts";
 import { openApiDocument } from "./openapi.ts";
 import { readInteger } from "./parameters.ts";
 import { type CommonExchange, json, JSON_TYPE, type PublicRoute, type Route, route } from "./route.ts";
@@ -16,6 +19,8 @@ const BYTES = Type.Unknown();
 
 /** Every operation of the HTTP API. The router and the OpenAPI document are both derived from this table. */
 export const ROUTES: readonly Route[] = [
+  ...DELIVERY_ROUTES,
+  ...HOOK_ROUTES,
   route({
     id: "append",
     method: "POST",
@@ -124,6 +129,17 @@ export const ROUTES: readonly Route[] = [
       const after = lastId === "" ? query.after : readInteger("Last-Event-ID", lastId);
       return engine.follow(names.person, { after });
     },
+  }),
+  route({
+    id: "followAll",
+    method: "GET",
+    path: "/v1/events",
+    permission: "readAll",
+    priority: "read",
+    isStream: true,
+    summary: "Streams the changes of all people from now on, as Server-Sent Events or over a WebSocket",
+    response: { "text/event-stream": schema.HistoryEvent },
+    handle: ({ engine }) => engine.followAll(),
   }),
   route({
     id: "sql",
@@ -255,9 +271,9 @@ export const ROUTES: readonly Route[] = [
     path: "/v1/status",
     permission: "admin",
     priority: "probe",
-    summary: "Reports partitions, backlogs, caches and followers",
-    response: json(schema.Status),
-    handle: ({ engine }) => engine.status(),
+    summary: "Reports partitions, backlogs, caches, followers and the problems of delivery",
+    response: json(Status),
+    handle: ({ engine, delivery }) => hubStatus(engine, delivery),
   }),
   route({
     id: "flush",

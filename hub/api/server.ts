@@ -9,6 +9,7 @@ import { ignore } from "../history/mutex.ts";
 import { dispatch } from "./dispatch.ts";
 import { Exchange } from "./exchange.ts";
 import { Followers } from "./followers.ts";
+import { HOOKS } from "./hook-routes.ts";
 import { listen, type Listener, type ListenOptions } from "./listen.ts";
 import { Origins } from "./origins.ts";
 import { Overload } from "./overload.ts";
@@ -135,9 +136,9 @@ class Router {
   readonly #running = new Set<Promise<void>>();
   #stopped: ConcordError | undefined;
 
-  constructor({ engine, access, observer, allowOrigins = [], testing = {} }: ApiOptions) {
+  constructor({ engine, delivery, access, observer, allowOrigins = [], testing = {} }: ApiOptions) {
     this.#origins = new Origins(allowOrigins, access.isOff);
-    this.services = { engine, access, observer, followers: new Followers(access, testing.tickMs) };
+    this.services = { engine, delivery, access, observer, followers: new Followers(access, testing.tickMs) };
     this.overload = testing.overload ?? new Overload();
     this.#stopMonitor = testing.overload === undefined ? this.overload.monitor() : () => undefined;
     // `fetch` turns `DELETE /v1/people/ann/messages/..` into `DELETE /v1/people/ann/`, which must not erase Ann.
@@ -170,14 +171,16 @@ class Router {
     response.setHeaders(COMMON_HEADERS).setHeader("X-Request-Id", observation.requestId);
     let failure: unknown;
     try {
-      this.#origins.check(request, response);
+      // A channel calls under the hub's public name, and sends no Origin. A page that posts always sends one.
+      const isFromChannel = request.headers.origin === undefined && request.url.startsWith(HOOKS);
+      if (!isFromChannel) this.#origins.check(request, response);
       if (request.method === "OPTIONS" && request.headers.origin !== undefined) response.status(204).end();
       else {
         const route = routeOf(request, response, target);
-        const { id, path, isStream, permission } = route;
-        observation.route = { id, path, isStream, isProbe: permission === "public" };
+        const { id, path, isStream, permission, priority } = route;
+        observation.route = { id, path, isStream, isProbe: permission === "public" && priority === "probe" };
         if (this.#stopped !== undefined) throw this.#stopped;
-        this.overload.admit(route.priority);
+        this.overload.admit(priority);
         await dispatch(route, this.services, exchange);
       }
     } catch (error) {

@@ -4,7 +4,7 @@ import type { Logger } from "../../../node/observability/log.ts";
 import { isAuthRefusal } from "../../../node/service/access/denials.ts";
 import type { Message } from "../../history/schema.ts";
 import { type Action, Audit } from "./audit.ts";
-import { ADMIN_KEY, type Caller, type Permission, personKey, VERBS } from "./caller.ts";
+import { accountKey, ADMIN_KEY, type Caller, type Permission, personKey, type Verb, VERBS } from "./caller.ts";
 import { type PersonIssuer, type PersonToken, PersonTokens, type TokenRequest } from "./person-tokens.ts";
 import { Rate } from "./rates.ts";
 import { Users } from "./users.ts";
@@ -39,8 +39,9 @@ export interface Admission extends Demand {
   readonly headerToken: string | undefined;
 }
 
-const EVERYBODY: Caller = { may: () => true };
+const EVERYBODY: Caller = { readsAll: true, may: () => true };
 const BEARER = /^bearer +([!-~]+)$/i;
+const tokenOf = (authorization = ""): string | undefined => BEARER.exec(authorization)?.[1];
 
 /** Decides which requests the hub serves, and keeps the audit log. Every rejection is a `ConcordError`. */
 export class Access {
@@ -67,8 +68,7 @@ export class Access {
 
   /** Authenticates a request, checks its permission, and counts it against the rate limits. */
   async admit(authorization: string | undefined, demand: Demand): Promise<Admission> {
-    const headerToken = BEARER.exec(authorization ?? "")?.[1];
-    const admission = await this.#authorize({ ...demand, headerToken });
+    const admission = await this.#authorize({ ...demand, headerToken: tokenOf(authorization) });
     // The caller's own limit comes first, so that a caller who exceeds it cannot use up the total.
     const { person, user } = admission.caller;
     if (person !== undefined) await this.#rates.person.count(person);
@@ -79,7 +79,13 @@ export class Access {
 
   /** Checks only the token, for a transport that must read the request to learn what `admit` needs. */
   async authenticate(authorization: string | undefined, demand: Demand): Promise<void> {
-    await this.#identify({ ...demand, headerToken: BEARER.exec(authorization ?? "")?.[1] });
+    await this.#identify({ ...demand, headerToken: tokenOf(authorization) });
+  }
+
+  /** Admits the hook of an account whose channel does not sign. Like any hook, it counts against no rate limit. */
+  async admitHook(authorization: string | undefined, action: Action, account: string): Promise<void> {
+    const demand = { ...action, permission: "send", isReadOnly: false } as const;
+    this.checkAccounts(await this.#authorize({ ...demand, headerToken: tokenOf(authorization) }), [account]);
   }
 
   /** Rejects if the token of a stream has expired or lost its permission. It counts against no rate limit. */
@@ -96,11 +102,19 @@ export class Access {
     }
   }
 
-  /** Removes the content from a stored message unless the caller may read it. A write must not serve as a read. */
+  /** Throws unless the caller may send with each of these accounts, whether or not it exists. */
+  checkAccounts(admission: Admission, accounts: readonly string[]): void {
+    for (const account of new Set(accounts)) this.#requireAny(admission, ["write"], accountKey(account));
+  }
+
+  /** Removes the content from a stored message unless the caller may read its person. */
   visible({ caller }: Admission, message: Message): Message {
     if (caller.may("read", personKey(message.person))) return message;
-    const { id, person, conversation, position, changed, time, status } = message;
-    return { id, person, conversation, position, changed, time, status };
+    const { id, person, conversation, position, changed, time, status, account, direction, error } = message;
+    const delivery = account === undefined || direction === undefined ? {} : { account, direction };
+    // A channel's description of an error can quote the message.
+    const failure = error === undefined ? {} : { error: { reason: error.reason } };
+    return { id, person, conversation, position, changed, time, status, ...delivery, ...failure };
   }
 
   /** Issues a person's token with no verb that the caller lacks. The request must match `TokenRequest`. */
@@ -112,11 +126,20 @@ export class Access {
     return { token, expiresAt };
   }
 
-  /** Runs an export, an erasure or a backup, and records its outcome in the audit log. */
-  async audited<Result>(admission: Admission, work: () => Promise<Result>, target?: object): Promise<Result> {
+  /**
+   * Runs an operation, and records its outcome in the audit log.
+   *
+   * @param describe - adds to `target` after a success
+   */
+  async audited<Result>(
+    admission: Admission,
+    work: () => Promise<Result>,
+    target?: object,
+    describe?: (result: Result) => object,
+  ): Promise<Result> {
     try {
       const result = await work();
-      this.audit.record(admission, { target });
+      this.audit.record(admission, { target: describe === undefined ? target : { ...target, ...describe(result) } });
       return result;
     } catch (error) {
       this.audit.record(admission, { error, target });
@@ -159,12 +182,29 @@ export class Access {
   }
 
   #require(admission: Admission, permission: Permission): void {
-    const { caller, person = "" } = admission;
-    if (permission === "token" && caller.person !== undefined)
-      this.#deny(admission, "A person's token cannot create tokens");
-    const key = permission === "admin" ? ADMIN_KEY : personKey(person);
-    const adminVerb = admission.isReadOnly ? "read" : "write";
-    const verbs = permission === "token" ? VERBS : [permission === "admin" ? adminVerb : permission];
+    const { caller, person = "", isReadOnly } = admission;
+    switch (permission) {
+      case "admin":
+        return this.#requireAny(admission, [isReadOnly ? "read" : "write"], ADMIN_KEY);
+      case "token":
+        if (caller.person !== undefined) this.#deny(admission, "A person's token cannot create tokens");
+        return this.#requireAny(admission, VERBS, personKey(person));
+      case "send":
+        if (caller.person !== undefined) this.#deny(admission, "A person's token cannot send. Use a user's token");
+        return;
+      case "readAll":
+        if (caller.readsAll === true) return;
+        return this.#deny(
+          admission,
+          `This needs the permission to read the prefix "${this.#prefix}${personKey("")}". Follow one person instead`,
+        );
+      default:
+        return this.#requireAny(admission, [permission], personKey(person));
+    }
+  }
+
+  #requireAny(admission: Admission, verbs: readonly Verb[], key: string): void {
+    const { caller } = admission;
     if (verbs.some((verb) => caller.may(verb, key))) return;
     const who = caller.user === undefined ? "The person's token" : `The user ${JSON.stringify(caller.user)}`;
     this.#deny(admission, `${who} lacks the permission to ${verbs.join(" or ")} ${JSON.stringify(this.#prefix + key)}`);

@@ -41,8 +41,8 @@ export class Audit {
   }
 
   /** Equal denials within a minute share a line, because any client can repeat them. */
-  denied(action: Action, { code }: ConcordError): void {
-    this.#log.recordFolded({ event: "refusal", ...this.#fields(action), outcome: "denied", code });
+  denied(action: Action, { code }: ConcordError, target?: object): void {
+    this.#log.recordFolded({ event: "refusal", ...this.#fields(action), outcome: "denied", code, target });
   }
 
   close(): Promise<void> {

@@ -2,10 +2,13 @@ export const VERBS = ["read", "write", "delete"] as const;
 export type Verb = (typeof VERBS)[number];
 
 /**
- * What a route requires: a verb on its person, `admin` (to read for GET, otherwise to write), or `token` (any verb on
- * its person, but not with a person's token).
+ * A route requires a verb on its person, or one of these:
+ * - `admin`: to read the key `admin` for GET, and otherwise to write it.
+ * - `token`: any verb on its person, but not with a person's token.
+ * - `send`: to write each account in the body, which the handler checks with `Access.checkAccounts`.
+ * - `readAll`: to read every person.
  */
-export type Permission = Verb | "admin" | "token";
+export type Permission = Verb | "admin" | "token" | "send" | "readAll";
 
 /** An authenticated client. */
 export interface Caller {
@@ -17,9 +20,12 @@ export interface Caller {
   readonly tokenId?: string | undefined;
   /** When a person's token expires, in Unix milliseconds. */
   readonly expiresAtMs?: number;
-  /** @param key - `person/<name>` or `admin`, without the hub's prefix */
+  /** Whether the caller may read every person, including those who have no history yet. */
+  readonly readsAll?: boolean;
+  /** @param key - `person/<name>`, `account/<name>` or `admin`, without the hub's prefix */
   may(verb: Verb, key: string): boolean;
 }
 
 export const ADMIN_KEY = "admin";
+export const accountKey = (account: string): string => `account/${account}`;
 export const personKey = (person: string): string => `person/${person}`;

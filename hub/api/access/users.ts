@@ -7,7 +7,7 @@ import { prefixRange } from "../../../node/client/store/prefix-range.ts";
 import { Caller as Me, type Permission } from "../../../node/contract/access.ts";
 import { ConcordError } from "../../../node/contract/errors.ts";
 import { Rights, rightsOfRole } from "../../../node/machine/access/rights.ts";
-import type { Caller } from "./caller.ts";
+import { type Caller, personKey } from "./caller.ts";
 
 const CACHE_MS = 5_000;
 const CACHED_TOKENS = 10_000;
@@ -46,7 +46,12 @@ function callerOf({ user, tokenId, permissions }: Me, prefix: string): Caller {
   if (user === undefined) throw new ConcordError("CONCORD_TOKEN_INVALID", "The token is unknown, expired or revoked");
   const ranges = permissions.map((permission) => ({ verbs: permission.verbs, ...rangeOf(permission) }));
   const rights = new Rights([rightsOfRole({ kind: "role", name: "", permissions: ranges, capabilities: [] })]);
-  return { user, tokenId, may: (verb, key) => rights.rangeAround(verb, Buffer.from(prefix + key)) !== undefined };
+  return {
+    user,
+    tokenId,
+    readsAll: rights.covers("read", prefixRange(Buffer.from(prefix + personKey("")))),
+    may: (verb, key) => rights.rangeAround(verb, Buffer.from(prefix + key)) !== undefined,
+  };
 }
 
 function rangeOf({ key, keyText, rangeEnd, rangeEndText, prefix }: Permission): ReturnType<typeof prefixRange> {

@@ -5,17 +5,21 @@ import { addSeries } from "../../../node/observability/series.ts";
 import { Status } from "../../history/schema.ts";
 import type { OperationEvent } from "../../history/telemetry.ts";
 import type { Audit } from "../access/audit.ts";
+import { DeliveryMetrics } from "./delivery-metrics.ts";
 import type { FinishedRequest } from "./observer.ts";
+import type { Managed } from "./status.ts";
 
 export interface MetricSources {
   readonly engine: { status(): Status };
+  readonly delivery: Managed;
   readonly audit: Pick<Audit, "counts">;
 }
 
 const SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10, 30];
 
-/** The hub's Prometheus metrics. Every label has a fixed set of values, none of which comes from a caller. */
+/** The hub's Prometheus metrics. Every label has a bounded set of values, and only administrators can add to it. */
 export class HubMetrics {
+  readonly deliveries: DeliveryMetrics;
   readonly #registry = new Registry();
   readonly #requests = this.#counter("requests_total", "Finished requests and subscriptions", "operation", "status");
   readonly #requestSeconds = this.#histogram("request_duration_seconds", "Duration of requests, except subscriptions");
@@ -24,8 +28,9 @@ export class HubMetrics {
   readonly #rows = this.#counter("rows_total", "Rows that requests and background work processed", "operation");
   readonly #bytes = this.#counter("bytes_total", "Bytes that requests and background work processed", "operation");
 
-  constructor({ engine, audit }: MetricSources) {
+  constructor({ engine, delivery, audit }: MetricSources) {
     const registers = [this.#registry];
+    this.deliveries = new DeliveryMetrics(registers, delivery);
     addProcessMetrics(registers);
     addAuditMetrics(registers, () => audit.counts);
     for (const [field, schema] of Object.entries(Status.properties)) {

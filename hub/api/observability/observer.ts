@@ -4,7 +4,9 @@ import { ConcordError } from "../../../node/contract/errors.ts";
 import type { Logger } from "../../../node/observability/log.ts";
 import { wantsTraces } from "../../../node/observability/otlp-endpoint.ts";
 import { withoutSecrets } from "../../../node/security/api-token.ts";
+import { DELIVERIES, type DeliveryEvent } from "../../delivery/telemetry.ts";
 import { type OperationEvent, OPERATIONS, STORAGE_CODES, type Tally } from "../../history/telemetry.ts";
+import { DeliveryLabels } from "./delivery-metrics.ts";
 import { HubMetrics, type MetricSources } from "./metrics.ts";
 import type { HubTracing } from "./tracing.ts";
 
@@ -28,6 +30,8 @@ export interface ObservedRoute {
 export interface Observation extends Tally {
   /** The caller's `X-Request-Id`, or a new one. */
   readonly requestId: string;
+  /** The W3C trace context of its span, if it is traced. */
+  readonly traceparent: string | undefined;
   route: ObservedRoute;
   /** Only the first call counts. */
   end(status: number, error?: unknown): void;
@@ -54,12 +58,23 @@ export class Observer {
     this.#metrics.operationFinished(event);
     this.#tracing?.operationFinished(event);
   };
+  readonly #labels = new DeliveryLabels();
+  readonly #onDelivery = (message: unknown): void => {
+    const event = this.#labels.bounded(message as DeliveryEvent);
+    this.#metrics.deliveries.stepFinished(event);
+    const traceFields = this.#tracing?.stepFinished(event);
+    if (event.result === "ok") return;
+    const { step, target, reason, code, durationMs, waitedMs } = event;
+    const fields = { step, target, reason, code, durationMs, waitedMs, ...traceFields };
+    this.#logger.warn(event.result === "retry" ? "Delivery step will be retried" : "Delivery step failed", fields);
+  };
 
   private constructor(options: ObserverOptions, tracing: HubTracing | undefined) {
     this.#logger = options.logger;
     this.#metrics = new HubMetrics(options);
     this.#tracing = tracing;
     OPERATIONS.subscribe(this.#onOperation);
+    DELIVERIES.subscribe(this.#onDelivery);
   }
 
   static async open(options: ObserverOptions): Promise<Observer> {
@@ -75,7 +90,7 @@ export class Observer {
     const requestId = REQUEST_ID.test(given) && withoutSecrets(given) === given ? given : randomUUID();
     let hasEnded = false;
     const observation: Observation = {
-      ...{ requestId, route: NO_ROUTE, rows: 0, bytes: 0 },
+      ...{ requestId, traceparent: span?.traceparent, route: NO_ROUTE, rows: 0, bytes: 0 },
       end: (status, error) => {
         if (hasEnded) return;
         hasEnded = true;
@@ -111,6 +126,7 @@ export class Observer {
 
   async close(): Promise<void> {
     OPERATIONS.unsubscribe(this.#onOperation);
+    DELIVERIES.unsubscribe(this.#onDelivery);
     await this.#tracing?.close();
   }
 }

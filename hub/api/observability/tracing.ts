@@ -5,18 +5,20 @@ import { W3CTraceContextPropagator } from "@opentelemetry/core";
 import type { Logger } from "../../../node/observability/log.ts";
 import { SpanSender } from "../../../node/observability/span-sender.ts";
 import { VERSION } from "../../../node/package.ts";
+import type { DeliveryEvent } from "../../delivery/telemetry.ts";
 import type { OperationEvent } from "../../history/telemetry.ts";
 import type { FinishedRequest } from "./observer.ts";
 
 export interface RequestSpan {
   /** Link the request's log line to its trace. */
   readonly logFields: object;
+  readonly traceparent: string;
   end(request: FinishedRequest): void;
 }
 
 const propagator = new W3CTraceContextPropagator();
 
-/** Sends one span for each request and for each piece of background work. */
+/** Sends one span for each request, each piece of background work, and each step in the delivery of a traced message. */
 export class HubTracing {
   readonly #sender: SpanSender;
 
@@ -32,6 +34,7 @@ export class HubTracing {
     const { traceId, spanId } = span.spanContext();
     return {
       logFields: { trace_id: traceId, span_id: spanId },
+      traceparent: `00-${traceId}-${spanId}-01`,
       end(request) {
         const { method, route, status } = request;
         // The conventions also ask for `url.path`, but that contains the person's name.
@@ -44,6 +47,20 @@ export class HubTracing {
   operationFinished(event: OperationEvent): void {
     const startTime = performance.now() - event.durationMs;
     finish(this.#sender.tracer.startSpan(event.operation, { startTime }, ROOT_CONTEXT), event, "code" in event);
+  }
+
+  /** Returns the fields that link a log line to the span. */
+  stepFinished({ step, target, result, reason, code, durationMs, waitedMs, traceparent }: DeliveryEvent): object {
+    if (traceparent === undefined) return {};
+    const parent = propagator.extract(ROOT_CONTEXT, { traceparent }, defaultTextMapGetter);
+    const kind = step === "receipt" ? SpanKind.CONSUMER : SpanKind.CLIENT;
+    const span = this.#sender.tracer.startSpan(step, { kind, startTime: performance.now() - durationMs }, parent);
+    span.setAttributes({ "concord.target": target, "concord.result": result, "concord.waited_ms": waitedMs });
+    span.setAttributes({ "concord.code": code, "error.type": reason });
+    if (result !== "ok") span.setStatus({ code: SpanStatusCode.ERROR });
+    span.end();
+    const { traceId, spanId } = span.spanContext();
+    return { trace_id: traceId, span_id: spanId };
   }
 
   close(): Promise<void> {

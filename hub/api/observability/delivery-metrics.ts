@@ -1,0 +1,85 @@
+import { Counter, Histogram, type Registry } from "prom-client";
+import { addSeries, type SeriesValue } from "../../../node/observability/series.ts";
+import { AccountInfo, EndpointInfo } from "../../delivery/schema.ts";
+import type { DeliveryEvent } from "../../delivery/telemetry.ts";
+import { listAll, type Managed } from "./status.ts";
+
+const SECONDS = [0.005, 0.02, 0.1, 0.25, 1, 5, 30, 300, 3600, 86_400];
+/** Matches `opted_out`, `ECONNRESET`, `131047` and `10/2018278`, but no phone number. */
+const CODE = /^([a-z_]{1,32}|[A-Z_]{1,32}|\d{1,7}([./:-]\d{1,7})?)$/;
+const CODES_MAX = 200;
+
+/** A channel or a loaded connector can report any reason and code, but logs and labels must stay small and anonymous. */
+export class DeliveryLabels {
+  readonly #known = new Set<string>();
+
+  bounded(event: DeliveryEvent): DeliveryEvent {
+    if (event.reason === undefined && event.code === undefined) return event;
+    return { ...event, reason: this.#label(event.reason), code: this.#label(event.code) };
+  }
+
+  #label(text: string | undefined): string | undefined {
+    if (text === undefined) return undefined;
+    if (this.#known.size < CODES_MAX && CODE.test(text)) this.#known.add(text);
+    return this.#known.has(text) ? text : "other";
+  }
+}
+
+/** The metrics of accounts and endpoints. */
+export class DeliveryMetrics {
+  readonly #steps: Counter;
+  readonly #problems: Counter;
+  readonly #seconds: Histogram;
+  readonly #waitSeconds: Histogram;
+
+  constructor(registers: Registry[], { accounts, endpoints }: Managed) {
+    const metric = (name: string, help: string, ...labelNames: string[]) => ({
+      name: `concord_hub_${name}`,
+      help,
+      labelNames,
+      registers,
+    });
+    const histogram = (name: string, help: string) =>
+      new Histogram({ ...metric(name, help, "step"), buckets: SECONDS });
+    this.#steps = new Counter(metric("delivery_steps_total", "Finished steps", "step", "target", "result"));
+    this.#problems = new Counter(
+      metric("delivery_problems_total", "Retries and failures", "step", "target", "result", "reason", "code"),
+    );
+    this.#seconds = histogram("delivery_duration_seconds", "Duration of steps");
+    this.#waitSeconds = histogram("delivery_wait_seconds", "Time in the queue before a step");
+
+    const gauge = (name: string, help: string, values: () => SeriesValue[] | Promise<SeriesValue[]>): void =>
+      addSeries(registers, { name: `concord_hub_${name}`, help, type: "gauge" }, values);
+    const kinds = [
+      ["account", accounts, AccountInfo.properties.state.enum],
+      ["endpoint", endpoints, EndpointInfo.properties.state.enum],
+    ] as const;
+    for (const [kind, source, states] of kinds) {
+      const all = () => listAll<AccountInfo | EndpointInfo>(source);
+      gauge(`${kind}_waiting`, `Length of the ${kind}'s queue`, async () =>
+        (await all()).map(({ name, waiting }) => ({ labels: { target: name }, value: waiting })),
+      );
+      gauge(`${kind}_state`, `1 for the ${kind}'s current state`, async () =>
+        (await all()).flatMap((each) =>
+          states.map((state) => ({ labels: { target: each.name, state }, value: Number(each.state === state) })),
+        ),
+      );
+    }
+    gauge("endpoint_failed_events", "Events that were set aside", async () =>
+      (await listAll(endpoints)).map(({ name, failed }) => ({ labels: { target: name }, value: failed })),
+    );
+    gauge("account_api_end_timestamp_seconds", "When the version of the channel's API may stop working", () =>
+      [...accounts.all()].flatMap(({ name, connector, settings }) => {
+        const day = connector.apiEnds?.(settings);
+        return day === undefined ? [] : { labels: { target: name }, value: Date.parse(day) / 1000 };
+      }),
+    );
+  }
+
+  stepFinished({ step, target, result, reason = "", code = "", durationMs, waitedMs }: DeliveryEvent): void {
+    this.#steps.inc({ step, target, result });
+    if (result !== "ok") this.#problems.inc({ step, target, result, reason, code });
+    this.#seconds.observe({ step }, durationMs / 1000);
+    if (waitedMs !== undefined) this.#waitSeconds.observe({ step }, waitedMs / 1000);
+  }
+}
