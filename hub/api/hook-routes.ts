@@ -1,13 +1,13 @@
 import { Type } from "typebox";
 import { ConcordError } from "../../node/contract/errors.ts";
 import type { Action } from "./access/audit.ts";
-import { json, type PublicCall, type Route } from "./route.ts";
+import { json, type PublicCall, type PublicRoute } from "./route.ts";
 
 export const HOOKS = "/v1/hooks/";
 const HOOK = { path: `${HOOKS}{account}`, permission: "public", priority: "hook" } as const;
 
 /** The operations that channels call. The account's connector authenticates them, so they have no rate limit. */
-export const HOOK_ROUTES: readonly Route[] = [
+export const HOOK_ROUTES: readonly PublicRoute[] = [
   {
     id: "receiveHook",
     method: "POST",

@@ -1,23 +1,27 @@
 import type { TSchema } from "typebox";
 import { VERSION } from "../../node/package.ts";
-import * as schema from "../history/schema.ts";
+import { NAMED_SCHEMAS } from "./named-schemas.ts";
 import { Problem } from "./problem.ts";
-import { JSON_TYPE, type Route, statusOf } from "./route.ts";
+import { BYTES, BYTES_TYPE, JSON_TYPE, type Route, statusOf } from "./route.ts";
 
 const STRING = { type: "string" };
-const { Message, NewMessage, MessagePatch, MessagePage, HistoryEvent, FileInfo, SqlQuery, SqlResult } = schema;
-const NAMED = { Message, NewMessage, MessagePatch, MessagePage, HistoryEvent, FileInfo, SqlQuery, SqlResult, Problem };
-const NAMES = new Map<unknown, string>(Object.entries(NAMED).map(([name, named]) => [named, name]));
+/** Groups operations by the word after `/v1/`. Generated clients have a module for each tag. */
+const TAGS: Readonly<Record<string, string>> = {
+  ...{ people: "history", events: "history", messages: "sending", typing: "sending" },
+  ...{ accounts: "accounts", endpoints: "endpoints", hooks: "hooks" },
+};
 
 export function openApiDocument(routes: readonly Route[]): object {
   const paths: Record<string, Record<string, object>> = {};
   for (const route of routes) (paths[route.path] ??= {})[route.method.toLowerCase()] = operationOf(route);
+  const schemas: Record<string, unknown> = {};
+  const description = "Sends and receives messages on chat channels, and keeps the history of each person.";
   return {
     openapi: "3.1.0",
-    info: { title: "Concord hub", version: VERSION, description: "The message history of each person." },
-    paths: withReferences(paths),
+    info: { title: "Concord hub", version: VERSION, description },
+    paths: withReferences(paths, schemas),
     components: {
-      schemas: mapValues(NAMED, (named) => withReferences({ ...named })),
+      schemas,
       securitySchemes: {
         bearer: { type: "http", scheme: "bearer", description: "A token of a Concord user, or of a person." },
         query: { type: "apiKey", in: "query", name: "token", description: "Only a person's token." },
@@ -30,6 +34,7 @@ function operationOf(route: Route): object {
   const { id, summary, permission, query, headers = {}, body, response, responseHeaders = {} } = route;
   const required = query?.required ?? [];
   const names = [...route.path.matchAll(/\{(\w+)\}/g)].map(([, name]) => name);
+  const hasPerson = names.includes("person");
   const inQuery =
     "The name, if the path has `-` in its place. Proxies and browsers can change a path, but not a query.";
   const success = {
@@ -43,11 +48,17 @@ function operationOf(route: Route): object {
   return {
     operationId: id,
     summary,
+    tags: [TAGS[route.path.split("/")[2] ?? ""] ?? "operations"],
     "x-permission": permission,
-    security: permission === "public" ? [] : [{ bearer: [] }, { query: [] }],
+    security:
+      id === "receiveHook"
+        ? [{}, { bearer: [] }]
+        : permission === "public"
+          ? []
+          : [{ bearer: [] }, ...(hasPerson ? [{ query: [] }] : [])],
     parameters: [
       ...names.map((name) => ({ name, in: "path", required: true, schema: STRING })),
-      ...names.map((name) => ({ name, in: "query", description: inQuery, schema: STRING })),
+      ...(hasPerson ? names : []).map((name) => ({ name, in: "query", description: inQuery, schema: STRING })),
       ...Object.entries(query?.properties ?? {}).map(([name, schema]) => ({
         name,
         in: "query",
@@ -58,7 +69,7 @@ function operationOf(route: Route): object {
     ],
     requestBody: body && {
       required: true,
-      content: contentOf(body === "bytes" ? { "*/*": {} } : { [JSON_TYPE]: body }),
+      content: contentOf(body === "bytes" ? { [BYTES_TYPE]: BYTES } : { [JSON_TYPE]: body }),
     },
     responses: {
       [statusOf(route)]: success,
@@ -69,12 +80,18 @@ function operationOf(route: Route): object {
 
 const contentOf = (schemas: Readonly<Record<string, TSchema>>): object => mapValues(schemas, (schema) => ({ schema }));
 
-/** Replaces each named schema with a reference, so that generated clients get one type for it. */
-function withReferences(value: unknown): unknown {
-  const name = NAMES.get(value);
-  if (name !== undefined) return { $ref: `#/components/schemas/${name}` };
-  if (Array.isArray(value)) return value.map(withReferences);
-  return typeof value === "object" && value !== null ? mapValues({ ...value }, withReferences) : value;
+/** TypeBox copies a schema to make it optional, so schemas are recognized by their JSON. */
+const NAMES = new Map(NAMED_SCHEMAS.map(([name, schema]) => [JSON.stringify(schema), name]));
+
+/** Moves each named schema to `schemas` and leaves a reference, so that generated clients get one type for it. */
+function withReferences(value: unknown, schemas: Record<string, unknown>): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map((item) => withReferences(item, schemas));
+  const copy = (): object => mapValues({ ...value }, (part) => withReferences(part, schemas));
+  const name = NAMES.get(JSON.stringify(value));
+  if (name === undefined) return copy();
+  schemas[name] ??= copy();
+  return { $ref: `#/components/schemas/${name}` };
 }
 
 function mapValues<Value>(object: Readonly<Record<string, Value>>, map: (value: Value) => unknown): object {

@@ -1,4 +1,4 @@
-import type { Static, TSchema } from "typebox";
+import { type Static, type TSchema, Type } from "typebox";
 import type { Delivery } from "../delivery/delivery.ts";
 import type { Engine } from "../history/engine.ts";
 import type { Access, Admission } from "./access/access.ts";
@@ -10,6 +10,9 @@ import type { Priority } from "./overload.ts";
 import type { QuerySchema } from "./parameters.ts";
 
 export const JSON_TYPE = "application/json";
+/** Client generators know no other type for bytes, so a route lists this one beside a more exact type. */
+export const BYTES_TYPE = "application/octet-stream";
+export const BYTES = Type.String({ format: "binary" });
 export const json = (body: TSchema): Record<string, TSchema> => ({ [JSON_TYPE]: body });
 
 /** The parts of the hub that handlers use. */

@@ -11,11 +11,21 @@ import { HOOK_ROUTES } from "./hook-routes.ts";
 import { hubStatus, Status } from "./observability/status.ts";
 import { openApiDocument } from "./openapi.ts";
 import { readInteger } from "./parameters.ts";
-import { type CommonExchange, json, JSON_TYPE, type PublicRoute, type Route, route } from "./route.ts";
+import {
+  BYTES,
+  BYTES_TYPE,
+  type CommonExchange,
+  json,
+  JSON_TYPE,
+  type PublicRoute,
+  type Route,
+  route,
+} from "./route.ts";
 
 const P = "/v1/people/{person}";
 const ARROW_TYPE = "application/vnd.apache.arrow.stream";
-const BYTES = Type.Unknown();
+/** It is built at the first request for it. */
+let description: object | undefined;
 
 /** Every operation of the HTTP API. The router and the OpenAPI document are both derived from this table. */
 export const ROUTES: readonly Route[] = [
@@ -183,7 +193,7 @@ export const ROUTES: readonly Route[] = [
     permission: "read",
     priority: "read",
     summary: "Returns the content of an attachment",
-    response: { "*/*": BYTES },
+    response: { [BYTES_TYPE]: BYTES, "*/*": BYTES },
     responseHeaders: { "Concord-File": "The attachment's `id`, `name`, `type` and `bytes` as percent-encoded JSON." },
     async handle({ engine, exchange, names }) {
       const { content, ...file } = await engine.download(names.person, names.id);
@@ -206,7 +216,7 @@ export const ROUTES: readonly Route[] = [
     permission: "read",
     priority: "query",
     summary: "Returns the history and its attachments as a ZIP archive",
-    response: { "application/zip": BYTES },
+    response: { [BYTES_TYPE]: BYTES, "application/zip": BYTES },
     handle: ({ engine, access, admission, exchange, names }) =>
       access.audited(admission, () => exchange.download(engine.export(names.person), { name: "history.zip" })),
   }),
@@ -308,7 +318,7 @@ export const ROUTES: readonly Route[] = [
     }),
     response: { "text/plain": Type.String() },
   },
-  publicRoute("openapi", "/openapi.json", "Returns this description", () => openApiDocument(ROUTES)),
+  publicRoute("openapi", "/openapi.json", "Returns this description", () => (description ??= openApiDocument(ROUTES))),
 ];
 
 function publicRoute(id: string, path: string, summary: string, handle: PublicRoute["handle"]): PublicRoute {
