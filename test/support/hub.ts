@@ -65,12 +65,13 @@ export async function startTestHub(options: TestHubOptions = {}): Promise<TestHu
   const delivery = closing(await Delivery.open({ engine, store, logger, ...channels, ...options.delivery }));
   const security = { auth: "on", storeUrl, prefix: "hub/", auditDir: join(dataDir, "audit") } as const;
   const access = closing(new Access({ ...security, secrets: engine, logger, ...options.access }));
-  const observer = closing(await Observer.open({ engine, audit: access.audit, logger }));
+  const observer = closing(await Observer.open({ engine, delivery, audit: access.audit, logger }));
 
   const overload = new Overload();
   const open = (given: Partial<ApiOptions> = {}): Promise<Api> =>
     serveApi({
       engine,
+      delivery,
       access,
       observer,
       logger,

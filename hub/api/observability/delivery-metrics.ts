@@ -1,8 +1,9 @@
 import { Counter, Histogram, type Registry } from "prom-client";
 import { addSeries, type SeriesValue } from "../../../node/observability/series.ts";
+import type { Delivery } from "../../delivery/delivery.ts";
 import { AccountInfo, EndpointInfo } from "../../delivery/schema.ts";
 import type { DeliveryEvent } from "../../delivery/telemetry.ts";
-import { listAll, type Managed } from "./status.ts";
+import { type DeliveryHealth, healthOf } from "./status.ts";
 
 const SECONDS = [0.005, 0.02, 0.1, 0.25, 1, 5, 30, 300, 3600, 86_400];
 /** Matches `opted_out`, `ECONNRESET`, `131047` and `10/2018278`, but no phone number. */
@@ -31,8 +32,11 @@ export class DeliveryMetrics {
   readonly #problems: Counter;
   readonly #seconds: Histogram;
   readonly #waitSeconds: Histogram;
+  readonly #delivery: Delivery;
+  #health: DeliveryHealth = { accounts: [], endpoints: [] };
 
-  constructor(registers: Registry[], { accounts, endpoints }: Managed) {
+  constructor(registers: Registry[], delivery: Delivery) {
+    this.#delivery = delivery;
     const metric = (name: string, help: string, ...labelNames: string[]) => ({
       name: `concord_hub_${name}`,
       help,
@@ -48,32 +52,36 @@ export class DeliveryMetrics {
     this.#seconds = histogram("delivery_duration_seconds", "Duration of steps");
     this.#waitSeconds = histogram("delivery_wait_seconds", "Time in the queue before a step");
 
-    const gauge = (name: string, help: string, values: () => SeriesValue[] | Promise<SeriesValue[]>): void =>
+    const gauge = (name: string, help: string, values: () => SeriesValue[]): void =>
       addSeries(registers, { name: `concord_hub_${name}`, help, type: "gauge" }, values);
-    const kinds = [
-      ["account", accounts, AccountInfo.properties.state.enum],
-      ["endpoint", endpoints, EndpointInfo.properties.state.enum],
-    ] as const;
-    for (const [kind, source, states] of kinds) {
-      const all = () => listAll<AccountInfo | EndpointInfo>(source);
-      gauge(`${kind}_waiting`, `Length of the ${kind}'s queue`, async () =>
-        (await all()).map(({ name, waiting }) => ({ labels: { target: name }, value: waiting })),
+    for (const [kind, { properties }] of [["account", AccountInfo] as const, ["endpoint", EndpointInfo] as const]) {
+      const all = (): readonly (AccountInfo | EndpointInfo)[] => this.#health[`${kind}s`];
+      gauge(`${kind}_waiting`, `Length of the ${kind}'s queue`, () =>
+        all().map(({ name, waiting }) => ({ labels: { target: name }, value: waiting })),
       );
-      gauge(`${kind}_state`, `1 for the ${kind}'s current state`, async () =>
-        (await all()).flatMap((each) =>
-          states.map((state) => ({ labels: { target: each.name, state }, value: Number(each.state === state) })),
+      gauge(`${kind}_state`, `1 for the ${kind}'s current state`, () =>
+        all().flatMap(({ name, state: current }) =>
+          properties.state.enum.map((state) => ({ labels: { target: name, state }, value: Number(state === current) })),
         ),
       );
     }
-    gauge("endpoint_failed_events", "Events that were set aside", async () =>
-      (await listAll(endpoints)).map(({ name, failed }) => ({ labels: { target: name }, value: failed })),
+    gauge("endpoint_failed_events", "Events that were set aside", () =>
+      this.#health.endpoints.map(({ name, failed }) => ({ labels: { target: name }, value: failed })),
     );
+    gauge("delivery_failing", "1 if the queues cannot be read or saved", () => [
+      { value: Number(this.#health.problem !== undefined) },
+    ]);
     gauge("account_api_end_timestamp_seconds", "When the version of the channel's API may stop working", () =>
-      [...accounts.all()].flatMap(({ name, connector, settings }) => {
+      [...delivery.accounts.all()].flatMap(({ name, connector, settings }) => {
         const day = connector.apiEnds?.(settings);
         return day === undefined ? [] : { labels: { target: name }, value: Date.parse(day) / 1000 };
       }),
     );
+  }
+
+  /** Reads the state of the queues once for all gauges of a scrape. */
+  async refresh(): Promise<void> {
+    this.#health = await healthOf(this.#delivery);
   }
 
   stepFinished({ step, target, result, reason = "", code = "", durationMs, waitedMs }: DeliveryEvent): void {

@@ -2,16 +2,16 @@ import { Counter, Histogram, Registry } from "prom-client";
 import { addAuditMetrics } from "../../../node/observability/audit-metrics.ts";
 import { addProcessMetrics } from "../../../node/observability/process-metrics.ts";
 import { addSeries } from "../../../node/observability/series.ts";
+import type { Delivery } from "../../delivery/delivery.ts";
 import { Status } from "../../history/schema.ts";
 import type { OperationEvent } from "../../history/telemetry.ts";
 import type { Audit } from "../access/audit.ts";
 import { DeliveryMetrics } from "./delivery-metrics.ts";
 import type { FinishedRequest } from "./observer.ts";
-import type { Managed } from "./status.ts";
 
 export interface MetricSources {
   readonly engine: { status(): Status };
-  readonly delivery: Managed;
+  readonly delivery: Delivery;
   readonly audit: Pick<Audit, "counts">;
 }
 
@@ -57,6 +57,7 @@ export class HubMetrics {
   }
 
   async scrape(): Promise<{ readonly contentType: string; readonly text: string }> {
+    await this.deliveries.refresh();
     return { contentType: this.#registry.contentType, text: await this.#registry.metrics() };
   }
 
