@@ -12,6 +12,8 @@ import { Access } from "./api/access/access.ts";
 import type { PersonIssuer } from "./api/access/person-tokens.ts";
 import { Observer } from "./api/observability/observer.ts";
 import { serveApi } from "./api/server.ts";
+import { BUILT_IN } from "./connectors/index.ts";
+import { Delivery } from "./delivery/delivery.ts";
 import { openEngine, STORE_SETTINGS } from "./history/open.ts";
 
 /** The flags of `concord hub`, which `cli/serve.ts` describes. Durations are in milliseconds. */
@@ -81,6 +83,11 @@ export async function startHub(settings: HubSettings, env: NodeJS.ProcessEnv, lo
       keepHistoryMs: settings.keepHistory,
     }),
   );
+  const isOnLoopback = isOfThisMachine({ ...settings.listen, secure: false });
+  const delivery = closedBy(
+    parts,
+    await Delivery.open({ engine, store, prefix, connectors: BUILT_IN, isOnLoopback, logger }),
+  );
   const auditDir = join(dataDir, "audit");
   const access = closedBy(
     parts,
@@ -98,12 +105,13 @@ export async function startHub(settings: HubSettings, env: NodeJS.ProcessEnv, lo
     }),
   );
   access.audit.record({ operation: "start" }, { target: settings });
-  const observer = closedBy(parts, await Observer.open({ engine, audit: access.audit, logger }));
+  const observer = closedBy(parts, await Observer.open({ engine, delivery, audit: access.audit, logger }));
   const allowOrigins = settings.allowOrigins ?? [];
   const { url, grpcAddress } = closedBy(
     parts,
     await serveApi({
       engine,
+      delivery,
       access,
       observer,
       logger,

@@ -30,23 +30,27 @@ export class Broadcast {
   follow(signal?: AbortSignal): AsyncIterable<HistoryEvent> {
     const followers = this.#followers;
     const queue = new Readable({ objectMode: true, read: ignore }).on("error", ignore);
-    const end = (): void => this.#end(queue);
+    const end = (): void => {
+      signal?.removeEventListener("abort", end);
+      this.#end(queue);
+    };
     followers.set(queue, 0);
     signal?.addEventListener("abort", end);
     if (signal?.aborted === true) end();
-    return (async function* (): AsyncGenerator<HistoryEvent> {
-      try {
-        for await (const { event, bytes } of queue as AsyncIterable<Queued>) {
-          const unread = followers.get(queue);
-          if (unread === undefined) return;
-          followers.set(queue, unread - bytes);
-          yield event;
-        }
-      } finally {
-        signal?.removeEventListener("abort", end);
-        followers.delete(queue);
+    const events = (async function* (): AsyncGenerator<HistoryEvent> {
+      for await (const { event, bytes } of queue as AsyncIterable<Queued>) {
+        const unread = followers.get(queue);
+        if (unread === undefined) return;
+        followers.set(queue, unread - bytes);
+        yield event;
       }
     })();
+    const stop = (): Promise<IteratorResult<HistoryEvent>> => {
+      // A generator that waits for an event would not return before the next one.
+      end();
+      return events.return(undefined);
+    };
+    return { [Symbol.asyncIterator]: () => ({ next: () => events.next(), return: stop }) };
   }
 
   close(): void {

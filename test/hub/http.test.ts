@@ -59,7 +59,7 @@ async function fileOf(person: string, bytes: number) {
 test("the OpenAPI document is valid, and every route responds as it says", async () => {
   const document = (await (await fetch(`${hub.url}/openapi.json`)).json()) as Record<string, unknown>;
   expect(await new Validator().validate(structuredClone(document))).toEqual({ valid: true });
-  const ajv = new Ajv2020({ strict: false }).addSchema(document, "api");
+  const ajv = new Ajv2020({ strict: false, formats: { binary: true } }).addSchema(document, "api");
   const called = new Set<string>();
   const call = async (id: string, names: Record<string, string> = {}, request: TestRequest = {}, query = "") => {
     const { method, path } = ROUTES.find((route) => route.id === id)!;
@@ -86,7 +86,21 @@ test("the OpenAPI document is valid, and every route responds as it says", async
   await call("get", { id: "missing" });
   await call("get", { id: "m" });
   await call("download", { id: file.id });
+  await call("putAccount", {}, { json: { type: "sandbox" } });
+  await call("putEndpoint", {}, { json: { url: `${hub.url}/nowhere`, types: ["message.deleted"] } });
+  await call("send", {}, { json: { account: "described", to: "ann", text: "a", choices: [{ id: "a", text: "A" }] } });
+  await call("send", {}, { json: { messages: [{ account: "described", to: "unreachable", text: "a" }] } });
+  await call("typing", {}, { json: { account: "described", to: "ann" } });
+  await call("receiveHook", {}, { json: { messages: [{ from: "ann", text: "a" }] } });
+  await call("retry");
+  await vi.waitUntil(async () => (await hub.delivery.failed("described")).items.length > 0, { timeout: 60_000 });
+  const meta = { token: "token", appSecret: "secret", verifyToken: "verify", apiUrl: hub.url };
+  await call("putAccount", { name: "page" }, { json: { type: "messenger", pageId: "1", ...meta } });
+  await call("verifyHook", { account: "page" }, {}, "?hub.mode=subscribe&hub.verify_token=verify&hub.challenge=1");
+  await call("deleteAccount", { name: "page" });
   for (const { id, method } of ROUTES) if (method === "GET" && !called.has(id)) await call(id);
+  await call("deleteEndpoint");
+  await call("deleteAccount");
   await call("createToken");
   await call("flush");
   await call("backup", {}, { json: { target: join(hub.dataDir, "backup") } });

@@ -4,6 +4,7 @@ import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { Observer } from "../../hub/api/observability/observer.ts";
 import { OPERATIONS } from "../../hub/history/telemetry.ts";
 import { jsonLogger } from "../../node/observability/log.ts";
+import { startTestHub } from "../support/hub.ts";
 import { SpanReceiver } from "../support/span-receiver.ts";
 import { textOf } from "../tools/documents.ts";
 import { securedHub } from "./secured-hub.ts";
@@ -77,11 +78,8 @@ test("metrics count requests, background work and followers, with labels that ca
 test("a bug is logged with its stack frames, and without its message", async () => {
   const lines: string[] = [];
   const logger = jsonLogger({ level: "info", stream: { write: (line) => lines.push(line) } });
-  const observer = await Observer.open({
-    logger,
-    engine: { status: () => expect.unreachable() },
-    audit: { counts: { written: 0, dropped: 0 } },
-  });
+  await using hub = await startTestHub();
+  const observer = await Observer.open({ ...hub, logger, audit: hub.access.audit });
   observer.begin(new IncomingMessage(new Socket())).end(500, new TypeError("Cannot read secret\n    at secret"));
   await observer.close();
   expect(JSON.parse(lines.join())).toMatchObject({ level: "error", code: "CONCORD_INTERNAL", errorType: "TypeError" });
