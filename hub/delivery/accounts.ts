@@ -2,11 +2,11 @@ import { createHmac } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { TSchema } from "typebox";
 import type { Account, Connector, Limits, Retry } from "../connectors/connector.ts";
-import { checked, invalid } from "../history/input.ts";
+import { invalid } from "../history/input.ts";
 import { type Managed, Registry, type StorageOptions } from "./registry.ts";
 import { type AccountInfo, AccountRequest } from "./schema.ts";
 import * as rules from "./settings.ts";
-import { type Problem, Upkeep, type UpkeepOptions } from "./upkeep.ts";
+import { type Condition, Upkeep, type UpkeepOptions } from "./upkeep.ts";
 
 type Settings = rules.Settings;
 
@@ -24,19 +24,13 @@ export interface ActiveAccount extends Account<Record<string, unknown>> {
   redact(text: string): string;
 }
 
-export interface AccountHealth {
-  readonly state: AccountInfo["state"];
-  readonly waiting: number;
-  readonly problem?: string | undefined;
-}
-
 export interface AccountsOptions extends UpkeepOptions, StorageOptions {
   readonly connectors: readonly Connector[];
   readonly publicUrl?: string | undefined;
   readonly hooks: UpkeepOptions["hooks"] & {
     /** The account was saved, renewed or removed. */
     changed(name: string): void;
-    health(name: string): Promise<AccountHealth>;
+    health(name: string): Promise<Condition & { readonly waiting: number }>;
   };
 }
 
@@ -87,7 +81,7 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
   }
 
   protected rowOf(name: string, body: unknown, old: Row | undefined, managed: boolean): Row {
-    const type = String(rules.normalized(AccountRequest, { type: (body as Settings | null)?.["type"] })["type"]);
+    const type = String((body as Settings | null | undefined)?.["type"]).trim();
     const { connector, schema } = this.#types.get(type) ?? {};
     if (connector === undefined || schema === undefined) {
       if (managed && old?.given.type === type) return old;
@@ -102,9 +96,11 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
     // The file describes an account completely, so a secret that it omits is removed.
     const kept = managed ? {} : rules.secretsOf(schema, before?.given ?? {});
     const given = { ...kept, ...request } as AccountRequest;
-    const settings = checked("account", schema, rules.withDefaults(schema, given)) as Settings;
+    const settings = rules.validated("account", schema, rules.withDefaults(schema, given));
     for (const field of rules.URL_FIELDS)
       if (typeof settings[field] === "string") this.#options.http.checkUrl(field, settings[field]);
+    if (/[?#]/.test(String(settings["apiUrl"])))
+      throw invalid("apiUrl has a query or fragment, but paths are appended to it. Remove that part, or use headers");
     checkHeaders(given.headers ?? {});
     const { renewed } = before ?? {};
     const isSame = (field: string): boolean => isDeepStrictEqual(given[field], before?.given[field]);
@@ -133,12 +129,9 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
     const { schema } = this.#types.get(type) ?? {};
     const account = this.find(name) ?? this.entryOf(name, row);
     const { waiting, ...sending } = await this.#options.hooks.health(name);
-    const problems: readonly (Problem | typeof sending)[] =
-      schema === undefined
-        ? [{ state: "attention", problem: notLoaded(type) }]
-        : [sending, ...this.#upkeep.problems(name)];
-    const worst = (state: string) => problems.find((each) => each.state === state);
-    const { state, problem } = worst("attention") ?? worst("paused") ?? sending;
+    const all: Condition[] = [sending, ...this.#upkeep.problems(name)];
+    if (schema === undefined) all.unshift({ state: "attention", problem: notLoaded(type) });
+    const [{ state, problem } = sending] = all.sort((a, b) => severityOf(b) - severityOf(a));
     return {
       ...{ name, type },
       // Without its connector, it is unknown which settings are secret.
@@ -157,7 +150,8 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
   }
 
   /** Stores the result of a check, unless the account has meanwhile been saved with other settings. */
-  async #renew({ name, connector, settings }: ActiveAccount, changes: Settings): Promise<void> {
+  async #renew({ name, connector, settings }: ActiveAccount, found: Settings): Promise<void> {
+    const changes = rules.mapSettings(found, (value) => value);
     if (isDeepStrictEqual({ ...settings, ...changes }, settings)) return;
     await this.change(name, (old) => {
       const now = this.find(name);
@@ -166,6 +160,9 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
     });
   }
 }
+
+const severityOf = ({ state, problem }: Condition): number =>
+  ({ active: 0, paused: 2, attention: 4 })[state] + (problem === undefined ? 0 : 1);
 
 function schemaOf({ settings }: Connector): TSchema {
   const properties = { ...AccountRequest.properties, ...rules.fieldsOf(settings) };

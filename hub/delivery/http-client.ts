@@ -116,6 +116,7 @@ class Call {
   readonly #timer: NodeJS.Timeout;
   /** A failure that is already safe to show. */
   #failure: unknown;
+  #reject: (error: unknown) => void = ignore;
 
   constructor(request: HttpRequest, context: CallContext) {
     const { timeoutMs = TIMEOUT_MS } = request;
@@ -142,7 +143,12 @@ class Call {
     const text = json === undefined ? this.#request.body : JSON.stringify(json);
     const body = form === undefined ? (text ?? null) : await this.#multipart(form, headers);
     const { signal } = this.#aborter;
-    const response = await agent.request({ origin, path: pathname + search, method, headers, body, signal });
+    signal.throwIfAborted();
+    // Undici notices an abort only once it is connected.
+    const response = await new Promise<Dispatcher.ResponseData>((resolve, reject) => {
+      this.#reject = reject;
+      agent.request({ origin, path: pathname + search, method, headers, body, signal }).then(resolve, reject);
+    });
     if (!REDIRECTS.has(response.statusCode)) return response;
     response.body.on("error", ignore);
     throw this.#abort(`responded with ${response.statusCode}, but the hub follows no redirects. Use the final URL`);
@@ -179,6 +185,7 @@ class Call {
 
   #abort(problem: string): unknown {
     this.#aborter.abort((this.#failure ??= new Error(`${this.#url.host} ${problem}`)));
+    this.#reject(this.#failure);
     return this.#failure;
   }
 

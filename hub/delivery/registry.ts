@@ -1,4 +1,5 @@
 import type { KeyObject } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import { op, when } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
@@ -117,8 +118,9 @@ export abstract class Registry<Row extends Managed, Entry, Info> {
   async applyConfig(entries: Readonly<Record<string, unknown>> = {}): Promise<void> {
     const configured = (name: string, old: Row | undefined): Row | undefined => {
       try {
-        if (Object.hasOwn(entries, name)) return this.#checkedRow(name, entries[name], old, true);
-        return old?.managed === true ? undefined : old;
+        if (!Object.hasOwn(entries, name)) return old?.managed === true ? undefined : old;
+        const row = this.#checkedRow(name, entries[name], old, true);
+        return isDeepStrictEqual(row, old) ? old : row;
       } catch (error) {
         if (!ConcordError.is(error)) throw error;
         const where = `The ${this.#kind} ${JSON.stringify(name)} in --config-file`;

@@ -1,6 +1,7 @@
 import { unescape } from "node:querystring";
 import type { TSchema } from "typebox";
-import { invalid } from "../history/input.ts";
+import { fits } from "../../node/api/http/schema-check.ts";
+import { checked, invalid } from "../history/input.ts";
 
 // Pure functions on the settings of accounts and endpoints.
 
@@ -9,6 +10,9 @@ export type Settings = Readonly<Record<string, unknown>>;
 interface Field {
   readonly type?: unknown;
   readonly default?: unknown;
+  readonly description?: string;
+  readonly pattern?: string;
+  readonly readOnly?: boolean;
   readonly writeOnly?: boolean;
 }
 
@@ -18,7 +22,8 @@ export const URL_FIELDS = ["apiUrl", "url"];
 export const fieldsOf = (schema: TSchema): Readonly<Record<string, Field>> =>
   (schema as { readonly properties?: Record<string, Field> }).properties ?? {};
 
-const mapSettings = (settings: Settings, map: (value: unknown, name: string) => unknown): Settings =>
+/** A setting that becomes undefined is left out. */
+export const mapSettings = (settings: Settings, map: (value: unknown, name: string) => unknown): Settings =>
   Object.fromEntries(
     Object.entries(settings)
       .map(([name, value]) => [name, map(value, name)] as const)
@@ -41,7 +46,8 @@ export function normalized(schema: TSchema, body: unknown, old: Settings = {}): 
     throw invalid("The settings are not an object, expected a JSON object");
   const fields = fieldsOf(schema);
   return mapSettings(body as Settings, (value, name) => {
-    const type = fields[name]?.type;
+    const { type, readOnly } = fields[name] ?? {};
+    if (readOnly === true) throw invalid(`${name} is set by the hub. Remove it`);
     if (typeof value === "number" && type === "string") {
       if (Number.isSafeInteger(value)) return String(value);
       throw invalid(`${name} is a number that cannot be read exactly. Put it in quotes`);
@@ -53,6 +59,20 @@ export function normalized(schema: TSchema, body: unknown, old: Settings = {}): 
     if (!URL_FIELDS.includes(name)) return text;
     return withPassword(name, name === "apiUrl" ? text.replace(/(?<!\/)\/+$/, "") : text, old[name]);
   });
+}
+
+/** Explains a missing or malformed setting with its description. No error quotes a value. */
+export function validated(what: string, schema: TSchema, settings: Settings): Settings {
+  const { required = [] } = schema as { readonly required?: readonly string[] };
+  for (const [name, field] of Object.entries(fieldsOf(schema))) {
+    const value = settings[name];
+    const help = field.description?.replace(/\.$/, "") ?? "See the connector's settings";
+    const note = field.writeOnly === true ? " (a stored secret is kept only for the same type and host)" : "";
+    if (value === undefined && required.includes(name)) throw invalid(`${what}.${name} is missing${note}. ${help}`);
+    if (value !== undefined && field.pattern !== undefined && !fits(field, value))
+      throw invalid(`${what}.${name} has the wrong format. ${help}`);
+  }
+  return checked(what, schema, settings) as Settings;
 }
 
 export const secretsOf = (schema: TSchema, settings: Settings): Settings =>
@@ -76,7 +96,9 @@ export function redactor(schema: TSchema, versions: readonly Settings[], more: s
     return URL_FIELDS.includes(name) ? unescape(URL.parse(String(value))?.password ?? "") : [];
   });
   // A very short value, such as the header `X-Version: 2`, would garble every text.
-  const forms = [more, ...secrets].filter(({ length }) => length > 3).flatMap((one) => [one, encodeURIComponent(one)]);
+  const forms = [more, ...secrets]
+    .filter(({ length }) => length > 3)
+    .flatMap((one) => [one, encodeURIComponent(Buffer.from(one).toString())]);
   forms.sort((a, b) => b.length - a.length);
   return (text) => forms.reduce((rest, secret) => rest.replaceAll(secret, HIDDEN), text);
 }

@@ -1,9 +1,11 @@
 import { pause } from "../../node/client/store/timers.ts";
 import type { Logger } from "../../node/observability/log.ts";
 import type { Received, Retry } from "../connectors/connector.ts";
+import { ignore } from "../history/mutex.ts";
 import type { ActiveAccount } from "./accounts.ts";
 import type { HttpClient } from "./http-client.ts";
 import { type StorageOptions, Table } from "./registry.ts";
+import type { AccountInfo } from "./schema.ts";
 import type { Settings } from "./settings.ts";
 import { DELIVERIES } from "./telemetry.ts";
 
@@ -13,13 +15,14 @@ const FIRST_RETRY_MS = 1000;
 const LONGEST_RETRY_MS = { poll: 60_000, check: 600_000 };
 /** The least time between the starts of two polls without progress, for a server that does not hold them open. */
 const EMPTY_POLL_MS = 250;
+const POLL_FAILURES_TO_PAUSE = 3;
 
 type Step = "poll" | "check";
 type Renew = (account: ActiveAccount, settings: Settings) => Promise<void>;
 
-export interface Problem {
-  readonly state: "paused" | "attention";
-  readonly problem: string;
+export interface Condition {
+  readonly state: AccountInfo["state"];
+  readonly problem?: string | undefined;
 }
 
 export interface UpkeepOptions extends StorageOptions {
@@ -33,7 +36,7 @@ export interface UpkeepOptions extends StorageOptions {
 interface Run {
   account: ActiveAccount;
   readonly stop: AbortController;
-  readonly problems: Map<Step | "notice", Problem & { readonly untilMs?: number }>;
+  readonly problems: Map<Step | "notice", Condition & { readonly untilMs?: number }>;
 }
 
 /** Polls and checks accounts in the background. */
@@ -43,7 +46,8 @@ export class Upkeep {
   /** A cursor of one bot would skip the updates of another, so each is stored with its `source`. */
   readonly #cursors: Table<{ readonly source: string; readonly after: string }>;
   readonly #runs = new Map<string, Run>();
-  readonly #loops = new Set<Promise<void>>();
+  /** A run begins when the previous one has ended, so an account never has two polls or two writers of its cursor. */
+  readonly #ends = new Map<string, Promise<unknown>>();
   #isRunning = false;
 
   constructor(options: UpkeepOptions, renew: Renew) {
@@ -67,21 +71,21 @@ export class Upkeep {
     if (isRenewal && old !== undefined && account !== undefined) return void (old.account = account);
     old?.stop.abort();
     this.#runs.delete(name);
-    if (account === undefined || !this.#isRunning) return;
-    const run: Run = { account, stop: new AbortController(), problems: new Map() };
-    this.#runs.set(name, run);
-    for (const step of account.hookUrl === undefined ? (["check", "poll"] as const) : (["check"] as const)) {
-      if (account.connector[step] === undefined) continue;
-      const loop = this.#repeat(run, step).finally(() => this.#loops.delete(loop));
-      this.#loops.add(loop);
-    }
+    if (!this.#isRunning) return;
+    const run = account && { account, stop: new AbortController(), problems: new Map() };
+    if (run !== undefined) this.#runs.set(name, run);
+    const begin = (): Promise<unknown> =>
+      run
+        ? Promise.all([this.#repeat(run, "check"), this.#repeat(run, "poll")])
+        : this.#cursors.delete(name).catch(ignore);
+    this.#ends.set(name, Promise.resolve(this.#ends.get(name)).then(begin));
   }
 
   note(name: string, problem: string): void {
     this.#runs.get(name)?.problems.set("notice", { state: "attention", problem, untilMs: Date.now() + DAY_MS });
   }
 
-  problems(name: string): Problem[] {
+  problems(name: string): Condition[] {
     return [...(this.#runs.get(name)?.problems.values() ?? [])].filter(
       ({ untilMs = Infinity }) => untilMs > Date.now(),
     );
@@ -90,10 +94,11 @@ export class Upkeep {
   async close(): Promise<void> {
     this.#isRunning = false;
     for (const { stop } of this.#runs.values()) stop.abort();
-    await Promise.all(this.#loops);
+    await Promise.all(this.#ends.values());
   }
 
   async #repeat(run: Run, step: Step): Promise<void> {
+    if (run.account.connector[step] === undefined || (step === "poll" && run.account.hookUrl !== undefined)) return;
     const { signal } = run.stop;
     for (let failures = 0, waitMs = 0; await pause(waitMs, signal);) {
       const { account } = run;
@@ -112,9 +117,10 @@ export class Upkeep {
       const problem = account.redact(outcome.detail);
       if (run.problems.get(step)?.problem !== problem)
         this.#options.logger.warn("account has a problem", { account: account.name, step, problem });
-      run.problems.set(step, { state: cause === "attention" ? "attention" : "paused", problem });
+      const isPaused = ++failures >= POLL_FAILURES_TO_PAUSE && step === "poll";
+      run.problems.set(step, { state: cause === "attention" ? cause : isPaused ? "paused" : "active", problem });
       DELIVERIES.publish({ ...event, result: "retry", reason: cause, code });
-      const backoffMs = Math.min(FIRST_RETRY_MS * 2 ** failures++, LONGEST_RETRY_MS[step]);
+      const backoffMs = Math.min(FIRST_RETRY_MS * 2 ** (failures - 1), LONGEST_RETRY_MS[step]);
       waitMs = afterMs > backoffMs ? Math.min(afterMs, DAY_MS) : backoffMs;
     }
   }
@@ -123,14 +129,15 @@ export class Upkeep {
   async #poll(account: ActiveAccount, signal: AbortSignal): Promise<number | Retry> {
     const { name, connector, settings } = account;
     if (connector.poll === undefined) return DAY_MS;
-    const source = JSON.stringify([connector.name, account.origin, connector.idOf?.(settings)]);
+    const source = JSON.stringify([connector.name, account.origin, connector.idOf?.(settings) ?? settings]);
     const cursor = this.#cursors.rows.get(name);
     const after = cursor?.source === source ? cursor.after : "";
     const polled = await this.#options.http.run(connector.poll(account, after), { account, signal });
     if (polled.result === "retry") return polled;
-    if (polled.events.length > 0 || polled.requests !== undefined) await this.#options.hooks.ingest(account, polled);
+    if (polled.events.length > 0 || (polled.requests ?? []).length > 0)
+      await this.#options.hooks.ingest(account, polled);
     if (polled.after === after) return EMPTY_POLL_MS;
-    if (!signal.aborted) await this.#cursors.set(name, { source, after: polled.after });
+    await this.#cursors.set(name, { source, after: polled.after });
     return polled.events.length > 0 ? 0 : EMPTY_POLL_MS;
   }
 
