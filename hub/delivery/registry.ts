@@ -59,6 +59,9 @@ export class Table<Row> {
   }
 }
 
+/** The settings of accounts or endpoints, by name. */
+type Config = Readonly<Record<string, unknown>>;
+
 export interface Managed {
   /** The entry comes from `--config-file`. */
   readonly managed?: boolean;
@@ -114,22 +117,16 @@ export abstract class Registry<Row extends Managed, Entry, Info> {
     await this.change(name, (old) => (this.#unmanaged(name, old) === undefined ? this.#missing(name) : undefined));
   }
 
-  /** Makes the managed entries match `--config-file`, by name. It changes nothing if one of them is invalid. */
-  async applyConfig(entries: Readonly<Record<string, unknown>> = {}): Promise<void> {
-    const configured = (name: string, old: Row | undefined): Row | undefined => {
-      try {
-        if (!Object.hasOwn(entries, name)) return old?.managed === true ? undefined : old;
-        const row = this.#checkedRow(name, entries[name], old, true);
-        return isDeepStrictEqual(row, old) ? old : row;
-      } catch (error) {
-        if (!ConcordError.is(error)) throw error;
-        const where = `The ${this.#kind} ${JSON.stringify(name)} in --config-file`;
-        throw new ConcordError("CONCORD_CONFIGURATION_INVALID", `${where} is invalid: ${error.message}`);
-      }
-    };
-    const names = new Set([...Object.keys(entries), ...this.#table.rows.keys()]);
-    for (const name of names) configured(name, this.#table.rows.get(name));
-    for (const name of names) await this.change(name, (old) => configured(name, old));
+  /** Throws if `applyConfig` would reject an entry. */
+  checkConfig(entries: Config = {}): void {
+    for (const name of Object.keys(entries)) this.#configured(entries, name, this.#table.rows.get(name));
+  }
+
+  /** Makes the managed entries match `--config-file`. It changes nothing if one of them is invalid. */
+  async applyConfig(entries: Config = {}): Promise<void> {
+    this.checkConfig(entries);
+    for (const name of new Set([...Object.keys(entries), ...this.#table.rows.keys()]))
+      await this.change(name, (old) => this.#configured(entries, name, old));
   }
 
   protected async load(initial?: Readonly<Record<string, Row>>): Promise<void> {
@@ -158,6 +155,18 @@ export abstract class Registry<Row extends Managed, Entry, Info> {
     });
   }
 
+  #configured(entries: Config, name: string, old: Row | undefined): Row | undefined {
+    if (!Object.hasOwn(entries, name)) return old?.managed === true ? undefined : old;
+    try {
+      const row = this.#checkedRow(name, entries[name], old, true);
+      return isDeepStrictEqual(row, old) ? old : row;
+    } catch (error) {
+      if (!ConcordError.is(error)) throw error;
+      const where = `The ${this.#kind} ${JSON.stringify(name)} in --config-file`;
+      throw new ConcordError("CONCORD_CONFIGURATION_INVALID", `${where} is invalid: ${error.message}`);
+    }
+  }
+
   /** Names are part of URLs, people's names, permissions and metrics, so they contain nothing that needs escaping. */
   #checkedRow(name: string, body: unknown, old: Row | undefined, managed: boolean): Row {
     if (!/^[a-z\d][\w.-]{0,63}$/i.test(name))
@@ -170,7 +179,7 @@ export abstract class Registry<Row extends Managed, Entry, Info> {
 
   #unmanaged(name: string, row: Row | undefined): Row | undefined {
     if (row?.managed !== true) return row;
-    throw invalid(`The ${this.#kind} "${name}" comes from --config-file. Change that file and restart the hub`);
+    throw invalid(`The ${this.#kind} "${name}" comes from --config-file. Change it there, and send SIGHUP to the hub`);
   }
 
   #missing(name: string): never {

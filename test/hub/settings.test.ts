@@ -154,8 +154,8 @@ describe("--config-file", () => {
     const accounts = await hub.accounts();
     await accounts.put("manual", PAGER);
     await accounts.applyConfig({ a: { ...PAGER, headers: { a: "b" } }, b: PAGER, c: PAGER });
-    await expect(accounts.put("a", PAGER)).rejects.toMatchObject(invalid("Change that file and restart the hub"));
-    await expect(accounts.remove("a")).rejects.toMatchObject(invalid("Change that file and restart the hub"));
+    await expect(accounts.put("a", PAGER)).rejects.toMatchObject(invalid("comes from --config-file"));
+    await expect(accounts.remove("a")).rejects.toMatchObject(invalid("comes from --config-file"));
 
     const restarted = await hub.accounts();
     hub.changes.length = 0;

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterAll, afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import type { Checked, Exchange, Polled, Retry } from "../../hub/connectors/connector.ts";
+import type { Checked, Connector, Exchange, Polled, Retry } from "../../hub/connectors/connector.ts";
 import { DELIVERIES, type DeliveryEvent } from "../../hub/delivery/telemetry.ts";
 import { Concord } from "../../node/index.ts";
 import { pager, registriesIn } from "./registries.ts";
@@ -46,13 +46,18 @@ async function heldChannel(step: "poll" | "check") {
   return { connectors: [connector], next };
 }
 
-function fakeTime() {
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date"], now: 0 });
+/** Returns accounts that are not started yet. Their store is closed, because its clock must not be faked too. */
+async function inFakeTime(methods: Partial<Connector>, publicUrl?: string) {
+  const own = await Concord.open({ memory: true });
+  const accounts = await registriesIn(own).accounts([pager(methods)], { publicUrl });
+  await accounts.put("bot", PAGER);
+  await own.close();
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date", "performance"], now: 0 });
   const steps: DeliveryEvent[] = [];
   const record = (event: unknown) => void steps.push(event as DeliveryEvent);
   DELIVERIES.subscribe(record);
   onTestFinished(() => void DELIVERIES.unsubscribe(record));
-  return steps;
+  return { accounts, steps };
 }
 
 describe("polling", () => {
@@ -96,31 +101,20 @@ describe("polling", () => {
     expect((await hub.rows()).filter(({ key }) => key.includes("bot"))).toEqual([]);
   });
 
-  it("does not spin on a server that responds at once, and does not poll with a public URL", async () => {
+  it.each([
+    ["does not spin on a server that responds at once", undefined, 4],
+    ["is off with a public URL", "https://hub.example", 0],
+  ])("%s", async (_, publicUrl, polls) => {
     const poll = vi.fn(() => returning((): Polled => ({ result: "polled", events: [], after: "" })));
-    const hub = registriesIn(store);
-    const polling = await hub.accounts([pager({ poll })]);
-    await polling.put("bot", PAGER);
-    const hooked = await hub.accounts([pager({ poll })], { publicUrl: "https://hub.example" });
-    fakeTime();
-    hooked.start();
-    await vi.advanceTimersByTimeAsync(1000);
-    expect(poll).not.toHaveBeenCalled();
-    vi.spyOn(performance, "now").mockImplementation(Date.now);
-    onTestFinished(() => void vi.restoreAllMocks());
-    polling.start();
+    (await inFakeTime({ poll }, publicUrl)).accounts.start();
     await vi.advanceTimersByTimeAsync(999);
-    expect(poll).toHaveBeenCalledTimes(4);
+    expect(poll).toHaveBeenCalledTimes(polls);
   });
 
   it("backs off, shows the problem without secrets, and recovers", async () => {
     const times: number[] = [];
     let result: Polled | Retry = { result: "retry", cause: "channel", code: "502", detail: "first-token is down" };
-    const accounts = await registriesIn(store).accounts([
-      pager({ poll: () => returning(() => (times.push(Date.now()), result)) }),
-    ]);
-    await accounts.put("bot", PAGER);
-    const steps = fakeTime();
+    const { accounts, steps } = await inFakeTime({ poll: () => returning(() => (times.push(Date.now()), result)) });
     accounts.start();
     await vi.advanceTimersByTimeAsync(1);
     expect(await accounts.get("bot")).toMatchObject({ state: "active", problem: "*** is down" });
@@ -149,9 +143,7 @@ describe("checks", () => {
     check.mockImplementationOnce(() => {
       throw new TypeError("A bug with first-token");
     });
-    const accounts = await registriesIn(store).accounts([pager({ check })]);
-    await accounts.put("bot", PAGER);
-    fakeTime();
+    const { accounts } = await inFakeTime({ check });
     accounts.start();
     await vi.advanceTimersByTimeAsync(1);
     expect(await accounts.get("bot")).toMatchObject({ problem: "A bug with ***" });
