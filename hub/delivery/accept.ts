@@ -11,6 +11,7 @@ import { appendMessages, idOfKey } from "../history/writes.ts";
 import type { ActiveAccount } from "./accounts.ts";
 import type { Context } from "./context.ts";
 import { personAt } from "./directory.ts";
+import type { Queue } from "./queue.ts";
 import { DELIVERY_LIMITS, SendRequest, TypingRequest } from "./schema.ts";
 
 // Checks what a caller wants to send, and records it as `accepted`. The feed then puts it into the account's queue.
@@ -136,9 +137,11 @@ async function appendFor(
   isDryRun: boolean,
 ): Promise<Appended> {
   const pseudonym = context.engine.pseudonymOf(name);
-  // The limits count the messages in the queues, which must include those that were just accepted.
-  await context.feed.caughtUp(pseudonym);
-  return context.engine.write(pseudonym, (person) => {
+  return context.engine.write(pseudonym, async (person) => {
+    // A queue lags behind the accepted messages by a moment, which matters only if the limit is within reach.
+    const waiting = ({ account }: Checked): number => queueOf(context, account.name).sizeOf(person.key?.id ?? "");
+    if (requests.length > 1 || requests.some((each) => waiting(each) > DELIVERY_LIMITS.waitingInConversation / 4))
+      await person.settled().then(() => context.feed.caughtUp(pseudonym));
     const inputs = requests.map(({ input }) => input);
     const complete = async (input: MessageInput, at: number, earlier: number): Promise<MessageInput> => {
       const { what, account, address, ttlSeconds } = requests[at] as Checked;
@@ -163,8 +166,10 @@ async function checkReply(person: Person, what: string, conversation: string, id
   );
 }
 
-function checkQueue({ queues }: Context, account: string, { key }: Person, earlier: number): void {
-  const queue = queues.get(`send/${account}`);
+const queueOf = ({ queues }: Context, account: string): Queue => queues.get(`send/${account}`);
+
+function checkQueue(context: Context, account: string, { key }: Person, earlier: number): void {
+  const queue = queueOf(context, account);
   const { waitingInConversation, waitingForAccount } = DELIVERY_LIMITS;
   const full = (what: string, limit: number): ConcordError =>
     new ConcordError("CONCORD_TOO_MANY_REQUESTS", `At most ${limit} messages can wait ${what}. Try again later`);

@@ -98,8 +98,8 @@ export class Backlog {
     return payload;
   }
 
-  /** Resolves when every task that was added is durable. @param isLast - releases the journal */
-  checkpoint(isLast = false): Promise<void> {
+  /** Resolves when every task that was added is durable. */
+  checkpoint(): Promise<void> {
     return this.#checkpointing.run(async () => {
       const positions = this.#feed.positions();
       const writes = [...this.#writes];
@@ -114,7 +114,7 @@ export class Backlog {
         for (const [key] of batch) this.#writes.delete(key);
       }
       await this.#save();
-      await this.#feed.save(positions, !isLast);
+      await this.#feed.save(positions);
     });
   }
 

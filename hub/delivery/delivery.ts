@@ -169,7 +169,7 @@ export class Delivery {
     this.#aborting.abort();
     await this.#logged("last checkpoint of the queues", async () => {
       await feed.caughtUp().finally(() => feed.stop());
-      await backlog.checkpoint(true);
+      await backlog.checkpoint();
     });
     await http.close();
   }

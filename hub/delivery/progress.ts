@@ -9,6 +9,8 @@ import type { Change } from "../history/tail.ts";
 export interface Progress {
   /** `accepted` records a part of a message that needs more requests. */
   readonly status: (typeof SENDING_STATUSES)[number];
+  /** The number of the part that a response is about. */
+  readonly part?: number | undefined;
   readonly channelId?: string | undefined;
   readonly sent?: string | undefined;
   readonly error?: Failure | undefined;
@@ -25,11 +27,11 @@ export const partsOf = ({ channelId, channelIds }: Message): readonly string[] =
   channelIds ?? (channelId === undefined ? [] : [channelId]);
 
 /** Returns the changes that the news causes. There are none if it is old. */
-export function stepsFor(old: Message, { status, channelId, sent, error }: Progress): Step[] {
+export function stepsFor(old: Message, { status, part, channelId, sent, error }: Progress): Step[] {
   const message = { ...old };
   const parts = partsOf(old);
   // The number of ids says which part is next, so a part without an id is recorded with an empty one.
-  if (status === "accepted" || (channelId !== undefined && !parts.includes(channelId))) {
+  if (status === "accepted" ? part === parts.length : channelId !== undefined && !parts.includes(channelId)) {
     if (status === "accepted" || parts.length > 0) message.channelIds = [...parts, channelId ?? ""];
     if (channelId !== undefined) message.channelId ??= channelId;
   }

@@ -184,6 +184,7 @@ export class Queue {
       if (expired.length > before) changed.push(lane);
     }
     for (const lane of changed) this.#schedule(lane, false);
+    this.#pump();
     return expired;
   }
 

@@ -94,7 +94,11 @@ export class Sender {
     }
     DELIVERIES.publish({ ...report, ...times, result: "ok" });
     const { channelId, more = false, holdMs } = response;
-    const progress = { status: more ? "accepted" : (response.status ?? "sent"), channelId } as const;
+    const progress = {
+      status: more ? "accepted" : (response.status ?? "sent"),
+      part: message.part,
+      channelId,
+    } as const;
     await this.#persistently(() => this.#learn(account, message, response));
     const sent = new Date(startedMs).toISOString();
     const { status } = (await this.#persistently(() => this.#record(task, { ...progress, sent }))) ?? {};

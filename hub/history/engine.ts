@@ -46,6 +46,7 @@ export class Engine implements Backend {
   readonly #running = new Set<Promise<unknown>>();
   /** The error of a write that was acknowledged before it was durable. */
   #lostWrite: Error | undefined;
+  #feed: Feed | undefined;
   #closed: Promise<void> | undefined;
 
   /** Use `openEngine`. @param parts - is disposed of last */
@@ -120,9 +121,9 @@ export class Engine implements Backend {
     return this.#people.services.broadcast.follow(signal);
   }
 
-  /** Opens the one durable reader of all changes. Close it before the engine. */
-  openFeed(): Promise<Feed> {
-    return Feed.open(this.#people);
+  /** Opens the one durable reader of all changes. Stop it before closing the engine. */
+  async openFeed(): Promise<Feed> {
+    return (this.#feed = await Feed.open(this.#people));
   }
 
   keyOf(pseudonym: string): Promise<PersonKey | undefined> {
@@ -246,6 +247,7 @@ export class Engine implements Backend {
     this.#people.services.broadcast.close();
     await Promise.allSettled([this.#sql.close(), ...this.#running, this.#background]);
     await Promise.allSettled(this.#people.partitions.map(({ writer }) => writer.durable));
+    await this.#feed?.release().catch(ignore);
     // The journal has whatever cannot be flushed now, and the failure is in the log.
     await this.#flusher.flushAll(Date.now() + CLOSING_FLUSH_MS).catch(ignore);
     await this.#people.stop();

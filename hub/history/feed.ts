@@ -98,11 +98,26 @@ export class Feed {
   }
 
   /** Call this when the consumer no longer needs the entries before these positions. */
-  async save(positions: readonly number[], isOpen = true): Promise<void> {
+  async save(positions: readonly number[]): Promise<void> {
+    const moves = this.#readers.map((reader, number) => ({ reader, at: positions[number] ?? 0 }));
+    await this.#write(
+      moves.filter(({ reader, at }) => at !== reader.saved),
+      true,
+    );
+  }
+
+  /** Lets a library that opens the history later trim the partitions in which the consumer needs nothing. */
+  async release(): Promise<void> {
+    const { partitions } = this.#people;
+    const done = this.#readers.filter(({ saved }, number) => saved === partitions[number]?.writer.durableEnd.at);
+    await this.#write(
+      done.map((reader) => ({ reader, at: reader.saved })),
+      false,
+    );
+  }
+
+  async #write(moved: { readonly reader: Reader; readonly at: number }[], isOpen: boolean): Promise<void> {
     const { services } = this.#people;
-    const moved = this.#readers
-      .map((reader, number) => ({ reader, at: positions[number] ?? 0 }))
-      .filter(({ reader, at }) => !isOpen || at !== reader.saved);
     while (moved.length > 0) {
       const batch = moved.splice(0, POSITIONS_IN_TXN);
       const then = batch.map(({ reader, at }) =>

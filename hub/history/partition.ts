@@ -183,7 +183,7 @@ const positionKey = ({ prefix }: Storage, partition: string): string => `${prefi
 
 export const feedKey = ({ prefix }: Storage, partition: string): string => `${prefix}feed/${partition}`;
 
-/** How far the `Feed` has come. It holds back trimming unless it was closed, so that a library alone can trim. */
+/** How far the `Feed` has come. It holds back trimming unless it was released, so that a library alone can trim. */
 export interface FeedPosition {
   readonly at: number;
   readonly isOpen: boolean;
