@@ -37,6 +37,8 @@ export class MockTelegram extends MockChannel {
   /** The updates that the bot has not confirmed. */
   updates: Json[] = [];
   webhook: { url: string; secret?: string | undefined } | undefined;
+  /** Plays a reverse proxy: webhooks go to this origin instead of their own. */
+  proxyTo: string | undefined;
   #allowed: string[] = [];
   #lastUpdate = 500;
   #isPushing = false;
@@ -192,8 +194,10 @@ export class MockTelegram extends MockChannel {
     if (this.#isPushing) return;
     this.#isPushing = true;
     const { signal } = this.#stopped;
-    while (this.webhook?.url.startsWith("http://127.0.0.1:") && this.updates.length > 0 && !signal.aborted) {
-      const { url, secret = "" } = this.webhook;
+    while (this.webhook && this.updates.length > 0 && !signal.aborted) {
+      const { secret = "" } = this.webhook;
+      const url = this.webhook.url.replace(/^\w+:\/\/[^/]+/, (origin) => this.proxyTo ?? origin);
+      if (!url.startsWith("http://127.0.0.1:")) break;
       const [update] = this.updates;
       const headers = { "content-type": "application/json", "x-telegram-bot-api-secret-token": secret };
       const isAccepted = await fetch(url, { method: "POST", headers, body: JSON.stringify(update), signal })

@@ -1,0 +1,52 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, relative } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { BUILT_IN } from "./index.ts";
+import { loadConnectors } from "./load.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "connectors #1 "));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+let count = 0;
+function file(code: string, extension = "mjs") {
+  const path = join(folder, `${count++}.${extension}`);
+  writeFileSync(path, code);
+  return path;
+}
+const connector = (more = "") => `{ name: "viber", settings: { type: "object" }, *send() {}, receive() {},
+  limits: { perSecond: 1, perSecondInConversation: 0.5, burstInConversation: 1 }, ${more} }`;
+
+test("loads one connector, a list and CommonJS, after the built-in ones", async () => {
+  const loaded = await loadConnectors([
+    relative(".", file(`export default ${connector()}`, "js")),
+    file(`export default [${connector('name: "a"')}, ${connector('name: "b"')}]`),
+    file(`module.exports = ${connector('name: "c"')}`, "cjs"),
+  ]);
+  expect(loaded.map(({ name }) => name)).toEqual([...BUILT_IN.map(({ name }) => name), "viber", "a", "b", "c"]);
+});
+
+test.each([join(folder, "missing.js"), folder])("names a path that is no file", async (path) => {
+  await expect(loadConnectors([path])).rejects.toThrow(`${path}: there is no such file`);
+});
+
+test.each([
+  ["export default {", "SyntaxError"],
+  ['import "./missing.js"', "Cannot find module"],
+  ["export const viber = 1", "no default export"],
+  ["export default null", "no valid `name`"],
+  [`export default ${connector('name: "a:b"')}`, "no valid `name`"],
+  [`export default ${connector('name: "account"')}`, '"account", which is taken'],
+  [`export default ${connector('name: "telegram"')}`, '"telegram", which is taken'],
+  [`export default [${connector()}, ${connector()}]`, '"viber", which is taken'],
+  [`export default ${connector("settings: undefined")}`, "no valid `settings`"],
+  [`export default ${connector("limits: { perSecond: 1 }")}`, "no valid `limits.perSecondInConversation`"],
+  [`export default ${connector("receive: undefined")}`, "no valid `receive`"],
+  [`export default ${connector("async *send() {}")}`, "Write it as `*send(…) {…}`, without async"],
+  [`export default ${connector("async verify() { return false }")}`, "no valid `verify`"],
+])("rejects an invalid file, case %#", async (code, cause) => {
+  const path = file(code);
+  const loading = loadConnectors([path]);
+  await expect(loading).rejects.toThrow(cause);
+  await expect(loading).rejects.toThrow(path);
+});
