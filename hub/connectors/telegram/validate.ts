@@ -25,7 +25,7 @@ export function address(given: string): string {
   const chat = given.trim().toLowerCase();
   if (/^(-?[1-9]\d{0,18}|@[a-z]\w{2,31})$/.test(chat)) return chat;
   throw invalid(
-    "to is not a Telegram chat. Use the `address` of a received message, such as 4711, or @name for a channel. " +
+    "it is not a Telegram chat. Use the `address` of a received message, such as 4711, or @name for a channel. " +
       "A bot cannot write to a phone number",
   );
 }

@@ -99,6 +99,13 @@ export class MockTelegram extends MockChannel {
     void this.#push();
   }
 
+  /** Returns a request for the account's hook, with the secret of the current webhook. */
+  hook(update: unknown) {
+    const body = Buffer.from(typeof update === "string" || Buffer.isBuffer(update) ? update : JSON.stringify(update));
+    const secret = this.webhook?.secret ?? "";
+    return { headers: { "content-type": "application/json", "x-telegram-bot-api-secret-token": secret }, body };
+  }
+
   /** Stores a file, or only its size, and returns the fields that a message has for it. */
   file(content: Buffer | number) {
     const file_id = `file-${this.#files.size}`;
@@ -195,12 +202,10 @@ export class MockTelegram extends MockChannel {
     this.#isPushing = true;
     const { signal } = this.#stopped;
     while (this.webhook && this.updates.length > 0 && !signal.aborted) {
-      const { secret = "" } = this.webhook;
       const url = this.webhook.url.replace(/^\w+:\/\/[^/]+/, (origin) => this.proxyTo ?? origin);
       if (!url.startsWith("http://127.0.0.1:")) break;
       const [update] = this.updates;
-      const headers = { "content-type": "application/json", "x-telegram-bot-api-secret-token": secret };
-      const isAccepted = await fetch(url, { method: "POST", headers, body: JSON.stringify(update), signal })
+      const isAccepted = await fetch(url, { method: "POST", ...this.hook(update), signal })
         .then((response) => response.arrayBuffer().then(() => response.ok))
         .catch(() => false);
       if (isAccepted) this.updates = this.updates.filter((other) => other !== update);
