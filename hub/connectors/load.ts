@@ -39,7 +39,8 @@ function problemOf(connector: unknown, known: readonly Connector[]): string | un
   const name = textOf(members["name"]) ?? "";
   if (!/^[a-z][a-z0-9-]{0,63}$/.test(name)) return 'has no valid `name`. Use lower-case letters, digits and "-"';
   // The notices of an account belong to the person `account:<name>`.
-  if (name === "account" || known.some((other) => other.name === name)) return `has the name "${name}", which is taken. Choose another`;
+  if (name === "account" || known.some((other) => other.name === name))
+    return `has the name "${name}", which is taken. Choose another`;
   if (fieldsOf(members["settings"])["type"] !== "object")
     return 'has no valid `settings`. Give a JSON Schema with `type: "object"`';
   const limit = LIMITS.find((each) => (numberOf(fieldsOf(members["limits"])[each]) ?? 0) <= 0);

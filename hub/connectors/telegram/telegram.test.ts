@@ -180,6 +180,22 @@ describe("receiving", () => {
     expect(run(telegram.poll?.(bot, "3"), ok([])).result).toMatchObject({ after: "3" });
   });
 
+  test("a poll removes the webhook that `check` has set before", () => {
+    const hookUrl = "https://hub.example/v1/hooks/bot";
+    const { result: checked } = run(telegram.check?.({ ...bot, hookUrl }));
+    const later = { ...bot, settings: { ...bot.settings, ...(checked.result === "checked" && checked.settings) } };
+    const conflict = error(409, "Conflict: can't use getUpdates method while webhook is active");
+    expect(run(telegram.poll?.(later, ""), conflict, ok({ url: hookUrl }))).toMatchObject({
+      methods: ["getUpdates", "getWebhookInfo", "deleteWebhook"],
+      result: { result: "polled" },
+    });
+  });
+
+  test("a rejected webhook needs attention", () => {
+    const { result } = run(telegram.check?.({ ...bot, hookUrl: "http://hub.example" }), error(400, "bad webhook"));
+    expect(result).toMatchObject({ cause: "attention", detail: expect.stringContaining("--public-url") as string });
+  });
+
   test.each(["documents/a b.pdf", "/var/lib/telegram-bot-api/1:a/documents/a b.pdf"])("locates %s", (file_path) => {
     expect(run(telegram.download?.("f", bot), ok({ file_path })).result).toMatchObject({
       request: { url: "http://tg.test/file/bot1:a/documents/a%20b.pdf" },

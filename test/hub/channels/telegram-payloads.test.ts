@@ -16,23 +16,29 @@ const bot = { name: "bot", hookUrl: undefined, hookSecret: "", settings: mock.ac
 const fieldsOf = (type: string) => SPEC?.types[type]?.fields ?? [];
 
 describe.skipIf(!HAS_PAYLOADS)("recorded payloads", () => {
-  test.each(deliveriesOf("telegram").map((payload) => [payload.file, payload] as const))("%s", async (file, payload) => {
-    const name = file.replace(/\W/g, "-");
-    const { hookUrl } = await rest.put(name, mock.account);
-    await eventually(() => mock.webhook?.url).toBe(hookUrl);
-    const deliver = async (body: unknown) => expect(await rest.hook(name, mock.hook(body))).toBe(200);
-    await expectStored(payload, {
-      deliver,
-      create: ({ address }, id) => deliver({ message: mock.message(address ?? "", { message_id: +id, text: "Old" }) }),
-      messages: () => allMessages(hub.engine, name),
-    });
-    for (const { callback_id, new_address, address } of payload.events) {
-      if (callback_id !== undefined)
-        await eventually(() => mock.requests.map(({ fields }) => fields)).toContainEqual({ callback_query_id: callback_id });
-      if (new_address !== undefined)
-        expect(await rest.send({ account: name, to: address, text: "Hi" })).toMatchObject({ address: new_address });
-    }
-  });
+  test.each(deliveriesOf("telegram").map((payload) => [payload.file, payload] as const))(
+    "%s",
+    async (file, payload) => {
+      const name = file.replace(/\W/g, "-");
+      const { hookUrl } = await rest.put(name, mock.account);
+      await eventually(() => mock.webhook?.url).toBe(hookUrl);
+      const deliver = async (body: unknown) => expect(await rest.hook(name, mock.hook(body))).toBe(200);
+      await expectStored(payload, {
+        deliver,
+        create: ({ address }, id) =>
+          deliver({ message: mock.message(address ?? "", { message_id: +id, text: "Old" }) }),
+        messages: () => allMessages(hub.engine, name),
+      });
+      for (const { callback_id, new_address, address } of payload.events) {
+        if (callback_id !== undefined)
+          await eventually(() => mock.requests.map(({ fields }) => fields)).toContainEqual({
+            callback_query_id: callback_id,
+          });
+        if (new_address !== undefined)
+          expect(await rest.send({ account: name, to: address, text: "Hi" })).toMatchObject({ address: new_address });
+      }
+    },
+  );
 
   test.each(responsesOf("telegram"))("$file", ({ body, response: { http, result, retry_after, new_address } }) => {
     const [text, message] = [body.toString(), { address: "-4000000001", text: "Hi", part: 0 }];
@@ -44,7 +50,8 @@ describe.skipIf(!HAS_PAYLOADS)("recorded payloads", () => {
     if (new_address !== undefined) return expect(step.value).toMatchObject({ json: { chat_id: new_address } });
     while (step.done !== true) step = respond();
     if (result === "retry") expect(step.value).toMatchObject({ result, afterMs: Number(retry_after) * 1000 });
-    else expect(step.value).toMatchObject(result === "account_problem" ? { cause: "attention" } : { result: "rejected" });
+    else
+      expect(step.value).toMatchObject(result === "account_problem" ? { cause: "attention" } : { result: "rejected" });
   });
 });
 
@@ -60,7 +67,11 @@ describe.skipIf(!HAS_PAYLOADS)("the specification", () => {
   });
 
   test("the hub subscribes to every type of update", () => {
-    expect(["update_id", ...UPDATE_TYPES].sort()).toEqual(fieldsOf("Update").map(({ name }) => name).sort());
+    expect(["update_id", ...UPDATE_TYPES].sort()).toEqual(
+      fieldsOf("Update")
+        .map(({ name }) => name)
+        .sort(),
+    );
   });
 
   test("exactly the service messages are notices, and every other field is kept", () => {

@@ -5,7 +5,10 @@ import { MockTelegram, telegramError } from "./telegram-mock.ts";
 import { departuresOf } from "./telegram-spec.ts";
 
 const PUBLIC_URL = "https://hub.example";
-const [polling, hooked] = await Promise.all([startTestHub(), startTestHub({ delivery: { publicUrl: PUBLIC_URL } })]);
+const [polling, hooked] = await Promise.all([
+  startTestHub({ delivery: { testing: { retryMs: 10 } } }),
+  startTestHub({ delivery: { publicUrl: PUBLIC_URL } }),
+]);
 afterAll(() => Promise.all([polling, hooked].map((hub) => hub[Symbol.asyncDispose]())));
 
 const PNG = Buffer.from("\x89PNG\r\n", "latin1");
@@ -31,7 +34,9 @@ async function newBot(hub: TestHub = polling, prepare?: (mock: MockTelegram) => 
     messages: (length: number, chat = "4711") => rest.messages(`telegram:${chat}`, name, length),
     info: () => rest.account(name),
     shown: (chat = "4711") =>
-      mock.seen(chat).map(({ request }) => ({ method: request.path.split("/")[2], ...request.fields, ...request.files })),
+      mock
+        .seen(chat)
+        .map(({ request }) => ({ method: request.path.split("/")[2], ...request.fields, ...request.files })),
   };
 }
 
@@ -43,7 +48,12 @@ describe.each([
     const { mock, send, messages, shown } = await newBot(hub);
     const channelId = mock.say("4711", "Where is my parcel? 📦");
     const [question] = await messages(1);
-    expect(question).toMatchObject({ text: "Where is my parcel? 📦", status: "received", channelId, senderName: "Ann" });
+    expect(question).toMatchObject({
+      text: "Where is my parcel? 📦",
+      status: "received",
+      channelId,
+      senderName: "Ann",
+    });
     expect(await send({ text: "On its way", replyTo: question?.id })).toMatchObject({ status: "sent", channelId: "2" });
     expect(shown()).toMatchObject([{ text: "On its way", reply_parameters: { message_id: 1 } }]);
     await eventually(() => mock.updates).toEqual([]);
@@ -81,7 +91,9 @@ describe.each([
     mock.emit({ message_reaction: { ...change, old_reaction: [], new_reaction: thumb } });
     mock.emit({ message_reaction: { ...change, old_reaction: thumb, new_reaction: [] } });
     mock.emit({ message_reaction: { ...change, old_reaction: [], new_reaction: thumb } });
-    expect((await messages(4)).slice(1)).toMatchObject(["👍", "", "👍"].map((reaction) => ({ reaction, replyTo: sent.id })));
+    expect((await messages(4)).slice(1)).toMatchObject(
+      ["👍", "", "👍"].map((reaction) => ({ reaction, replyTo: sent.id })),
+    );
   });
 });
 
@@ -159,7 +171,10 @@ describe("sending", () => {
     const { name, mock, rest, info } = await newBot();
     await rest.put(name, { ...mock.account, token: "123456:revoked" });
     await rest.accept({ account: name, to: "4711", text: "Later" });
-    await eventually(info).toMatchObject({ state: "attention", problem: expect.stringContaining("@BotFather") as string });
+    await eventually(info).toMatchObject({
+      state: "attention",
+      problem: expect.stringContaining("@BotFather") as string,
+    });
     expect(JSON.stringify([await info(), polling.log])).not.toContain("revoked");
     await rest.put(name, mock.account);
     await eventually(() => mock.texts("4711")).toEqual(["Later"]);
@@ -249,13 +264,20 @@ test("pitfall 14: ids beyond 2⁵³ stay exact", async () => {
   mock.fault({ respond: { body: `{"ok": true, "result": {"message_id": ${id}}}` } });
   expect(await send({ to: id, text: "Exact" })).toMatchObject({ address: id, channelId: id });
   expect(mock.calls("sendMessage")).toMatchObject([{ fields: { chat_id: id } }]);
-  await rest.hook(name, mock.hook(`{"update_id": 1, "message": {"message_id": 1, "chat": {"id": ${id}}, "text": "a"}}`));
+  await rest.hook(
+    name,
+    mock.hook(`{"update_id": 1, "message": {"message_id": 1, "chat": {"id": ${id}}, "text": "a"}}`),
+  );
   await messages(2, id);
 });
 
 test("pitfall 17: the same id in other chats and bots is another message", async () => {
   const [first, second] = [await newBot(), await newBot()];
-  const places = [{ ...first, chat: "4711" }, { ...first, chat: "-17" }, { ...second, chat: "4711" }];
+  const places = [
+    { ...first, chat: "4711" },
+    { ...first, chat: "-17" },
+    { ...second, chat: "4711" },
+  ];
   for (const [at, { mock, chat }] of places.entries()) mock.say(chat, { message_id: 17, text: `Text ${at}` });
   for (const [at, { messages, chat }] of places.entries())
     expect(await messages(1, chat)).toMatchObject([{ channelId: "17", text: `Text ${at}` }]);
@@ -282,7 +304,7 @@ test("pitfall 20: an edit is an event, and changes the one message", async () =>
   mock.emit({ message });
   const [original] = await messages(1, "4720");
   const events = polling.engine.follow("telegram:4720", { after: original?.changed });
-  await events.ready;
+  await events.started;
   mock.emit({ edited_message: { ...message, text: "3 tickets", edit_date: message.date + 5 } });
   for await (const event of events) {
     expect(event).toMatchObject({ type: "message.updated", data: { id: original?.id, text: "3 tickets" } });

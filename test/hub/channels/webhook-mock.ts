@@ -14,7 +14,7 @@ export class MockService extends MockChannel {
 
   /** Returns a signed request for the account's hook. */
   hook(json: unknown, id: string = randomUUID(), time = new Date()) {
-    const body = Buffer.from(typeof json === "string" ? json : JSON.stringify(json));
+    const body = Buffer.isBuffer(json) ? json : Buffer.from(JSON.stringify(json));
     const headers = {
       "content-type": "application/json",
       "webhook-id": id,

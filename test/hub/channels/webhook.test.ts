@@ -23,7 +23,9 @@ function saveExample(page: string, adapt = (code: string) => code): string {
   return path;
 }
 
-const hub = await startTestHub({ delivery: { connectors: await loadConnectors([saveExample("custom")]) } });
+const hub = await startTestHub({
+  delivery: { connectors: await loadConnectors([saveExample("custom")]), testing: { retryMs: 10 } },
+});
 const service = await new MockService().start();
 const rest = restOf(hub);
 await rest.put("shop", service.account);
@@ -158,7 +160,9 @@ test("the connector from the manual sends, validates and receives", async () => 
 
   const body = JSON.stringify([{ id: "r1", from: request.to, text: "Thanks" }]);
   const headers = { "x-signature": createHmac("sha256", "key-1").update(body).digest("hex") };
-  expect([await rest.hook("texts", { headers: {}, body }), await rest.hook("texts", { headers, body })]).toEqual([401, 200]);
+  expect([await rest.hook("texts", { headers: {}, body }), await rest.hook("texts", { headers, body })]).toEqual([
+    401, 200,
+  ]);
   expect(await rest.messages("sms:15555550101", "texts")).toMatchObject([{ channelId: "s1" }, { text: "Thanks" }]);
   expect(await rest.account("texts")).not.toHaveProperty("key");
 });
