@@ -19,7 +19,7 @@ interface Channel {
     hook(body: Buffer): { headers: Record<string, string>; body: Buffer };
   };
   /** Builds one delivery from messages. A content that is no text stands for an unknown type. */
-  readonly delivery: (messages: { from: string; id: string; content: string | object }[]) => object;
+  readonly delivery: (messages: { from: string; id: string; content: string | Record<string, unknown> }[]) => object;
 }
 
 const metaChannel = (mock: MockWhatsApp | MockMessenger): Channel => ({
