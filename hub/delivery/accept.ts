@@ -37,8 +37,14 @@ interface Checked extends Recipient {
 export async function accept(context: Context, given: readonly unknown[], options: SendOptions): Promise<Appended> {
   const requests = checkedBatch(given, (what, request) => checkedRequest(context, what, request));
   if (options.idempotencyKey !== undefined) checkedName("idempotencyKey", options.idempotencyKey);
+  const counts = new Map<string, number>();
   const resolved = await Promise.all(
-    requests.map(async (request, at) => ({ ...request, at, ...(await destinationOf(context, request, options)) })),
+    requests.map(async (request, at) => {
+      const name = personAt(request.account, request.address);
+      const index = counts.get(name) ?? 0;
+      counts.set(name, index + 1);
+      return { ...request, at, ...(await destinationOf(context, request, index, options)) };
+    }),
   );
   const groups = [...Map.groupBy(resolved, ({ person }) => person)];
   // Each person has their own lock and partition, so a batch for several is checked before any of it is written.
@@ -113,16 +119,21 @@ function checkedRequest(context: Context, what: string, given: unknown): Checked
   return { what, input, ttlSeconds, ...recipientOf(context, what, { account, to }) };
 }
 
-/** Follows the aliases of an address, unless the request repeats one from before the alias was known. */
+/**
+ * Follows the aliases of an address, unless the request repeats one from before the alias was known.
+ *
+ * @param index - counts the earlier messages of the batch to the same address
+ */
 async function destinationOf(
   { engine, directory }: Context,
   { account, address, input }: Checked,
+  index: number,
   { idempotencyKey }: SendOptions,
 ): Promise<{ readonly person: string; readonly address: string }> {
   const { person, movedTo = address } = await directory.resolve(account, address);
   const former = personAt(account, address);
   const isRepeat = async (history: Person): Promise<boolean> => {
-    const id = input.id ?? (history.key && idempotencyKey && idOfKey(history.key, idempotencyKey, 0));
+    const id = input.id ?? (history.key && idempotencyKey && idOfKey(history.key, idempotencyKey, index));
     return id !== undefined && (await findRow(history, id)) !== undefined;
   };
   const isFormer = person !== former && (await engine.read(engine.pseudonymOf(former), isRepeat));
