@@ -1,5 +1,5 @@
 /** Which cluster this is, and who looks at it. */
-import { batch, signal } from "@preact/signals";
+import { batch, effect, signal } from "@preact/signals";
 import { provesNobody } from "../../client/refusals.ts";
 import { pause } from "../../client/store/timers.ts";
 import type { Caller, LoginAnswer } from "../../contract/access.ts";
@@ -7,6 +7,7 @@ import type { About, ConsoleFeature } from "../../contract/console.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { clearDrafts } from "../drafts.ts";
 import { call, failureOf } from "./api.ts";
+import { permissionsVersion, rejections } from "./connection.ts";
 import { askOtherTabs, listenToOtherTabs, offerToken, setToken, signOutOtherTabs, token } from "./token.ts";
 
 const RETRY_MS = 2000;
@@ -25,6 +26,11 @@ export const me = signal<Caller | undefined>(undefined);
 export const mustSignIn = signal(false);
 /** Why the page cannot begin. */
 export const startFailure = signal<ConcordError | undefined>(undefined);
+
+me.subscribe(() => (permissionsVersion.value = permissionsVersion.peek() + 1));
+effect(() => {
+  if (rejections.value > 0) askWhoIAm().catch(() => undefined);
+});
 
 export const offers = (feature: ConsoleFeature): boolean => about.value?.features.includes(feature) === true;
 

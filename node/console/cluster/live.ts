@@ -8,7 +8,8 @@ import { ConcordError } from "../../contract/errors.ts";
 import { percentEncoded } from "../text/bytes.ts";
 import { me } from "./account.ts";
 import { failureOf } from "./api.ts";
-import { generation, store } from "./session.ts";
+import { generation } from "./connection.ts";
+import { store } from "./session.ts";
 import { attention } from "./visibility.ts";
 
 const WATCHES_MAX = 8;

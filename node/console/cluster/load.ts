@@ -2,10 +2,9 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 import { isRefusal } from "../../client/refusals.ts";
 import { pause } from "../../client/store/timers.ts";
 import type { ConcordError } from "../../contract/errors.ts";
-import { askWhoIAm, me } from "./account.ts";
 import { failureOf } from "./api.ts";
 import { clusterTime } from "./clock.ts";
-import { generation } from "./session.ts";
+import { generation, permissionsVersion, rejections } from "./connection.ts";
 import { attention } from "./visibility.ts";
 
 const RETRY_MS = 2000;
@@ -55,7 +54,7 @@ export function useLoad<T>(
         if (!isRefusal(error.code)) return everyMs ?? (error.retryable ? RETRY_MS : undefined);
         // Whoever has lost a permission should not go on seeing what it showed.
         if (error.code === "CONCORD_PERMISSION_DENIED") state.data = undefined;
-        askWhoIAm().catch(() => undefined);
+        rejections.value += 1;
         return undefined;
       }
     };
@@ -68,6 +67,6 @@ export function useLoad<T>(
     };
     if (!isPaused || state.at === 0) void repeat();
     return () => stop.abort();
-  }, [state, round, generation.value, me.value, isPaused, everyMs]);
+  }, [state, round, generation.value, permissionsVersion.value, isPaused, everyMs]);
   return { data: state.data, at: state.at, error: state.error, reload: () => setRound((last) => last + 1) };
 }

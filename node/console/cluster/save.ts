@@ -3,8 +3,8 @@ import { isRefusal } from "../../client/refusals.ts";
 import { toBase64Url } from "../../client/store/base64.ts";
 import { pause } from "../../client/store/timers.ts";
 import type { ConcordError } from "../../contract/errors.ts";
-import { askWhoIAm } from "./account.ts";
 import { failureOf } from "./api.ts";
+import { rejections } from "./connection.ts";
 import { type Outcome, outcomeAfter } from "./outcome.ts";
 
 const RETRY_MS = 1000;
@@ -41,7 +41,7 @@ export function useSave(): Saving {
       show({ state: "saving" });
       for (let outcome: Outcome<T> | undefined; ; await pause(RETRY_MS)) {
         outcome = outcomeAfter(outcome, await attempt().catch(failureOf));
-        if (outcome.state !== "saved" && isRefusal(outcome.error.code)) askWhoIAm().catch(() => undefined);
+        if (outcome.state !== "saved" && isRefusal(outcome.error.code)) rejections.value += 1;
         if (outcome.state !== "unknown" || once || performance.now() > until) {
           show(outcome);
           return outcome;

@@ -11,6 +11,7 @@ import { askWhoIAm, me, mustSignIn } from "./account.ts";
 import { failureOf } from "./api.ts";
 import { dialMember } from "./browser-socket.ts";
 import { clusterTime } from "./clock.ts";
+import { generation, isLeaderless, lostAt } from "./connection.ts";
 import { token } from "./token.ts";
 import { attention } from "./visibility.ts";
 
@@ -27,17 +28,7 @@ export type Status = Awaited<ReturnType<Client["status"]>>;
 
 /** Of the member at the other end, as it last answered. */
 export const status = signal<Status | undefined>(undefined);
-/** While the connection is lost: when the member last answered. */
-export const lostAt = signal<number | undefined>(undefined);
-/** Changes when what was loaded may no longer hold: after a sign-in, a lost connection, or a long time hidden. */
-export const generation = signal(0);
-
-/** Why nothing can be saved now, as a sentence. */
-export const whyNotSave = computed(() => {
-  if (lostAt.value !== undefined) return "Saving is off until the connection is back.";
-  if (status.value?.leaderId === "") return "Saving is off while the cluster has no leader.";
-  return undefined;
-});
+effect(() => void (isLeaderless.value = status.value?.leaderId === ""));
 
 let client: Client | undefined;
 let wake = new AbortController();

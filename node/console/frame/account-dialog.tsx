@@ -2,16 +2,9 @@ import type { VNode } from "preact";
 import { me, signOut } from "../cluster/account.ts";
 import { token } from "../cluster/token.ts";
 import { Dialog } from "../parts/dialog.tsx";
-import { Select } from "../parts/form.tsx";
 import { Facts } from "../parts/layout.tsx";
-import { theme, zone, ZONES } from "../preferences.ts";
 import { visible } from "../text/bytes.ts";
-
-const THEMES = [
-  ["system", "As the system"],
-  ["light", "Light"],
-  ["dark", "Dark"],
-] as const;
+import { PreferenceFields } from "./chrome.tsx";
 
 export function AccountDialog({ onClose }: { onClose: () => void }): VNode {
   const { auth, user, roles = [] } = me.value ?? {};
@@ -27,13 +20,7 @@ export function AccountDialog({ onClose }: { onClose: () => void }): VNode {
       ) : (
         <p>Auth is not on, so nobody has to sign in.</p>
       )}
-      <Select
-        label="Times in"
-        value={zone.value}
-        choices={ZONES.map((each) => [each, each])}
-        onChange={(each) => (zone.value = each)}
-      />
-      <Select label="Theme" value={theme.value} choices={THEMES} onChange={(each) => (theme.value = each)} />
+      <PreferenceFields />
       <div class="row wrap end">
         {token.value !== undefined && <button onClick={signOut}>Sign out</button>}
         <button class="primary" onClick={onClose}>

@@ -1,11 +1,10 @@
 import type { VNode } from "preact";
 import { about, me, mustSignIn, startFailure } from "../cluster/account.ts";
-import { lostAt } from "../cluster/session.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { Notices } from "../parts/notices.tsx";
 import { Note } from "../parts/state.tsx";
-import { AsOf } from "../shared/loading.tsx";
 import { explained } from "../text/failures.ts";
+import { LostConnection, SkipLink } from "./chrome.tsx";
 import { CurrentPage } from "./current-page.tsx";
 import { BottomBar, SideBar } from "./navigation.tsx";
 import { SignInForms, SignInPage } from "./sign-in.tsx";
@@ -31,16 +30,9 @@ export function App(): VNode {
 }
 
 function Frame(): VNode {
-  // As a plain link it would replace the address, which names the view.
-  const skip = (event: Event): void => {
-    event.preventDefault();
-    document.getElementById("main")?.focus();
-  };
   return (
     <div class="frame">
-      <a class="skip" href="#main" onClick={skip}>
-        Skip to content
-      </a>
+      <SkipLink />
       <TopBar />
       <SideBar />
       <main id="main" tabIndex={-1}>
@@ -56,19 +48,5 @@ function Frame(): VNode {
         </Dialog>
       )}
     </div>
-  );
-}
-
-function LostConnection(): VNode | null {
-  if (lostAt.value === undefined) return null;
-  return (
-    <Note tone="warn">
-      <span>
-        <b>
-          <AsOf ms={lostAt.value} />
-        </b>{" "}
-        The connection to {location.host} is lost, so this page may be out of date. It reconnects by itself.
-      </span>
-    </Note>
   );
 }

@@ -1,9 +1,10 @@
 import { signal } from "@preact/signals";
 import type { FunctionComponent, VNode } from "preact";
-import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
+import { useEffect, useErrorBoundary } from "preact/hooks";
 import { about, offers } from "../cluster/account.ts";
 import { Empty, Page } from "../parts/layout.tsx";
 import { route } from "../route.ts";
+import { useFocusOnNavigation } from "./chrome.tsx";
 import { MorePage } from "./navigation.tsx";
 import { type PageEntry, PAGES } from "./pages.ts";
 
@@ -27,17 +28,11 @@ export function CurrentPage(): VNode {
   const id = route.value.page;
   const page = PAGES.find((each) => each.id === id);
   const name = page?.name ?? (id === "more" ? "More" : "No such page");
-  const isFirst = useRef(true);
   useEffect(() => {
     document.title = `${name} · ${about.value?.name ?? ""} · Concord`;
     if (page !== undefined) void load(page);
-    if (!isFirst.current) {
-      // Tells screen readers and keyboards that another page has come.
-      document.getElementById("main")?.focus({ preventScroll: true });
-      scrollTo(0, 0);
-    }
-    isFirst.current = false;
   }, [id]);
+  useFocusOnNavigation(id);
   if (id === "more") return <MorePage />;
   if (page === undefined)
     return (

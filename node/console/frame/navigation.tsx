@@ -1,31 +1,12 @@
 import type { VNode } from "preact";
 import { about, offers } from "../cluster/account.ts";
-import { Icon, type IconName } from "../parts/icon.tsx";
+import { Icon } from "../parts/icon.tsx";
 import { Page } from "../parts/layout.tsx";
 import { route } from "../route.ts";
-import { link } from "../text/address.ts";
+import { PageLink } from "./chrome.tsx";
 import { type PageEntry, PAGES } from "./pages.ts";
 
 const offered = (): readonly PageEntry[] => PAGES.filter(({ needs }) => needs === undefined || offers(needs));
-
-function PageLink({
-  id,
-  name,
-  icon,
-  isCurrent,
-}: {
-  id: string;
-  name: string;
-  icon: IconName;
-  isCurrent?: boolean;
-}): VNode {
-  return (
-    <a href={link(id)} aria-current={(isCurrent ?? route.value.page === id) ? "page" : undefined}>
-      <Icon name={icon} />
-      {name}
-    </a>
-  );
-}
 
 function Groups({ pages }: { pages: readonly PageEntry[] }): VNode {
   const tools = about.value?.links ?? [];

@@ -1,7 +1,8 @@
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { about, me, offers } from "../cluster/account.ts";
-import { lostAt, status } from "../cluster/session.ts";
+import { lostAt } from "../cluster/connection.ts";
+import { status } from "../cluster/session.ts";
 import { Icon } from "../parts/icon.tsx";
 import { State, type Tone } from "../parts/state.tsx";
 import { zone } from "../preferences.ts";

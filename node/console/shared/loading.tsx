@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from "preact";
 import type { Loaded } from "../cluster/load.ts";
-import { lostAt } from "../cluster/session.ts";
+import { lostAt } from "../cluster/connection.ts";
 import { Empty } from "../parts/layout.tsx";
 import { Note } from "../parts/state.tsx";
 import { explained } from "../text/failures.ts";

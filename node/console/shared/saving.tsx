@@ -1,7 +1,7 @@
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Saving } from "../cluster/save.ts";
-import { whyNotSave } from "../cluster/session.ts";
+import { whyNotSave } from "../cluster/connection.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { Field, Form } from "../parts/form.tsx";
 import { Note } from "../parts/state.tsx";

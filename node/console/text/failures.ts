@@ -7,7 +7,7 @@ const OVERVIEW = "The overview shows what to do.";
 const NO_LEADER = `The cluster has no leader. ${OVERVIEW}`;
 
 /** Members word these as etcd does, for programs. */
-const PLAIN: Readonly<Partial<Record<ErrorCode, string>>> = {
+const PLAIN: Partial<Record<ErrorCode, string>> = {
   CONCORD_UNREACHABLE: "The member does not answer. Check your network, and that the member is running.",
   CONCORD_STOPPED: `The connection to the member has ended. ${LATER}`,
   CONCORD_TIMEOUT: `The member did not answer in time. ${LATER}`,
@@ -26,6 +26,11 @@ const PLAIN: Readonly<Partial<Record<ErrorCode, string>>> = {
   CONCORD_TOO_MANY_LOGINS: `There were too many attempts to sign in. ${LATER}`,
   CONCORD_ACCESS_CHANGED: "Someone else has changed it in the meantime. Look at it again, then repeat your change.",
 };
+
+/** Replaces explanations for a console whose server is not a member. */
+export function reword(texts: typeof PLAIN): void {
+  Object.assign(PLAIN, texts);
+}
 
 /** What happened and what to do, in whole sentences. */
 export function explained({ code, message }: ConcordError): string {

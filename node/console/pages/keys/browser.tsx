@@ -1,7 +1,7 @@
 import type { VNode } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { me } from "../../cluster/account.ts";
-import { generation, lostAt } from "../../cluster/session.ts";
+import { generation, lostAt } from "../../cluster/connection.ts";
 import { Field, Form } from "../../parts/form.tsx";
 import { Note } from "../../parts/state.tsx";
 import { parameter, route, setParameters } from "../../route.ts";

@@ -1,0 +1,80 @@
+// The parts of the frame that the hub's console shares.
+import type { VNode } from "preact";
+import { useEffect, useRef } from "preact/hooks";
+import { lostAt } from "../cluster/connection.ts";
+import { Select } from "../parts/form.tsx";
+import { Icon, type IconName } from "../parts/icon.tsx";
+import { Note } from "../parts/state.tsx";
+import { theme, zone, ZONES } from "../preferences.ts";
+import { route } from "../route.ts";
+import { AsOf } from "../shared/loading.tsx";
+import { link } from "../text/address.ts";
+
+const THEMES = [
+  ["system", "As the system"],
+  ["light", "Light"],
+  ["dark", "Dark"],
+] as const;
+
+export function SkipLink(): VNode {
+  // As a plain link it would replace the address, which names the view.
+  const skip = (event: Event): void => {
+    event.preventDefault();
+    document.getElementById("main")?.focus();
+  };
+  return (
+    <a class="skip" href="#main" onClick={skip}>
+      Skip to content
+    </a>
+  );
+}
+
+export function PageLink(props: { id: string; name: string; icon: IconName; isCurrent?: boolean }): VNode {
+  const { id, name, icon, isCurrent = route.value.page === id } = props;
+  return (
+    <a href={link(id)} aria-current={isCurrent ? "page" : undefined}>
+      <Icon name={icon} />
+      {name}
+    </a>
+  );
+}
+
+/** Moves the focus when another page opens, so that screen readers announce it and keyboards start there. */
+export function useFocusOnNavigation(page: string): void {
+  const isFirst = useRef(true);
+  useEffect(() => {
+    if (!isFirst.current) {
+      document.getElementById("main")?.focus({ preventScroll: true });
+      scrollTo(0, 0);
+    }
+    isFirst.current = false;
+  }, [page]);
+}
+
+export function LostConnection(): VNode | null {
+  if (lostAt.value === undefined) return null;
+  return (
+    <Note tone="warn">
+      <span>
+        <b>
+          <AsOf ms={lostAt.value} />
+        </b>{" "}
+        The connection to {location.host} is lost, so this page may be out of date. It reconnects by itself.
+      </span>
+    </Note>
+  );
+}
+
+export function PreferenceFields(): VNode {
+  return (
+    <>
+      <Select
+        label="Times in"
+        value={zone.value}
+        choices={ZONES.map((each) => [each, each])}
+        onChange={(each) => (zone.value = each)}
+      />
+      <Select label="Theme" value={theme.value} choices={THEMES} onChange={(each) => (theme.value = each)} />
+    </>
+  );
+}
