@@ -6,6 +6,7 @@ import { badRequest, printable } from "../../node/api/http/exchange.ts";
 import { refusalText } from "../../node/api/http/problem.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { ignore } from "../history/mutex.ts";
+import { CONSOLE_ROUTES } from "./console.ts";
 import { dispatch } from "./dispatch.ts";
 import { Exchange } from "./exchange.ts";
 import { Followers } from "./followers.ts";
@@ -143,7 +144,7 @@ class Router {
     this.#stopMonitor = testing.overload === undefined ? this.overload.monitor() : () => undefined;
     // `fetch` turns `DELETE /v1/people/ann/messages/..` into `DELETE /v1/people/ann/`, which must not erase Ann.
     this.app.enable("strict routing").enable("case sensitive routing").disable("x-powered-by");
-    for (const [path, routes] of Map.groupBy(ROUTES, ({ path }) => path))
+    for (const [path, routes] of Map.groupBy([...ROUTES, ...CONSOLE_ROUTES], ({ path }) => path))
       this.app.all(path.replace(/\{(\w+)\}/g, ":$1"), (request, response) => this.#start(request, response, routes));
     this.app.use((request, response) => this.#start(request, response, notFound(request, response)));
     // The router fails only on a path that it cannot decode. Express recognizes this handler by its four parameters.

@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { readFile } from "node:fs/promises";
+import { ReadableStream } from "node:stream/web";
 import { filePlace } from "../../node/backup/file-place.ts";
 import { type Folder, isMissing } from "../../node/backup/place.ts";
 import { parseKeys, type SealKeys } from "../../node/backup/seal-keys.ts";

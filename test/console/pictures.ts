@@ -1,23 +1,27 @@
 import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { allScenes, tour } from "./scenes/tour.ts";
+import { allScenes, type Looker, tour } from "./scenes/tour.ts";
 import { launchBrowser } from "./support/browser.ts";
+import { tourHub } from "./support/hub-tour.ts";
 import { Profile } from "./support/tabs.ts";
 
 // `npm run console:pictures -- [--readme] [scene …]`: every view of the console in both themes and at both widths, for people to
-// look at. No test compares them. `--readme` also replaces the picture in the README.
+// look at. No test compares them. `--readme` also replaces the pictures in the manual. The scene `hub` is the hub's console.
 
 const ROOT = join(import.meta.dirname, "../..");
 const FOLDER = join(ROOT, "coverage/console");
-const IN_README = "overview-member-down-1440-light.png";
+const IN_MANUAL: Record<string, string> = {
+  "overview-member-down-1440-light.png": "docs/console.png",
+  "hub-sandbox-1440-light.png": "docs/hub/console.png",
+};
 
 const { values, positionals } = parseArgs({ options: { readme: { type: "boolean" } }, allowPositionals: true });
 const scenes = (await allScenes()).filter(({ name }) => positionals.length === 0 || positionals.includes(name));
 mkdirSync(FOLDER, { recursive: true });
 await using browser = await launchBrowser();
 await using profile = await Profile.open(browser);
-await tour(profile, scenes, async (page, name, { theme, width }) => {
+const photograph: Looker = async (page, name, { theme, width }) => {
   const file = `${name}-${width}-${theme}.png`;
   const fullPage = (await page.getByRole("dialog").count()) === 0;
   // In a picture of the whole page, the bar at the bottom of a phone would lie across the middle.
@@ -27,7 +31,10 @@ await tour(profile, scenes, async (page, name, { theme, width }) => {
   await place(fullPage ? "static" : "");
   await page.screenshot({ path: join(FOLDER, file), fullPage });
   await place("");
-  if (file === IN_README && values.readme === true) copyFileSync(join(FOLDER, file), join(ROOT, "docs/console.png"));
+  const target = IN_MANUAL[file];
+  if (target !== undefined && values.readme === true) copyFileSync(join(FOLDER, file), join(ROOT, target));
   console.log(join(FOLDER, file));
-});
+};
+await tour(profile, scenes, photograph);
+if (positionals.length === 0 || positionals.includes("hub")) await tourHub(profile, photograph);
 if (profile.mishaps.length > 0) throw new Error(profile.mishaps.join("\n"));

@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 import { build, type Plugin } from "vite";
 import { licenceTexts } from "./program.ts";
 
-// `npm run build:console`: the pages of the console as one flat folder, with a compressed copy of each file.
+// `npm run build:console`: the store's and the hub's console, each as one flat folder with a compressed copy of each file.
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 export const CONSOLE_FILES = join(ROOT, "dist/console");
@@ -23,9 +23,14 @@ const licences: Plugin = {
 };
 
 export async function buildConsole(): Promise<void> {
+  await buildPages("hub/console", join(ROOT, "dist/hub-console"));
+  await buildPages("node/console", CONSOLE_FILES);
+}
+
+async function buildPages(source: string, outDir: string): Promise<void> {
   await build({
     configFile: false,
-    root: join(ROOT, "node/console"),
+    root: join(ROOT, source),
     // Relative addresses work behind any path prefix.
     base: "./",
     // Tests build it too, and are to get the same files.
@@ -34,7 +39,7 @@ export async function buildConsole(): Promise<void> {
     plugins: [licences],
     oxc: { jsx: { development: false } },
     build: {
-      outDir: CONSOLE_FILES,
+      outDir,
       emptyOutDir: true,
       assetsDir: "",
       target: BROWSERS,
@@ -50,8 +55,8 @@ export async function buildConsole(): Promise<void> {
       },
     },
   });
-  for (const name of readdirSync(CONSOLE_FILES)) {
-    const path = join(CONSOLE_FILES, name);
+  for (const name of readdirSync(outDir)) {
+    const path = join(outDir, name);
     writeFileSync(`${path}.gz`, gzipSync(readFileSync(path), { level: 9 }));
   }
 }

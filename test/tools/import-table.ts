@@ -326,6 +326,7 @@ export const ROOMS: readonly Room[] = [
       "REST, Server-Sent Events and WebSocket. `access/` has tokens, permissions, rate limits and the audit log, and " +
       "`observability/` the request log, metrics and traces.",
     imports: [
+      "hub/console/about.ts",
       "hub/delivery/",
       "hub/history/",
       ...HUB_BASE,
@@ -339,6 +340,12 @@ export const ROOMS: readonly Room[] = [
       "node/package.ts",
     ],
     packages: [ANY],
+  },
+  {
+    folder: "hub/console/",
+    what: "The web console, which runs in browsers and uses only the public API.",
+    imports: ["hub/history/schema.ts", "hub/delivery/schema.ts", "node/console/", "node/client/", "node/contract/"],
+    packages: ["preact", "@preact/signals", "eventsource-parser"],
   },
   {
     folder: "hub/cli/",

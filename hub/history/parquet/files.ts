@@ -1,4 +1,5 @@
 import { buffer } from "node:stream/consumers";
+import { ReadableStream } from "node:stream/web";
 import { LRUCache } from "lru-cache";
 import { type Folder, isMissing } from "../../../node/backup/place.ts";
 import { ConcordError } from "../../../node/contract/errors.ts";

@@ -1,14 +1,12 @@
-import { once } from "node:events";
-import { createServer, request as httpRequest, type Server } from "node:http";
-import type { AddressInfo } from "node:net";
-import { pipeline } from "node:stream";
+import { createServer } from "node:http";
 import type { Page } from "playwright-core";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { runCommand } from "../../support/command.ts";
 import { runningConsole } from "../../support/running-console.ts";
 import { OTHER_SITE } from "../support/browser.ts";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
 import { sees, useBrowser, WELL } from "../support/journey.ts";
+import { listening, proxyBelow } from "../support/proxy.ts";
 import { goTo, signIn } from "../support/tabs.ts";
 
 const openProfile = useBrowser();
@@ -18,36 +16,6 @@ beforeAll(async () => {
   cluster = await ConsoleCluster.start();
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
-
-async function listening(server: Server): Promise<number> {
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => server.close().closeAllConnections());
-  return (server.address() as AddressInfo).port;
-}
-
-/** Serves the member below a prefix, and nothing beside it, as a reverse proxy would. */
-function proxyBelow(prefix: string, { url: member } = cluster, authorization?: string): Server {
-  const server = createServer((request, response) => {
-    const { method, headers, url = "" } = request;
-    if (!url.startsWith(`${prefix}/`)) return void response.writeHead(404).end();
-    if (authorization !== undefined && headers.authorization !== authorization)
-      return void response.writeHead(401, { "www-authenticate": 'Basic realm="proxy"' }).end();
-    const options = { method, path: url.slice(prefix.length), headers: { ...headers, "x-forwarded-for": "192.0.2.7" } };
-    const passed = httpRequest(member, options, (answer) => {
-      answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
-    });
-    request.pipe(passed.on("error", () => response.destroy()));
-  });
-  return server.on("upgrade", ({ url = "", headers }, browser) => {
-    const passed = httpRequest(member, { path: url.slice(prefix.length), headers }).end();
-    passed.on("error", () => browser.destroy());
-    passed.on("upgrade", (answer, socket) => {
-      const lines = Object.entries(answer.headers).map(([name, value]) => `${name}: ${String(value)}\r\n`);
-      browser.write(`HTTP/1.1 101 Switching Protocols\r\n${lines.join("")}\r\n`);
-      pipeline(browser, socket, browser, () => undefined);
-    });
-  });
-}
 
 const main = (page: Page) => page.getByRole("main");
 
@@ -67,7 +35,7 @@ test("behind a proxy that asks for its own password by basic authentication", as
 });
 
 test("13. behind a proxy with a path prefix, and through concord console", async () => {
-  const proxied = `http://127.0.0.1:${await listening(proxyBelow("/tools/kv"))}/tools/kv`;
+  const proxied = `http://127.0.0.1:${await listening(proxyBelow("/tools/kv", cluster))}/tools/kv`;
   const endpoints = cluster.members.urls.join();
   const { base } = await runningConsole((options) => runCommand(["console", "--no-open"], { ...options, endpoints }));
   const profile = await openProfile();

@@ -4,7 +4,7 @@ import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
 import { goTo, type Profile, signIn } from "../support/tabs.ts";
 import type { Scene } from "./scene.ts";
 
-export interface Look {
+interface Look {
   readonly theme: "light" | "dark";
   readonly width: number;
 }
@@ -20,21 +20,21 @@ export async function allScenes(): Promise<Scene[]> {
   return modules.flatMap(({ scene }) => scene ?? []);
 }
 
-/** Shows every view of the scenes to `look`, in both themes and at both widths. */
-export async function tour(
-  profile: Profile,
-  scenes: readonly Scene[],
-  look: (page: Page, name: string, look: Look) => Promise<void>,
-): Promise<void> {
-  const lookAt = async (page: Page, name: string): Promise<void> => {
-    for (const size of [NARROW, WIDE]) {
-      await page.setViewportSize(size);
-      for (const theme of ["dark", "light"] as const) {
-        await page.emulateMedia({ colorScheme: theme });
-        await look(page, name, { theme, width: size.width });
-      }
+export type Looker = (page: Page, name: string, look: Look) => Promise<void>;
+
+/** Shows the current view to `look`, in both themes and at both widths. */
+export async function lookAt(page: Page, name: string, look: Looker): Promise<void> {
+  for (const size of [NARROW, WIDE]) {
+    await page.setViewportSize(size);
+    for (const theme of ["dark", "light"] as const) {
+      await page.emulateMedia({ colorScheme: theme });
+      await look(page, name, { theme, width: size.width });
     }
-  };
+  }
+}
+
+/** Shows every view of the scenes to `look`. */
+export async function tour(profile: Profile, scenes: readonly Scene[], look: Looker): Promise<void> {
   const together = scenes.filter(({ alone }) => alone !== true);
   for (const group of [together, ...scenes.filter(({ alone }) => alone).map((scene) => [scene])]) {
     if (group.length === 0) continue;
@@ -49,12 +49,12 @@ export async function tour(
       for (const scene of group) await scene.fill?.(cluster, over.signal);
       const page = await profile.tab(cluster.url);
       await page.getByRole("heading", { name: "Sign in" }).waitFor();
-      if (group.some(({ name }) => name === "frame")) await lookAt(page, "sign-in");
+      if (group.some(({ name }) => name === "frame")) await lookAt(page, "sign-in", look);
       await signIn(page, "root", PASSWORD);
       for (const { name, address, reach } of group.flatMap(({ views }) => views)) {
         await goTo(page, address);
         await reach(page, cluster);
-        await lookAt(page, name);
+        await lookAt(page, name, look);
         if ((await page.getByRole("dialog").count()) > 0) await page.keyboard.press("Escape");
       }
       await page.close();

@@ -1,0 +1,54 @@
+import { ConsoleFiles, PAGE } from "../../node/api/http/console-files.ts";
+import { packagePath, VERSION } from "../../node/package.ts";
+import type { About, Setting } from "../console/about.ts";
+import { AccountRequest } from "../delivery/schema.ts";
+import type { Exchange } from "./exchange.ts";
+import type { PublicRoute } from "./route.ts";
+
+const files = new ConsoleFiles(packagePath("dist/hub-console"));
+
+/** The console's files hold no data, so they need no token. They are not part of the API's description. */
+export const CONSOLE_ROUTES: readonly PublicRoute[] = Object.entries<PublicRoute["handle"]>({
+  "/": redirect,
+  "/console": redirect,
+  "/console/": ({ exchange }) => sendFile(exchange, PAGE),
+  "/console/about.json": ({ access, delivery }): About => ({
+    version: VERSION,
+    auth: access.isOff ? "off" : "on",
+    accountTypes: Object.fromEntries(
+      delivery.accounts.connectors.map(({ name, settings }) => [name, formOf(settings)]),
+    ),
+  }),
+  "/console/{file}": ({ exchange }) => sendFile(exchange, String(exchange.request.params["file"])),
+}).map(([path, handle]) => {
+  const summary = "Serves the console";
+  return { id: "console", method: "GET", path, permission: "public", priority: "probe", summary, status: 200, handle };
+});
+
+/** The location is relative, so that it also works behind a path prefix. */
+function redirect({ exchange }: { exchange: Exchange }): void {
+  exchange.response.status(302).setHeader("Location", "console/");
+}
+
+async function sendFile({ request, response }: Exchange, name: string): Promise<void> {
+  const { status, headers, body } = await files.answer(name, request.headers);
+  response.writeHead(status, { ...headers, "content-length": body.length }).end(body);
+}
+
+interface FieldSchema {
+  readonly type?: string;
+  readonly description?: string;
+  readonly readOnly?: boolean;
+  readonly writeOnly?: boolean;
+}
+
+/** Leaves out defaults and examples, because those of a loaded connector may be private. */
+function formOf(settings: { properties?: object; required?: string[] }): Setting[] {
+  const { headers, perSecond, perSecondInConversation } = AccountRequest.properties;
+  return Object.entries<FieldSchema>({ ...settings.properties, headers, perSecond, perSecondInConversation })
+    .filter(([, { readOnly }]) => readOnly !== true)
+    .map(([name, { type = "JSON", description = "", writeOnly = false, ...rest }]) => {
+      const isRequired = settings.required?.includes(name) === true && !("default" in rest);
+      return { name, description, type, isSecret: writeOnly, isRequired };
+    });
+}

@@ -1,0 +1,122 @@
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { useSave } from "../../node/console/cluster/save.ts";
+import { CopyButton } from "../../node/console/parts/command.tsx";
+import { Field, Select } from "../../node/console/parts/form.tsx";
+import { Empty, Page, Panel } from "../../node/console/parts/layout.tsx";
+import { type Column, Table } from "../../node/console/parts/table.tsx";
+import { parameter } from "../../node/console/route.ts";
+import { ChangeDialog } from "../../node/console/shared/saving.tsx";
+import { visible } from "../../node/console/text/bytes.ts";
+import type { AccountInfo } from "../delivery/schema.ts";
+import type { Message } from "../history/schema.ts";
+import type { About, Setting } from "./about.ts";
+import { call } from "./api.ts";
+import { failureColumns, healthColumns, problemOf } from "./columns.tsx";
+import { announce, create, Paged, RemoveDialog } from "./lists.tsx";
+import { failureText } from "./message.tsx";
+
+const FAILURES: Column<Message>[] = [
+  ...failureColumns((message: Message) => message),
+  { name: "Reason", cell: ({ error }) => error && failureText(error) },
+];
+
+export function Accounts({ about }: { about: About }): VNode {
+  const [dialog, setDialog] = useState<VNode>();
+  const onClose = (): void => setDialog(undefined);
+  const edit = (old?: AccountInfo): void => setDialog(<AccountDialog about={about} old={old} onClose={onClose} />);
+  const effect = "Its waiting messages fail, and it receives no more. Conversations are kept.";
+  const remove = (name: string): void => setDialog(<RemoveDialog kind="account" {...{ name, effect, onClose }} />);
+  const hook = (url: string): VNode => (
+    <div class="row">
+      <code>{url}</code> <CopyButton text={url} what="the hook URL" />
+    </div>
+  );
+  const columns = healthColumns<AccountInfo>({
+    columns: [
+      { name: "Type", cell: ({ type }) => type },
+      { name: "Hook URL", cell: ({ hookUrl }) => (hookUrl ? hook(hookUrl) : <span class="quiet">None</span>) },
+    ],
+    failed: () => "Failed messages",
+    edit,
+    remove,
+  });
+  const name = parameter("failed");
+  return (
+    <Page title="Accounts" actions={<button class="primary" onClick={() => edit()} children="Add account" />}>
+      <Panel title="Bots, phone numbers and Pages">
+        <Paged<AccountInfo> path="v1/accounts" what="the accounts" empty={<Empty title="No accounts yet" />}>
+          {(rows) => <Table label="Accounts" {...{ columns, rows }} idOf={(row) => row.name} details={problemOf} />}
+        </Paged>
+      </Panel>
+      {name !== "" && (
+        <Panel key={name} title={`Failed messages of ${visible(name)}`}>
+          <Paged<Message> path="v1/accounts/-/failed" query={{ name }} what="them" empty={<Empty title="None" />}>
+            {(rows) => <Table label="Failures" columns={FAILURES} rows={rows} idOf={(row) => row.person + row.id} />}
+          </Paged>
+        </Panel>
+      )}
+      {dialog}
+    </Page>
+  );
+}
+
+/** Text that is not JSON is sent as it is, so that the hub can name the expected type. */
+function valueOf(text: string, { type }: Setting): unknown {
+  try {
+    return type === "string" ? text : JSON.parse(text);
+  } catch {
+    return text;
+  }
+}
+
+function AccountDialog(props: { about: About; old: AccountInfo | undefined; onClose: () => void }): VNode {
+  const { about, old, onClose } = props;
+  const [name, setName] = useState(old?.name ?? "");
+  const [type, setType] = useState(old?.type ?? "telegram");
+  const [typed, setTyped] = useState<Record<string, string>>({});
+  const saving = useSave();
+  const settings = about.accountTypes[type] ?? [];
+  const textOf = ({ name: key }: Setting): string => {
+    const value = typed[key] ?? old?.[key] ?? "";
+    return typeof value === "string" ? value : JSON.stringify(value);
+  };
+  const submit = async (): Promise<void> => {
+    const body: Record<string, unknown> = { type };
+    for (const each of settings) if (textOf(each).trim() !== "") body[each.name] = valueOf(textOf(each).trim(), each);
+    const put = (): Promise<unknown> =>
+      old ? call("PUT", "v1/accounts/-", { query: { name }, body }) : create("v1/accounts/-", name.trim(), body);
+    if ((await saving.run(put, { once: true })).state !== "saved") return;
+    onClose();
+    announce(`Saved the account ${visible(name)}.`);
+  };
+  const field = (each: Setting): VNode => (
+    <Field
+      key={each.name}
+      label={each.name}
+      hint={`${each.description.replaceAll("`", "")}${each.type === "object" ? " Enter a JSON object." : ""}`}
+      type={each.isSecret ? "password" : "text"}
+      placeholder={each.isSecret && old ? "Kept, unless you change the host of the URL" : ""}
+      required={each.isRequired && !(each.isSecret && old)}
+      value={textOf(each)}
+      onInput={(text) => setTyped({ ...typed, [each.name]: text })}
+    />
+  );
+  const changeType = (chosen: string): void => {
+    setType(chosen);
+    setTyped({});
+  };
+  const types = Object.keys(about.accountTypes).map((each) => [each, each] as const);
+  const title = old ? `Change the account ${visible(name)}` : "Add an account";
+  return (
+    <ChangeDialog title={title} action="Save account" saving={saving} onSubmit={submit} onClose={onClose}>
+      {!old && <Field label="Name" hint="Pass it as “account” to send." value={name} onInput={setName} required />}
+      {!old && <Select label="Type" value={type} choices={types} onChange={changeType} />}
+      {settings.filter(({ isRequired }) => isRequired).map(field)}
+      <details>
+        <summary>Optional settings</summary>
+        <div class="stack">{settings.filter(({ isRequired }) => !isRequired).map(field)}</div>
+      </details>
+    </ChangeDialog>
+  );
+}

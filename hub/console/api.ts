@@ -1,0 +1,86 @@
+import { batch, signal } from "@preact/signals";
+import { createParser } from "eventsource-parser";
+import { problemError, provesNobody } from "../../node/client/refusals.ts";
+import { urlOf } from "../../node/console/cluster/api.ts";
+import { clusterTime, setClockBy } from "../../node/console/cluster/clock.ts";
+import { generation, lostAt } from "../../node/console/cluster/connection.ts";
+import { token } from "../../node/console/cluster/token.ts";
+import { type Parameters, queryText } from "../../node/console/text/address.ts";
+import { reword } from "../../node/console/text/failures.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
+import type { HistoryEvent } from "../history/schema.ts";
+
+const TIMEOUT_MS = 15_000;
+/** The hub sends a heartbeat every 15 seconds. */
+const SILENT_STREAM_MS = 45_000;
+
+reword({
+  CONCORD_UNREACHABLE: "The hub is not responding. Check your network, and that the hub is running.",
+  CONCORD_STOPPED: "The hub is shutting down. Try again in a moment.",
+  CONCORD_TIMEOUT: "The hub did not respond in time. Try again in a moment.",
+});
+
+/** The last token that the hub rejected. */
+export const rejectedToken = signal<string | undefined>(undefined);
+
+interface Options {
+  /** Names go here, with `-` in the path, because browsers and proxies rewrite paths such as `..`. */
+  readonly query?: Parameters;
+  readonly body?: unknown;
+  readonly signal?: AbortSignal;
+  readonly token?: string;
+}
+
+function failure(method: string, cause: unknown): ConcordError {
+  return new ConcordError(method === "GET" ? "CONCORD_UNREACHABLE" : "CONCORD_OUTCOME_UNKNOWN", undefined, { cause });
+}
+
+/** Resolves with a successful response, and tracks whether the hub is reachable. */
+export async function request(method: string, path: string, options: Options = {}): Promise<Response> {
+  const { query = {}, body, signal = null, token: secret = token.peek() } = options;
+  const headers = new Headers(body === undefined ? {} : { "content-type": "application/json" });
+  if (secret !== undefined) headers.set("authorization", `Bearer ${secret}`);
+  const sentAt = Date.now();
+  try {
+    const init = { method, headers, signal, body: body === undefined ? null : JSON.stringify(body) };
+    const response = await fetch(urlOf(path + queryText(query)), init);
+    setClockBy(response, sentAt);
+    if (!response.ok) throw problemError(response.status, await response.text(), "") ?? new Error(response.statusText);
+    batch(() => {
+      if (lostAt.value !== undefined) generation.value += 1;
+      lostAt.value = undefined;
+    });
+    return response;
+  } catch (error) {
+    if (ConcordError.is(error)) {
+      if (provesNobody(error.code) && secret === token.peek()) rejectedToken.value = secret;
+      throw error;
+    }
+    if (!(error instanceof DOMException && error.name === "AbortError")) lostAt.value ??= clusterTime();
+    throw failure(method, error);
+  }
+}
+
+export async function call<Result>(method: string, path: string, options: Options = {}): Promise<Result> {
+  const signals = [AbortSignal.timeout(TIMEOUT_MS), ...(options.signal === undefined ? [] : [options.signal])];
+  const response = await request(method, path, { ...options, signal: AbortSignal.any(signals) });
+  const json = response.status === 204 || response.headers.get("content-length") === "0" ? undefined : response.json();
+  return (await json?.catch((cause: unknown) => Promise.reject(failure(method, cause)))) as Result;
+}
+
+/** Passes on a person's events until the stream ends. `EventSource` is not used because it cannot send a header. */
+export async function follow(query: Parameters, signal: AbortSignal, onEvent: (event: HistoryEvent) => void) {
+  const { body } = await request("GET", "v1/people/-/events", { query, signal });
+  const parser = createParser({
+    onEvent({ event, data }) {
+      if (event !== "problem") onEvent(JSON.parse(data) as HistoryEvent);
+    },
+  });
+  const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
+  while (reader !== undefined) {
+    const timer = setTimeout(() => void reader.cancel(), SILENT_STREAM_MS);
+    const { value } = await reader.read().finally(() => clearTimeout(timer));
+    if (value === undefined) return;
+    parser.feed(value);
+  }
+}

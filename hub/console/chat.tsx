@@ -1,0 +1,91 @@
+import type { ComponentChildren, VNode } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import { pause } from "../../node/client/store/timers.ts";
+import { failureOf } from "../../node/console/cluster/api.ts";
+import { type Loaded, useLoad } from "../../node/console/cluster/load.ts";
+import { useSave } from "../../node/console/cluster/save.ts";
+import { attention } from "../../node/console/cluster/visibility.ts";
+import { Field, Form } from "../../node/console/parts/form.tsx";
+import { notify } from "../../node/console/parts/notices.tsx";
+import { Loading } from "../../node/console/shared/loading.tsx";
+import { SaveNote, Submit } from "../../node/console/shared/saving.tsx";
+import { explained } from "../../node/console/text/failures.ts";
+import type { MessagePage } from "../history/schema.ts";
+import { call, follow } from "./api.ts";
+import { Bubble, type OnChoice } from "./message.tsx";
+import { Transcript } from "./transcript.ts";
+
+const RECONNECT_MS = 1000;
+
+type Chat = Loaded<Transcript> & { readonly loadOlder: () => Promise<void> };
+
+/** Loads the newest messages and follows their changes. If the stream ends, it starts again with a fresh page. */
+export function useChat(person: string, conversation: string): Chat {
+  const [, redraw] = useState({});
+  const list = (cursor?: string): Promise<MessagePage> =>
+    call("GET", "v1/people/-/messages", { query: { person, conversation, cursor } });
+  const loaded = useLoad(async () => new Transcript(conversation, await list()), [person, conversation]);
+  const { data: transcript } = loaded;
+  // A browser opens only six connections to a host, so hidden tabs give theirs up.
+  const isVisible = attention.value === "visible";
+  useEffect(() => {
+    if (transcript === undefined || !isVisible) return undefined;
+    const stop = new AbortController();
+    const restart = async (): Promise<void> => void ((await pause(RECONNECT_MS, stop.signal)) && loaded.reload());
+    void follow({ person, after: String(transcript.changed) }, stop.signal, (event) => {
+      transcript.apply(event);
+      redraw({});
+    }).then(restart, restart);
+    return () => stop.abort();
+  }, [transcript, isVisible]);
+  const loadOlder = async (): Promise<void> => {
+    try {
+      transcript?.addPage(await list(transcript.cursor));
+      redraw({});
+    } catch (error) {
+      notify({ text: `Could not load older messages. ${explained(failureOf(error))}` });
+    }
+  };
+  return { ...loaded, loadOlder };
+}
+
+export function Messages({ chat, empty, onChoice }: { chat: Chat; empty: string; onChoice?: OnChoice }): VNode {
+  const show = (transcript: Transcript): VNode => (
+    <div class={onChoice ? "chat customer" : "chat"} role="log" aria-label="Messages" tabIndex={0}>
+      <div>
+        {transcript.cursor !== undefined && <button onClick={() => void chat.loadOlder()}>Show older messages</button>}
+        {transcript.messages.length === 0 && <p class="quiet">{empty}</p>}
+        {transcript.messages.map((each) => (
+          <Bubble key={each.id} message={each} original={transcript.get(each.replyTo ?? "")} onChoice={onChoice} />
+        ))}
+      </div>
+    </div>
+  );
+  return <Loading loaded={chat} what="the messages" children={show} />;
+}
+
+/** `send` is repeated with the same id after a lost response, so that no message is sent twice. */
+export function Composer(props: {
+  label: string;
+  action: string;
+  draft: readonly [string, (text: string) => void];
+  send: (text: string, id: string) => Promise<unknown>;
+  children?: ComponentChildren;
+}): VNode {
+  const [text, setText] = props.draft;
+  const saving = useSave();
+  const submit = async (): Promise<void> => {
+    if (saving.isBusy || text.trim() === "") return;
+    // The field is cleared at once, because the user may already be typing the next message.
+    setText("");
+    if ((await saving.run((id) => props.send(text, id))).state !== "saved") setText(text);
+  };
+  return (
+    <Form class="composer" onSubmit={submit}>
+      <Field label={props.label} value={text} onInput={setText} />
+      {props.children}
+      <Submit saving={saving}>{props.action}</Submit>
+      <SaveNote saving={saving} done="sent" />
+    </Form>
+  );
+}

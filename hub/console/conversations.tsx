@@ -1,0 +1,100 @@
+import type { VNode } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import { Field, Form } from "../../node/console/parts/form.tsx";
+import { Empty, Page, Panel, Tabs } from "../../node/console/parts/layout.tsx";
+import { go, parameter, setParameters } from "../../node/console/route.ts";
+import { link } from "../../node/console/text/address.ts";
+import { visible } from "../../node/console/text/bytes.ts";
+import { whole } from "../../node/console/text/numbers.ts";
+import type { Conversation, PersonInfo } from "../history/schema.ts";
+import { call } from "./api.ts";
+import { Composer, Messages, useChat } from "./chat.tsx";
+import { Paged } from "./lists.tsx";
+
+export const chatLink = (person: string, conversation?: string): string =>
+  link("conversations", "", { person, conversation });
+
+export function Conversations(): VNode {
+  const person = parameter("person");
+  const [typed, setTyped] = useState("");
+  const nobody = <Empty title="Nobody has written yet" children={<a href="#/sandbox">Try the sandbox</a>} />;
+  return (
+    <Page title="Conversations">
+      <div class={person === "" ? "columns people" : "columns people chosen"}>
+        <Panel title="People">
+          <Form class="composer" onSubmit={() => go(chatLink(typed))}>
+            <Field label="Open by name" placeholder="telegram:4711" value={typed} onInput={setTyped} required />
+            <button>Open</button>
+          </Form>
+          <Paged<PersonInfo> path="v1/people" what="the people" empty={nobody}>
+            {(people) => (
+              <nav class="menu" aria-label="People list">
+                <div>
+                  {people
+                    .toSorted((a, b) => a.name.localeCompare(b.name))
+                    .map(({ name }) => (
+                      <a
+                        key={name}
+                        href={chatLink(name)}
+                        aria-current={name === person || undefined}
+                        children={visible(name)}
+                      />
+                    ))}
+                </div>
+              </nav>
+            )}
+          </Paged>
+        </Panel>
+        {person === "" ? (
+          <Empty title="Select a person to see their messages" />
+        ) : (
+          <Person key={person} name={person} />
+        )}
+      </div>
+    </Page>
+  );
+}
+
+function Person({ name: person }: { name: string }): VNode {
+  const conversation = parameter("conversation");
+  const empty = <Empty title="No messages" children={<p>This person has no history. Check the name.</p>} />;
+  return (
+    <Panel title={visible(person)} actions={<a class="back" href="#/conversations" children="All people" />}>
+      <Paged<Conversation> path="v1/people/-/conversations" query={{ person }} what="the conversations" empty={empty}>
+        {(items) => <ConversationTabs person={person} current={conversation} items={items} />}
+      </Paged>
+      {conversation !== "" && <Thread key={conversation} person={person} conversation={conversation} />}
+    </Panel>
+  );
+}
+
+function ConversationTabs({ person, current, items }: { person: string; current: string; items: Conversation[] }) {
+  // The newest conversation goes into the address, so that a new message elsewhere cannot switch the view.
+  useEffect(() => void (current === "" && setParameters({ conversation: items[0]?.name })), [current]);
+  const tabs = items.map(({ name, count }) => ({
+    name: `${visible(name)} (${whole(count)})`,
+    href: chatLink(person, name),
+    isCurrent: name === current,
+  }));
+  return <Tabs label="Conversations" tabs={tabs} />;
+}
+
+function Thread({ person, conversation }: { person: string; conversation: string }): VNode {
+  const chat = useChat(person, conversation);
+  const draft = useState("");
+  // A copy from a group has the group's address, and a reply to the person must not go there.
+  const { account, address: to } = chat.data?.messages.findLast((each) => each.address && !each.group) ?? {};
+  const send = (text: string, id: string): Promise<unknown> =>
+    account === undefined
+      ? call("POST", "v1/people/-/messages", { query: { person }, body: { id, conversation, role: "assistant", text } })
+      : call("POST", "v1/messages", { body: { id, account, to, text } });
+  const label = account === undefined ? "Add to the history (nothing is sent)" : `Reply through ${visible(account)}`;
+  return (
+    <>
+      <Messages chat={chat} empty="This conversation has no messages." />
+      {chat.data && (
+        <Composer label={label} action={account === undefined ? "Add" : "Send"} draft={draft} send={send} />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,105 @@
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { useSave } from "../../node/console/cluster/save.ts";
+import { CopyButton } from "../../node/console/parts/command.tsx";
+import { Dialog } from "../../node/console/parts/dialog.tsx";
+import { Field } from "../../node/console/parts/form.tsx";
+import { Empty, Page, Panel } from "../../node/console/parts/layout.tsx";
+import { type Column, Table } from "../../node/console/parts/table.tsx";
+import { parameter } from "../../node/console/route.ts";
+import { ChangeDialog, SaveNote } from "../../node/console/shared/saving.tsx";
+import { visible } from "../../node/console/text/bytes.ts";
+import { counted } from "../../node/console/text/numbers.ts";
+import type { EndpointInfo, FailedEvent, RetryReport } from "../delivery/schema.ts";
+import { call } from "./api.ts";
+import { failureColumns, healthColumns, problemOf } from "./columns.tsx";
+import { announce, create, Paged, RemoveDialog } from "./lists.tsx";
+
+export function Endpoints(): VNode {
+  const [dialog, setDialog] = useState<VNode>();
+  const onClose = (): void => setDialog(undefined);
+  const add = (): void => setDialog(<AddDialog onClose={onClose} />);
+  const effect = "Its waiting and failed events are discarded. The messages stay in the history.";
+  const columns = healthColumns<EndpointInfo>({
+    columns: [
+      { name: "URL", cell: ({ url }) => <code>{visible(url)}</code> },
+      { name: "Events", cell: ({ types }) => types?.join(", ") ?? "All" },
+    ],
+    failed: ({ failed }) => counted(failed, "failed event"),
+    remove: (name) => setDialog(<RemoveDialog kind="endpoint" {...{ name, effect, onClose }} />),
+  });
+  const empty = <Empty title="No endpoints yet" children={<p>Add one to receive every message as a signed POST.</p>} />;
+  return (
+    <Page title="Endpoints" actions={<button class="primary" onClick={add} children="Add endpoint" />}>
+      <Panel title="URLs of your application">
+        <Paged<EndpointInfo> path="v1/endpoints" what="the endpoints" empty={empty}>
+          {(rows) => <Table label="Endpoints" {...{ columns, rows }} idOf={(row) => row.name} details={problemOf} />}
+        </Paged>
+      </Panel>
+      {parameter("failed") !== "" && <FailedEvents key={parameter("failed")} name={parameter("failed")} />}
+      {dialog}
+    </Page>
+  );
+}
+
+function FailedEvents({ name }: { name: string }): VNode {
+  const saving = useSave();
+  const retry = async (body: { ids?: string[] }): Promise<void> => {
+    const post = (): Promise<RetryReport> => call("POST", "v1/endpoints/-/retry", { query: { name }, body });
+    const outcome = await saving.run(post, { once: true });
+    if (outcome.state === "saved") announce(`Queued ${counted(outcome.result.retried, "event")} again.`);
+  };
+  const columns: Column<FailedEvent>[] = [
+    ...failureColumns(({ data }: FailedEvent) => data),
+    { name: "Event", cell: ({ type }) => <code>{type}</code> },
+    { name: "Problem", cell: ({ problem }) => visible(problem) },
+    {
+      name: "Retry",
+      kind: "actions",
+      cell: ({ id }) => <button onClick={() => void retry({ ids: [id] })}>Retry</button>,
+    },
+  ];
+  const retryAll = <button onClick={() => void retry({})}>Retry all</button>;
+  return (
+    <Panel title={`Failed events of ${visible(name)}`} actions={retryAll}>
+      {saving.error && <SaveNote saving={saving} done="queued" />}
+      <Paged<FailedEvent> path="v1/endpoints/-/failed" query={{ name }} what="them" empty={<Empty title="None" />}>
+        {(rows) => <Table label="Failures" columns={columns} rows={rows} idOf={({ id }) => id} />}
+      </Paged>
+    </Panel>
+  );
+}
+
+function AddDialog({ onClose }: { onClose: () => void }): VNode {
+  const [name, setName] = useState("");
+  const [url, setUrl] = useState("");
+  const [list, setList] = useState("");
+  const [secret, setSecret] = useState<string>();
+  const saving = useSave();
+  const submit = async (): Promise<void> => {
+    const body = { url: url.trim(), types: list.match(/[^\s,]+/g) ?? undefined };
+    const outcome = await saving.run(() => create<EndpointInfo>("v1/endpoints/-", name.trim(), body), { once: true });
+    if (outcome.state !== "saved") return;
+    setSecret(outcome.result.secret);
+    announce(`Added the endpoint ${visible(name)}.`);
+  };
+  // Escape does not close this dialog, because the secret would be lost.
+  if (secret !== undefined)
+    return (
+      <Dialog title={`The signing secret of ${visible(name)}`}>
+        <p>Copy it now: it is shown only once. Your application verifies each event with it.</p>
+        <div class="command">
+          <code>{secret}</code> <CopyButton text={secret} what="the secret" />
+        </div>
+        <button class="primary end" onClick={onClose} children="I have copied it" />
+      </Dialog>
+    );
+  const hint = "Optional, such as message.received, message.failed. The default is all types.";
+  return (
+    <ChangeDialog title="Add an endpoint" action="Save endpoint" saving={saving} onSubmit={submit} onClose={onClose}>
+      <Field label="Name" value={name} onInput={setName} required />
+      <Field label="URL" placeholder="https://app.example.org/events" value={url} onInput={setUrl} required />
+      <Field label="Event types" hint={hint} value={list} onInput={setList} />
+    </ChangeDialog>
+  );
+}

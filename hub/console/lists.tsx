@@ -1,0 +1,79 @@
+import type { ComponentChildren, VNode } from "preact";
+import { useState } from "preact/hooks";
+import { generation } from "../../node/console/cluster/connection.ts";
+import { useLoad } from "../../node/console/cluster/load.ts";
+import { useSave } from "../../node/console/cluster/save.ts";
+import { notify } from "../../node/console/parts/notices.tsx";
+import { Loading } from "../../node/console/shared/loading.tsx";
+import { ConfirmDialog } from "../../node/console/shared/saving.tsx";
+import type { Parameters } from "../../node/console/text/address.ts";
+import { visible } from "../../node/console/text/bytes.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
+import type { Page } from "../history/schema.ts";
+import { call } from "./api.ts";
+
+export const REFRESH_MS = 3000;
+
+/** Shows one page of a list at a time, and keeps it up to date. Give it a `key` if its query can change. */
+// eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- The caller knows the route's schema.
+export function Paged<Item>(props: {
+  path: string;
+  query?: Parameters;
+  what: string;
+  empty: ComponentChildren;
+  children: (items: Item[]) => ComponentChildren;
+}): VNode {
+  const { path, query, what, empty, children } = props;
+  const [cursors, setCursors] = useState<string[]>([]);
+  const cursor = cursors.at(-1);
+  const load = (signal: AbortSignal) => call<Page<Item>>("GET", path, { query: { ...query, cursor }, signal });
+  const loaded = useLoad(load, [cursor], REFRESH_MS);
+  const next = loaded.data?.cursor;
+  return (
+    <>
+      <Loading loaded={loaded} what={what} children={({ items }) => (items.length === 0 ? empty : children(items))} />
+      {(cursor ?? next) !== undefined && (
+        <footer class="row">
+          <button aria-disabled={cursor === undefined} onClick={() => setCursors(cursors.slice(0, -1))}>
+            Previous
+          </button>
+          <button aria-disabled={next === undefined} onClick={() => next && setCursors([...cursors, next])}>
+            Next
+          </button>
+        </footer>
+      )}
+    </>
+  );
+}
+
+/** Confirms a change and reloads the lists. */
+export function announce(text: string): void {
+  notify({ text });
+  generation.value += 1;
+}
+
+/** Checks the name first, because a PUT would silently replace an existing account or endpoint. */
+export async function create<Result>(path: string, name: string, body: object): Promise<Result> {
+  const existing = await call("GET", path, { query: { name } }).catch((error: unknown) => {
+    if (!ConcordError.is(error) || error.code !== "CONCORD_NOT_FOUND") throw error;
+  });
+  if (existing === undefined) return call("PUT", path, { query: { name }, body });
+  throw new ConcordError("CONCORD_INVALID_ARGUMENT", `The name "${name}" is already in use. Choose another one`);
+}
+
+export function RemoveDialog(props: { kind: string; name: string; effect: string; onClose: () => void }): VNode {
+  const { kind, name, effect, onClose } = props;
+  const saving = useSave();
+  const remove = async (): Promise<void> => {
+    const { state } = await saving.run(() => call("DELETE", `v1/${kind}s/-`, { query: { name } }), { once: true });
+    if (state !== "saved") return;
+    onClose();
+    announce(`Removed the ${kind} ${visible(name)}.`);
+  };
+  const texts = { title: `Remove the ${kind} ${visible(name)}?`, action: `Remove ${kind}`, done: "removed" };
+  return (
+    <ConfirmDialog {...texts} name={name} saving={saving} onSubmit={remove} onClose={onClose}>
+      <p>{effect}</p>
+    </ConfirmDialog>
+  );
+}

@@ -1,0 +1,101 @@
+import { render, type VNode } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import { lostAt } from "../../node/console/cluster/connection.ts";
+import { useLoad } from "../../node/console/cluster/load.ts";
+import { token } from "../../node/console/cluster/token.ts";
+import { Logo } from "../../node/console/frame/brand.tsx";
+import * as chrome from "../../node/console/frame/chrome.tsx";
+import { Dialog } from "../../node/console/parts/dialog.tsx";
+import { Icon } from "../../node/console/parts/icon.tsx";
+import { Notices } from "../../node/console/parts/notices.tsx";
+import { State } from "../../node/console/parts/state.tsx";
+import { zone } from "../../node/console/preferences.ts";
+import { route } from "../../node/console/route.ts";
+import { Loading } from "../../node/console/shared/loading.tsx";
+import type { About } from "./about.ts";
+import { Accounts } from "./accounts.tsx";
+import { call } from "./api.ts";
+import { Conversations } from "./conversations.tsx";
+import { Endpoints } from "./endpoints.tsx";
+import { REFRESH_MS } from "./lists.tsx";
+import { Sandbox } from "./sandbox.tsx";
+import { hasValidToken, SignInForm, signOut } from "./sign-in.tsx";
+
+const PAGES = [
+  { id: "sandbox", name: "Sandbox", icon: "chat", Content: Sandbox },
+  { id: "conversations", name: "Conversations", icon: "changes", Content: Conversations },
+  { id: "accounts", name: "Accounts", icon: "settings", Content: Accounts },
+  { id: "endpoints", name: "Endpoints", icon: "outside", Content: Endpoints },
+] as const;
+
+function App(): VNode {
+  // Repeating this request also detects a lost connection, and its return.
+  const loaded = useLoad((signal) => call<About>("GET", "console/about.json", { signal }), [], REFRESH_MS);
+  if (loaded.data?.auth === "off" || (loaded.data && token.value !== undefined)) return <Frame about={loaded.data} />;
+  return (
+    <main class="alone">
+      <div class="panel stack">
+        <div class="row">
+          <Logo />
+          <h1>Concord hub</h1>
+        </div>
+        <Loading loaded={loaded} what="the console" children={() => <SignInForm />} />
+      </div>
+    </main>
+  );
+}
+
+function Frame({ about }: { about: About }): VNode {
+  const [isOpen, setOpen] = useState(false);
+  const { id, name, Content } = PAGES.find((page) => page.id === route.value.page) ?? PAGES[0];
+  useEffect(() => void (document.title = `${name} · Concord hub`), [name]);
+  chrome.useFocusOnNavigation(id);
+  const links = (): VNode[] => PAGES.map((page) => <chrome.PageLink {...page} isCurrent={page.id === id} />);
+  return (
+    <div class="frame">
+      <chrome.SkipLink />
+      <header class="top-bar">
+        <a class="brand" href="#/sandbox" aria-label="Concord hub">
+          <Logo /> Concord hub
+        </a>
+        <span class="connection" role="status" aria-label="Connection">
+          {lostAt.value === undefined ? <State tone="good">Live</State> : <State tone="warn">Reconnecting</State>}
+        </span>
+        <button class="plain" aria-haspopup="dialog" onClick={() => setOpen(true)}>
+          <span class="quiet small">{zone.value}</span>
+          <Icon name="user" />
+          <span class="unseen">Preferences</span>
+        </button>
+      </header>
+      <nav class="menu side-bar" aria-label="Pages">
+        <div>{links()}</div>
+        <footer>
+          Concord {about.version} · <a href="licences.txt">Licences</a>
+        </footer>
+      </nav>
+      <main id="main" tabIndex={-1}>
+        <chrome.LostConnection />
+        <Content about={about} />
+        <Notices />
+      </main>
+      <nav class="bottom-bar" aria-label="Main pages" children={links()} />
+      {isOpen && (
+        <Dialog title="Preferences" onClose={() => setOpen(false)}>
+          <chrome.PreferenceFields />
+          <div class="row end">
+            {about.auth === "on" && <button onClick={signOut}>Sign out</button>}
+            <button class="primary" onClick={() => setOpen(false)} children="Done" />
+          </div>
+        </Dialog>
+      )}
+      {about.auth === "on" && !hasValidToken.value && (
+        <Dialog title="Sign in again">
+          <p>Your token has expired or was revoked. Your drafts are kept.</p>
+          <SignInForm />
+        </Dialog>
+      )}
+    </div>
+  );
+}
+
+render(<App />, document.body);

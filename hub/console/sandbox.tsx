@@ -1,0 +1,70 @@
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { urlOf } from "../../node/console/cluster/api.ts";
+import { useSave } from "../../node/console/cluster/save.ts";
+import { Command } from "../../node/console/parts/command.tsx";
+import { Field } from "../../node/console/parts/form.tsx";
+import { Page, Panel } from "../../node/console/parts/layout.tsx";
+import { parameter, setParameters } from "../../node/console/route.ts";
+import { SaveNote } from "../../node/console/shared/saving.tsx";
+import { shellWord } from "../../node/console/text/shell.ts";
+import type { About } from "./about.ts";
+import { call } from "./api.ts";
+import { Composer, Messages, useChat } from "./chat.tsx";
+import { PRINT_ROOT_TOKEN } from "./sign-in.tsx";
+
+const DEFAULT_CUSTOMER = "ann";
+
+export function Sandbox({ about }: { about: About }): VNode {
+  const from = parameter("customer").trim() || DEFAULT_CUSTOMER;
+  const chat = useChat(`sandbox:${from}`, "sandbox");
+  const question = useState("Where is my parcel?");
+  const reply = useState("It arrives tomorrow. Does that work for you?");
+  const [labels, setLabels] = useState("Yes, Another day");
+  const pressing = useSave();
+
+  const say = (content: object, channelId: string): Promise<unknown> =>
+    call("POST", "v1/hooks/sandbox", { body: { messages: [{ from, channelId, ...content }] } });
+  const press = ({ id, text }: { id: string; text: string }): void =>
+    void pressing.run((channelId) => say({ text, choice: id }, channelId));
+  const choices = labels.split(",").flatMap((text, at) => (text.trim() ? { id: `${at + 1}`, text: text.trim() } : []));
+  const replyWith = (text: string): object => ({ account: "sandbox", to: from, text, ...(choices[0] && { choices }) });
+  const sendReply = (text: string, id: string): Promise<unknown> =>
+    call("POST", "v1/messages", { body: { id, ...replyWith(text) } });
+  const command = [
+    `curl ${shellWord(urlOf("v1/messages").href)}`,
+    ...(about.auth === "on" ? [`-H "Authorization: Bearer $(${PRINT_ROOT_TOKEN})"`] : []),
+    `--json ${shellWord(JSON.stringify(replyWith(reply[0] || "Hello from curl")))}`,
+  ].join(" \\\n  ");
+
+  const rename = (customer: string): void => setParameters({ customer });
+  const name = <Field label="Name" value={parameter("customer")} placeholder={DEFAULT_CUSTOMER} onInput={rename} />;
+  return (
+    <Page title="Sandbox" detail="Try both sides of a conversation. No channel is involved.">
+      <div class="columns sandbox">
+        <Panel title="1. Write as a customer" actions={name}>
+          <Messages chat={chat} empty="No messages yet. Send the first one below." onChoice={press} />
+          {pressing.error && <SaveNote saving={pressing} done="sent" />}
+          <Composer label="Message" action="Send" draft={question} send={(text, id) => say({ text }, id)} />
+        </Panel>
+        <div class="stack">
+          <Panel title="2. Reply as your application">
+            <Composer label="Reply" action="Send reply" draft={reply} send={sendReply}>
+              <Field label="Buttons" hint="Optional, separated by commas." value={labels} onInput={setLabels} />
+            </Composer>
+          </Panel>
+          <Panel title="3. Reply from your code">
+            <div class="stack tight pad">
+              <p>This command sends the same reply:</p>
+              <Command text={command} />
+              <p class="quiet">
+                To receive messages, <a href="#/endpoints">add an endpoint</a>. To see a failed delivery,{" "}
+                <a href="#/sandbox?customer=unreachable">reply to the customer “unreachable”</a>.
+              </p>
+            </div>
+          </Panel>
+        </div>
+      </div>
+    </Page>
+  );
+}

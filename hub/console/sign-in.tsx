@@ -1,0 +1,63 @@
+import { batch, computed } from "@preact/signals";
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { failureOf } from "../../node/console/cluster/api.ts";
+import { generation } from "../../node/console/cluster/connection.ts";
+import * as tabs from "../../node/console/cluster/token.ts";
+import { Command } from "../../node/console/parts/command.tsx";
+import { Field, Form } from "../../node/console/parts/form.tsx";
+import { Note } from "../../node/console/parts/state.tsx";
+import { explained } from "../../node/console/text/failures.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
+import { call, rejectedToken } from "./api.ts";
+
+export const PRINT_ROOT_TOKEN = "cat .concord/hub/store/root-token";
+
+export const hasValidToken = computed(() => ![undefined, rejectedToken.value].includes(tabs.token.value));
+
+async function signIn(token: string): Promise<void> {
+  // `fetch` would reject any other header value with an error that looks like a lost connection.
+  if (!/^[!-~]+$/.test(token)) throw new ConcordError("CONCORD_TOKEN_INVALID");
+  await call("GET", "v1/status", { token }).catch((error: unknown) => {
+    // A token that lacks this permission is still valid.
+    if (failureOf(error).code !== "CONCORD_PERMISSION_DENIED") throw error;
+  });
+  batch(() => {
+    tabs.setToken(token);
+    rejectedToken.value = undefined;
+    generation.value += 1;
+  });
+  tabs.offerToken(token);
+}
+
+/** A reload leaves no message in memory for the next user. */
+function forget(): void {
+  tabs.setToken(undefined);
+  location.reload();
+}
+
+export function signOut(): void {
+  tabs.signOutOtherTabs();
+  forget();
+}
+
+tabs.listenToOtherTabs({
+  offered: (token) => void (hasValidToken.value || signIn(token).catch(() => undefined)),
+  signedOut: forget,
+});
+if (!hasValidToken.value) tabs.askOtherTabs();
+
+export function SignInForm(): VNode {
+  const [token, setToken] = useState("");
+  const [error, setError] = useState<ConcordError>();
+  return (
+    <Form onSubmit={() => signIn(token.trim()).catch((thrown: unknown) => setError(failureOf(thrown)))}>
+      {!isSecureContext && <Note>This connection is not encrypted: others on the network can read what you send.</Note>}
+      {error !== undefined && <Note tone="bad">{explained(error)}</Note>}
+      <Field label="Token" type="password" value={token} onInput={setToken} placeholder="cnc_…" required autofocus />
+      <button class="primary">Sign in</button>
+      <p class="quiet small">Root's token is in the hub's data directory. With the default directory, run:</p>
+      <Command text={PRINT_ROOT_TOKEN} />
+    </Form>
+  );
+}

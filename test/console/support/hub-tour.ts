@@ -1,0 +1,57 @@
+import { type Looker, lookAt } from "../scenes/tour.ts";
+import { button, failEvents, field, hubWithService, SECRET, signInToHub } from "./hub.ts";
+import { goTo, type Profile } from "./tabs.ts";
+
+/** Shows every page of the hub's console to `look`, in both themes and at both widths. */
+export async function tourHub(profile: Profile, look: Looker): Promise<void> {
+  await using hub = await hubWithService();
+  const page = await profile.tab(hub.url);
+  const view = async (name: string, text: string): Promise<void> => {
+    await page.getByText(text).first().waitFor();
+    await lookAt(page, `hub-${name}`, look);
+  };
+  await view("sign-in", "Root's token");
+  await signInToHub(page, hub.token);
+
+  await button(page, "Send").click();
+  await page.getByRole("article").waitFor();
+  await button(page, "Send reply").click();
+  await button(page, "Another day").click();
+  await page.getByText("choice: 2").waitFor();
+  await field(page, "Reply").fill("Which day suits you?");
+  await field(page, "Buttons").fill("Thursday, Friday");
+  await button(page, "Send reply").click();
+  await field(page, "Reply").fill("Your parcel arrives on Friday.");
+  await field(page, "Buttons").fill("");
+  await view("sandbox", "Thursday");
+
+  const upload = await hub.fetch("POST", "/v1/people/sandbox:ben/files?name=return-label.pdf", { body: "%PDF" });
+  await hub.say("ben", { channelId: "1", senderName: "Ben", text: "The lamp is broken." });
+  await hub.say("ben", { channelId: "1", text: "The lamp arrived broken. See https://example.org/17.", edited: true });
+  const { id } = await hub.send("ben", { text: "Sorry! Here is your label.", files: [await upload.json()] });
+  await hub.say("ben", { senderName: "Ben", reaction: "♥", replyTo: id });
+  await hub.say("ben", { senderName: "Ben", location: { latitude: 59.91, longitude: 10.75, name: "Home" }, floor: 2 });
+  await hub.send("ben", { template: { name: "pickup_booked", language: "en", values: ["Friday"] } });
+  await hub.call("POST", "/v1/people/sandbox:ben/messages", { conversation: "notes", text: "Second return" });
+  await hub.send("unreachable", { text: "Your order has shipped." });
+  await goTo(page, "#/conversations");
+  await view("people", "sandbox:unreachable");
+  await goTo(page, "#/conversations?person=sandbox:ben&conversation=sandbox");
+  await view("conversation", "pickup_booked");
+
+  await hub.call("PUT", "/v1/endpoints/app", { url: `${hub.serviceUrl}/events`, types: ["message.received"] });
+  await failEvents(hub, ["cem"]);
+  await goTo(page, "#/endpoints?failed=app");
+  await view("endpoints", "invoice");
+
+  hub.service.statusFor = () => 401;
+  await hub.call("PUT", "/v1/accounts/sms", { type: "webhook", url: `${hub.serviceUrl}/sms`, secret: SECRET });
+  await hub.call("POST", "/v1/messages", { account: "sms", to: "15550100", text: "Your code is 1234" });
+  await goTo(page, "#/accounts?failed=sandbox");
+  await page.getByText("Your order has shipped.").waitFor();
+  await view("accounts", "Needs attention");
+  await button(page, "Add account").click();
+  await page.getByLabel("Type").selectOption("webhook");
+  await view("add-account", "Optional settings");
+  await page.close();
+}

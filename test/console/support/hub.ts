@@ -1,0 +1,64 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { json } from "node:stream/consumers";
+import type { Locator, Page } from "playwright-core";
+import { startTestHub } from "../../support/hub.ts";
+
+export const SECRET = `whsec_${btoa("the secret of a test account")}`;
+
+export const button = (within: Page | Locator, name: string): Locator =>
+  within.getByRole("button", { name, exact: true });
+export const field = (page: Page, name: string): Locator => page.getByLabel(name, { exact: true });
+
+export async function signInToHub(page: Page, token: string): Promise<void> {
+  await field(page, "Token").fill(token);
+  await page.keyboard.press("Enter");
+  await field(page, "Token").waitFor({ state: "detached" });
+}
+
+/** A hub that retries and gives up quickly, with a server that plays both a channel and an application. */
+export async function hubWithService() {
+  const service = {
+    received: [] as Record<string, unknown>[],
+    statusFor: (_path: string, _body: string): number => 200,
+  };
+  const server = createServer((request, response) => {
+    void json(request).then((body) => {
+      const status = service.statusFor(request.url ?? "", JSON.stringify(body));
+      if (status === 200) service.received.push(body as Record<string, unknown>);
+      response.writeHead(status).end();
+    });
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const hub = await startTestHub({
+    delivery: { publicUrl: "https://hub.example.org", testing: { retryMs: 20, retryMaxMs: 200, setAsideMs: 1 } },
+  });
+  const call = async (method: string, path: string, body?: unknown): Promise<Record<string, string>> => {
+    const response = await hub.fetch(method, path, { json: body });
+    const text = await response.text();
+    if (!response.ok) throw new Error(`${method} ${path}: ${text}`);
+    return JSON.parse(text || "{}") as Record<string, string>;
+  };
+  return {
+    ...hub,
+    service,
+    serviceUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    call,
+    say: (from: string, content: object) => call("POST", "/v1/hooks/sandbox", { messages: [{ from, ...content }] }),
+    send: (to: string, content: object) => call("POST", "/v1/messages", { account: "sandbox", to, ...content }),
+    async [Symbol.asyncDispose]() {
+      await hub[Symbol.asyncDispose]();
+      server.close().closeAllConnections();
+    },
+  };
+}
+export type HubWithService = Awaited<ReturnType<typeof hubWithService>>;
+
+/** Has the endpoint `app` set aside an event of each person. That happens only while other events get through. */
+export async function failEvents(hub: HubWithService, people: string[]): Promise<void> {
+  hub.service.statusFor = (path, body) => (path === "/events" && body.includes("invoice") ? 500 : 200);
+  for (const person of people) await hub.say(person, { text: "Please send the invoice again." });
+  while (Number((await hub.call("GET", "/v1/endpoints/app"))["failed"]) < people.length)
+    await hub.say("dana", { text: "Hello" });
+}
