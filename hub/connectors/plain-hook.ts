@@ -2,7 +2,7 @@ import { Type } from "typebox";
 import { fits } from "../../node/api/http/schema-check.ts";
 import { channelFields, Failure, FileReference, optional } from "../history/schema.ts";
 import type { ChannelEvent, Hook, Limits, Received } from "./connector.ts";
-import { fieldsOf, idOf, listOf, present } from "./content.ts";
+import { fieldsOf, idOf, isFields, present } from "./content.ts";
 
 // The JSON that the hooks of `webhook` and `sandbox` accounts accept.
 
@@ -35,27 +35,19 @@ const withoutNulls = (item: unknown): object =>
   Object.fromEntries(Object.entries(fieldsOf(item)).filter(([, value]) => value !== null));
 
 export function receivePlain({ json, headers }: Hook): Received {
-  const { messages, receipts, ...rest } = fieldsOf(json);
+  if (!isFields(json)) throw new Error("The body is not a JSON object. Send `messages` or `receipts` in one");
   const delivery = headers["webhook-id"];
-  const events = [
-    // Without a `channelId`, the place in the delivery identifies a repeated message.
-    ...listOf(messages).map((item, at) => messageOf(item, delivery && `${delivery}/${at}`)),
-    ...listOf(receipts).map(receiptOf),
-  ];
-  const isUnderstood = [messages, receipts].every((list) => Array.isArray(list ?? [])) && !Object.keys(rest).length;
-  if (events.length === 0 && !Array.isArray(messages ?? receipts))
-    throw new Error('The body has no list "messages" or "receipts". Send at least one of them');
-  return { events: isUnderstood ? events : [...events, { kind: "notice", native: unread(json) }] };
+  const eventsOf = ([name, list]: [string, unknown]): ChannelEvent[] => {
+    // Without a `channelId`, the position in the delivery identifies a repeated message.
+    if (name === "messages" && Array.isArray(list))
+      return list.map((item, at) => messageOf(item, delivery && `${delivery}/${at}`));
+    if (name === "receipts" && Array.isArray(list)) return list.map(receiptOf);
+    return [{ kind: "notice", native: { [name]: list } }];
+  };
+  return { events: Object.entries(withoutNulls(json)).flatMap(eventsOf) };
 }
 
-const unread = (json: unknown): object =>
-  Object.fromEntries(
-    Object.entries(fieldsOf(json)).filter(
-      ([name, list]) => !/^(messages|receipts)$/.test(name) || !Array.isArray(list),
-    ),
-  );
-
-function messageOf(native: unknown, place: string | undefined): ChannelEvent {
+function messageOf(native: unknown, position: string | undefined): ChannelEvent {
   const item = withoutNulls(native);
   if (!fits(PlainMessage, item)) return { kind: "notice", address: idOf(fieldsOf(native)["from"]), native };
   const { from, channelId: id, replyTo, text, sender, senderName, choice, reaction, location, ...others } = item;
@@ -68,7 +60,7 @@ function messageOf(native: unknown, place: string | undefined): ChannelEvent {
     native: Object.keys(unknown).length > 0 ? native : undefined,
   };
   if (!edited && !deleted)
-    return { kind: "message", ...content, channelId, key: channelId ?? place, replyTo: idOf(replyTo) };
+    return { kind: "message", ...content, channelId, key: channelId ?? position, replyTo: idOf(replyTo) };
   if (channelId === undefined) return { kind: "notice", address: content.address, native };
   return deleted ? { kind: "delete", address: content.address, channelId } : { kind: "edit", ...content, channelId };
 }

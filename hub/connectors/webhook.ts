@@ -22,8 +22,8 @@ export const webhook: Connector<Static<typeof Settings>> = {
   settings: Settings,
   limits: UNPACED,
   hasOwnAddresses: true,
-  *send({ part: _part, reference, original, native, ...message }, { settings: { url, secret } }) {
-    const body = JSON.stringify(merged({ ...message, replyToChannelId: original?.channelId }, native));
+  *send({ reference, original, native, ...message }, { settings: { url, secret } }) {
+    const body = JSON.stringify(merged({ ...message, part: undefined, replyToChannelId: original?.channelId }, native));
     // The message's own id is unique only for one person, and may contain characters that a header cannot.
     const id = `msg_${hash("sha256", reference, "base64url").slice(0, 27)}`;
     const response = yield { method: "POST", url, headers: signedHeaders(secret, id, body), body };

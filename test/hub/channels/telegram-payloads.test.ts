@@ -47,11 +47,11 @@ describe.skipIf(!HAS_PAYLOADS)("recorded payloads", () => {
     const respond = () => exchange.next({ status: http, headers: {}, text, json: JSON.parse(text) });
     exchange.next();
     let step = respond();
-    if (new_address !== undefined) return expect(step.value).toMatchObject({ json: { chat_id: new_address } });
+    if (new_address !== undefined) expect(step.value).toMatchObject({ json: { chat_id: new_address } });
     while (step.done !== true) step = respond();
-    if (result === "retry") expect(step.value).toMatchObject({ result, afterMs: Number(retry_after) * 1000 });
-    else
-      expect(step.value).toMatchObject(result === "account_problem" ? { cause: "attention" } : { result: "rejected" });
+    if (retry_after !== undefined) expect(step.value).toMatchObject({ result, afterMs: Number(retry_after) * 1000 });
+    else if (result === "account_problem") expect(step.value).toMatchObject({ cause: "attention" });
+    else expect(step.value).toMatchObject({ result: "rejected" });
   });
 });
 
