@@ -11,13 +11,15 @@ import { parseJson } from "./http-client.ts";
 import { Conversation } from "./incoming.ts";
 import { type Outcome, SKIPPED } from "./queue.ts";
 import { parseReference, type Reference } from "./reference.ts";
-import type { Sender } from "./sender.ts";
+import type { Call, Sender } from "./sender.ts";
 import { isAddress } from "./storable.ts";
 import { DELIVERIES } from "./telemetry.ts";
 
 const PARALLEL_EARLY_EVENTS = 512;
 /** A deferred event must fit into a row of the store. Receipts and echoes are far smaller. */
-const EARLY_EVENT_BYTES = 512 * 1024;
+const EARLY_EVENT_CHARACTERS = 128 * 1024;
+/** The numbers of one person differ only near their start, as in Brazil, Mexico and Argentina. */
+const SAME_DIGITS = 8;
 
 /** An event, and the history that it belongs to. */
 interface Routed {
@@ -137,7 +139,7 @@ export class Inbox {
     });
     for (const { event, isBack } of routed) {
       if (event.kind === "notice" && event.problem !== undefined) accounts.note(account.name, event.problem);
-      if (!isAddress(account, event.address)) continue;
+      if (!isAddress(account, event.address) || early.includes(event)) continue;
       await directory.link(account, name, [event.address, ...(event.aliases ?? [])]);
       if (isBack) await directory.move(account, name, event.address);
       if (event.kind === "moved" && isAddress(account, event.to))
@@ -156,12 +158,15 @@ export class Inbox {
   }
 
   /** Returns the running sends that the event may be about. */
-  #sendsBefore(account: string, pseudonym: string, event: ChannelEvent): Promise<unknown>[] {
-    if (event.kind === "message" || event.kind === "notice" || event.kind === "moved") return [];
-    if (JSON.stringify(event).length > EARLY_EVENT_BYTES / 3) return [];
-    // A receipt can have an address that only the response will reveal as an alias.
-    const isForAnybody = event.kind === "receipt" && event.upToMs === undefined;
-    return this.#sender.running(account, isForAnybody ? undefined : pseudonym);
+  #sendsBefore(account: string, pseudonym: string, event: ChannelEvent): Call[] {
+    if (event.kind === "notice" || event.kind === "moved") return [];
+    // Only the response reveals an alias. Until then, a receipt can be for anybody, and a reply from a similar number.
+    const matches = (call: Call): boolean =>
+      event.kind === "message"
+        ? call.pseudonym !== pseudonym && call.address.slice(-SAME_DIGITS) === event.address.slice(-SAME_DIGITS)
+        : call.pseudonym === pseudonym || (event.kind === "receipt" && event.upToMs === undefined);
+    const calls = this.#sender.running(account).filter(matches);
+    return calls.length > 0 && JSON.stringify(event).length > EARLY_EVENT_CHARACTERS ? [] : calls;
   }
 
   /** The channel may wait for our 200 before it responds to the send, so the event waits in a queue instead. */
@@ -177,7 +182,7 @@ export class Inbox {
     const json = decrypt(this.#key, "event", await this.#context.backlog.payloadOf(task));
     invariant(json !== undefined, "The hub can decrypt an event that it has deferred");
     const event = JSON.parse(json) as ChannelEvent;
-    await Promise.allSettled(this.#sendsBefore(name, task.pseudonym, event));
+    await Promise.allSettled(this.#sendsBefore(name, task.pseudonym, event).map(({ recorded }) => recorded));
     const account = this.#context.accounts.find(name);
     if (account !== undefined) await this.#apply(account, [event], false);
     return SKIPPED;
@@ -192,7 +197,10 @@ const noticeOf = (native: unknown): Notice => ({ kind: "notice", native });
 /** Keeps an event that belongs to no conversation in the account's history, where a deletion must still reach it. */
 function forAccount(event: ChannelEvent, problem?: string): ChannelEvent {
   if (event.kind === "delete") return { ...event, address: "", aliases: [] };
-  return { ...noticeOf(event), problem, channelId: event.kind === "message" ? event.channelId : undefined };
+  const channelId = event.kind === "message" || event.kind === "echo" ? event.channelId : undefined;
+  // A deletion removes one notice, so an edit must not leave a second copy of the content.
+  const native = event.kind === "edit" ? { kind: event.kind, channelId: event.channelId } : event;
+  return { ...noticeOf(native), problem, channelId };
 }
 
 /** An authentic delivery is kept even if the connector cannot read it. */

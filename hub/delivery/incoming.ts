@@ -54,6 +54,7 @@ export class Conversation {
       case "delete":
         return this.#change(event, isSending);
       case "message":
+        if (isSending && this.#person.key === undefined) return false;
         await this.#add("received", event);
         return true;
       case "notice":

@@ -22,8 +22,9 @@ const PARALLEL_CALLS = 512;
 const PARALLEL_EXPIRIES = 64;
 
 /** A call whose result has not been recorded yet. */
-interface Call {
+export interface Call {
   readonly pseudonym: string;
+  readonly address: string;
   readonly recorded: Promise<unknown>;
 }
 
@@ -59,10 +60,8 @@ export class Sender {
         if (!queues.get(`expire/${name}`).add(task)) backlog.finish(task);
   }
 
-  /** Returns a promise for each call of the account, or of one of its conversations, that has no recorded result. */
-  running(account: string, pseudonym?: string): Promise<unknown>[] {
-    const calls = [...(this.#calls.get(account) ?? [])];
-    return calls.filter((call) => (pseudonym ?? call.pseudonym) === call.pseudonym).map(({ recorded }) => recorded);
+  running(account: string): Call[] {
+    return [...(this.#calls.get(account) ?? [])];
   }
 
   async #run(name: string, task: Task): Promise<Outcome> {
@@ -72,7 +71,7 @@ export class Sender {
     const account = this.#context.accounts.find(name);
     if (account === undefined) return this.#giveUp(name, task, { reason: "account_removed" });
     const calls = this.#calls.get(name) ?? new Set();
-    const call = { pseudonym: task.pseudonym, recorded: this.#send(account, task, message) };
+    const call = { pseudonym: task.pseudonym, address: message.address, recorded: this.#send(account, task, message) };
     this.#calls.set(name, calls.add(call));
     return call.recorded.finally(() => calls.delete(call));
   }
