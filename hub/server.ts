@@ -12,7 +12,7 @@ import { Access } from "./api/access/access.ts";
 import type { PersonIssuer } from "./api/access/person-tokens.ts";
 import { Observer } from "./api/observability/observer.ts";
 import { serveApi } from "./api/server.ts";
-import { BUILT_IN } from "./connectors/index.ts";
+import { loadConnectors } from "./connectors/load.ts";
 import { Delivery } from "./delivery/delivery.ts";
 import { openEngine, STORE_SETTINGS } from "./history/open.ts";
 
@@ -24,6 +24,10 @@ export interface HubSettings {
   readonly keyFile?: string;
   readonly allowPlainHttp?: boolean;
   readonly allowOrigins?: readonly string[];
+  readonly publicUrl?: string;
+  readonly configFile?: string;
+  readonly connectors?: readonly string[];
+  readonly allowAddresses?: readonly string[];
   readonly dataDir: string;
   readonly history?: string;
   readonly flushAfter: number;
@@ -41,6 +45,12 @@ export interface HubSettings {
   readonly totalRate?: number;
 }
 
+/** The content of `--config-file`, by name and with its secrets. */
+export interface HubConfig {
+  readonly accounts?: Readonly<Record<string, unknown>>;
+  readonly endpoints?: Readonly<Record<string, unknown>>;
+}
+
 export interface RunningHub {
   readonly url: string;
   readonly grpcAddress: string | undefined;
@@ -49,13 +59,21 @@ export interface RunningHub {
   readonly rootTokenFile: string | undefined;
   /** Resolves with the reason if the store has to stop. */
   readonly failed: Promise<Error>;
+  /** Changes nothing if an entry is invalid. */
+  configure(config: HubConfig): Promise<void>;
   close(): Promise<void>;
 }
 
 /** Opens the parts of a hub from the store upwards. They close in reverse order, also if one of them fails to open. */
-export async function startHub(settings: HubSettings, env: NodeJS.ProcessEnv, logger: Logger): Promise<RunningHub> {
-  const { dataDir, auth, prefix, personRate, userRate, totalRate } = settings;
+export async function startHub(
+  settings: HubSettings,
+  env: NodeJS.ProcessEnv,
+  logger: Logger,
+  config: HubConfig = {},
+): Promise<RunningHub> {
+  const { dataDir, auth, prefix, personRate, userRate, totalRate, publicUrl, allowAddresses } = settings;
   const personIssuer = personIssuerOf(settings, env);
+  const connectors = await loadConnectors(settings.connectors ?? []);
   await using parts = new AsyncDisposableStack();
   const tls = parts.adopt(openTls(settings, logger), (source) => source?.close());
 
@@ -83,10 +101,10 @@ export async function startHub(settings: HubSettings, env: NodeJS.ProcessEnv, lo
       keepHistoryMs: settings.keepHistory,
     }),
   );
-  const isOnLoopback = isOfThisMachine({ ...settings.listen, secure: false });
+  const isOnLoopback = openAddress(settings) === undefined;
   const delivery = closedBy(
     parts,
-    await Delivery.open({ engine, store, prefix, connectors: BUILT_IN, isOnLoopback, logger }),
+    await Delivery.open({ engine, store, prefix, connectors, publicUrl, allowAddresses, isOnLoopback, logger }),
   );
   const auditDir = join(dataDir, "audit");
   const access = closedBy(
@@ -105,6 +123,14 @@ export async function startHub(settings: HubSettings, env: NodeJS.ProcessEnv, lo
     }),
   );
   access.audit.record({ operation: "start" }, { target: settings });
+  const configure = async ({ accounts = {}, endpoints = {} }: HubConfig): Promise<void> => {
+    delivery.accounts.checkConfig(accounts);
+    await delivery.endpoints.applyConfig(endpoints);
+    await delivery.accounts.applyConfig(accounts);
+    const target = { accounts: Object.keys(accounts), endpoints: Object.keys(endpoints) };
+    if (settings.configFile !== undefined) access.audit.record({ operation: "configure" }, { target });
+  };
+  await configure(config);
   const observer = closedBy(parts, await Observer.open({ engine, delivery, audit: access.audit, logger }));
   const allowOrigins = settings.allowOrigins ?? [];
   const { url, grpcAddress } = closedBy(
@@ -130,6 +156,7 @@ export async function startHub(settings: HubSettings, env: NodeJS.ProcessEnv, lo
     storeUrl,
     rootTokenFile: existsSync(path) ? path : undefined,
     failed: store.failed,
+    configure,
     close: () => running.disposeAsync(),
   };
 }
@@ -138,10 +165,15 @@ function closedBy<Part extends { close(): Promise<void> }>(parts: AsyncDisposabl
   return parts.adopt(part, () => part.close());
 }
 
+/** Returns an address of the hub that other machines can reach. */
+function openAddress({ listen, listenGrpc = listen }: HubSettings): HubSettings["listen"] | undefined {
+  return [listen, listenGrpc].find((address) => !isOfThisMachine({ ...address, secure: false }));
+}
+
 function openTls(settings: HubSettings, logger: Logger): TlsSource | undefined {
-  const { listen, listenGrpc = listen, certFile, keyFile, allowPlainHttp } = settings;
+  const { certFile, keyFile, allowPlainHttp } = settings;
   if (certFile === undefined && keyFile === undefined) {
-    const open = [listen, listenGrpc].find((address) => !isOfThisMachine({ ...address, secure: false }));
+    const open = openAddress(settings);
     if (allowPlainHttp === true || open === undefined) return undefined;
     throw invalid(
       `Other machines can reach ${open.host}, so the hub needs TLS. Set --cert-file and --key-file, or ` +

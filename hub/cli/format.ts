@@ -1,5 +1,6 @@
 import { table } from "../../node/cli/output.ts";
-import type { HistoryEvent, Message, SqlResult } from "../history/schema.ts";
+import type { AccountInfo, EndpointInfo } from "../delivery/schema.ts";
+import type { Failure, HistoryEvent, Message, SqlResult } from "../history/schema.ts";
 import type { ImportReport } from "../history/transfer/import.ts";
 
 /** Characters that drive a terminal or reorder a line, apart from the line feed. */
@@ -18,38 +19,71 @@ export function oneLine(text: string): string {
 }
 
 export function formatResult({ columns, rows }: SqlResult): string {
-  const names = columns.map(({ name }) => name);
-  const cell = (value: unknown): string =>
+  return formatTable(
+    columns.map(({ name }) => name),
+    rows,
+  );
+}
+
+export function formatTable(names: readonly string[], rows: readonly Readonly<Record<string, unknown>>[]): string {
+  const cell = (value: unknown = ""): string =>
     value === null ? "NULL" : oneLine(typeof value === "string" ? value : JSON.stringify(value));
   return table([names.map(oneLine), ...rows.map((row) => names.map((name) => cell(row[name])))], COLUMN_WIDTH_MAX);
 }
 
 /** Deltas are left out, because the event that closes an open message has its complete text. */
-export function formatEvent({ type, timestamp, data }: HistoryEvent): string {
+export function formatEvent({ type, timestamp, data }: HistoryEvent, namesPerson: boolean): string {
+  const line = (time: string, text: string): string =>
+    `${oneLine(`${time} ${namesPerson ? `${data.person} ` : ""}${text}`)}\n`;
   if (type === "message.delta") return "";
-  if (type === "person.erased") return `${timestamp} (history erased)\n`;
-  if (type === "message.deleted") return `${timestamp} (message ${oneLine(data.id)} deleted)\n`;
-  return `${oneLine(formatMessage(data))}\n`;
+  if (type === "person.erased") return line(timestamp, "(history erased)");
+  if (type === "message.deleted") return line(timestamp, `(message ${data.id} deleted)`);
+  return line(data.time, `[${data.conversation}] ${authorOf(data)}: ${contentOf(data)}`);
 }
 
-function formatMessage({
-  time,
-  conversation,
-  sender,
-  role,
-  text,
-  content,
-  files = [],
-  status,
-  edited,
-}: Message): string {
-  const parts = [
-    text ?? (content === undefined ? "" : JSON.stringify(content)),
-    ...files.map(({ name, url, id }) => `(file ${name ?? url ?? id})`),
-    status === "complete" ? "" : `(${status})`,
-    edited === undefined ? "" : "(edited)",
+function authorOf({ senderName, sender, direction, account, address, role }: Message): string {
+  return senderName ?? sender ?? (direction && { in: address, out: account }[direction]) ?? role ?? "-";
+}
+
+function contentOf(message: Message): string {
+  const { text, content = message.native, files = [], location, template, choices, choice, reaction } = message;
+  const { status, error, edited } = message;
+  const remarks = [
+    ...files.map(({ name, url, id, type }) => `file ${name ?? url ?? id ?? type ?? ""}`),
+    location && `location ${location.latitude}, ${location.longitude}`,
+    template && `template ${template.name}`,
+    choices && `choices ${choices.map((each) => each.text).join(" | ")}`,
+    choice && `choice ${choice}`,
+    reaction === "" ? "reaction removed" : reaction && `reaction ${reaction}`,
+    status === "complete" || status === "received" ? undefined : statusOf(status, error),
+    edited && "edited",
+  ].flatMap((remark) => (remark === undefined ? [] : `(${remark})`));
+  const body = text ?? (content === undefined ? "" : JSON.stringify(content));
+  return [...(body === "" ? [] : [body]), ...remarks].join(" ");
+}
+
+function statusOf(status: string, error: Failure | undefined): string {
+  return status === "failed" && error !== undefined
+    ? `failed, ${error.reason}: ${error.detail ?? error.code ?? "-"}`
+    : status;
+}
+
+export function formatOutcome({ id, person, status, error }: Message): string {
+  return `${oneLine(`Message ${id} to ${person}: ${statusOf(status, error)}`)}\n`;
+}
+
+export function formatSaved(
+  kind: string,
+  info: Pick<AccountInfo, "name" | "hookUrl" | "problem"> & Pick<EndpointInfo, "secret">,
+): string {
+  const { name, hookUrl, secret, problem } = info;
+  const lines = [
+    `Saved the ${kind} "${name}". "concord hub ${kind} list" shows its state`,
+    hookUrl && `Its callback URL is ${hookUrl}`,
+    secret && `Its signing secret is shown only now: ${secret}`,
+    problem && `Problem: ${problem}`,
   ];
-  return `${time} [${conversation}] ${sender ?? role ?? "-"}: ${parts.filter((part) => part !== "").join(" ")}`;
+  return lines.map((line) => (line === undefined ? "" : `${oneLine(line)}\n`)).join("");
 }
 
 export function formatReport({ format, added, known, skipped, problems, unlisted, notes }: ImportReport): string {

@@ -1,10 +1,12 @@
 import type { Command } from "commander";
 import { examples } from "../../node/cli/output.ts";
 import type { CommandGroup, Registration } from "../../node/cli/program.ts";
-import { ConcordError, type ErrorCode } from "../../node/contract/errors.ts";
+import type { ErrorCode } from "../../node/contract/errors.ts";
 import { HUB_DESCRIPTION } from "../../node/main.ts";
 import { registerCommands } from "./commands.ts";
-import { applyVariables, warnOfUnknownVariables } from "./options.ts";
+import { registerMessages } from "./messages.ts";
+import { applyVariables, usage, warnOfUnknownVariables } from "./options.ts";
+import { registerRegistries } from "./registries.ts";
 import { addServerOptions, serve, type ServerFlags } from "./serve.ts";
 
 const VARIABLES_HELP = "\nEach flag is also a variable: --data-dir is CONCORD_HUB_DATA_DIR.";
@@ -13,17 +15,21 @@ const registerHub: Registration = (program, io, setStatus) => {
   // The server and its commands both have --data-dir, so a flag belongs to the word before it.
   const hub = program.enablePositionalOptions().command("hub").description(HUB_DESCRIPTION);
   addServerOptions(hub);
+  registerMessages(hub, io, setStatus);
+  registerRegistries(hub, io);
   registerCommands(hub, io);
   hub
     .addHelpText("afterAll", VARIABLES_HELP)
-    .addHelpText("after", examples("hub", 'hub sql ann "select count(*) from messages"'))
-    .hook("preSubcommand", passOnFlags)
-    .hook("preAction", (_, command) => applyVariables(command, io))
+    .addHelpText("after", examples("hub", 'hub say ann "Where is my parcel?"', 'hub send sandbox ann "On its way"'))
+    .hook("preAction", (_, command) => {
+      if (command !== hub) passOnFlags(hub, command);
+      applyVariables(command, io);
+    })
     .allowExcessArguments()
     .action(async (flags: ServerFlags) => {
       if (hub.args.length > 0) {
         const names = hub.commands.map((each) => each.name()).join(", ");
-        throw new ConcordError("CONCORD_USAGE", `"${hub.args[0]}" is not a command of the hub, expected ${names}`);
+        throw usage(`"${hub.args[0]}" is not a command of the hub, expected ${names}`);
       }
       warnOfUnknownVariables(hub, io);
       setStatus(await serve(flags, io));
@@ -36,8 +42,9 @@ function passOnFlags(hub: Command, command: Command): void {
     const name = each.attributeName();
     if (hub.getOptionValueSource(name) !== "cli") continue;
     if (!command.options.some(({ long }) => long === each.long))
-      throw new ConcordError("CONCORD_USAGE", `--${each.name()} is a flag of the server, not of "${command.name()}"`);
-    command.setOptionValueWithSource(name, hub.getOptionValue(name), "cli");
+      throw usage(`--${each.name()} is a flag of the server, not of "${command.name()}"`);
+    if (command.getOptionValueSource(name) !== "cli")
+      command.setOptionValueWithSource(name, hub.getOptionValue(name), "cli");
   }
 }
 

@@ -1,9 +1,11 @@
+import { readFileSync } from "node:fs";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { CommandIo } from "../../node/cli/context.ts";
 import { suggestion } from "../../node/config/suggestion.ts";
 import { SERVICE_VARIABLES } from "../../node/config/service-variables.ts";
+import { readBoolean } from "../../node/config/values.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
-import { variable } from "../../node/text/file-text.ts";
+import { decodeText, variable } from "../../node/text/file-text.ts";
 
 export const LISTEN_DEFAULT = "127.0.0.1:8480";
 export const DATA_DIR_DEFAULT = ".concord/hub";
@@ -33,6 +35,41 @@ export function option(flags: string, description: string, { expected, parse }: 
   return fallback === undefined ? made : made.default(parse(fallback), fallback);
 }
 
+/** An option that collects a list. A parser may return several items. */
+export function repeatable(flags: string, description: string, parser: Parser): Option {
+  const made = option(flags, `${description}; repeatable`, parser);
+  const parse = made.parseArg?.bind(made);
+  return made.argParser((text, earlier: unknown[] = []) => earlier.concat(parse?.<unknown>(text, undefined)));
+}
+
+/** A flag without a value. Its variable is `true` or `false`. */
+export function switchOption(flags: string, description: string): Option {
+  return option(flags, description, { expected: "true or false", parse: readBoolean }).preset("true");
+}
+
+export const usage = (message: string): ConcordError => new ConcordError("CONCORD_USAGE", message);
+
+/** @param subject - starts the message of an error */
+export function readText(subject: string, path: string): string {
+  let bytes: Uint8Array;
+  try {
+    bytes = readFileSync(path);
+  } catch (cause) {
+    const message = `${subject} cannot be read (${(cause as NodeJS.ErrnoException).code}). Check its path`;
+    throw new ConcordError("CONCORD_CONFIGURATION_INVALID", message, { cause });
+  }
+  return decodeText(bytes, subject, "CONCORD_CONFIGURATION_INVALID");
+}
+
+/** Returns a file's text without the byte order mark and the line end that editors add. */
+export function readSecret(setting: string, path: string): string {
+  const subject = `The file "${path}" for ${setting}`;
+  const secret = readText(subject, path).trimEnd();
+  if (secret === "")
+    throw new ConcordError("CONCORD_CONFIGURATION_INVALID", `${subject} is empty. Save the value in it`);
+  return secret;
+}
+
 const variableOf = (each: Option): string => VARIABLE_PREFIX + each.name().replaceAll("-", "_").toUpperCase();
 
 /**
@@ -55,7 +92,11 @@ export function applyVariables(command: Command, { env }: CommandIo): void {
 
 /** A misspelled variable would otherwise leave its setting at the default without notice. */
 export function warnOfUnknownVariables(hub: Command, io: CommandIo): void {
-  const known = [hub, ...hub.commands].flatMap(({ options }) => options.map(variableOf));
+  const variablesOf = ({ options, commands }: Command): string[] => [
+    ...options.map(variableOf),
+    ...commands.flatMap(variablesOf),
+  ];
+  const known = variablesOf(hub);
   for (const name of Object.keys(io.env)) {
     if (!name.startsWith(VARIABLE_PREFIX) || known.includes(name) || SERVICE_VARIABLES.test(name)) continue;
     if (variable(io.env, name) !== undefined)

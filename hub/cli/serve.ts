@@ -3,11 +3,20 @@ import { type Command, Option } from "commander";
 import type { CommandIo } from "../../node/cli/context.ts";
 import { ServiceManager } from "../../node/cli/service-manager.ts";
 import { surviveSignals } from "../../node/cli/signals.ts";
-import { durationWithDaysMs, listenAddress, readBoolean } from "../../node/config/values.ts";
+import { durationWithDaysMs, listenAddress } from "../../node/config/values.ts";
 import { ConcordError, exitStatus } from "../../node/contract/errors.ts";
 import { jsonLogger, type LogLevel } from "../../node/observability/log.ts";
-import type { HubSettings } from "../server.ts";
-import { DATA_DIR_DEFAULT, integer, LISTEN_DEFAULT, option, type Parser, TEXT } from "./options.ts";
+import type { HubSettings, RunningHub } from "../server.ts";
+import {
+  DATA_DIR_DEFAULT,
+  integer,
+  LISTEN_DEFAULT,
+  option,
+  type Parser,
+  repeatable,
+  switchOption,
+  TEXT,
+} from "./options.ts";
 
 /** Every acknowledged change is durable, so a stop can be cut short. Kubernetes kills a pod after 30 seconds. */
 const STOP_MAX_MS = 25_000;
@@ -25,7 +34,14 @@ const DURATION: Parser = {
   parse: (text) => durationWithDaysMs(text) || undefined,
 };
 const LIST: Parser = { expected: "a list", parse: (text) => text.split(/[\s,]+/).filter((entry) => entry !== "") };
-const BOOLEAN: Parser = { expected: "true or false", parse: readBoolean };
+const PATHS: Parser = { expected: "a list", parse: (text) => text.split(/\s*,\s*/).filter((path) => path !== "") };
+const PUBLIC_URL: Parser = {
+  expected: "a URL such as https://hub.example.com, without a user or query",
+  parse(text) {
+    const url = /^https?:\/\/[^?#@]+$/i.test(text) ? URL.parse(text) : null;
+    return url?.href.replace(/\/+$/, "");
+  },
+};
 const RATE = integer(0, 1_000_000_000);
 
 const choice = (flags: string, description: string, choices: readonly string[], fallback: string): Option =>
@@ -38,10 +54,12 @@ export function addServerOptions(command: Command): void {
     option("--listen-grpc <host:port>", "address of the gRPC API, which is off by default", ADDRESS),
     option("--cert-file <path>", "certificate for TLS 1.3 (PEM), reloaded when it changes", TEXT),
     option("--key-file <path>", "private key of the certificate (PEM)", TEXT),
-    option("--allow-plain-http [boolean]", "serve other machines without TLS, as behind a proxy", BOOLEAN).preset(
-      "true",
-    ),
-    option("--allow-origins <origin,...>", "web pages that may call the API", LIST),
+    switchOption("--allow-plain-http [boolean]", "serve other machines without TLS, as behind a proxy"),
+    repeatable("--allow-origins <origin,...>", "web pages that may call the API", LIST),
+    option("--public-url <url>", "where channels reach the hub; without it, Telegram is polled", PUBLIC_URL),
+    option("--config-file <path>", "YAML file with accounts and endpoints, read again on SIGHUP", TEXT),
+    repeatable("--connectors <path,...>", "JavaScript files with further connectors", PATHS),
+    repeatable("--allow-addresses <range,...>", "private addresses, ranges and host names that the hub may call", LIST),
     option("--data-dir <path>", "directory for the store, history, audit log and key", TEXT, DATA_DIR_DEFAULT),
     option("--history <path>", "another directory for the history, or s3://<bucket>/<prefix>", TEXT),
     option("--flush-after <duration>", "quiet time before a person's changes go to Parquet", DURATION, "5m"),
@@ -74,14 +92,22 @@ export async function serve(flags: ServerFlags, io: CommandIo): Promise<number> 
   const logger = jsonLogger({ level: flags.logLevel });
   const interrupted = once(io.interrupted(), "abort");
   using manager = new ServiceManager(io.env, logger);
-  using _signals = surviveSignals(process.stderr.fd, () => manager.reloading());
-  const { startHub } = await import("../server.ts");
-  const hub = await startHub(flags, io.env, logger);
-  io.stdout(`The hub is ready at ${hub.url}\n`);
-  if (hub.grpcAddress !== undefined) io.stdout(`gRPC is at ${hub.grpcAddress}\n`);
-  if (flags.auth === "off") io.stdout("Auth is off: anyone who can connect can read and erase every history\n");
-  else if (hub.rootTokenFile !== undefined) io.stdout(`Root's token is in ${hub.rootTokenFile}\n`);
-  io.stdout(`Users and tokens are managed at the store: ${hub.storeUrl}\n`);
+  let reload: (() => void) | undefined;
+  using _signals = surviveSignals(process.stderr.fd, () => manager.reloading(reload));
+  const [{ startHub }, { readConfigFile }] = await Promise.all([import("../server.ts"), import("./config-file.ts")]);
+  const hub = await startHub(flags, io.env, logger, readConfigFile(flags.configFile));
+  let reloading = Promise.resolve();
+  if (flags.configFile !== undefined)
+    reload = () => {
+      reloading = reloading
+        .then(() => hub.configure(readConfigFile(flags.configFile)))
+        .then(
+          () => logger.info("Applied the configuration file"),
+          (error: unknown) =>
+            logger.error("The configuration file was not applied", { detail: (error as Error).message }),
+        );
+    };
+  io.stdout(startMessage(hub, flags, io));
   manager.ready("Serving clients");
 
   const failure = await Promise.race([hub.failed, interrupted.then(() => undefined)]);
@@ -96,6 +122,33 @@ export async function serve(flags: ServerFlags, io: CommandIo): Promise<number> 
   };
   io.interrupted().addEventListener("abort", exit);
   setTimeout(exit, STOP_MAX_MS).unref();
+  reload = undefined;
+  await reloading;
   await hub.close();
   return status;
+}
+
+function startMessage(
+  { url, grpcAddress, rootTokenFile, storeUrl }: RunningHub,
+  { auth, dataDir }: ServerFlags,
+  { env }: CommandIo,
+): string {
+  const local = url.replace(/\/\/(0\.0\.0\.0|\[::\]):/, "//localhost:");
+  const shellWord = (text: string): string => (/^[\w./:-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
+  const program = env["npm_command"] === undefined ? "concord" : "npx concord";
+  const flags = [
+    local === `http://${LISTEN_DEFAULT}` ? "" : ` --url=${shellWord(local)}`,
+    dataDir === DATA_DIR_DEFAULT ? "" : ` --data-dir=${shellWord(dataDir)}`,
+  ];
+  const lines = [
+    `The hub is ready at ${url}`,
+    `The console is at ${local}/console/`,
+    grpcAddress && `gRPC is at ${grpcAddress}`,
+    auth === "off"
+      ? "Auth is off: anyone who can connect can send messages, and read and erase every history"
+      : rootTokenFile && `Root's token is in ${rootTokenFile}`,
+    `Users and tokens are managed at the store: ${storeUrl}`,
+    `Try it in another terminal: ${program} hub say ann "Where is my parcel?"${flags.join("")}`,
+  ];
+  return lines.map((line) => (line === undefined ? "" : `${line}\n`)).join("");
 }

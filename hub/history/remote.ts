@@ -72,11 +72,11 @@ export class RemoteBackend implements Backend {
     const isRepeatable = Object.keys(json).every(
       (field) => ["status", "offset"].includes(field) || (field === "delta" && "offset" in json),
     );
-    return this.#json({ method: "PATCH", path, json, effect: isRepeatable ? "repeatable" : "write" });
+    return this.json({ method: "PATCH", path, json, effect: isRepeatable ? "repeatable" : "write" });
   }
 
   async delete(person: string, id: string): Promise<void> {
-    await this.#send({ method: "DELETE", path: pathOf(`${P}/messages/{id}`, { person, id }), effect: "repeatable" });
+    await this.send({ method: "DELETE", path: pathOf(`${P}/messages/{id}`, { person, id }), effect: "repeatable" });
   }
 
   async conversations(person: string, options: schema.PageOptions = {}): Promise<schema.Page<schema.Conversation>> {
@@ -84,7 +84,7 @@ export class RemoteBackend implements Backend {
   }
 
   async deleteConversation(person: string, conversation: string): Promise<void> {
-    await this.#send({
+    await this.send({
       method: "DELETE",
       path: pathOf(`${P}/conversations/{name}`, { person, name: conversation }),
       effect: "write",
@@ -109,16 +109,21 @@ export class RemoteBackend implements Backend {
     return { started, [Symbol.asyncIterator]: () => iterator };
   }
 
+  /** Resolves when the subscription to all people has started. It does not reconnect, because it cannot resume. */
+  async followAll(signal: AbortSignal): Promise<AsyncIterable<schema.HistoryEvent>> {
+    return this.#parse(await this.#open("/v1/events", signal));
+  }
+
   async sql(person: string, query: schema.SqlQuery, format: SqlFormat, signal?: AbortSignal): Promise<Uint8Array> {
     const call = { path: pathOf(`${P}/sql`, { person }), json: checked("query", schema.SqlQuery, query), signal };
     const headers = { accept: ACCEPT[format] };
     // A copy has a buffer of its own, so that Arrow's columns are aligned.
-    return new Uint8Array(await this.#send({ ...call, method: "POST", headers, effect: "read" }));
+    return new Uint8Array(await this.send({ ...call, method: "POST", headers, effect: "read" }));
   }
 
   async upload(person: string, content: AsyncIterable<Uint8Array>, options: UploadOptions): Promise<schema.FileInfo> {
     const path = pathOf(`${P}/files`, { person }, checkedUpload(options));
-    return this.#json({ method: "POST", path, content, effect: "write" });
+    return this.json({ method: "POST", path, content, effect: "write" });
   }
 
   async download(person: string, id: string): Promise<Download> {
@@ -128,7 +133,7 @@ export class RemoteBackend implements Backend {
   }
 
   async deleteFile(person: string, id: string): Promise<void> {
-    await this.#send({ method: "DELETE", path: pathOf(`${P}/files/{id}`, { person, id }), effect: "write" });
+    await this.send({ method: "DELETE", path: pathOf(`${P}/files/{id}`, { person, id }), effect: "write" });
   }
 
   async *export(person: string): AsyncGenerator<Uint8Array> {
@@ -140,7 +145,7 @@ export class RemoteBackend implements Backend {
   }
 
   async erase(person: string): Promise<void> {
-    await this.#send({ method: "DELETE", path: pathOf(P, { person }), effect: "write" });
+    await this.send({ method: "DELETE", path: pathOf(P, { person }), effect: "write" });
   }
 
   async people(options: schema.PageOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
@@ -148,12 +153,12 @@ export class RemoteBackend implements Backend {
   }
 
   async flush(): Promise<void> {
-    await this.#send({ method: "POST", path: "/v1/flush", effect: "repeatable", isLong: true });
+    await this.send({ method: "POST", path: "/v1/flush", effect: "repeatable", isLong: true });
   }
 
   async backup(target: string): Promise<schema.BackupReport> {
     const json = checked("backup", schema.BackupRequest, { target });
-    return this.#json({ method: "POST", path: "/v1/backup", json, effect: "write", isLong: true });
+    return this.json({ method: "POST", path: "/v1/backup", json, effect: "write", isLong: true });
   }
 
   close(): Promise<void> {
@@ -211,14 +216,15 @@ export class RemoteBackend implements Backend {
   }
 
   #get<Result>(path: string): Promise<Result> {
-    return this.#json({ method: "GET", path, effect: "read" });
+    return this.json({ method: "GET", path, effect: "read" });
   }
 
-  #send(call: RemoteCall): Promise<Buffer> {
+  /** The commands call the routes of delivery with this method and with `json`. */
+  send(call: RemoteCall): Promise<Buffer> {
     return this.#connection.call(call, (response) => this.#connection.bytes(response));
   }
 
-  #json<Result>(call: RemoteCall): Promise<Result> {
+  json<Result>(call: RemoteCall): Promise<Result> {
     return this.#connection.call(call, (response) => this.#read<Result>(response));
   }
 

@@ -15,7 +15,7 @@ import { join, relative } from "node:path";
 import { connect } from "node:tls";
 import { unzipSync } from "fflate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { rootTokenFor } from "../../hub/cli/commands.ts";
+import { rootTokenFor } from "../../hub/cli/client.ts";
 import { HUB_COMMANDS, hubAdviceFor } from "../../hub/cli/hub.ts";
 import { History } from "../../hub/history/index.ts";
 import { packagePath } from "../../node/package.ts";
@@ -209,7 +209,16 @@ test.each([
   [["--keep-history=0d"], {}, 64, "Expected a positive duration"],
   [["--data-dir="], {}, 64, "not empty"],
   [[], { CONCORD_HUB_ENCRYPTION: "no" }, 78, 'CONCORD_HUB_ENCRYPTION is "no". Allowed choices are on, off'],
-  [["say", "ann"], {}, 64, '"say" is not a command of the hub'],
+  [["shout", "ann"], {}, 64, '"shout" is not a command of the hub'],
+  [["--public-url=https://ann:secret@hub.example"], {}, 64, "without a user or query"],
+  [["--connectors=missing.js"], {}, 74, "Cannot load the connector missing.js"],
+  [[], { CONCORD_HUB_CONFIG_FILE: "missing.yaml" }, 78, '"missing.yaml" cannot be read (ENOENT)'],
+  [["tail", "--after=3"], {}, 64, "Name the person"],
+  [["say", "", "hi"], {}, 64, "address is empty"],
+  [["send", "sandbox", "ann", "--file=missing.png"], {}, 64, '"missing.png" is not a file'],
+  [["account", "add", "bot", "telegram", "--set", "123:secret"], {}, 64, "An argument of --set has no name. Write"],
+  [["account", "add", "bot", "telegram", "--set-file", "token=missing"], {}, 78, '"missing" for token cannot be read'],
+  [["account", "remove", ".."], {}, 64, "is not the name of an account"],
   [["--auth=off", "erase", "ann"], {}, 64, "--auth is a flag of the server"],
   [["sql", "ann", "select 1", "--url=hub"], {}, 64, "Expected a URL"],
 ])("concord hub %j with %j is rejected before it creates anything", async (argv, env, status, message) => {

@@ -359,7 +359,7 @@ export const ROOMS: readonly Room[] = [
       "node/backup/file-place.ts",
       "node/storage/root-token-file.ts",
     ],
-    packages: ["node:", "commander"],
+    packages: ["node:", "commander", "js-yaml", "mime"],
   },
   {
     folder: "hub/",

@@ -117,7 +117,7 @@ const COMMAND_GROUPS: readonly (readonly [title: string, words: readonly string[
   ["Users and their rights", ["login", "logout", "user", "role", "token", "tenant", "issuer", "auth", "audit"]],
   ["Backups and moving from etcd", ["snapshot", "migrate"]],
   ["Running members", ["dev", "config", "cert"]],
-  ["The message history", ["hub"]],
+  ["The hub", ["hub"]],
   ["Tools", ["report", "bench", "completion"]],
 ];
 

@@ -30,9 +30,11 @@ export const titleOf = (value: unknown): string | undefined =>
     ?.slice(0, 1000)
     .replace(/\p{Cs}/gu, "\ufffd");
 
+export const present = (fields: Fields): Fields =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+
 /** Leaves out undefined fields. The values come from a file, and the backend checks their types. */
-export const messageOf = (fields: Fields & { id: unknown }): Draft["message"] =>
-  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Draft["message"];
+export const messageOf = (fields: Fields & { id: unknown }): Draft["message"] => present(fields) as Draft["message"];
 
 /** Integers beyond 2^53 become strings, because a number would round them. */
 export const exactNumber = (source: string): number | string =>

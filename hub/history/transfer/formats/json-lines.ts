@@ -1,4 +1,4 @@
-import { NewMessage } from "../../schema.ts";
+import { FileReference, NewMessage, SENDING_STATUSES } from "../../schema.ts";
 import {
   contentIds,
   type Digest,
@@ -9,6 +9,7 @@ import {
   type Item,
   listOf,
   messageOf,
+  present,
   skip,
   textOf,
 } from "./draft.ts";
@@ -58,6 +59,28 @@ function split(line: Fields): { known: Fields; extra: Fields } {
   return { known, extra: Object.fromEntries(extra) };
 }
 
+const CHANNEL_STATUSES: readonly unknown[] = ["received", ...SENDING_STATUSES];
+
+/**
+ * Only a channel can give a message its status, and an imported `accepted` must never be sent. So the message becomes
+ * `complete`, and the fields that it cannot keep join the unknown ones, which go into `content`.
+ */
+function offChannel({ known, extra }: ReturnType<typeof split>): ReturnType<typeof split> {
+  const { status, edited, files, ...rest } = known;
+  const all = listOf(files).map(fieldsOf);
+  const isReceived = (file: Fields): boolean => Object.keys(file).some((name) => !(name in FileReference.properties));
+  if (!CHANNEL_STATUSES.includes(status) && !("account" in extra && all.some(isReceived))) return { known, extra };
+  const references = all
+    .filter(({ id, url }) => (id ?? url) !== undefined)
+    .map(({ id, url, name, type, bytes }) =>
+      present({ id, url: id === undefined ? url : undefined, name, type, bytes }),
+    );
+  return {
+    known: { ...rest, status: "complete", ...(references.length > 0 && { files: references }) },
+    extra: { ...present({ status, edited, files: all.some(isReceived) ? files : undefined }), ...extra },
+  };
+}
+
 /** Names everyone whose messages a line has. */
 export const peopleOf = (line: Fields): string[] =>
   [line, ...listOf(line["messages"])].flatMap((part) => textOf(split(fieldsOf(part)).known["person"]) ?? []);
@@ -80,7 +103,7 @@ export class JsonLinesReader {
 
   *read(line: Fields, where: string): Generator<Item, void, undefined> {
     const { messages, ...header } = line;
-    if (!Array.isArray(messages)) return yield* this.#message(split(line), where);
+    if (!Array.isArray(messages)) return yield* this.#message(offChannel(split(line)), where);
     if (messages.length === 0) return yield skip(where, 'the list "messages" is empty');
     const { known, extra } = split(header);
     const { id, person, conversation, time, ...rest } = known;

@@ -1,0 +1,53 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import type { Command } from "commander";
+import type { OutputFormat } from "../../node/cli/context.ts";
+import { addOutputOption } from "../../node/cli/output.ts";
+import { clientTlsFromFiles } from "../../node/client/client-tls.ts";
+import { isOfThisMachine, listenAddress } from "../../node/config/values.ts";
+import { RootTokenFile } from "../../node/storage/root-token-file.ts";
+import type { RemoteBackend } from "../history/remote.ts";
+import type { ConnectOptions } from "../history/remote-connection.ts";
+import { DATA_DIR_DEFAULT, LISTEN_DEFAULT, option, type Parser, TEXT } from "./options.ts";
+
+export interface ClientFlags {
+  readonly url: URL;
+  readonly dataDir: string;
+  readonly tokenFile?: string;
+  readonly cacert?: string;
+  readonly output: OutputFormat;
+}
+
+const HUB_URL: Parser = {
+  expected: `a URL such as http://${LISTEN_DEFAULT}`,
+  parse: (text) => (/^https?:\/\//i.test(text) ? (URL.parse(text) ?? undefined) : undefined),
+};
+
+/** Adds a command that calls a running hub. */
+export function clientCommand(parent: Command, usage: string, description: string): Command {
+  return addOutputOption(parent.command(usage).description(description))
+    .addOption(option("--url <url>", "address of the hub", HUB_URL, `http://${LISTEN_DEFAULT}`))
+    .addOption(option("--token-file <path>", "file with a token; on loopback, root's token is the default", TEXT))
+    .addOption(option("--data-dir <path>", "the hub's directory, which has root's token", TEXT, DATA_DIR_DEFAULT))
+    .addOption(option("--cacert <path>", "CA certificates of the hub (PEM)", TEXT));
+}
+
+export function connectOptions({ url, tokenFile, dataDir, cacert }: ClientFlags): ConnectOptions {
+  return { url: url.href, tokenFile: tokenFile ?? rootTokenFor(url, dataDir), tls: clientTlsFromFiles({ ca: cacert }) };
+}
+
+/** Runs `work` with a connection to the hub. */
+export async function withHub<Result>(
+  flags: ClientFlags,
+  work: (hub: RemoteBackend) => Promise<Result>,
+): Promise<Result> {
+  const { RemoteBackend } = await import("../history/remote.ts");
+  const hub = new RemoteBackend(connectOptions(flags));
+  return work(hub).finally(() => hub.close());
+}
+
+/** Root's token opens every history, so it never leaves this machine unless the user names its file. */
+export function rootTokenFor(url: URL, dataDir: string): string | undefined {
+  const { path } = new RootTokenFile(join(dataDir, "store"));
+  return isOfThisMachine(listenAddress(`http://${url.hostname}:0`)) && existsSync(path) ? path : undefined;
+}

@@ -1,0 +1,68 @@
+import { dirname, resolve } from "node:path";
+import { FAILSAFE_SCHEMA, loadAll, mergeTag, nullCoreTag, YAMLException } from "js-yaml";
+import { suggestion } from "../../node/config/suggestion.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
+import type { HubConfig } from "../server.ts";
+import { readSecret, readText } from "./options.ts";
+
+type Fields = Record<string, unknown>;
+
+/** It has no numbers, which would round long ids and drop leading zeros. The hub converts numeric settings later. */
+const SCHEMA = FAILSAFE_SCHEMA.withTags(nullCoreTag, mergeTag);
+const SECTIONS = ["accounts", "endpoints"];
+/** A secret is a setting or a header. The limit also ends the search in aliases that contain themselves. */
+const SECRET_DEPTH = 2;
+
+const isMap = (value: unknown): value is Fields => typeof value === "object" && value !== null && !Array.isArray(value);
+const mapValues = (fields: Fields, map: (value: unknown, name: string) => unknown): Fields =>
+  Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, map(value, name)]));
+const invalid = (message: string): ConcordError => new ConcordError("CONCORD_CONFIGURATION_INVALID", message);
+
+/** Reads `--config-file`, and the secrets that it names. Its errors quote no value. */
+export function readConfigFile(path: string | undefined): HubConfig {
+  if (path === undefined) return {};
+  const subject = `The configuration file "${path}"`;
+  const content = parse(subject, readText(subject, path)) ?? {};
+  if (!isMap(content)) throw invalid(`${subject} is not a map. Start it with "accounts:" or "endpoints:"`);
+  const unknown = Object.keys(content).find((name) => !SECTIONS.includes(name));
+  if (unknown !== undefined)
+    throw invalid(
+      `${subject} has the section "${unknown}", expected accounts or endpoints${suggestion(unknown, SECTIONS)}`,
+    );
+
+  const withSecrets = (value: unknown, what: string, depth: number): unknown => {
+    if (!isMap(value) || depth > SECRET_DEPTH) return value;
+    if (depth === 0 || Object.keys(value).join() !== "file")
+      return mapValues(value, (inner, name) => withSecrets(inner, `${what}.${name}`, depth + 1));
+    if (typeof value["file"] !== "string") throw invalid(`${subject} has no path in ${what}. Write {file: <path>}`);
+    return readSecret(`${what} in "${path}"`, resolve(dirname(path), value["file"]));
+  };
+  const section = (name: string): Fields => {
+    const entries = content[name] ?? {};
+    if (!isMap(entries)) throw invalid(`${subject} has "${name}" that is not a map. Write each entry as "<name>:"`);
+    return mapValues(entries, (entry, key) => {
+      const what = `${name}.${key}`;
+      if (!isMap(entry)) throw invalid(`${subject} has no settings in ${what}. Indent them below the name`);
+      // Nobody could learn a secret that the hub creates at its start.
+      if (name === "endpoints" && (entry["secret"] ?? null) === null)
+        throw invalid(`${subject} has no secret in ${what}. Create one with: echo "whsec_$(openssl rand -base64 32)"`);
+      return withSecrets(entry, what, 0);
+    });
+  };
+  return { accounts: section("accounts"), endpoints: section("endpoints") };
+}
+
+function parse(subject: string, text: string): unknown {
+  let documents: unknown[];
+  try {
+    documents = loadAll(text, { schema: SCHEMA }).filter((document) => document !== null);
+  } catch (error) {
+    if (!(error instanceof YAMLException)) throw error;
+    // A secret that starts with * or ! is read as an alias or a tag, which the reason would quote.
+    const reason = error.reason.replace(/ ?[:"!].*/s, "");
+    const line = error.mark === undefined ? "" : ` in line ${error.mark.line + 1}`;
+    throw invalid(`${subject} is not valid YAML${line}: ${reason}. Check the indentation, and put values in quotes`);
+  }
+  if (documents.length > 1) throw invalid(`${subject} has ${documents.length} documents. Merge them into one`);
+  return documents[0];
+}

@@ -1,0 +1,163 @@
+import { randomUUID } from "node:crypto";
+import { createReadStream, statSync } from "node:fs";
+import { basename } from "node:path";
+import type { Command } from "commander";
+import { examples, print } from "../../node/cli/output.ts";
+import type { StreamingIo } from "../../node/cli/program.ts";
+import { idempotencyHeader } from "../../node/client/rest-call.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
+import type { AccountInfo } from "../delivery/schema.ts";
+import type { RemoteBackend } from "../history/remote.ts";
+import type { FileReference, HistoryEvent, Message } from "../history/schema.ts";
+import { clientCommand, type ClientFlags, withHub } from "./client.ts";
+import { formatEvent, formatOutcome, oneLine } from "./format.ts";
+import { integer, option, repeatable, switchOption, TEXT, usage } from "./options.ts";
+
+interface SendFlags extends ClientFlags {
+  readonly file?: readonly string[];
+  readonly person?: string;
+  readonly choice?: readonly string[];
+  readonly replyTo?: string;
+  readonly idempotencyKey?: string;
+  readonly wait?: boolean;
+}
+
+type TailFlags = ClientFlags & { readonly after?: number };
+
+const TAIL_MESSAGES = 10;
+const isLink = (file: string): boolean => /^https?:\/\//i.test(file);
+
+/** The commands that write and follow messages. */
+export function registerMessages(hub: Command, io: StreamingIo, setStatus: (status: number) => void): void {
+  clientCommand(hub, "say <address> <text>", "play a person who writes to the account `sandbox`")
+    .addOption(option("--choice <id>", "the choice that the person picks", TEXT))
+    .action(async (address: string, text: string, flags: ClientFlags & { readonly choice?: string }) => {
+      const person = `sandbox:${address}`;
+      const { checkedName } = await import("../history/input.ts");
+      // A hook accepts anything, so the hub would store a message with an invalid address as a notice.
+      for (const name of [address, person]) checkedName("address", name);
+      const json = { messages: [{ from: address, channelId: randomUUID(), text, choice: flags.choice }] };
+      await withHub(flags, (at) => at.send({ method: "POST", path: "/v1/hooks/sandbox", json, effect: "repeatable" }));
+      print(io, flags.output, { person, address, text }, () => `Received from ${oneLine(person)}\n`);
+    });
+  clientCommand(hub, "send <account> <to> [text]", "send a message through an account")
+    .addOption(repeatable("--file <path>", "attach a file, or an http or https URL", TEXT))
+    .addOption(option("--person <name>", "history that gets the files, if the person has had another address", TEXT))
+    .addOption(repeatable("--choice <id=text>", "add a button; without an id, its text is the id", TEXT))
+    .addOption(option("--reply-to <id>", "the message that this one replies to", TEXT))
+    .addOption(option("--idempotency-key <key>", "makes a repeated command send nothing", TEXT))
+    .addOption(switchOption("--wait", "wait for the channel, and exit with status 1 if the message fails"))
+    .addHelpText("after", examples('hub send sandbox ann "On its way"', "hub send bot -1001234567890 Hello --wait"))
+    .action((account: string, to: string, text: string | undefined, flags: SendFlags) =>
+      withHub(flags, async (at) => {
+        const accepted = await send(at, { account, to, text }, flags);
+        const message = flags.wait === true ? await outcomeOf(at, accepted, io.interrupted()) : accepted;
+        print(io, flags.output, message, () => formatOutcome(message));
+        if (message.status === "failed") setStatus(1);
+      }),
+    );
+  clientCommand(
+    hub,
+    "tail [person]",
+    `print each change as it happens; for a person, the last ${TAIL_MESSAGES} messages first`,
+  )
+    .addOption(option("--after <number>", "start after this change; 0 prints every message", integer(0, 2 ** 53 - 1)))
+    .action((person: string | undefined, flags: TailFlags) =>
+      withHub(flags, async (at) => {
+        for await (const event of person === undefined ? allEvents(at, flags, io) : eventsOf(at, person, flags, io)) {
+          print(io, flags.output, event, () => formatEvent(event, person === undefined));
+          await io.drained();
+        }
+      }),
+    );
+}
+
+async function send(
+  hub: RemoteBackend,
+  request: { readonly account: string; readonly to: string; readonly text: string | undefined },
+  { file: given = [], choice, replyTo, idempotencyKey = randomUUID(), ...flags }: SendFlags,
+): Promise<Message> {
+  const paths = given.filter((file) => !isLink(file));
+  const missing = paths.find((path) => statSync(path, { throwIfNoEntry: false })?.isFile() !== true);
+  if (missing !== undefined) throw usage(`"${missing}" is not a file. Give --file a path, or an http or https URL`);
+  const person = paths.length === 0 ? "" : (flags.person ?? (await personOf(hub, request.account, request.to)));
+  const choices = choice?.map((each) => ({ id: each.replace(/=.*/s, ""), text: each.replace(/^.*?=/s, "") }));
+  const headers = idempotencyHeader(Buffer.from(idempotencyKey));
+  const files: FileReference[] = [];
+  try {
+    for (const file of given) files.push(isLink(file) ? { url: file } : await upload(hub, person, file));
+    const json = { ...request, choices, replyTo, files: files.length > 0 ? files : undefined };
+    return await hub.json<Message>({ method: "POST", path: "/v1/messages", headers, json, effect: "repeatable" });
+  } catch (error) {
+    if (ConcordError.is(error) && error.outcome === "failed")
+      await Promise.allSettled(files.flatMap(({ id }) => (id === undefined ? [] : hub.deleteFile(person, id))));
+    throw error;
+  }
+}
+
+async function upload(hub: RemoteBackend, person: string, path: string): Promise<FileReference> {
+  const { default: mime } = await import("mime");
+  async function* content(): AsyncGenerator<Uint8Array> {
+    try {
+      yield* createReadStream(path) as AsyncIterable<Buffer>;
+    } catch (cause) {
+      const { code } = cause as NodeJS.ErrnoException;
+      throw new ConcordError("CONCORD_FILE_FAILED", `Cannot read "${path}" (${code}). Check its permissions`, {
+        cause,
+      });
+    }
+  }
+  return hub.upload(person, content(), { name: basename(path), type: mime.getType(path) ?? undefined });
+}
+
+/** An attachment belongs to a history, whose name has the channel's form of the address. */
+async function personOf(hub: RemoteBackend, account: string, to: string): Promise<string> {
+  const { BUILT_IN } = await import("../connectors/index.ts");
+  const path = `/v1/accounts/${encodeURIComponent(account)}`;
+  const { type } = await hub.json<AccountInfo>({ method: "GET", path, effect: "read" });
+  const connector = BUILT_IN.find(({ name }) => name === type);
+  try {
+    return `${connector?.hasOwnAddresses === true ? account : type}:${connector?.address?.(to) ?? to}`;
+  } catch (cause) {
+    throw usage(`The message cannot be sent: ${(cause as Error).message}`);
+  }
+}
+
+async function outcomeOf(hub: RemoteBackend, message: Message, signal: AbortSignal): Promise<Message> {
+  if (message.status !== "accepted") return message;
+  for await (const { type, data } of hub.follow(message.person, { after: message.changed, signal })) {
+    if (type === "person.erased") return { ...message, status: "deleted" };
+    if (type !== "message.delta" && data.id === message.id && data.status !== "accepted") return data;
+  }
+  throw new ConcordError("CONCORD_CANCELLED", `The wait was interrupted. The hub will still send ${message.id}`);
+}
+
+async function* eventsOf(
+  hub: RemoteBackend,
+  person: string,
+  flags: TailFlags,
+  io: StreamingIo,
+): AsyncGenerator<HistoryEvent> {
+  let { after } = flags;
+  if (after === undefined) {
+    const { items, changed } = await hub.list(person, { limit: TAIL_MESSAGES });
+    const timestamp = new Date().toISOString();
+    for (const data of items.toReversed()) yield { type: "message.stored", timestamp, data };
+    after = changed;
+  }
+  yield* hub.follow(person, { after, signal: io.interrupted() });
+}
+
+/** This stream cannot be resumed. It fails when it breaks, because reconnecting would hide a gap. */
+async function* allEvents(hub: RemoteBackend, { after }: TailFlags, io: StreamingIo): AsyncGenerator<HistoryEvent> {
+  if (after !== undefined) throw usage("--after counts the changes of one person. Name the person");
+  const signal = io.interrupted();
+  try {
+    const events = await hub.followAll(signal);
+    io.stderr("Waiting for messages. Press Ctrl-C to stop\n");
+    yield* events;
+    throw new ConcordError("CONCORD_UNREACHABLE", "The hub has stopped");
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+}

@@ -1,0 +1,96 @@
+import type { Command } from "commander";
+import { examples, print } from "../../node/cli/output.ts";
+import type { StreamingIo } from "../../node/cli/program.ts";
+import type { AccountInfo, EndpointInfo } from "../delivery/schema.ts";
+import type { Page } from "../history/schema.ts";
+import { clientCommand, type ClientFlags, withHub } from "./client.ts";
+import { formatSaved, formatTable, oneLine } from "./format.ts";
+import { readSecret, repeatable, TEXT, usage } from "./options.ts";
+
+interface AddFlags extends ClientFlags {
+  readonly set?: readonly string[];
+  readonly setFile?: readonly string[];
+}
+
+type Info = AccountInfo | EndpointInfo;
+
+const KINDS = [
+  {
+    kind: "account",
+    description: "bots, phone numbers and Pages that send and receive",
+    argument: "type",
+    columns: ["name", "type", "state", "waiting", "problem"],
+    example: "hub account add bot telegram --set-file token=bot.token",
+  },
+  {
+    kind: "endpoint",
+    description: "URLs of applications that get events",
+    argument: "url",
+    columns: ["name", "url", "state", "waiting", "failed", "problem"],
+    example: "hub endpoint add app http://127.0.0.1:3000/events --set types=message.received,message.failed",
+  },
+] as const;
+
+/** `account` and `endpoint`, each with `add`, `list` and `remove`. */
+export function registerRegistries(hub: Command, io: StreamingIo): void {
+  for (const { kind, description, argument, columns, example } of KINDS) {
+    const parent = hub.command(kind).description(description);
+    const pathOf = (name: string): string => {
+      // A URL parser would remove these from the path.
+      if (/^\.{0,2}$/.test(name))
+        throw usage(`"${name}" is not the name of an ${kind}. Start it with a letter or digit`);
+      return `/v1/${kind}s/${encodeURIComponent(name)}`;
+    };
+    clientCommand(parent, `add <name> <${argument}>`, `add an ${kind}, or replace its settings`)
+      .addOption(repeatable("--set <name=value>", "a setting, such as perSecond=5 or headers.X-Api-Key=1", TEXT))
+      .addOption(repeatable("--set-file <name=path>", "a setting from a file, for secrets", TEXT))
+      .addHelpText("after", examples(example))
+      .action(async (name: string, value: string, flags: AddFlags) => {
+        const json = { ...settingsOf(kind, flags), [argument]: value };
+        // A retry would not return a secret that the lost attempt has created.
+        const info = await withHub(flags, (at) =>
+          at.json<Info>({ method: "PUT", path: pathOf(name), json, effect: "write" }),
+        );
+        print(io, flags.output, info, () => formatSaved(kind, info));
+      });
+    clientCommand(parent, "list", `list the ${kind}s with their state`).action((flags: ClientFlags) =>
+      withHub(flags, async (at) => {
+        const items: Info[] = [];
+        for (let query: string | undefined = ""; query !== undefined;) {
+          const page: Page<Info> = await at.json({ method: "GET", path: `/v1/${kind}s${query}`, effect: "read" });
+          items.push(...page.items);
+          query = page.cursor && `?cursor=${encodeURIComponent(page.cursor)}`;
+        }
+        print(io, flags.output, { items }, () => formatTable(columns, items));
+      }),
+    );
+    clientCommand(parent, "remove <name>", `remove an ${kind}, and give up what waits in its queue`).action(
+      async (name: string, flags: ClientFlags) => {
+        await withHub(flags, (at) => at.send({ method: "DELETE", path: pathOf(name), effect: "write" }));
+        print(io, flags.output, { name, removed: true }, () => `Removed the ${kind} "${oneLine(name)}"\n`);
+      },
+    );
+  }
+}
+
+/** Values stay strings, so that long ids are exact. The hub converts those that its schema has as numbers. */
+function settingsOf(kind: string, { set = [], setFile = [] }: AddFlags): object {
+  const split = (flag: string, given: string): [string, string] => {
+    const at = given.indexOf("=");
+    // The argument may be a secret, so the error does not quote it.
+    if (at < 1)
+      throw usage(`An argument of ${flag} has no name. Write it as name=${flag === "--set" ? "value" : "path"}`);
+    return [given.slice(0, at).trim(), given.slice(at + 1)];
+  };
+  const pairs = [
+    ...set.map((each) => split("--set", each)),
+    ...setFile.map((each) => split("--set-file", each)).map(([name, path]) => [name, readSecret(name, path)] as const),
+  ];
+  const settings = new Map<string, unknown>();
+  for (const [name, value] of pairs) {
+    const header = /^headers\.(.*)/.exec(name)?.[1];
+    if (header !== undefined) settings.set("headers", { ...(settings.get("headers") as object), [header]: value });
+    else settings.set(name, kind === "endpoint" && name === "types" ? (value.match(/[^\s,]+/g) ?? []) : value);
+  }
+  return Object.fromEntries(settings);
+}
