@@ -9,6 +9,7 @@ export type Settings = Readonly<Record<string, unknown>>;
 
 interface Field {
   readonly type?: unknown;
+  readonly anyOf?: readonly Field[];
   readonly default?: unknown;
   readonly description?: string;
   readonly pattern?: string;
@@ -46,9 +47,9 @@ export function normalized(schema: TSchema, body: unknown, old: Settings = {}): 
     throw invalid("The settings are not an object, expected a JSON object");
   const fields = fieldsOf(schema);
   return mapSettings(body as Settings, (value, name) => {
-    const { type, readOnly } = fields[name] ?? {};
+    const { type, anyOf = [], readOnly } = fields[name] ?? {};
     if (readOnly === true) throw invalid(`${name} is set by the hub. Remove it`);
-    if (typeof value === "number" && type === "string") {
+    if (typeof value === "number" && (type === "string" || anyOf.some((one) => one.type === "string"))) {
       if (Number.isSafeInteger(value)) return String(value);
       throw invalid(`${name} is a number that cannot be read exactly. Put it in quotes`);
     }
@@ -69,7 +70,7 @@ export function validated(what: string, schema: TSchema, settings: Settings): Se
     const help = field.description?.replace(/\.$/, "") ?? "See the connector's settings";
     const note = field.writeOnly === true ? " (a stored secret is kept only for the same type and host)" : "";
     if (value === undefined && required.includes(name)) throw invalid(`${what}.${name} is missing${note}. ${help}`);
-    if (value !== undefined && field.pattern !== undefined && !fits(field, value))
+    if (value !== undefined && (field.pattern ?? field.anyOf) !== undefined && !fits(field, value))
       throw invalid(`${what}.${name} has the wrong format. ${help}`);
   }
   return checked(what, schema, settings) as Settings;

@@ -3,6 +3,7 @@ import type { Logger } from "../../node/observability/log.ts";
 import type { Received, Retry } from "../connectors/connector.ts";
 import { ignore } from "../history/mutex.ts";
 import type { ActiveAccount } from "./accounts.ts";
+import { retryAfter } from "./context.ts";
 import type { HttpClient } from "./http-client.ts";
 import { type StorageOptions, Table } from "./registry.ts";
 import type { AccountInfo } from "./schema.ts";
@@ -104,7 +105,7 @@ export class Upkeep {
       const { account } = run;
       const startMs = performance.now();
       const attempt = step === "poll" ? this.#poll(account, signal) : this.#check(account, signal);
-      const outcome = await attempt.catch(retryOf);
+      const outcome = await attempt.catch(retryAfter);
       if (signal.aborted) return;
       const event = { step, target: account.name, durationMs: performance.now() - startMs };
       if (typeof outcome === "number") {
@@ -148,8 +149,4 @@ export class Upkeep {
     if (checked?.settings !== undefined) await this.#renew(account, checked.settings);
     return DAY_MS;
   }
-}
-
-function retryOf(error: unknown): Retry {
-  return { result: "retry", cause: "channel", detail: error instanceof Error ? error.message : String(error) };
 }

@@ -20,7 +20,7 @@ export const pager = (methods: Partial<Connector> = {}): Connector => ({
   name: "pager",
   settings: Type.Object({
     token: Type.String({ writeOnly: true, pattern: "^\\S+$", description: "The token from the provider." }),
-    id: Type.Optional(Type.String()),
+    id: Type.Optional(Type.Union([Type.String(), Type.Integer()])),
     loud: Type.Optional(Type.Boolean()),
     renewedMs: Type.Optional(Type.Integer({ readOnly: true })),
     apiUrl: Type.String({ default: API_URL }),
