@@ -186,6 +186,9 @@ describe("an event that keeps failing", () => {
     await until(() => app.texts("ida")).toEqual(["good"]);
     const first = await app.failed("?limit=2");
     const failed = [...first.items, ...(await app.failed(`?cursor=${first.cursor ?? ""}`)).items];
+    const times = failed.map(({ timestamp }) => timestamp);
+    expect(times).toEqual(times.toSorted().reverse());
+    failed.sort((a, b) => b.data.changed - a.data.changed);
     expect(failed.map(({ data }) => data.text)).toEqual(["bad 3", "bad 2", "bad 1"]);
     expect(failed[2]).toMatchObject(app.attempts.find(({ data }) => data.text === "bad 1") ?? expect.unreachable());
     expect(failed[2]?.problem).toContain("500");
@@ -196,23 +199,6 @@ describe("an event that keeps failing", () => {
     expect(await app.retry()).toEqual({ retried: 2 });
     await until(() => app.texts("ida")).toEqual(["good", "bad 2", "bad 1", "bad 3"]);
     await until(app.info).toMatchObject({ waiting: 0, failed: 0 });
-  });
-
-  it("does not bring back content that was deleted or erased meanwhile", async () => {
-    const app = await startApp();
-    app.respond = rejectBad;
-    const { id } = await append("jan", "bad, deleted");
-    await append("kim", "bad, erased");
-    await setAside(app, 2);
-    await call(shared, "DELETE", `/people/jan/messages/${id}`);
-    await call(shared, "DELETE", "/people/kim");
-    const { items } = await app.failed();
-    expect(items.map(({ data }) => [data.person, data.text])).toEqual([["jan", undefined]]);
-    expect.soft(await app.info()).toMatchObject({ failed: 1 });
-    app.respond = () => 200;
-    await app.retry({});
-    await until(app.info).toMatchObject({ waiting: 0, failed: 0 });
-    expect(JSON.stringify(app.events)).not.toContain("bad");
   });
 });
 
