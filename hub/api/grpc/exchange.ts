@@ -189,7 +189,7 @@ class GrpcExchange implements CommonExchange {
 /** Divides the fields of a request among the path, the query and the body of its route. */
 function split(route: ProtectedRoute, request: Json): { names: Record<string, string>; query: Json; body: Json } {
   const inPath = [...route.path.matchAll(/\{(\w+)\}/g)].map(([, name = ""]) => name);
-  const missing = inPath.find((name) => (request[name] ?? "") === "");
+  const missing = inPath.find((name) => typeof request[name] !== "string" || request[name] === "");
   if (missing !== undefined) throw invalid(`${missing} is empty. Set it in the request`);
   const [names, query, body]: [Record<string, string>, Json, [string, unknown][]] = [{}, {}, []];
   for (const [name, value] of Object.entries(request)) {
