@@ -13,6 +13,11 @@ type Scalar = "string" | "bytes" | "bool" | "double" | "int32" | "uint32" | "uin
 const LENGTH_DELIMITED = 2;
 /** One level of JSON is a `Value` and a `Struct`. The exact limit is checked later, as for REST. */
 const DEPTH_MAX = 2 * LIMITS.jsonDepth + 8;
+const SCALARS: Readonly<Record<string, string[]>> = {
+  string: ["string"],
+  boolean: ["bool"],
+  number: ["double", "uint32"],
+};
 const WIRE_TYPES: Readonly<Record<string, number | undefined>> = protobuf.types.basic;
 
 const scalarOf = (field: Field): Scalar =>
@@ -125,7 +130,7 @@ function fromRest({ name, fields }: Type, json: unknown): Json {
   if (!("settings" in fields)) return json as Json;
   // A loaded connector may use the name of a built-in setting for another type.
   const hasField = ([key, value]: [string, unknown]): boolean =>
-    key !== "settings" && key in fields && (fields[key]?.type === "string") === (typeof value === "string");
+    SCALARS[typeof value]?.includes(fields[key]?.type ?? "") === true;
   const groups = Map.groupBy(Object.entries(json as Json), hasField);
   const others = groups.get(false);
   return { ...Object.fromEntries(groups.get(true) ?? []), settings: others && Object.fromEntries(others) };

@@ -79,6 +79,8 @@ class GrpcExchange implements CommonExchange {
     await access.authenticate(headers["authorization"], demandOf(method, {}, remoteAddress));
     const first = await this.#read();
     if (first === undefined) throw invalid("The call has no request message. Send one");
+    if (stream.method.requestStream !== true && (await this.#read()) !== undefined)
+      throw invalid("The call has more than one request message. Send one");
     const route = routeOf(stream.method.name, first);
     this.observation.route = { ...this.observation.route, id: route.id };
     const { names, query, body } = split(route, first);
