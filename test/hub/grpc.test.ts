@@ -12,7 +12,7 @@ import { ConcordError } from "../../node/contract/errors.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { FaultProxy } from "../support/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../support/hub.ts";
-import { serverTls } from "../support/tls.ts";
+import { serverTls } from "../support/server-tls.ts";
 import { type Fields, type GrpcClient, grpcClient, HUB_METHODS, struct, value } from "./grpc-client.ts";
 import { securedHub } from "./secured-hub.ts";
 
@@ -213,9 +213,9 @@ describe("files", () => {
   });
 
   test.each(["cancel", "deadline", "disconnect"])("an upload that ends by %s stores nothing", async (how) => {
-    const proxy = await FaultProxy.start(Number(address.split(":")[1]));
+    const proxy = await FaultProxy.open(() => Number(address.split(":")[1]));
     onTestFinished(() => proxy.close());
-    using other = grpcClient(`127.0.0.1:${proxy.port}`, hub.token);
+    using other = grpcClient(new URL(proxy.url).host, hub.token);
     await other.ok("Check");
     const upload = vi.spyOn(hub.engine, "upload");
     onTestFinished(() => upload.mockRestore());
@@ -224,7 +224,7 @@ describe("files", () => {
     stream.write({ person: "partial", name: "a", data: Buffer.from("half") });
     if (how !== "deadline") await until(() => upload.mock.calls.length > 0);
     if (how === "cancel") stream.cancel();
-    if (how === "disconnect") await proxy.close();
+    if (how === "disconnect") proxy.cut();
     expect(await finished(how)).toMatchObject({ status: 499 });
   });
 

@@ -28,6 +28,8 @@ export interface TestRequest extends Omit<RequestInit, "headers"> {
 
 export interface TestHub extends AsyncDisposable {
   readonly url: string;
+  /** Set if `api.grpc` is. */
+  readonly grpcAddress: string | undefined;
   readonly port: number;
   /** Root's token. */
   readonly token: string;
@@ -82,11 +84,11 @@ export async function startTestHub(options: TestHubOptions = {}): Promise<TestHu
     });
   let api = await open(options.api);
   parts.defer(() => api.close());
-  const { url } = api;
+  const { url, grpcAddress } = api;
   const port = Number(new URL(url).port);
   const running = parts.move();
   return {
-    ...{ url, port, token, dataDir, storeUrl, engine, delivery, access, overload, log },
+    ...{ url, grpcAddress, port, token, dataDir, storeUrl, engine, delivery, access, overload, log },
     fetch: (method, path, { json, headers, ...rest } = {}) =>
       fetch(new URL(path, url), {
         method,
