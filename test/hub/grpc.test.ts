@@ -226,6 +226,7 @@ describe("files", () => {
     if (how === "cancel") stream.cancel();
     if (how === "disconnect") proxy.cut();
     expect(await finished(how)).toMatchObject({ status: 499 });
+    expect(upload.mock.settledResults.map(({ type }) => type)).not.toContain("fulfilled");
   });
 
   test("a client that stops sending or reading is dropped", async () => {
@@ -235,7 +236,7 @@ describe("files", () => {
     expect((await upload.outcome()).code).toBe("CONCORD_REQUEST_TOO_SLOW");
     const parts = Array.from({ length: 8 }, () => ({ data: Buffer.alloc(MIB) }));
     const { id } = await client.ok("Upload", [{ person: "stalled", name: "a" }, ...parts]);
-    other.open("Download", { "x-request-id": "unread" }).stream.end({ person: "stalled", id });
+    other.open("Download", { "x-request-id": "unread" }).stream.end({ person: "stalled", id }).read();
     const line = await finished("unread");
     expect(line).toMatchObject({ code: "CONCORD_REQUEST_TOO_SLOW" });
     expect(line["bytes"]).toBeLessThan(8 * MIB);
@@ -287,7 +288,7 @@ describe("Follow", () => {
     const other = await serve({ testing: { tickMs: 5 } });
     const messages = Array.from({ length: 100 }, () => ({ text: "x".repeat(20_000) }));
     await hub.engine.append("slow", messages);
-    other.open("Follow", { "x-request-id": "slow" }).stream.end({ person: "slow", after: 0 });
+    other.open("Follow", { "x-request-id": "slow" }).stream.end({ person: "slow", after: 0 }).read();
     expect(await finished("slow")).toMatchObject({ code: "CONCORD_REQUEST_TOO_SLOW" });
     await until(() => hub.engine.status().followers === 0);
   });
@@ -394,10 +395,11 @@ describe("the server", () => {
     upload.stream.write({ person: "stop", name: "a" });
     watch.stream.end({});
     const following = await other.follow({ person: "stop" });
-    await watch.started;
+    const watched = watch.outcome();
+    await until(() => watch.messages.length > 0);
     const closed = other.api.close();
     expect(await following.ended).toMatchObject({ status: status.UNAVAILABLE, code: "CONCORD_STOPPED" });
-    expect(await watch.outcome()).toMatchObject({ status: status.UNAVAILABLE, messages: [{ status: "SERVING" }] });
+    expect(await watched).toMatchObject({ status: status.UNAVAILABLE, messages: [{ status: "SERVING" }] });
     upload.stream.end({ data: Buffer.from("a") });
     expect((await upload.outcome()).messages).toMatchObject([{ bytes: 1 }]);
     await closed;
