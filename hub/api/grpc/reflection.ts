@@ -5,7 +5,7 @@ import descriptorJson from "protobufjs/google/protobuf/descriptor.json" with { t
 import { packagePath } from "../../../node/package.ts";
 import { entryOf, type Json } from "./codec.ts";
 
-// protobufjs can produce descriptors too, but they lose file names, `optional` and comments.
+// protobufjs can produce descriptors too, but they lose the names of files, imports and comments.
 
 const WELL_KNOWN = ["google/protobuf/empty.proto", "google/protobuf/struct.proto"];
 /** The name of each file for clients, and its path in the package. */

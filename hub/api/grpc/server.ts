@@ -73,7 +73,9 @@ export function serveGrpc(options: ListenOptions, context: GrpcContext): Promise
   return listen(listener, options, "--listen-grpc", async () => {
     stopped = new ConcordError("CONCORD_STOPPED", "The hub is shutting down. Retry later");
     for (const stream of running.keys()) if (isEndless(stream.method)) stream.abort(stopped);
-    await new Promise((resolve) => server.tryShutdown(resolve));
+    // Its callback comes too early. Each connection closes by itself once its last response has been sent.
+    server.tryShutdown(ignore);
+    await new Promise((resolve) => listener.close(resolve));
     await Promise.all(running.values());
   });
 }
