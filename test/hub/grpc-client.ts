@@ -1,4 +1,4 @@
-import { type CallOptions, type ChannelCredentials, Client, credentials, Metadata } from "@grpc/grpc-js";
+import { type ChannelCredentials, Client, credentials, Metadata } from "@grpc/grpc-js";
 import type { ClientReadableStream, ServiceError } from "@grpc/grpc-js";
 import { loadSync, type MethodDefinition, type ServiceDefinition } from "@grpc/proto-loader";
 import { packagePath } from "../../node/package.ts";
@@ -53,12 +53,12 @@ export function grpcClient(address: string | undefined, token: string, security?
   const client = new Client(address ?? "", security ?? credentials.createInsecure(), { ...settings, ...names });
 
   /** Starts any method as a stream in both directions, which is the same on the wire. */
-  function open(name: string, headers: Record<string, string> = {}, options: CallOptions & { path?: string } = {}) {
-    const { path, requestSerialize, responseDeserialize } = methodOf(name);
+  function open(name: string, headers: Record<string, string> = {}, path = methodOf(name).path) {
+    const { requestSerialize, responseDeserialize } = methodOf(name);
     const metadata = Metadata.fromHttp2Headers({ authorization: `Bearer ${token}`, ...headers });
     const serialize = (request: Fields | Buffer) => (Buffer.isBuffer(request) ? request : requestSerialize(request));
     const deserialize = (bytes: Buffer) => plain(responseDeserialize(bytes)) as Fields;
-    const stream = client.makeBidiStreamRequest(options.path ?? path, serialize, deserialize, metadata, options);
+    const stream = client.makeBidiStreamRequest(path, serialize, deserialize, metadata);
     const received: Fields = {};
     const started = new Promise((resolve) => stream.on("metadata", (each: Metadata) => resolve(each.getMap())));
     void started.then((map) => Object.assign(received, map));
@@ -90,8 +90,8 @@ export function grpcClient(address: string | undefined, token: string, security?
   }
 
   /** Starts `Follow`, and reads its events as they come. */
-  async function follow(request: Fields, headers: Record<string, string> = {}, options: CallOptions = {}) {
-    const { stream, started, messages, outcome } = open("Follow", headers, options);
+  async function follow(request: Fields, headers: Record<string, string> = {}) {
+    const { stream, started, messages, outcome } = open("Follow", headers);
     stream.end(request);
     const ended = outcome();
     return { stream, ended, events: messages, headers: await Promise.race([started, ended]) };

@@ -17,6 +17,8 @@ import { type Fields, type GrpcClient, grpcClient, HUB_METHODS, struct, value } 
 import { securedHub } from "./secured-hub.ts";
 
 const LOOPBACK = { host: "127.0.0.1", port: 0 };
+/** Only the hub knows of a deadline that is set this way, so it cannot pass before the call is sent. */
+const DEADLINE = { "grpc-timeout": "50m" };
 const MIB = 2 ** 20;
 let hub: TestHub;
 let client: GrpcClient;
@@ -41,8 +43,8 @@ const dataOf = (chunks: Fields[]) => Buffer.concat(chunks.map(({ data = Buffer.a
 const withoutEmptyLists = (json: Fields) =>
   Object.fromEntries(Object.entries(json).filter(([, field]) => !Array.isArray(field) || field.length > 0));
 
-async function serve(options: Partial<ApiOptions>) {
-  const api = await hub.serve({ grpc: LOOPBACK, ...options });
+async function serve(testing: ApiOptions["testing"]) {
+  const api = await hub.serve({ grpc: LOOPBACK, testing: { graceMs: 10, ...testing } });
   const other = grpcClient(api.grpcAddress, hub.token);
   onTestFinished(other[Symbol.dispose]);
   return { ...other, api };
@@ -219,13 +221,12 @@ describe("files", () => {
     await other.ok("Check");
     const upload = vi.spyOn(hub.engine, "upload");
     onTestFinished(() => upload.mockRestore());
-    const options = how === "deadline" ? { deadline: Date.now() + 200 } : {};
-    const { stream } = other.open("Upload", { "x-request-id": how }, options);
+    const { stream } = other.open("Upload", { "x-request-id": how, ...(how === "deadline" && DEADLINE) });
     // This client ends its stream before it cancels, so only `bytes` shows that the file is incomplete.
     stream.write({
       person: "partial",
       name: "a",
-      ...(how !== "disconnect" && { bytes: 8 }),
+      ...(how === "cancel" && { bytes: 8 }),
       data: Buffer.from("half"),
     });
     if (how !== "deadline") await until(() => upload.mock.calls.length > 0);
@@ -236,7 +237,7 @@ describe("files", () => {
   });
 
   test("a client that stops sending or reading is dropped", async () => {
-    const other = await serve({ testing: { stalledMs: 50 } });
+    const other = await serve({ stalledMs: 50 });
     const upload = other.open("Upload");
     upload.stream.write({ person: "stalled", name: "a" });
     expect((await upload.outcome()).code).toBe("CONCORD_REQUEST_TOO_SLOW");
@@ -272,7 +273,7 @@ describe("Follow", () => {
   });
 
   test("a deadline releases the subscription", async () => {
-    const { ended } = await client.follow({ person: "late" }, {}, { deadline: Date.now() + 100 });
+    const { ended } = await client.follow({ person: "late" }, DEADLINE);
     expect((await ended).status).toBe(status.DEADLINE_EXCEEDED);
     await until(() => hub.engine.status().followers === 0);
   });
@@ -285,13 +286,13 @@ describe("Follow", () => {
     const outcome = await expiring.ended.finally(() => now.mockRestore());
     expect(outcome).toMatchObject({ status: status.UNAUTHENTICATED, code: "CONCORD_TOKEN_INVALID", messages: [] });
 
-    const revoked = await (await serve({ testing: { tickMs: 1 } })).follow({ person: "ann" });
+    const revoked = await (await serve({ tickMs: 1 })).follow({ person: "ann" });
     const recheck = vi.spyOn(hub.access, "recheck").mockRejectedValue(new ConcordError("CONCORD_PERMISSION_DENIED"));
     expect((await revoked.ended.finally(() => recheck.mockRestore())).status).toBe(status.PERMISSION_DENIED);
   });
 
   test("a follower that stops reading is dropped", async () => {
-    const other = await serve({ testing: { tickMs: 5 } });
+    const other = await serve({ tickMs: 5 });
     const messages = Array.from({ length: 100 }, () => ({ text: "x".repeat(20_000) }));
     await hub.engine.append("slow", messages);
     other.open("Follow", { "x-request-id": "slow" }).stream.end({ person: "slow", after: 0 }).read();
@@ -353,7 +354,7 @@ describe("errors", () => {
 
   test("overload rejects calls by priority", async () => {
     const overload = new Overload();
-    const other = await serve({ testing: { overload } });
+    const other = await serve({ overload });
     for (let sample = 0; sample < 9; sample++) overload.record(600, 600);
     const expected = { status: status.UNAVAILABLE, code: "CONCORD_UNHEALTHY", metadata: { "retry-after": "1" } };
     expect(await other.call("List", { person })).toMatchObject(expected);
@@ -372,7 +373,7 @@ describe("errors", () => {
 describe("the server", () => {
   test.each(["v1", "v1alpha"])("reflection %s describes the services without a token", async (version) => {
     const path = `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`;
-    const { stream, outcome } = client.open("ServerReflectionInfo", { authorization: "" }, { path });
+    const { stream, outcome } = client.open("ServerReflectionInfo", { authorization: "" }, path);
     stream.write({ listServices: "" });
     stream.write({ fileContainingSymbol: "concord.hub.v1.Hub.Send" });
     stream.end({ fileByFilename: "none.proto" });
@@ -396,7 +397,7 @@ describe("the server", () => {
   });
 
   test("a stop ends subscriptions and lets other calls finish", async () => {
-    const other = await serve({ testing: { graceMs: 600_000 } });
+    const other = await serve({ graceMs: 600_000 });
     const [upload, watch] = [other.open("Upload"), other.open("Watch")];
     upload.stream.write({ person: "stop", name: "a" });
     watch.stream.end({});
@@ -412,7 +413,7 @@ describe("the server", () => {
   });
 
   test("a stop disconnects a call that outlasts the grace period", async () => {
-    const other = await serve({ testing: { graceMs: 10 } });
+    const other = await serve({ graceMs: 10 });
     other.open("Upload", { "x-request-id": "outlasting" }).stream.write({ person: "stop", name: "a" });
     await other.ok("Status");
     await other.api.close();
