@@ -21,15 +21,9 @@ import { listAt, textAt, valueAt } from "./fields.ts";
 /** Meta names the last day of a version only later, but guarantees two years from its release. */
 const GRAPH_API = { version: "v27.0", ends: "2028-11-04" };
 
-export const VERSION_IN_URL = /\/v\d+\.\d+\/*$/;
 export const MEGABYTE = 1024 * 1024;
 
-/** YAML and JSON let people write an id as a number. One beyond 2⁵³ may have been rounded, and must be a string. */
-export type GraphId = string | number;
-export const graphId = (description: string) =>
-  Type.Union([Type.String({ pattern: "^[\\w-]+$" }), Type.Integer({ minimum: 1, maximum: Number.MAX_SAFE_INTEGER })], {
-    description,
-  });
+export const graphId = (description: string) => Type.String({ pattern: "^[\\w-]+$", description });
 
 export type GraphSettings = Readonly<Record<"token" | "appSecret" | "verifyToken" | "apiUrl", string>>;
 
@@ -48,8 +42,7 @@ export const bearer = ({ token }: GraphSettings) => ({ authorization: `Bearer ${
 
 /** A request with a body is a POST. */
 export function graph(settings: GraphSettings, path: string, body?: Pick<HttpRequest, "json" | "form">): HttpRequest {
-  const url = `${settings.apiUrl.replace(/\/+$/, "")}/${path}`;
-  return { method: body ? "POST" : "GET", url, headers: bearer(settings), ...body };
+  return { method: body ? "POST" : "GET", url: `${settings.apiUrl}/${path}`, headers: bearer(settings), ...body };
 }
 
 const digestOf = (text: string) => createHash("sha256").update(text).digest();
@@ -135,7 +128,7 @@ export function* inspect(request: HttpRequest, errors: ErrorTable): Exchange<{ j
  */
 export function* renewSubscription(
   settings: GraphSettings,
-  id: GraphId,
+  id: string,
   fields: readonly string[],
   errors: ErrorTable,
 ): Exchange<Retry | undefined> {

@@ -6,7 +6,6 @@ import { MESSENGER_ERRORS, problemOf } from "./errors.ts";
 import { textAt } from "./fields.ts";
 import {
   graph,
-  type GraphId,
   graphId,
   graphMethods,
   type GraphSettings,
@@ -16,7 +15,6 @@ import {
   readDelivery,
   renewSubscription,
   upload,
-  VERSION_IN_URL,
 } from "./graph.ts";
 import { type Platform, readMessengerEntry } from "./messenger-events.ts";
 import { messengerParts, type Part } from "./messenger-parts.ts";
@@ -25,7 +23,7 @@ import { messengerParts, type Part } from "./messenger-parts.ts";
 
 interface Sender {
   readonly platform: Platform;
-  readonly id: GraphId;
+  readonly id: string;
   readonly settings: GraphSettings;
 }
 
@@ -78,14 +76,14 @@ function* send(message: Outgoing, sender: Sender): Exchange<Sent | Retry | Rejec
   return yield* post(sender, merged(request, additions), next !== undefined);
 }
 
-function sendApi<Settings extends GraphSettings>(platform: Platform, idOf: (settings: Settings) => GraphId) {
+function sendApi<Settings extends GraphSettings>(platform: Platform, idOf: (settings: Settings) => string) {
   return {
     name: platform.toLowerCase(),
     limits: { perSecond: 300, perSecondInConversation: 300, burstInConversation: 300 },
     ...graphMethods,
     limitsFor: ({ files = [] }) =>
       files.some((file) => /^(audio|video)$/.test(describeFile(file).kind)) ? { perSecond: 10 } : {},
-    idOf: (settings) => String(idOf(settings)),
+    idOf,
     address(given) {
       if (/^\d+$/.test(given.trim())) return given.trim();
       throw invalid(`An address on ${platform} consists of digits. Use the address of a message from the person`);
@@ -100,7 +98,7 @@ function sendApi<Settings extends GraphSettings>(platform: Platform, idOf: (sett
   } satisfies Omit<Connector<Settings>, "settings">;
 }
 
-type MessengerSettings = GraphSettings & { readonly pageId: GraphId };
+type MessengerSettings = GraphSettings & { readonly pageId: string };
 
 export const messenger: Connector<MessengerSettings> = {
   ...sendApi("Messenger", ({ pageId }: MessengerSettings) => pageId),
@@ -117,7 +115,7 @@ export const messenger: Connector<MessengerSettings> = {
   },
 };
 
-type InstagramSettings = GraphSettings & { readonly userId: GraphId };
+type InstagramSettings = GraphSettings & { readonly userId: string };
 
 export const instagram: Connector<InstagramSettings> = {
   ...sendApi("Instagram", ({ userId }: InstagramSettings) => userId),
@@ -131,7 +129,7 @@ export const instagram: Connector<InstagramSettings> = {
     if (subscription) return subscription;
     // A token lasts 60 days. Instagram rejects the renewal on its first day, and the next daily check repeats it.
     const query = new URLSearchParams({ grant_type: "ig_refresh_token", access_token: settings.token });
-    const unversioned = { ...settings, apiUrl: settings.apiUrl.replace(VERSION_IN_URL, "") };
+    const unversioned = { ...settings, apiUrl: settings.apiUrl.replace(/\/v[\d.]+$/, "") };
     const { json, problem } = yield* inspect(
       graph(unversioned, `refresh_access_token?${query.toString()}`),
       MESSENGER_ERRORS,

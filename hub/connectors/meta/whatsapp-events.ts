@@ -89,7 +89,8 @@ function readMessage(item: unknown, change: Change, kind: "message" | "echo"): C
     if (channelId === undefined) return undefined;
     if (type === "revoke") return [{ kind: "delete", ...event, channelId }];
     const edited = valueAt(item, "edit", "message");
-    return edited ? [{ kind: "edit", ...common, channelId, byAccount, ...contentOf(edited) }] : undefined;
+    const native = valueAt(edited, "type") === "text" ? undefined : item;
+    return edited ? [{ kind: "edit", ...common, channelId, byAccount, ...contentOf(edited), native }] : undefined;
   }
   const channelId = textAt(item, "id");
   if (channelId === undefined) return undefined;

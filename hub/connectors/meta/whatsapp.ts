@@ -7,7 +7,6 @@ import { listAt, textAt } from "./fields.ts";
 import {
   bearer,
   graph,
-  type GraphId,
   graphId,
   graphMethods,
   type GraphSettings,
@@ -23,7 +22,7 @@ import { isGroup, isUserId, whatsappAddress } from "./whatsapp-address.ts";
 import { readWhatsappEntry } from "./whatsapp-events.ts";
 import { whatsappParts } from "./whatsapp-parts.ts";
 
-type Settings = GraphSettings & Readonly<{ phoneNumberId: GraphId; businessAccountId?: GraphId }>;
+type Settings = GraphSettings & Readonly<{ phoneNumberId: string; businessAccountId?: string }>;
 
 /** WhatsApp needs time to process a file, and would show a later text first. */
 const MEDIA_HOLD_MS = 5000;
@@ -60,7 +59,7 @@ export const whatsapp: Connector<Settings> = {
   ),
   limits: { perSecond: 80, perSecondInConversation: 1 / 6, burstInConversation: 45 },
   ...graphMethods,
-  idOf: ({ phoneNumberId }) => String(phoneNumberId),
+  idOf: ({ phoneNumberId }) => phoneNumberId,
   address: whatsappAddress,
   validate: (draft) => void whatsappParts(draft),
   receive: (hook) => readDelivery(hook, readWhatsappEntry),
@@ -117,7 +116,7 @@ export const whatsapp: Connector<Settings> = {
     const { businessAccountId, phoneNumberId } = settings;
     const problem =
       businessAccountId === undefined
-        ? (yield* inspect(graph(settings, String(phoneNumberId)), WHATSAPP_ERRORS)).problem
+        ? (yield* inspect(graph(settings, phoneNumberId), WHATSAPP_ERRORS)).problem
         : yield* renewSubscription(settings, businessAccountId, [], WHATSAPP_ERRORS);
     return problem ?? { result: "checked" };
   },
