@@ -101,7 +101,9 @@ function readMessage(item: unknown, change: Change, kind: "message" | "echo"): C
   const content = contentOf(item);
   const isPlain = content.text !== undefined && hasOnly(item, PLAIN_TEXT) && change.errors === undefined;
   const native = isPlain ? undefined : { ...present({ errors: change.errors }), ...fieldsOf(item) };
-  return [{ kind, ...common, channelId, replyTo: textAt(item, "context", "id"), ...content, native }];
+  // The context of a question about a product has an id, but quotes no message.
+  const replyTo = valueAt(item, "context", "referred_product") ? undefined : textAt(item, "context", "id");
+  return [{ kind, ...common, channelId, replyTo, ...content, native }];
 }
 
 const readStatus: Reader = (item, change) => {

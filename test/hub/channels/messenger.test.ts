@@ -171,12 +171,12 @@ test("pitfall 3: Instagram's media stay links, and an unsent message leaves noth
   expect(mock.requests.filter(({ path }) => path.startsWith("/cdn/"))).toEqual([]);
 });
 
-test("pitfall 3: a message for an Instagram account that the hub does not have is not kept", async () => {
+test("pitfall 3: a deletion also reaches a message for an account that the hub does not have", async () => {
   const hub = await startWith(new MockInstagram());
   const stranger = new MockInstagram("17841400000000003");
   await hub.deliver(stranger.message(ANN, "private words", "m_1"));
+  expect(await hub.messages()).toMatchObject([{ person: "account:shop", role: "system" }]);
   await hub.deliver(stranger.message(ANN, { is_deleted: true }, "m_1"));
-  expect(await hub.messages()).toContainEqual(expect.objectContaining({ person: "account:shop", role: "system" }));
   expect(JSON.stringify(await hub.messages())).not.toContain("private");
 });
 

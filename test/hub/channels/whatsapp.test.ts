@@ -23,7 +23,7 @@ async function startBrazil() {
 }
 
 async function expectOneHistory(hub: Hub, texts: string[]) {
-  await until(async () => new Set((await hub.messages()).map(({ person }) => person)).size).toBe(1);
+  expect(new Set((await hub.messages()).map(({ person }) => person)).size).toBe(1);
   expect((await hub.messages()).map((message) => message.text)).toEqual(texts);
 }
 
@@ -45,15 +45,14 @@ test("pitfall 1: a reply from the number without its ninth digit joins the histo
   expect(hub.mock.sent.map(({ to }) => to)).toEqual(["5531988888888", WA_ID]);
 });
 
-test("pitfall 1: a reply that overtakes the response joins the history", async () => {
+test("pitfall 1: an early receipt reveals the alias, so that a reply can overtake the response", async () => {
   const hub = await startBrazil();
   const respond = hub.mock.hold();
   await hub.send(TYPED, { text: "Olá" });
   await until(() => hub.mock.texts(WA_ID)).toEqual(["Olá"]);
+  await hub.deliver(hub.mock.receipt(WA_ID, "delivered"));
   await hub.deliver(hub.mock.message(WA_ID, "Oi"));
   respond();
-  await until(hub.messages).toContainEqual(expect.objectContaining({ status: "sent" }));
-  await until(hub.messages).toHaveLength(2);
   await expectOneHistory(hub, ["Olá", "Oi"]);
 });
 
