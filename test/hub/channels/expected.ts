@@ -103,8 +103,10 @@ export async function expectStored(
       // A new address needs no notice. Everything else must be kept.
       if (event.new_address === undefined)
         expect([...notices, ...after.filter(({ edited }) => edited)]).not.toEqual([]);
-    } else if (event.kind === "delete") expect(target).toMatchObject({ status: "deleted" });
-    else if (event.kind === "receipt") expectReceipt(target, event);
+    } else if (event.kind === "delete") {
+      expect(find(targetOf(event))).toBeDefined();
+      expect(target, "a deleted message in a page").toBeUndefined();
+    } else if (event.kind === "receipt") expectReceipt(target, event);
     else if (event.kind === "edit") {
       expect(target?.edited).toBeDefined();
       expect(target?.text).toBe(event.text ?? undefined);

@@ -45,14 +45,15 @@ test("pitfall 1: a reply from the number without its ninth digit joins the histo
   expect(hub.mock.sent.map(({ to }) => to)).toEqual(["5531988888888", WA_ID]);
 });
 
-test("pitfall 1: an early receipt reveals the alias, so that a reply can overtake the response", async () => {
+test.each(["with", "without"])("pitfall 1: a reply %s a receipt can overtake the response", async (receipt) => {
   const hub = await startBrazil();
   const respond = hub.mock.hold();
   await hub.send(TYPED, { text: "Olá" });
   await until(() => hub.mock.texts(WA_ID)).toEqual(["Olá"]);
-  await hub.deliver(hub.mock.receipt(WA_ID, "delivered"));
+  if (receipt === "with") await hub.deliver(hub.mock.receipt(WA_ID, "delivered"));
   await hub.deliver(hub.mock.message(WA_ID, "Oi"));
   respond();
+  await until(hub.messages).toHaveLength(2);
   await expectOneHistory(hub, ["Olá", "Oi"]);
 });
 
