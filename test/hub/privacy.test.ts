@@ -14,9 +14,12 @@ import { packagePath } from "../../node/package.ts";
 import { runCommand } from "../support/command.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { SpanReceiver } from "../support/span-receiver.ts";
+import { MockTelegram, telegramError } from "./channels/telegram-mock.ts";
+import { MockService } from "./channels/webhook-mock.ts";
+import { MockWhatsApp } from "./channels/whatsapp-mock.ts";
 import { type Fields, send } from "./secured-hub.ts";
 
-// Rule 6: names, content and tokens are never stored, logged or traced in plain text.
+// Rule 6: names, addresses, content and secrets are never stored, logged or traced in plain text.
 
 const unique = (label: string) => `${label}${randomBytes(9).toString("hex")}`;
 const SECRETS = {
@@ -32,6 +35,11 @@ const SECRETS = {
   fileContent: unique("file"),
   query: unique("query"),
   wrongToken: unique("wrong"),
+  phone: "4917055509876123",
+  chat: "7055504321987",
+  handle: unique("handle"),
+  urlPath: unique("path"),
+  header: unique("header"),
 };
 
 /** The ways in which a text could be written. Base64 has three, depending on where the text starts. */
@@ -121,16 +129,77 @@ async function exercise(url: string, root: string, flushes: boolean): Promise<Re
   for (const line of [`GET /${query}`, `PUT ${P}/messages`, `GET ${P}/messages/%ff${query}`]) await fails(line);
   for (const { method, path } of ROUTES.filter(({ permission }) => permission !== "public")) {
     const line = (name: string) =>
-      `${method} ${path.replace("{person}", encodeURIComponent(name)).replace(/\{\w+\}/, query)}`;
+      `${method} ${path.replace("{person}", encodeURIComponent(name)).replace(/\{\w+\}/, path.includes("{person}") ? query : "sms")}`;
     await fails(line(person), undefined, wrongToken);
     await fails(line(person), undefined, `${personToken}x`);
     await fails(line(member), undefined, personToken);
     await fails(`${line(person)}?token=${root}`, undefined, "");
     await fails(`${line(person)}?${query}=${text}`);
-    if (method === "POST" && !path.endsWith("/files"))
+    if ((method === "POST" || method === "PUT") && !path.endsWith("/files"))
       for (const body of [`{"${text}`, { [text]: sender }]) await fails(line(person), body);
   }
   return { root: root.split("_")[2]!, personToken, signature: personToken.split(".")[2]! };
+}
+
+/** Mock channels and an application, which outlive a hub. Their errors quote what they were sent. */
+async function startChannels() {
+  const telegram = await new MockTelegram(`123456:${unique("bot")}`).start();
+  const whatsApp = await new MockWhatsApp().start();
+  const [service, app] = [await new MockService().start(), await new MockService().start()];
+  for (const mock of [telegram, whatsApp, service, app]) onTestFinished(() => mock[Symbol.asyncDispose]());
+  const { chat, handle, text } = SECRETS;
+  telegram.chooseFault = (_, { body }) => body.includes("reject") ? { respond: telegramError(400, `Bad Request: ${chat} ${text} ${telegram.token}`) } : undefined;
+  for (const mock of [service, app]) mock.chooseFault = () => ({ respond: { status: 500, body: `${handle} ${text}` } });
+  const { token, appSecret, verifyToken } = whatsApp;
+  const secrets = { bot: telegram.token, token, appSecret, verifyToken, service: service.secret, app: app.secret };
+  return { telegram, whatsApp, service, app, secrets };
+}
+
+/** Sends, receives and downloads, and leaves a message and events waiting for receivers that fail. */
+async function deliver(url: string, root: string, channels: Awaited<ReturnType<typeof startChannels>>): Promise<void> {
+  const { telegram, whatsApp, service, app } = channels;
+  const { phone, chat, handle, urlPath, header, text, sender, fileName, fileContent, query, wrongToken } = SECRETS;
+  const expectStatus = async (status: number, line: string, body?: unknown, headers = {}) => {
+    const response = await send(url, root, line, body, headers);
+    expect(response.status, response.text).toBe(status);
+    return response.json;
+  };
+  const hook = (status: number, account: string, { body, headers }: { body: Buffer; headers: object }) =>
+    expectStatus(status, `POST /v1/hooks/${account}?${query}`, body.toString(), headers);
+  const newest = async (person: string) => ((await expectStatus(200, `GET /v1/people/${person}/messages`))["items"] as Fields[])[0];
+
+  await expectStatus(200, "PUT /v1/endpoints/app", { url: `${app.url}/${urlPath}`, secret: app.secret });
+  await expectStatus(200, "PUT /v1/accounts/bot", telegram.account);
+  await expectStatus(200, "PUT /v1/accounts/wa", whatsApp.account);
+  await expectStatus(200, "PUT /v1/accounts/sms", { ...service.account, url: `${service.url}/${urlPath}`, headers: { "x-key": header } });
+  for (const [status, token] of [[200, whatsApp.verifyToken] as const, [403, wrongToken] as const])
+    await expectStatus(status, `GET /v1/hooks/wa?hub.mode=subscribe&hub.verify_token=${token}&hub.challenge=${query}`);
+
+  const channelId = telegram.say(chat, { caption: text, document: { ...telegram.file(Buffer.from(fileContent)), file_name: fileName } });
+  await expect.poll(() => newest(`telegram:${chat}`)).toMatchObject({ channelId, files: [{ id: expect.any(String) as string }] });
+  await expectStatus(202, "POST /v1/messages", { account: "bot", to: chat, text: `reject ${text}` });
+  await expect.poll(() => newest(`telegram:${chat}`)).toMatchObject({ status: "failed" });
+  await expectStatus(204, "POST /v1/typing", { account: "bot", to: chat });
+
+  await hook(200, "wa", whatsApp.hook(whatsApp.message(phone, text)));
+  await hook(200, "wa", whatsApp.hook({ [text]: phone }));
+  await hook(401, "wa", service.hook(whatsApp.message(phone, text)));
+  await hook(404, handle, service.hook(text));
+  const choices = [{ id: sender, text: "OK" }];
+  await expectStatus(202, "POST /v1/messages", { account: "wa", to: phone, text, choices }, { "idempotency-key": unique(phone) });
+  await expect.poll(() => newest(`whatsapp:${phone}`)).toMatchObject({ status: "sent" });
+  const errors = [{ code: phone, title: text }];
+  await hook(200, "wa", whatsApp.hook(whatsApp.receipt(phone, "failed", { errors })));
+  await expectStatus(400, "POST /v1/messages", { account: "wa", to: handle, text });
+  await expectStatus(404, "POST /v1/messages", { account: phone, to: "wa", text });
+
+  const tried = [service, app].map(({ requests }) => requests.length);
+  await expectStatus(200, "POST /v1/hooks/sandbox", { messages: [{ from: handle, text, senderName: sender }] });
+  await expectStatus(202, "POST /v1/messages", { account: "sms", to: handle, text });
+  await expect.poll(() => [service, app].every(({ requests }, at) => requests.length > tried[at]!)).toBe(true);
+  for (const path of ["accounts", "accounts/bot", "accounts/bot/failed", "endpoints", "endpoints/app", "endpoints/app/failed", "events"])
+    await expectStatus(200, `GET /v1/${path}`);
+  await expectStatus(200, "POST /v1/endpoints/app/retry");
 }
 
 /** Every file and file name. Parquet and backups are also decoded, because their compression could hide a text. */
@@ -162,9 +231,10 @@ async function leaks(...flags: string[]): Promise<string[]> {
     await receiver.close();
     await rm(folder, { recursive: true, maxRetries: 3 });
   });
+  const channels = await startChannels();
   const found = new Set<string>();
   const search = (secrets: object, places: [string, Buffer][]) => {
-    for (const [name, secret] of Object.entries({ ...SECRETS, ...secrets }))
+    for (const [name, secret] of Object.entries({ ...SECRETS, ...channels.secrets, ...secrets }))
       for (const [place, bytes] of places)
         if (spellings(secret).some((each) => bytes.includes(each)))
           found.add(`${name} in ${place.replace(folder, "")}`);
@@ -172,6 +242,7 @@ async function leaks(...flags: string[]): Promise<string[]> {
   for (const signal of ["SIGKILL", "SIGTERM"] as const) {
     const flushes = signal === "SIGTERM";
     const hub = await startProcess(folder, receiver, ...flags);
+    await deliver(hub.url, hub.root, channels);
     const tokens = await exercise(hub.url, hub.root, flushes);
     const operations = () => new Set(receiver.spans.map(({ attributes }) => attributes["concord.operation"]));
     const expected = [...ROUTES.map(({ id }) => id), "copy"];
@@ -190,7 +261,7 @@ async function leaks(...flags: string[]): Promise<string[]> {
   return [...found];
 }
 
-test.runIf(IS_DEEP)("no name, content or token is on disk, or in a log, a metric or a span", async () => {
+test.runIf(IS_DEEP)("no name, address, content or secret is on disk, or in a log, a metric or a span", async () => {
   expect(await leaks()).toEqual([]);
 });
 
@@ -199,5 +270,5 @@ test.runIf(IS_DEEP)("without encryption, only stored messages are readable", asy
   const found = await leaks("--encryption=off");
   expect(found).toContainEqual(expect.stringMatching(/^text in .*\.parquet$/));
   expect(found.filter((leak) => !/ in \/data\/(history|store\/(log|checkpoint))| in \/backup/.test(leak))).toEqual([]);
-  expect(found.filter((leak) => /^(root|personToken|signature|wrongToken|query) /.test(leak))).toEqual([]);
+  expect(found.filter((leak) => /^(root|personToken|signature|wrongToken|query|urlPath|header|bot|token|appSecret|verifyToken|service|app) /.test(leak))).toEqual([]);
 });
