@@ -51,7 +51,8 @@ test("changes to accounts and endpoints are audited without secrets, and forged 
   await hub.call(hub.root, "PUT /v1/accounts/sms", { type: "hidden" });
   await hub.call(hub.root, "PUT /v1/endpoints/app", { url: `${service.url}/hidden?hidden`, secret: service.secret });
   await hub.call(hub.root, "POST /v1/endpoints/app/retry");
-  for (const account of ["sms", "sms", "sms", "hidden", "sandbox"]) await hub.call(undefined, `POST /v1/hooks/${account}`, {});
+  for (const account of ["sms", "sms", "sms", "hidden", "sandbox"])
+    await hub.call(undefined, `POST /v1/hooks/${account}`, {});
   for (const path of ["endpoints/app", "accounts/sms"]) await hub.call(hub.root, `DELETE /v1/${path}`);
   await hub.close();
 

@@ -34,7 +34,8 @@ async function userWith(verb: string, key: string): Promise<string> {
     const argv = [...line.split(" "), "--token-file", join(hub.dataDir, "store/root-token")];
     return (await runCommand(argv, { endpoints: hub.storeUrl })).out.trim();
   };
-  for (const line of ["role add r", `role grant-permission r ${verb} ${key}`, "user add u --no-password --roles r"]) await concord(line);
+  for (const line of ["role add r", `role grant-permission r ${verb} ${key}`, "user add u --no-password --roles r"])
+    await concord(line);
   return concord("token create u");
 }
 const to = (address: string, fields: object = {}) => ({ account: "sandbox", to: address, text: "hi", ...fields });
@@ -104,7 +105,12 @@ test.each<[string, string, unknown, number, string]>([
   ["a position among all people", "GET /v1/events?after=0", undefined, ...INVALID],
   ...["GET accounts/x", "DELETE accounts/x", "GET accounts/x/failed", "GET hooks/x", "POST hooks/x"]
     .concat(["GET endpoints/x", "DELETE endpoints/x", "GET endpoints/x/failed", "POST endpoints/x/retry"])
-    .map((line): [string, string, unknown, number, string] => [line, line.replace(" ", " /v1/"), undefined, ...MISSING]),
+    .map((line): [string, string, unknown, number, string] => [
+      line,
+      line.replace(" ", " /v1/"),
+      undefined,
+      ...MISSING,
+    ]),
 ])("rejects %s", async (_, line, json, status, code) => {
   expect((await call(line, json)).body).toMatchObject({ status, code });
   expect(await history("sandbox:bad")).toEqual([]);
@@ -138,7 +144,9 @@ test("an endpoint returns its secret once, and its failed events can be retried"
   await expect.poll(() => say("e2", "fine").then(failed)).toMatchObject([{ data: { text: "poison" } }]);
   expect((await call("GET /v1/status")).body).toMatchObject({ failedEvents: 1 });
   const reader = await userWith("read", "hub/admin");
-  const hidden = await call("GET /v1/endpoints/app/failed", undefined, { headers: { authorization: `Bearer ${reader}` } });
+  const hidden = await call("GET /v1/endpoints/app/failed", undefined, {
+    headers: { authorization: `Bearer ${reader}` },
+  });
   expect([hidden.items.length, hidden.text.includes("poison")]).toEqual([1, false]);
   repair();
   expect((await call("POST /v1/endpoints/app/retry")).body).toEqual({ retried: 1 });

@@ -97,7 +97,12 @@ test("one trace leads from the request through a retry to the receipt and its we
 
   const { traceId, spanId } = receiver.spans.find(({ name }) => name === "POST /v1/messages")!;
   const steps = receiver.spans.filter((span) => span.traceId === traceId && span.parentSpanId === spanId);
-  expect(steps.map(({ name, attributes }) => `${name} ${attributes["concord.result"]}`).sort()).toEqual(["receipt ok", "send ok", "send retry", "webhook ok"]);
+  expect(steps.map(({ name, attributes }) => `${name} ${attributes["concord.result"]}`).sort()).toEqual([
+    "receipt ok",
+    "send ok",
+    "send retry",
+    "webhook ok",
+  ]);
   expect(hub.log.filter(({ step }) => step !== undefined)).toMatchObject([
     { level: "warn", step: "send", target: "sms", reason: "channel", code: "500", trace_id: traceId },
   ]);
@@ -115,18 +120,20 @@ test("metrics and the status show failures, queues and accounts that need attent
   service.fault({ respond: { status: 401 } }, { times: Infinity });
   await hub.delivery.send(["sms", "sandbox"].map((account) => ({ account, to: "unreachable", text: "a" })));
   const metrics = async () => (await (await hub.fetch("GET", "/metrics")).text()).split("\n");
-  await expect.poll(metrics).toEqual(
-    expect.arrayContaining([
-      'concord_hub_delivery_problems_total{step="send",target="sandbox",result="failed",reason="unreachable",code=""} 1',
-      'concord_hub_account_waiting{target="sms"} 1',
-      'concord_hub_account_state{target="sms",state="attention"} 1',
-      'concord_hub_account_state{target="sms",state="active"} 0',
-      'concord_hub_endpoint_state{target="app",state="active"} 1',
-      'concord_hub_endpoint_failed_events{target="app"} 0',
-      "concord_hub_delivery_failing 0",
-      expect.stringMatching(/^concord_hub_account_api_end_timestamp_seconds\{target="wa"\} 18\d{8}$/),
-    ]),
-  );
+  await expect
+    .poll(metrics)
+    .toEqual(
+      expect.arrayContaining([
+        'concord_hub_delivery_problems_total{step="send",target="sandbox",result="failed",reason="unreachable",code=""} 1',
+        'concord_hub_account_waiting{target="sms"} 1',
+        'concord_hub_account_state{target="sms",state="attention"} 1',
+        'concord_hub_account_state{target="sms",state="active"} 0',
+        'concord_hub_endpoint_state{target="app",state="active"} 1',
+        'concord_hub_endpoint_failed_events{target="app"} 0',
+        "concord_hub_delivery_failing 0",
+        expect.stringMatching(/^concord_hub_account_api_end_timestamp_seconds\{target="wa"\} 18\d{8}$/),
+      ]),
+    );
   const status = async () => (await hub.fetch("GET", "/v1/status")).json();
   expect(await status()).toMatchObject({ queuedMessages: 1, accountProblems: ["sms"], endpointProblems: [] });
   expect((await hub.fetch("GET", "/readyz")).status).toBe(200);
@@ -138,8 +145,16 @@ test("metrics and the status show failures, queues and accounts that need attent
 
 test("a channel's codes become labels only if they are few and cannot be an address", () => {
   const labels = new DeliveryLabels();
-  const label = (code: string) => labels.bounded({ step: "receipt", target: "a", result: "failed", code, durationMs: 0 }).code;
-  expect(["131047", "10/2018278", "ECONNRESET", "4917012345678", "a@b.c", "a\nb"].map(label)).toEqual(["131047", "10/2018278", "ECONNRESET", "other", "other", "other"]);
+  const label = (code: string) =>
+    labels.bounded({ step: "receipt", target: "a", result: "failed", code, durationMs: 0 }).code;
+  expect(["131047", "10/2018278", "ECONNRESET", "4917012345678", "a@b.c", "a\nb"].map(label)).toEqual([
+    "131047",
+    "10/2018278",
+    "ECONNRESET",
+    "other",
+    "other",
+    "other",
+  ]);
   expect(new Set(Array.from({ length: 1000 }, (_, code) => label(String(code)))).size).toBeLessThanOrEqual(200);
   expect(label("131047")).toBe("131047");
 });

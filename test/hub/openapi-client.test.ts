@@ -29,7 +29,9 @@ interface Operation {
 
 test("every body has a media type that client generators know, and every model has a name", () => {
   const { paths } = openApiDocument(ROUTES) as { paths: Record<string, Record<string, Operation>> };
-  for (const { operationId, requestBody = {}, responses } of Object.values(paths).flatMap((path) => Object.values(path)))
+  for (const { operationId, requestBody = {}, responses } of Object.values(paths).flatMap((path) =>
+    Object.values(path),
+  ))
     for (const { content } of [requestBody, ...Object.values(responses)]) {
       const [first] = Object.entries(content ?? {});
       if (first === undefined) continue;

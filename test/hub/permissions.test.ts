@@ -9,7 +9,11 @@ const REQUIRED: Record<string, string[]> = {
   delete: ["delete", "deleteConversation", "deleteFile", "erase"],
   readAll: ["followAll"],
   send: ["send", "typing", "receiveHook"],
-  admin: ["people", "status", "pseudonym", "getAccount", "listAccounts", "listFailedMessages"].concat(["getEndpoint", "listEndpoints", "listFailed"]),
+  admin: ["people", "status", "pseudonym", "getAccount", "listAccounts", "listFailedMessages"].concat([
+    "getEndpoint",
+    "listEndpoints",
+    "listFailed",
+  ]),
   operate: ["flush", "backup", "putAccount", "deleteAccount", "putEndpoint", "deleteEndpoint", "retry"],
   nothing: ["livez", "readyz", "health", "ready", "metrics", "openapi"],
   verifyToken: ["verifyHook"],
@@ -31,7 +35,10 @@ beforeAll(async () => {
   callers["operate"] = { token: await hub.user("operate", "write hub/admin"), has: ["operate"] };
   const others = ["an", "anna", "ann/", "Ann"].map((name) => `read,write,delete hub/person/${name}`);
   callers["other"] = { token: await hub.user("other", ...others, "delete hub/admin"), has: [] };
-  callers["prefix"] = { token: await hub.user("prefix", "read,write,delete hub/person/ --prefix"), has: [...ALL, "readAll"] };
+  callers["prefix"] = {
+    token: await hub.user("prefix", "read,write,delete hub/person/ --prefix"),
+    has: [...ALL, "readAll"],
+  };
   for (const verb of ALL) {
     callers[verb] = { token: await hub.user(verb, `${verb} hub/person/ann`), has: [verb] };
     callers[`ann's ${verb}`] = { token: await hub.personToken("ann", { verbs: [verb] }), has: [verb] };
@@ -52,7 +59,10 @@ test.each(ROUTES.filter(({ id }) => id !== "verifyHook").map((route) => [route.i
   "%s admits exactly those with permission",
   async (id, route) => {
     const required = Object.keys(REQUIRED).find((name) => REQUIRED[name]!.includes(id))!;
-    const line = `${route.method} ${route.path.replace("{person}", "ann").replace("{account}", "sandbox").replace(/\{\w+\}/g, "x")}`;
+    const line = `${route.method} ${route.path
+      .replace("{person}", "ann")
+      .replace("{account}", "sandbox")
+      .replace(/\{\w+\}/g, "x")}`;
     const outcome = async (token: string | undefined) => {
       const { status, code } = await hub.call(token, line, required === "send" ? { account: "sandbox" } : undefined);
       expect(status).toBeLessThan(500);
@@ -106,7 +116,10 @@ describe("sending", () => {
   test("needs every account of a batch, and does not reveal which accounts exist", async () => {
     await hub.call(hub.root, "PUT /v1/accounts/second", { type: "sandbox" });
     for (const account of ["second", "unknown"]) {
-      const messages = [{ ...message, to: "batch" }, { ...message, account }];
+      const messages = [
+        { ...message, to: "batch" },
+        { ...message, account },
+      ];
       expect((await hub.call(tokenOf("send"), "POST /v1/messages", { messages })).code).toBe(DENIED);
     }
     expect((await hub.call(hub.root, "GET /v1/people/sandbox:batch/messages")).json["items"]).toEqual([]);
@@ -140,7 +153,8 @@ describe("sending", () => {
 
 test("an administrator sees the content of a failed message only with permission to read its person", async () => {
   await hub.call(hub.root, "POST /v1/messages", { account: "sandbox", to: "unreachable", text: "confidential" });
-  const failed = async (name: string) => (await hub.call(tokenOf(name), "GET /v1/accounts/sandbox/failed")).json["items"] as Fields[];
+  const failed = async (name: string) =>
+    (await hub.call(tokenOf(name), "GET /v1/accounts/sandbox/failed")).json["items"] as Fields[];
   await expect.poll(() => failed("root")).toMatchObject([{ text: "confidential" }]);
   const [seen] = await failed("admin");
   expect([seen?.["status"], seen?.["error"], seen?.["text"]]).toEqual(["failed", { reason: "unreachable" }, undefined]);

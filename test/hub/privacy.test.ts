@@ -148,7 +148,10 @@ async function startChannels() {
   const [service, app] = [await new MockService().start(), await new MockService().start()];
   for (const mock of [telegram, whatsApp, service, app]) onTestFinished(() => mock[Symbol.asyncDispose]());
   const { chat, handle, text } = SECRETS;
-  telegram.chooseFault = (_, { body }) => body.includes("reject") ? { respond: telegramError(400, `Bad Request: ${chat} ${text} ${telegram.token}`) } : undefined;
+  telegram.chooseFault = (_, { body }) =>
+    body.includes("reject")
+      ? { respond: telegramError(400, `Bad Request: ${chat} ${text} ${telegram.token}`) }
+      : undefined;
   for (const mock of [service, app]) mock.chooseFault = () => ({ respond: { status: 500, body: `${handle} ${text}` } });
   const { token, appSecret, verifyToken } = whatsApp;
   const secrets = { bot: telegram.token, token, appSecret, verifyToken, service: service.secret, app: app.secret };
@@ -166,17 +169,27 @@ async function deliver(url: string, root: string, channels: Awaited<ReturnType<t
   };
   const hook = (status: number, account: string, { body, headers }: { body: Buffer; headers: object }) =>
     expectStatus(status, `POST /v1/hooks/${account}?${query}`, body.toString(), headers);
-  const newest = async (person: string) => ((await expectStatus(200, `GET /v1/people/${person}/messages`))["items"] as Fields[])[0];
+  const newest = async (person: string) =>
+    ((await expectStatus(200, `GET /v1/people/${person}/messages`))["items"] as Fields[])[0];
 
   await expectStatus(200, "PUT /v1/endpoints/app", { url: `${app.url}/${urlPath}`, secret: app.secret });
   await expectStatus(200, "PUT /v1/accounts/bot", telegram.account);
   await expectStatus(200, "PUT /v1/accounts/wa", whatsApp.account);
-  await expectStatus(200, "PUT /v1/accounts/sms", { ...service.account, url: `${service.url}/${urlPath}`, headers: { "x-key": header } });
+  await expectStatus(200, "PUT /v1/accounts/sms", {
+    ...service.account,
+    url: `${service.url}/${urlPath}`,
+    headers: { "x-key": header },
+  });
   for (const [status, token] of [[200, whatsApp.verifyToken] as const, [403, wrongToken] as const])
     await expectStatus(status, `GET /v1/hooks/wa?hub.mode=subscribe&hub.verify_token=${token}&hub.challenge=${query}`);
 
-  const channelId = telegram.say(chat, { caption: text, document: { ...telegram.file(Buffer.from(fileContent)), file_name: fileName } });
-  await expect.poll(() => newest(`telegram:${chat}`)).toMatchObject({ channelId, files: [{ id: expect.any(String) as string }] });
+  const channelId = telegram.say(chat, {
+    caption: text,
+    document: { ...telegram.file(Buffer.from(fileContent)), file_name: fileName },
+  });
+  await expect
+    .poll(() => newest(`telegram:${chat}`))
+    .toMatchObject({ channelId, files: [{ id: expect.any(String) as string }] });
   await expectStatus(202, "POST /v1/messages", { account: "bot", to: chat, text: `reject ${text}` });
   await expect.poll(() => newest(`telegram:${chat}`)).toMatchObject({ status: "failed" });
   await expectStatus(204, "POST /v1/typing", { account: "bot", to: chat });
@@ -186,7 +199,12 @@ async function deliver(url: string, root: string, channels: Awaited<ReturnType<t
   await hook(401, "wa", service.hook(whatsApp.message(phone, text)));
   await hook(404, handle, service.hook(text));
   const choices = [{ id: sender, text: "OK" }];
-  await expectStatus(202, "POST /v1/messages", { account: "wa", to: phone, text, choices }, { "idempotency-key": unique(phone) });
+  await expectStatus(
+    202,
+    "POST /v1/messages",
+    { account: "wa", to: phone, text, choices },
+    { "idempotency-key": unique(phone) },
+  );
   await expect.poll(() => newest(`whatsapp:${phone}`)).toMatchObject({ status: "sent" });
   const errors = [{ code: phone, title: text }];
   await hook(200, "wa", whatsApp.hook(whatsApp.receipt(phone, "failed", { errors })));
@@ -197,7 +215,15 @@ async function deliver(url: string, root: string, channels: Awaited<ReturnType<t
   await expectStatus(200, "POST /v1/hooks/sandbox", { messages: [{ from: handle, text, senderName: sender }] });
   await expectStatus(202, "POST /v1/messages", { account: "sms", to: handle, text });
   await expect.poll(() => [service, app].every(({ requests }, at) => requests.length > tried[at]!)).toBe(true);
-  for (const path of ["accounts", "accounts/bot", "accounts/bot/failed", "endpoints", "endpoints/app", "endpoints/app/failed", "events"])
+  for (const path of [
+    "accounts",
+    "accounts/bot",
+    "accounts/bot/failed",
+    "endpoints",
+    "endpoints/app",
+    "endpoints/app/failed",
+    "events",
+  ])
     await expectStatus(200, `GET /v1/${path}`);
   await expectStatus(200, "POST /v1/endpoints/app/retry");
 }
@@ -270,5 +296,11 @@ test.runIf(IS_DEEP)("without encryption, only stored messages are readable", asy
   const found = await leaks("--encryption=off");
   expect(found).toContainEqual(expect.stringMatching(/^text in .*\.parquet$/));
   expect(found.filter((leak) => !/ in \/data\/(history|store\/(log|checkpoint))| in \/backup/.test(leak))).toEqual([]);
-  expect(found.filter((leak) => /^(root|personToken|signature|wrongToken|query|urlPath|header|bot|token|appSecret|verifyToken|service|app) /.test(leak))).toEqual([]);
+  expect(
+    found.filter((leak) =>
+      /^(root|personToken|signature|wrongToken|query|urlPath|header|bot|token|appSecret|verifyToken|service|app) /.test(
+        leak,
+      ),
+    ),
+  ).toEqual([]);
 });
