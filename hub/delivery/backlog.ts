@@ -41,8 +41,20 @@ export function decodeTask(json: string): Task {
 // A transaction stays below both limits of the store.
 const TXN_OPERATIONS = 400;
 const TXN_BYTES = 800 * 1024;
-/** Rows can be large, and the store shortens a page that would be. */
-const PAGE_ROWS = 1000;
+/** A row can have half a megabyte, so pages are short. */
+const PAGE_ROWS = 200;
+
+export async function* tasksBelow(
+  store: KeyValueStore,
+  prefix: string,
+): AsyncGenerator<{ readonly key: string; readonly task: Task }> {
+  for (let from: string | undefined = prefix; from !== undefined;) {
+    const { rows } = await store.page({ from, to: `${prefix}\x7f` }, { limit: PAGE_ROWS });
+    for (const row of rows) yield { key: row.key, task: decodeTask(row.text()) };
+    const last: string | undefined = rows.at(-1)?.key;
+    from = last === undefined ? undefined : `${last}\0`;
+  }
+}
 
 /**
  * Makes tasks durable. A task starts as a change in the journal, and most finish within a second. A checkpoint saves
@@ -67,12 +79,7 @@ export class Backlog {
 
   /** Yields the saved tasks, each lane in order. */
   async *load(): AsyncGenerator<Task> {
-    for (let from: string | undefined = this.#prefix; from !== undefined;) {
-      const { rows } = await this.#store.page({ from, to: `${this.#prefix}\x7f` }, { limit: PAGE_ROWS });
-      for (const row of rows) yield { ...decodeTask(row.text()), payload: undefined };
-      const last: string | undefined = rows.at(-1)?.key;
-      from = last === undefined ? undefined : `${last}\0`;
-    }
+    for await (const { task } of tasksBelow(this.#store, this.#prefix)) yield { ...task, payload: undefined };
   }
 
   add(task: Task): void {

@@ -155,6 +155,8 @@ export class Delivery {
       }),
       this.#repeat(PRUNE_MS, async () => {
         for (const { name } of this.accounts.all()) await this.#prune(name);
+        for (const { name } of this.endpoints.all())
+          await this.#logged("cleanup of failed events", () => this.webhooks.prune(name));
       }),
     ]);
     this.accounts.start();

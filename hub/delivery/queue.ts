@@ -22,7 +22,7 @@ export const SKIPPED: Outcome = { result: "skipped" };
 /** The earlier failures of a lane. */
 export interface Attempt {
   readonly failures: number;
-  /** For how long it has failed, if another lane has succeeded meanwhile. Otherwise 0. */
+  /** For how long it has failed, if another lane has succeeded since its last attempt. Otherwise 0. */
   readonly failingAloneMs: number;
 }
 
@@ -57,6 +57,7 @@ class Lane {
   running: Task | undefined;
   failures = 0;
   failingSinceMs = 0;
+  failedMs = 0;
   retryAtMs = 0;
   heldFor: string | undefined;
   heldUntilMs = 0;
@@ -266,7 +267,7 @@ export class Queue {
       this.#started += 1;
       lane.line = undefined;
       lane.running = task;
-      const isAlone = lane.failures > 0 && this.#lastSuccessMs > lane.failingSinceMs;
+      const isAlone = lane.failures > 0 && this.#lastSuccessMs > lane.failedMs;
       const attempt = { failures: lane.failures, failingAloneMs: isAlone ? nowMs - lane.failingSinceMs : 0 };
       const running = this.#options.run(task, attempt).then((outcome) => {
         this.#running.delete(running);
@@ -314,6 +315,7 @@ export class Queue {
       this.#throttledUntilMs = Math.max(this.#throttledUntilMs, nowMs + Math.max(pauseMs, afterMs ?? 0));
     } else {
       if (lane.failures === 0) lane.failingSinceMs = nowMs;
+      lane.failedMs = nowMs;
       const hasExactPause = cause === "conversation" && afterMs !== undefined;
       lane.retryAtMs = nowMs + Math.max(hasExactPause ? retryMs : backoffMs(lane.failures), afterMs ?? 0);
       lane.failures += 1;

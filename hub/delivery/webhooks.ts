@@ -5,7 +5,7 @@ import { checked } from "../history/input.ts";
 import { deletedMessage } from "../history/messages.ts";
 import { mapInParallel } from "../history/mutex.ts";
 import type { MessageEvent, Page, PageOptions } from "../history/schema.ts";
-import { decodeTask, encodeTask, type Task, taskFor } from "./backlog.ts";
+import { decodeTask, encodeTask, type Task, taskFor, tasksBelow } from "./backlog.ts";
 import { type Context, newestFirst, retryAfter, rowFor } from "./context.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import { pageOfRows } from "./failed-messages.ts";
@@ -14,6 +14,7 @@ import { type FailedEvent, RetryRequest, type RetryReport } from "./schema.ts";
 import { DELIVERIES } from "./telemetry.ts";
 
 const PARALLEL_CALLS = 256;
+const KEEP_FAILED_MS = 30 * 86_400_000;
 
 /** An event that was set aside. */
 type FailedTask = Task & { readonly problem?: string };
@@ -72,10 +73,9 @@ export class Webhooks {
     const page = await pageOfRows(this.#context, this.#failedPrefix(name), options);
     const events = await mapInParallel(page.items.map(decodeTask), async (task: FailedTask) => {
       const event = await this.#eventOf(task);
-      if (event === undefined) return [];
-      const row = await this.#context.engine.read(task.pseudonym, (person) => rowFor(person, task));
+      if (event === undefined) return this.#context.store.delete(this.#failedKey(name, task)).then(() => []);
       // The list must not show content that has been deleted since.
-      const data = row === undefined ? deletedMessage(event.data, event.data.changed) : event.data;
+      const data = (await this.#isDeleted(task)) ? deletedMessage(event.data, event.data.changed) : event.data;
       return [{ id: idOf(task), ...event, data, problem: task.problem ?? "" }];
     });
     return { ...page, items: events.flat() };
@@ -87,15 +87,34 @@ export class Webhooks {
     this.#endpoints.require(name);
     const { ids } = checked("request", RetryRequest, given);
     const wanted = ids && new Set(ids);
-    const rows = (await store.list({ prefix: this.#failedPrefix(name) }))
-      .map((row) => ({ key: row.key, task: decodeTask(row.text()) }))
-      .filter(({ task }) => wanted?.has(idOf(task)) !== false)
-      .sort((a, b) => a.task.order - b.task.order);
-    for (const { task } of rows) queues.add(task);
+    const rows: { readonly key: string; readonly task: Task }[] = [];
+    for await (const row of this.#failedRows(name)) if (wanted?.has(idOf(row.task)) !== false) rows.push(row);
+    for (const { task } of rows.sort((a, b) => a.task.order - b.task.order)) queues.add(task);
     queues.get(`webhook/${name}`).reset();
     await backlog.checkpoint();
     await mapInParallel(rows, ({ key }) => store.delete(key));
     return { retried: rows.length };
+  }
+
+  /** Removes the events that were set aside long ago, and those of people who have been erased. */
+  async prune(name: string): Promise<void> {
+    const { store, engine } = this.#context;
+    const prefix = this.#failedPrefix(name);
+    await store.delete({ from: prefix + newestFirst(Date.now() - KEEP_FAILED_MS), to: `${prefix}~` });
+    for await (const { key, task } of this.#failedRows(name))
+      if ((await engine.keyOf(task.pseudonym))?.id !== task.personId) await store.delete(key);
+  }
+
+  #failedRows(name: string): AsyncIterable<{ readonly key: string; readonly task: Task }> {
+    return tasksBelow(this.#context.store, this.#failedPrefix(name));
+  }
+
+  #failedKey(name: string, task: Task): string {
+    return `${this.#failedPrefix(name)}${newestFirst(task.createdMs)}-${idOf(task)}`;
+  }
+
+  async #isDeleted(task: Task): Promise<boolean> {
+    return (await this.#context.engine.read(task.pseudonym, (person) => rowFor(person, task))) === undefined;
   }
 
   async #run(name: string, task: Task, { failingAloneMs }: Attempt): Promise<Outcome> {
@@ -103,6 +122,8 @@ export class Webhooks {
     const event = await this.#eventOf(task);
     const endpoint = this.#endpoints.find(name);
     if (event === undefined || endpoint?.isDisabled !== false) return SKIPPED;
+    // A retried event comes after later ones, so it must not bring back a message that has been deleted since.
+    if ("problem" in task && event.type !== "message.deleted" && (await this.#isDeleted(task))) return SKIPPED;
     const startedMs = Date.now();
     const failure = await this.#call(endpoint, idOf(task), event);
     const isSetAside = failure !== undefined && failingAloneMs >= times.setAsideMs;
@@ -114,8 +135,7 @@ export class Webhooks {
     if (failure === undefined) return DONE;
     if (!isSetAside) return failure;
     const failed: FailedTask = { ...task, problem: failure.detail };
-    const key = `${this.#failedPrefix(name)}${newestFirst(task.createdMs)}-${idOf(task)}`;
-    await store.put(key, encodeTask(failed, await backlog.payloadOf(task)));
+    await store.put(this.#failedKey(name, task), encodeTask(failed, await backlog.payloadOf(task)));
     return SKIPPED;
   }
 
