@@ -1,8 +1,10 @@
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
+import { setImmediate } from "node:timers/promises";
 import { inspect } from "node:util";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { ConcordError } from "../../node/contract/errors.ts";
@@ -124,7 +126,10 @@ describe("failures", () => {
     const closed = await serve();
     closed.server.close();
     const cases: [HttpRequest, string][] = [
-      [get(`http://u:SECRET@${dropping.host}/botSECRET/x?t=SECRET`), `${dropping.host} failed (it closed the`],
+      [
+        get(`http://u:SECRET@${dropping.host}/botSECRET/x?t=SECRET`),
+        `${dropping.host} did not respond (the connection was closed)`,
+      ],
       [get(`${closed.url}/botSECRET`), "ECONNREFUSED"],
       [get(`https://${dropping.host}/botSECRET`), "ERR_SSL"],
       [get(dropping.url, { headers: { authorization: "SECRET\nx" } }), "UND_ERR_INVALID_ARG"],
@@ -227,7 +232,31 @@ describe("files", () => {
     );
     const download = async (request: HttpRequest) => buffer((await clientOf().open(request, {})).body);
     await expect(download(get(url, { timeoutMs: 50 }))).rejects.toThrow("did not respond within 0.05 s");
-    await expect(download(get(`${url}/break`))).rejects.toThrow("it closed the connection");
+    await expect(download(get(`${url}/break`))).rejects.toThrow("the connection was closed");
+  });
+
+  it("streams a long download, and closes one that is abandoned or discarded", async () => {
+    const content = randomBytes(4 * 1024 ** 2);
+    const { url, sockets } = await serve((response, request) =>
+      request.url === "/endless" ? response.write(content) : response.setHeader("connection", "close").end(content),
+    );
+    const client = clientOf();
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of (await client.open(get(url), {})).body) chunks.push(await setImmediate(chunk));
+    expect(Buffer.concat(chunks).equals(content)).toBe(true);
+    for await (const chunk of (await client.open(get(`${url}/endless`), {})).body) if (chunk.length > 0) break;
+    (await client.open(get(`${url}/endless`), {})).discard();
+    await expect.poll(() => sockets.filter(({ bytesRead, destroyed }) => bytesRead > 0 && !destroyed)).toEqual([]);
+  });
+
+  it("returns a response that comes before the upload has ended, and closes the file", async () => {
+    const early = createServer((_, response) => response.writeHead(413).end("too large"));
+    await once(early.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => early.close().closeAllConnections());
+    const content: Readable = new Readable({ read: () => void setTimeout(() => content.push(Buffer.alloc(1000)), 1) });
+    const url = `http://127.0.0.1:${(early.address() as AddressInfo).port}`;
+    expect(await clientOf().request(upload(url), fileOf(1e9, content))).toMatchObject({ status: 413 });
+    await expect.poll(() => content.destroyed).toBe(true);
   });
 
   it("keeps the connection when a body is discarded", async () => {

@@ -1,8 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { unescape } from "node:querystring";
-import { Readable } from "node:stream";
+import type { Readable } from "node:stream";
 import { Agent, buildConnector, type Dispatcher } from "undici";
-import { ConcordError } from "../../node/contract/errors.ts";
 import { VERSION } from "../../node/package.ts";
 import type { Exchange, HttpRequest, HttpResponse } from "../connectors/connector.ts";
 import type { Download } from "../history/backend.ts";
@@ -13,6 +12,7 @@ import { AddressGuard, type AddressOptions, PrivateAddressError } from "./addres
 const TIMEOUT_MS = 30_000;
 /** A poll can return 100 updates, each with two texts of 4,096 characters that JSON escapes into 6 bytes each. */
 const RESPONSE_BYTES = 16 * 1024 ** 2;
+const STREAM_BUFFER_BYTES = 256 * 1024;
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const USER_AGENT = `concord/${VERSION}`;
 const PRIVATE_ADVICE = "has a private address. To allow it, add it to --allow-addresses";
@@ -61,37 +61,17 @@ export class HttpClient {
 
   /** The timeout covers the whole call, apart from an upload that makes progress. A very long body is truncated. */
   async request(request: HttpRequest, context: CallContext): Promise<HttpResponse> {
-    const call = new Call(request, context);
-    try {
-      const { statusCode, headers, body } = await call.start(this.#agent);
-      const chunks: Buffer[] = [];
-      let bytes = 0;
-      for await (const chunk of body as AsyncIterable<Buffer>) {
-        if ((bytes += chunk.length) > RESPONSE_BYTES) break;
-        chunks.push(chunk);
-      }
-      const text = decoder.decode(Buffer.concat(chunks));
-      return { status: statusCode, headers: joined(headers), text, json: parseJson(text) };
-    } catch (error) {
-      throw call.explain(error);
-    } finally {
-      call.end();
-    }
+    const call = new Call(request, context, false);
+    await call.start(this.#agent);
+    const text = decoder.decode(await call.content());
+    return { status: call.status, headers: call.headers, text, json: parseJson(text) };
   }
 
   /** Streams the response. The timeout applies to each chunk. */
   async open(request: HttpRequest, context: CallContext): Promise<OpenResponse> {
-    const call = new Call(request, context);
-    try {
-      const { statusCode, headers, body } = await call.start(this.#agent);
-      body.on("error", ignore).once("close", () => call.end());
-      // Reading a short body to its end keeps the connection.
-      const discard = (): void => void body.dump().catch(ignore);
-      return { status: statusCode, headers: joined(headers), body: call.paced(body), discard };
-    } catch (error) {
-      call.end();
-      throw call.explain(error);
-    }
+    const call = new Call(request, context, true);
+    await call.start(this.#agent);
+    return { status: call.status, headers: call.headers, body: call.stream(), discard: () => call.discard() };
   }
 
   /** Rejects a URL that no request could use. The error does not quote it. */
@@ -107,98 +87,153 @@ export class HttpClient {
   }
 }
 
-/** One request, with its deadline. */
-class Call {
+/** One request with its deadline. It handles undici's callbacks itself, which saves a stream for each response. */
+class Call implements Dispatcher.DispatchHandler {
+  status = 0;
+  headers: HttpResponse["headers"] = {};
   readonly #request: HttpRequest;
   readonly #context: CallContext;
   readonly #url: URL;
-  readonly #aborter = new AbortController();
   readonly #timer: NodeJS.Timeout;
-  /** A failure that is already safe to show. */
-  #failure: unknown;
-  #reject: (error: unknown) => void = ignore;
+  readonly #maxBytes: number;
+  /** A full buffer pauses a streamed response, and truncates any other. */
+  #isStreamed: boolean;
+  #controller: Dispatcher.DispatchController | undefined;
+  #chunks: Buffer[] = [];
+  #bytes = 0;
+  #isEnded = false;
+  #failure: Error | undefined;
+  #wake: () => void = ignore;
 
-  constructor(request: HttpRequest, context: CallContext) {
+  constructor(request: HttpRequest, context: CallContext, isStreamed: boolean) {
     const { timeoutMs = TIMEOUT_MS } = request;
     const url = httpUrl(request.url);
     if (url === undefined) throw new Error("The request has no http or https URL. Check the account's settings");
-    [this.#request, this.#context, this.#url] = [request, context, url];
-    this.#timer = setTimeout(
-      () => this.#abort(`did not respond within ${timeoutMs / 1000} s. Check that it is running`),
-      timeoutMs,
-    );
-    if (context.signal?.aborted === true) this.#cancel();
+    this.#request = request;
+    this.#context = context;
+    this.#url = url;
+    this.#isStreamed = isStreamed;
+    this.#maxBytes = isStreamed ? STREAM_BUFFER_BYTES : RESPONSE_BYTES;
+    const late = (): void => this.#fail(`did not respond within ${timeoutMs / 1000} s. Check that it is running`);
+    this.#timer = setTimeout(late, timeoutMs);
     context.signal?.addEventListener("abort", this.#cancel);
+    if (context.signal?.aborted === true) this.#cancel();
   }
 
-  async start(agent: Agent): Promise<Dispatcher.ResponseData> {
+  /** Resolves when the status and the headers have arrived. */
+  async start(agent: Agent): Promise<void> {
     const { method, json, form, headers: given = {} } = this.#request;
     const { origin, pathname, search, username, password } = this.#url;
     const headers: Record<string, string> = { "user-agent": USER_AGENT };
-    if (username !== "" || password !== "")
-      headers["authorization"] = `Basic ${Buffer.from(unescape(`${username}:${password}`)).toString("base64")}`;
-    if (json !== undefined) headers["content-type"] = "application/json";
-    for (const [name, value] of Object.entries(given)) headers[name.toLowerCase()] = value;
-    if (this.#context.account?.origin === origin) Object.assign(headers, this.#context.account.headers);
-    const text = json === undefined ? this.#request.body : JSON.stringify(json);
-    const body = form === undefined ? (text ?? null) : await this.#multipart(form, headers);
-    const { signal } = this.#aborter;
-    signal.throwIfAborted();
-    // Undici notices an abort only once it is connected.
-    const response = await new Promise<Dispatcher.ResponseData>((resolve, reject) => {
-      this.#reject = reject;
-      agent.request({ origin, path: pathname + search, method, headers, body, signal }).then(resolve, reject);
-    });
-    if (!REDIRECTS.has(response.statusCode)) return response;
-    response.body.on("error", ignore);
-    throw this.#abort(`responded with ${response.statusCode}, but the hub follows no redirects. Use the final URL`);
+    try {
+      if (username !== "" || password !== "")
+        headers["authorization"] = `Basic ${Buffer.from(unescape(`${username}:${password}`)).toString("base64")}`;
+      if (json !== undefined) headers["content-type"] = "application/json";
+      for (const [name, value] of Object.entries(given)) headers[name.toLowerCase()] = value;
+      if (this.#context.account?.origin === origin) Object.assign(headers, this.#context.account.headers);
+      const text = json === undefined ? this.#request.body : JSON.stringify(json);
+      const body = form === undefined ? (text ?? null) : await this.#multipart(form, headers);
+      if (!this.#isEnded) agent.dispatch({ origin, path: pathname + search, method, headers, body }, this);
+    } catch (error) {
+      this.#end(error as Error);
+    }
+    while (this.status === 0) await this.#progress();
   }
 
-  /** Restarts the deadline after each chunk. */
-  async *paced(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  async content(): Promise<Buffer> {
+    while (!this.#isEnded || this.#failure !== undefined) await this.#progress();
+    return Buffer.concat(this.#chunks);
+  }
+
+  async *stream(): AsyncGenerator<Uint8Array> {
     try {
-      for await (const chunk of chunks) {
-        yield chunk;
+      while (this.#bytes > 0 || !this.#isEnded || this.#failure !== undefined) {
+        if (this.#bytes === 0) await this.#progress();
+        this.#bytes = 0;
+        const chunks = this.#chunks.splice(0);
+        this.#controller?.resume();
+        yield* chunks;
         this.#timer.refresh();
       }
-    } catch (error) {
-      throw (this.#failure = this.explain(error));
+    } finally {
+      this.#cancel();
     }
   }
 
-  /** Drops the original error, because its message or properties can contain the path or a header. */
-  explain(error: unknown): unknown {
-    if (this.#failure !== undefined || ConcordError.is(error)) return this.#failure ?? error;
-    const { host } = this.#url;
-    if (error instanceof PrivateAddressError) return new Error(`${host} ${PRIVATE_ADVICE}`);
-    const { code, name } = error as NodeJS.ErrnoException;
-    const cause = code === "UND_ERR_SOCKET" ? "it closed the connection" : (code ?? name);
-    return new Error(`The request to ${host} failed (${cause}). Check the URL, and that the server is running`);
+  /** A short body is still read to its end, which keeps the connection. */
+  discard(): void {
+    this.#isStreamed = false;
+    this.#controller?.resume();
   }
 
-  end(): void {
+  onRequestStart(controller: Dispatcher.DispatchController): void {
+    this.#controller = controller;
+    if (this.#failure !== undefined) controller.abort(this.#failure);
+  }
+
+  onResponseStart(_: unknown, status: number, headers: Record<string, string | string[] | undefined>): void {
+    if (status < 200) return;
+    if (REDIRECTS.has(status))
+      return this.#fail(`responded with ${status}, but the hub follows no redirects. Use the final URL`);
+    for (const [name, value] of Object.entries(headers)) if (Array.isArray(value)) headers[name] = value.join(", ");
+    this.status = status;
+    this.headers = headers as HttpResponse["headers"];
+    this.#wake();
+  }
+
+  onResponseData(controller: Dispatcher.DispatchController, chunk: Buffer): void {
+    this.#chunks.push(chunk);
+    this.#bytes += chunk.length;
+    this.#wake();
+    if (this.#bytes <= this.#maxBytes) return;
+    if (this.#isStreamed) return controller.pause();
+    this.#end();
+    controller.abort(new Error("The response is too long"));
+  }
+
+  onResponseEnd(): void {
+    this.#end();
+  }
+
+  /** Drops the original error, because its message or properties can contain the path or a header. */
+  onResponseError(_: unknown, error: NodeJS.ErrnoException): void {
+    const cause = error.code === "UND_ERR_SOCKET" ? "the connection was closed" : (error.code ?? error.name);
+    if (error instanceof PrivateAddressError) this.#fail(PRIVATE_ADVICE);
+    else this.#fail(`did not respond (${cause}). Check the URL, and that the server is running`);
+  }
+
+  #progress(): Promise<void> {
+    return this.#failure === undefined ? new Promise((wake) => (this.#wake = wake)) : Promise.reject(this.#failure);
+  }
+
+  readonly #cancel = (): void => this.#fail("had not responded when the request was canceled");
+
+  #fail(problem: string): void {
+    if (!this.#isEnded) this.#end(new Error(`${this.#url.host} ${problem}`));
+  }
+
+  #end(failure?: Error): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#failure = failure;
     clearTimeout(this.#timer);
     this.#context.signal?.removeEventListener("abort", this.#cancel);
-  }
-
-  readonly #cancel = (): void => void this.#abort("had not responded when the request was canceled");
-
-  #abort(problem: string): unknown {
-    this.#aborter.abort((this.#failure ??= new Error(`${this.#url.host} ${problem}`)));
-    this.#reject(this.#failure);
-    return this.#failure;
+    if (failure !== undefined) this.#controller?.abort(failure);
+    this.#wake();
   }
 
   /** Some servers reject a chunked upload, so this also sets its length in `headers`. */
   async #multipart(form: NonNullable<HttpRequest["form"]>, headers: Record<string, string>): Promise<Readable> {
+    const { openFile } = this.#context;
     const boundary = randomUUID();
     const parts: (string | Download)[] = [];
     for (const [name, value] of Object.entries(form)) {
       const head = `--${boundary}\r\nContent-Disposition: form-data; name=${quoted(name)}`;
       if (typeof value === "string") parts.push(`${head}\r\n\r\n${value}\r\n`);
+      else if (openFile === undefined) throw new Error("A connector can attach a file only in send()");
       else {
         const type = /^[ -~]+$/.test(value.type) ? value.type : "application/octet-stream";
-        const file = await this.#openFile(value.fileId);
+        const file = await openFile(value.fileId);
         parts.push(`${head}; filename=${quoted(value.name)}\r\nContent-Type: ${type}\r\n\r\n`, file, "\r\n");
       }
     }
@@ -206,18 +241,19 @@ class Call {
     const sizes = parts.map((part) => (typeof part === "string" ? Buffer.byteLength(part) : part.bytes));
     headers["content-type"] = `multipart/form-data; boundary=${boundary}`;
     headers["content-length"] = String(sizes.reduce((sum, size) => sum + size));
-    async function* chunks(): AsyncGenerator<Uint8Array> {
-      for (const part of parts) yield* typeof part === "string" ? [Buffer.from(part)] : part.content;
-    }
-    return Readable.from(this.paced(chunks()), { objectMode: false });
+    // Undici takes any async iterable, although its types name only streams.
+    return this.#upload(parts) as unknown as Readable;
   }
 
-  async #openFile(id: string): Promise<Download> {
+  async *#upload(parts: readonly (string | Download)[]): AsyncGenerator<Uint8Array> {
     try {
-      if (this.#context.openFile === undefined) throw new Error("A connector can attach a file only in send()");
-      return await this.#context.openFile(id);
+      for (const part of parts)
+        for await (const chunk of typeof part === "string" ? [Buffer.from(part)] : part.content) {
+          yield chunk;
+          this.#timer.refresh();
+        }
     } catch (error) {
-      throw (this.#failure = error);
+      this.#end(error as Error);
     }
   }
 }
@@ -228,11 +264,6 @@ const quoted = (name: string): string => `"${name.replace(/["\\\p{Cc}]/gu, encod
 function httpUrl(text: string): URL | undefined {
   const url = URL.parse(text);
   return url?.protocol === "https:" || url?.protocol === "http:" ? url : undefined;
-}
-
-function joined(headers: Dispatcher.ResponseData["headers"]): HttpResponse["headers"] {
-  for (const [name, value] of Object.entries(headers)) if (Array.isArray(value)) headers[name] = value.join(", ");
-  return headers as HttpResponse["headers"];
 }
 
 /** Returns undefined if the body is not JSON. An integer beyond 2⁵³ becomes a string with its exact digits. */
