@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { unescape } from "node:querystring";
 import type { Readable } from "node:stream";
-import { Agent, buildConnector, type Dispatcher } from "undici";
+import type { Agent, Dispatcher } from "undici";
 import { VERSION } from "../../node/package.ts";
 import type { Exchange, HttpRequest, HttpResponse } from "../connectors/connector.ts";
 import type { Download } from "../history/backend.ts";
@@ -38,19 +38,10 @@ export interface OpenResponse extends Pick<HttpResponse, "status" | "headers"> {
  */
 export class HttpClient {
   readonly #guard: AddressGuard;
-  readonly #agent: Agent;
+  #agent: Promise<Agent> | undefined;
 
   constructor(options: AddressOptions) {
-    const guard = (this.#guard = new AddressGuard(options));
-    const connect = buildConnector({ lookup: guard.lookup, allowH2: false });
-    this.#agent = new Agent({
-      headersTimeout: 0,
-      bodyTimeout: 0,
-      connect: (target, done) =>
-        guard.allows(target.hostname)
-          ? connect(target, done)
-          : queueMicrotask(() => done(new PrivateAddressError(), null)),
-    });
+    this.#guard = new AddressGuard(options);
   }
 
   async run<Result>(exchange: Exchange<Result>, context: CallContext): Promise<Result> {
@@ -61,16 +52,18 @@ export class HttpClient {
 
   /** The timeout covers the whole call, apart from an upload that makes progress. A very long body is truncated. */
   async request(request: HttpRequest, context: CallContext): Promise<HttpResponse> {
+    const agent = await (this.#agent ??= agentOf(this.#guard));
     const call = new Call(request, context, false);
-    await call.start(this.#agent);
+    await call.start(agent);
     const text = decoder.decode(await call.content());
     return { status: call.status, headers: call.headers, text, json: parseJson(text) };
   }
 
   /** Streams the response. The timeout applies to each chunk. */
   async open(request: HttpRequest, context: CallContext): Promise<OpenResponse> {
+    const agent = await (this.#agent ??= agentOf(this.#guard));
     const call = new Call(request, context, true);
-    await call.start(this.#agent);
+    await call.start(agent);
     return { status: call.status, headers: call.headers, body: call.stream(), discard: () => call.discard() };
   }
 
@@ -82,9 +75,24 @@ export class HttpClient {
   }
 
   /** Aborts the requests that are still running. */
-  close(): Promise<void> {
-    return this.#agent.destroy();
+  async close(): Promise<void> {
+    await (await this.#agent)?.destroy();
   }
+}
+
+/** Undici is loaded for the first request, so that a hub starts sooner. */
+async function agentOf(guard: AddressGuard): Promise<Agent> {
+  const undici = await import("undici");
+  const connect = undici.buildConnector({ lookup: guard.lookup, allowH2: false });
+  return new undici.Agent({
+    // Each `Call` has its own deadline.
+    headersTimeout: 0,
+    bodyTimeout: 0,
+    connect(target, done) {
+      if (guard.allows(target.hostname)) connect(target, done);
+      else queueMicrotask(() => done(new PrivateAddressError(), null));
+    },
+  });
 }
 
 /** One request with its deadline. It handles undici's callbacks itself, which saves a stream for each response. */
