@@ -23,9 +23,12 @@ COPY package.json LICENSE ./
 COPY --from=build /concord/node_modules ./node_modules
 COPY --from=build /concord/dist/program ./dist/program
 COPY --from=build /concord/dist/console ./dist/console
+COPY --from=build /concord/dist/hub-console ./dist/hub-console
 COPY --from=build /concord/dist/swagger-ui ./dist/swagger-ui
 COPY node/cli/concord.js ./node/cli/concord.js
 COPY node/api/etcd/*.proto ./node/api/etcd/
+COPY hub/api/hub.proto ./hub/api/
+COPY hub/api/grpc/reflection.proto ./hub/api/grpc/
 RUN ln -s /concord/node/cli/concord.js /usr/local/bin/concord && \
     install -d -o 1000 -g 1000 -m 0700 /var/lib/concord && \
     install -d -o 1000 -g 1000 /concord/compiled

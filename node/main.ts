@@ -9,7 +9,7 @@ export async function main(argv: readonly string[], env: NodeJS.ProcessEnv): Pro
   return runProgram(argv, { version: VERSION, io: processIo(cleanEnvironment(env)), groups });
 }
 
-export const HUB_DESCRIPTION = "serve people's chat histories, or query, export and erase them";
+export const HUB_DESCRIPTION = "run the messaging hub, or send messages and manage accounts and histories";
 
 /** The launcher starts another program for `concord hub`, so this one only lists it. */
 const HUB_IN_HELP: CommandGroup = {

@@ -22,6 +22,7 @@ import { packagePath } from "../../node/package.ts";
 import { runCommand } from "../support/command.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
+import { textOf } from "../tools/documents.ts";
 import { programPath } from "../tools/programs.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "concord-hub-cli-"));
@@ -54,7 +55,7 @@ const call = (argv: readonly string[], options: Parameters<typeof runCommand>[1]
 
 async function startHub(flags: readonly string[] = [], env?: Record<string, string>) {
   const hub = start(["hub", "--listen=127.0.0.1:0", ...flags], env);
-  while (!hub.output.out.includes("unix://") && children.has(hub.child))
+  while (!hub.output.out.includes("Try it") && children.has(hub.child))
     await Promise.race([once(hub.child.stdout, "data"), hub.ended]);
   expect(hub.child.exitCode, hub.output.err).toBeNull();
   const printed = (pattern: RegExp) => pattern.exec(hub.output.out)?.[1];
@@ -85,6 +86,27 @@ describe("a hub with its default data directory", () => {
     expect((await fetch(`${hub.url}/v1/people`)).status).toBe(401);
     expect(statSync(dataDir).mode & 0o777).toBe(0o700);
     expect(hub.output.err).toMatch(/CONCORD_HUB_HISTORI is not a setting.*did you mean CONCORD_HUB_HISTORY/);
+  });
+
+  test.each(["README.md", "docs/hub/README.md"])("the quick start of %s leads to a reply", async (page) => {
+    const commands = [...textOf(page).matchAll(/^npx concord hub (say|send) (.*?)(?: +#.*)?$/gm)];
+    expect(commands.map(([, name]) => name)).toEqual(["say", "send"]);
+    for (const [, name = "", rest = ""] of commands) {
+      const words = [...rest.matchAll(/"(.*?)"|\S+/g)].map(([word, quoted]) => quoted ?? word);
+      expect(await atHub([name, ...words])).toMatchObject({ status: 0, err: "" });
+    }
+    await expect
+      .poll(async () => (await history.list("sandbox:ann", { limit: 2 })).items)
+      .toMatchObject([
+        { direction: "out", status: "read", text: "On its way" },
+        { direction: "in", text: "Where is my parcel?" },
+      ]);
+  });
+
+  test("the start message leads to the console and to a command that works", async () => {
+    const page = await fetch(/console is at (.+)/.exec(hub.output.out)![1]!);
+    expect(page.headers.get("content-type")).toContain("text/html");
+    expect(hub.output.out).toContain(`: concord hub say ann "Where is my parcel?" --url=${hub.url}\n`);
   });
 
   test("the built program writes Parquet and runs SQL, and people's text cannot drive the terminal", async () => {
@@ -197,6 +219,59 @@ describe("a hub with its default data directory", () => {
 
 /** Nothing listens here, so a command that is not rejected cannot reach a real hub. */
 const unused = `127.0.0.1:${await freePort()}`;
+
+test("--config-file is applied at the start and on SIGHUP, completely or not at all, and no secret is logged", async () => {
+  const secret = `whsec_${Buffer.alloc(32, "hush").toString("base64")}`;
+  const write = (name: string, text: string) => writeFileSync(join(directory, name), text);
+  const configure = (account: string, endpoint: string, more = "") =>
+    write(
+      "hub.yaml",
+      `accounts: {${account}: {type: echo, key: hush-key, ${more}}}
+endpoints: {${endpoint}: {url: "http://${unused}/", secret: {file: app.secret}}}`,
+    );
+  write("app.secret", `${secret}\n`);
+  write(
+    "echo connector.mjs",
+    `export default {
+      name: "echo",
+      settings: { type: "object", properties: { key: { type: "string", writeOnly: true } } },
+      limits: { perSecond: 1, perSecondInConversation: 1, burstInConversation: 1 },
+      *send() { return { result: "sent" }; },
+      receive: () => ({ events: [] }),
+    };`,
+  );
+  configure("one", "first", "perSecond: 5");
+  const flags = ["--data-dir=configured", "--config-file=hub.yaml", "--public-url=https://hub.example/chat/"];
+  const hub = await startHub(flags, { CONCORD_HUB_CONNECTORS: "echo connector.mjs" });
+  const env = { CONCORD_HUB_URL: hub.url, CONCORD_HUB_TOKEN_FILE: hub.tokenFile! };
+  const list = async (kind: string) => JSON.parse((await call([kind, "list", "-o", "json"], { env })).out) as unknown;
+  const entries = async () => [await list("account"), await list("endpoint")];
+  const one = { name: "one", managed: true, perSecond: 5, hookUrl: "https://hub.example/chat/v1/hooks/one" };
+  const first = [{ items: [one, { name: "sandbox" }] }, { items: [{ name: "first", managed: true }] }];
+  expect(await entries()).toMatchObject(first);
+
+  configure("two", "second", "perSecond: fast");
+  hub.child.kill("SIGHUP");
+  await expect.poll(() => hub.output.err).toMatch(/two.*perSecond.*was not applied/);
+  expect(await entries()).toMatchObject(first);
+
+  configure("two", "second");
+  hub.child.kill("SIGHUP");
+  await expect.poll(() => hub.output.err).toContain("Applied the configuration file");
+  expect(await entries()).toMatchObject([
+    { items: [{ name: "sandbox" }, { name: "two" }] },
+    { items: [{ name: "second" }] },
+  ]);
+
+  hub.child.kill("SIGTERM");
+  const { status, out, err } = await hub.ended;
+  const audit = join(directory, "configured/audit");
+  const records = readdirSync(audit)
+    .map((name) => readFileSync(join(audit, name), "utf8"))
+    .join("");
+  expect([status, records.match(/"configure"/g)?.length]).toEqual([0, 2]);
+  for (const hidden of [secret, "hush-key"]) expect(out + err + records).not.toContain(hidden);
+});
 
 test.each([
   [["--listen=0.0.0.0:0"], {}, 78, "Set --cert-file and --key-file, or --allow-plain-http"],

@@ -5,8 +5,10 @@ import { unzipSync } from "fflate";
 import { describe, expect, test } from "vitest";
 import { History } from "../../hub/history/index.ts";
 import { contentIds, digestWith } from "../../hub/history/transfer/formats/draft.ts";
+import { importFile } from "../../hub/history/transfer/import.ts";
 import { startTestHub } from "../support/hub.ts";
 import { collect, jsonLines, useImports, zipOf } from "../support/imports.ts";
+import { MockTelegram } from "./channels/telegram-mock.ts";
 
 const { person, write, engine } = useImports();
 const texts = async (who: ReturnType<typeof person>) => (await who.messages()).map(({ text }) => text);
@@ -17,6 +19,46 @@ const upload = (name: string, file: string, content: string) =>
   engine().upload(name, Readable.from([Buffer.from(content)]), { name: file, type: "text/plain" });
 
 describe("our own export", () => {
+  test("keeps every field of channel messages, and sends none of them", async () => {
+    await using hub = await startTestHub();
+    await using telegram = await new MockTelegram().start();
+    await hub.delivery.accounts.put("bot", telegram.account);
+    const stored = async (name: string) => (await hub.engine.list(name)).items.toReversed();
+    const document = telegram.file(Buffer.from("scan"));
+    telegram.say("7", { document: { ...document, file_name: "scan.pdf" }, caption: "Mine" });
+    telegram.say("7", { location: { latitude: 59.9, longitude: 10.7 } });
+    await expect
+      .poll(() => stored("telegram:7"))
+      .toMatchObject([{ files: [{ bytes: 4, id: expect.any(String) }] }, {}]);
+    const [{ id: replyTo } = { id: "" }] = await stored("telegram:7");
+    await hub.delivery.send([{ account: "bot", to: "7", reaction: "👍", replyTo }]);
+    await expect.poll(async () => (await stored("telegram:7"))[2]?.status).toBe("sent");
+    telegram.fault({ retryAfterSeconds: 3600 });
+    telegram.fault("fail", { times: Infinity, when: ({ path }) => path.endsWith("/getFile") });
+    await hub.delivery.send([{ account: "bot", to: "7", text: "Waiting", content: { order: 17 } }]);
+    telegram.say("7", { document });
+    await expect.poll(async () => (await stored("telegram:7"))[4]?.files).toMatchObject([{ pending: true }]);
+
+    const originals = await stored("telegram:7");
+    const archive = write(await collect(hub.engine.export("telegram:7")));
+    const report = await importFile(hub.engine, "telegram:8", archive);
+    expect(report).toMatchObject({ added: 5, skipped: 0, problems: [] });
+    const copies = await stored("telegram:8");
+    expect(copies.map(({ status, account }) => [status, account])).toEqual(Array(5).fill(["complete", undefined]));
+    expect(copies.map(({ content, ...copy }) => ({ ...copy, ...(content as object) }))).toEqual(
+      originals.map((original) => ({
+        ...original,
+        person: "telegram:8",
+        position: expect.any(Number),
+        changed: expect.any(Number),
+      })),
+    );
+    const { content } = await hub.engine.download("telegram:8", copies[0]!.files![0]!.id!);
+    expect(String(await collect(content))).toBe("scan");
+    expect(await hub.delivery.accounts.get("bot")).toMatchObject({ waiting: 1 });
+    expect(await importFile(hub.engine, "telegram:7", archive)).toMatchObject({ added: 0, known: 5, problems: [] });
+  });
+
   test("keeps ids, order, times, replies and attachments, and copies to nobody", async () => {
     const [ann, bob, member] = [person(), person(), person()];
     const file = await upload(ann.name, "a/conversations.json", "[]");

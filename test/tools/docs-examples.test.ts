@@ -24,7 +24,7 @@ import { allCommands } from "./gen/reference.ts";
 
 const PACKAGE = JSON.parse(textOf("package.json")) as {
   readonly name: string;
-  readonly exports: Readonly<Record<string, { readonly types: string; readonly default: string }>>;
+  readonly exports: Readonly<Record<string, { readonly types: string; readonly default?: string }>>;
   readonly scripts: Readonly<Record<string, string>>;
 };
 
@@ -46,12 +46,17 @@ const EXAMPLES: readonly Example[] = [
 const titleOf = ({ path, line }: Example): string => `${path}:${line}`;
 
 test("the entry points have sources", () => {
-  expect(ENTRIES.map(({ name }) => name)).toEqual(["concord-kv", "concord-kv/client", "concord-kv/history"]);
+  expect(ENTRIES.map(({ name }) => name)).toEqual([
+    "concord-kv",
+    "concord-kv/client",
+    "concord-kv/history",
+    "concord-kv/connector",
+  ]);
   expect(ENTRIES.filter(({ source }) => !FILES.includes(source))).toEqual([]);
 });
 
 test("every example is a fenced block of TypeScript that begins with what it imports", () => {
-  expect(EXAMPLES.filter(({ code }) => !/^import \{/.test(code)).map(titleOf)).toEqual([]);
+  expect(EXAMPLES.filter(({ code }) => !/^import (type )?\{/.test(code)).map(titleOf)).toEqual([]);
   expect(EXAMPLES.map(({ path }) => path)).toEqual(expect.arrayContaining(["README.md", "node/index.ts"]));
 });
 
@@ -98,10 +103,11 @@ function programDirectory(name: string): string {
   const program = join(directory, name);
   const installed = join(program, "node_modules", PACKAGE.name);
   mkdirSync(installed, { recursive: true });
-  const files = ENTRIES.map(({ subpath, bundle }, at) => {
+  const files = ENTRIES.flatMap(({ subpath, bundle }, at) => {
+    if (bundle === undefined) return [];
     const file = `./entry-${at}.js`;
     writeFileSync(join(installed, file), `export * from ${JSON.stringify(pathToFileURL(join(ROOT, bundle)).href)};\n`);
-    return [subpath, file];
+    return [[subpath, file]];
   });
   writeFileSync(
     join(installed, "package.json"),

@@ -1,8 +1,10 @@
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
 import { runInNewContext } from "node:vm";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { IS_DEEP } from "../support/depth.ts";
@@ -49,7 +51,10 @@ await store.close();
 
 /** Compiles only if the types are complete without this repository's development dependencies. */
 const TYPED_PROGRAM = `
+import type { Connector } from "concord-kv/connector";
 import { History, type Message } from "concord-kv/history";
+// @ts-expect-error A connector needs more than a name.
+const connector: Connector = { name: "sms" };
 const history = await History.open({ memory: true });
 const message: Message | undefined = await history.get("ann", "m1");
 const position: number | undefined = message?.position;
@@ -83,7 +88,27 @@ describe.runIf(IS_DEEP)("outside the checkout", () => {
 
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-  function expectWorks(folder: string): void {
+  /** The hub reads its console and its .proto files from the package. */
+  async function expectHubWorks(folder: string): Promise<void> {
+    const argv = ["hub", "--listen=127.0.0.1:0", "--listen-grpc=127.0.0.1:0", "--log-level=error"];
+    const hub = spawn("node_modules/.bin/concord", argv, {
+      cwd: join(directory, folder),
+      stdio: ["ignore", "pipe", "inherit"],
+    });
+    const exited = once(hub, "exit");
+    try {
+      const [line = ""] = (await Promise.race([once(createInterface(hub.stdout), "line"), exited])) as string[];
+      const url = /ready at (.+)/.exec(line)![1]!;
+      expect((await fetch(`${url}/console/`)).status).toBe(200);
+      const send = ["hub", "send", "sandbox", "ann", "Hello", "--wait", `--url=${url}`];
+      expect(run(folder, "node_modules/.bin/concord", ...send)).toContain("sandbox:ann: read");
+    } finally {
+      hub.kill();
+      await exited;
+    }
+  }
+
+  async function expectWorks(folder: string): Promise<void> {
     const { version } = JSON.parse(textOf("package.json")) as { version: string };
     writeFileSync(join(directory, folder, "program.mjs"), PROGRAM);
     expect(run(folder, process.execPath, "program.mjs")).toBe("hello function function\n");
@@ -99,20 +124,21 @@ describe.runIf(IS_DEEP)("outside the checkout", () => {
     expect(run(folder, process.execPath, ...tsc, ...types, "typed.mts")).toBe("");
     const installed = readdirSync(join(directory, folder, "node_modules")).filter((name) => !name.startsWith("."));
     expect(installed.length).toBeLessThan(20);
+    await expectHubWorks(folder);
   }
 
-  test("the package works from the address of a repository, and from an archive", () => {
+  test("the package works from the address of a repository, and from an archive", async () => {
     const install = ["install", "--no-audit", "--no-fund"];
     mkdirSync(join(directory, "from-git"));
     writeFileSync(join(directory, "from-git", "package.json"), "{}");
     run("from-git", "npm", ...install, `git+file://${join(directory, "repository")}`);
-    expectWorks("from-git");
+    await expectWorks("from-git");
 
     run("repository", "npm", "ci", "--no-audit", "--no-fund");
     const archive = run("repository", "npm", "pack", "--silent", "--ignore-scripts").trim();
     mkdirSync(join(directory, "from-archive"));
     writeFileSync(join(directory, "from-archive", "package.json"), "{}");
     run("from-archive", "npm", ...install, join(directory, "repository", archive));
-    expectWorks("from-archive");
+    await expectWorks("from-archive");
   });
 });

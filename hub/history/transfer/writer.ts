@@ -5,7 +5,7 @@ import type { Backend } from "../backend.ts";
 import { checkedMessages } from "../input.ts";
 import { LIMITS } from "../limits.ts";
 import type { FileInfo, FileReference, Message } from "../schema.ts";
-import type { Draft } from "./formats/draft.ts";
+import { type Draft, referencesOf } from "./formats/draft.ts";
 import type { Tally } from "./report.ts";
 import type { Source } from "./source.ts";
 
@@ -119,7 +119,7 @@ export class Writer {
       else {
         if (stored === undefined)
           stored = (await withBackoff(() => this.#backend.get(this.#person, message.id))) ?? null;
-        if (stored) return { where, message: { ...message, files: stored.files ?? [] } };
+        if (stored) return { where, message: { ...message, files: referencesOf(stored.files ?? []) } };
         const name = reference.name ?? posix.basename(file.name);
         const type = reference.type ?? TYPE_BY_EXTENSION.get(posix.extname(name).toLowerCase());
         try {

@@ -1,5 +1,5 @@
 import { createHmac } from "node:crypto";
-import type { NewMessage } from "../../schema.ts";
+import type { FileReference, NewMessage } from "../../schema.ts";
 
 /** A message that was read from a file. The backend validates it. */
 export interface Draft {
@@ -35,6 +35,14 @@ export const present = (fields: Fields): Fields =>
 
 /** Leaves out undefined fields. The values come from a file, and the backend checks their types. */
 export const messageOf = (fields: Fields & { id: unknown }): Draft["message"] => present(fields) as Draft["message"];
+
+/** Reduces the files of a stored message to what can be appended. A file that was never downloaded is left out. */
+export const referencesOf = (files: readonly Fields[]): FileReference[] =>
+  files
+    .filter(({ id, url }) => (id ?? url) !== undefined)
+    .map(({ id, url, name, type, bytes }) =>
+      present({ id, url: id === undefined ? url : undefined, name, type, bytes }),
+    );
 
 /** Integers beyond 2^53 become strings, because a number would round them. */
 export const exactNumber = (source: string): number | string =>

@@ -10,6 +10,7 @@ import {
   listOf,
   messageOf,
   present,
+  referencesOf,
   skip,
   textOf,
 } from "./draft.ts";
@@ -70,11 +71,7 @@ function offChannel({ known, extra }: ReturnType<typeof split>): ReturnType<type
   const all = listOf(files).map(fieldsOf);
   const isReceived = (file: Fields): boolean => Object.keys(file).some((name) => !(name in FileReference.properties));
   if (!CHANNEL_STATUSES.includes(status) && !("account" in extra && all.some(isReceived))) return { known, extra };
-  const references = all
-    .filter(({ id, url }) => (id ?? url) !== undefined)
-    .map(({ id, url, name, type, bytes }) =>
-      present({ id, url: id === undefined ? url : undefined, name, type, bytes }),
-    );
+  const references = referencesOf(all);
   return {
     known: { ...rest, status: "complete", ...(references.length > 0 && { files: references }) },
     extra: { ...present({ status, edited, files: all.some(isReceived) ? files : undefined }), ...extra },
