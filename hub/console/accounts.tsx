@@ -4,7 +4,7 @@ import { useSave } from "../../node/console/cluster/save.ts";
 import { CopyButton } from "../../node/console/parts/command.tsx";
 import { Field, Select } from "../../node/console/parts/form.tsx";
 import { Empty, Page, Panel } from "../../node/console/parts/layout.tsx";
-import { type Column, Table } from "../../node/console/parts/table.tsx";
+import { Table } from "../../node/console/parts/table.tsx";
 import { parameter } from "../../node/console/route.ts";
 import { ChangeDialog } from "../../node/console/shared/saving.tsx";
 import { visible } from "../../node/console/text/bytes.ts";
@@ -12,14 +12,16 @@ import type { AccountInfo } from "../delivery/schema.ts";
 import type { Message } from "../history/schema.ts";
 import type { About, Setting } from "./about.ts";
 import { call } from "./api.ts";
-import { failureColumns, healthColumns, problemOf } from "./columns.tsx";
+import { Failures, healthColumns, problemOf, withCode } from "./health.tsx";
 import { announce, create, Paged, RemoveDialog } from "./lists.tsx";
 import { failureText } from "./message.tsx";
 
-const FAILURES: Column<Message>[] = [
-  ...failureColumns((message: Message) => message),
-  { name: "Reason", cell: ({ error }) => error && failureText(error) },
-];
+const FAILURES = {
+  title: "Failed messages",
+  path: "v1/accounts/-/failed",
+  messageOf: (message: Message) => message,
+  columns: [{ name: "Reason", cell: ({ error }: Message) => error && withCode(failureText(error)) }],
+};
 
 export function Accounts({ about }: { about: About }): VNode {
   const [dialog, setDialog] = useState<VNode>();
@@ -49,13 +51,7 @@ export function Accounts({ about }: { about: About }): VNode {
           {(rows) => <Table label="Accounts" {...{ columns, rows }} idOf={(row) => row.name} details={problemOf} />}
         </Paged>
       </Panel>
-      {name !== "" && (
-        <Panel key={name} title={`Failed messages of ${visible(name)}`}>
-          <Paged<Message> path="v1/accounts/-/failed" query={{ name }} what="them" empty={<Empty title="None" />}>
-            {(rows) => <Table label="Failures" columns={FAILURES} rows={rows} idOf={(row) => row.person + row.id} />}
-          </Paged>
-        </Panel>
-      )}
+      {name !== "" && <Failures key={name} name={name} {...FAILURES} />}
       {dialog}
     </Page>
   );
@@ -94,7 +90,9 @@ function AccountDialog(props: { about: About; old: AccountInfo | undefined; onCl
     <Field
       key={each.name}
       label={each.name}
-      hint={`${each.description.replaceAll("`", "")}${each.type === "object" ? " Enter a JSON object." : ""}`}
+      hint={withCode(each.type === "object" ? `${each.description} Enter a JSON object.` : each.description)}
+      // Otherwise a password manager would fill in the token of the console.
+      autocomplete={each.isSecret ? "new-password" : "off"}
       type={each.isSecret ? "password" : "text"}
       placeholder={each.isSecret && old ? "Kept, unless you change the host of the URL" : ""}
       required={each.isRequired && !(each.isSecret && old)}
@@ -110,7 +108,7 @@ function AccountDialog(props: { about: About; old: AccountInfo | undefined; onCl
   const title = old ? `Change the account ${visible(name)}` : "Add an account";
   return (
     <ChangeDialog title={title} action="Save account" saving={saving} onSubmit={submit} onClose={onClose}>
-      {!old && <Field label="Name" hint="Pass it as “account” to send." value={name} onInput={setName} required />}
+      {!old && <Field label="Name" hint="Your code uses it to send." value={name} onInput={setName} required />}
       {!old && <Select label="Type" value={type} choices={types} onChange={changeType} />}
       {settings.filter(({ isRequired }) => isRequired).map(field)}
       <details>

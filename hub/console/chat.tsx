@@ -1,5 +1,5 @@
 import type { ComponentChildren, VNode } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { type Dispatch, type StateUpdater, useEffect, useState } from "preact/hooks";
 import { pause } from "../../node/client/store/timers.ts";
 import { failureOf } from "../../node/console/cluster/api.ts";
 import { type Loaded, useLoad } from "../../node/console/cluster/load.ts";
@@ -68,7 +68,7 @@ export function Messages({ chat, empty, onChoice }: { chat: Chat; empty: string;
 export function Composer(props: {
   label: string;
   action: string;
-  draft: readonly [string, (text: string) => void];
+  draft: readonly [string, Dispatch<StateUpdater<string>>];
   send: (text: string, id: string) => Promise<unknown>;
   children?: ComponentChildren;
 }): VNode {
@@ -78,7 +78,7 @@ export function Composer(props: {
     if (saving.isBusy || text.trim() === "") return;
     // The field is cleared at once, because the user may already be typing the next message.
     setText("");
-    if ((await saving.run((id) => props.send(text, id))).state !== "saved") setText(text);
+    if ((await saving.run((id) => props.send(text, id))).state !== "saved") setText((next) => `${text} ${next}`.trim());
   };
   return (
     <Form class="composer" onSubmit={submit}>

@@ -12,7 +12,7 @@ import { visible } from "../../node/console/text/bytes.ts";
 import { counted } from "../../node/console/text/numbers.ts";
 import type { EndpointInfo, FailedEvent, RetryReport } from "../delivery/schema.ts";
 import { call } from "./api.ts";
-import { failureColumns, healthColumns, problemOf } from "./columns.tsx";
+import { Failures, healthColumns, problemOf } from "./health.tsx";
 import { announce, create, Paged, RemoveDialog } from "./lists.tsx";
 
 export function Endpoints(): VNode {
@@ -50,7 +50,6 @@ function FailedEvents({ name }: { name: string }): VNode {
     if (outcome.state === "saved") announce(`Queued ${counted(outcome.result.retried, "event")} again.`);
   };
   const columns: Column<FailedEvent>[] = [
-    ...failureColumns(({ data }: FailedEvent) => data),
     { name: "Event", cell: ({ type }) => <code>{type}</code> },
     { name: "Problem", cell: ({ problem }) => visible(problem) },
     {
@@ -60,13 +59,12 @@ function FailedEvents({ name }: { name: string }): VNode {
     },
   ];
   const retryAll = <button onClick={() => void retry({})}>Retry all</button>;
+  const list = { title: "Failed events", path: "v1/endpoints/-/failed", name, columns, actions: retryAll };
   return (
-    <Panel title={`Failed events of ${visible(name)}`} actions={retryAll}>
+    <>
       {saving.error && <SaveNote saving={saving} done="queued" />}
-      <Paged<FailedEvent> path="v1/endpoints/-/failed" query={{ name }} what="them" empty={<Empty title="None" />}>
-        {(rows) => <Table label="Failures" columns={columns} rows={rows} idOf={({ id }) => id} />}
-      </Paged>
-    </Panel>
+      <Failures {...list} messageOf={({ data }) => data} />
+    </>
   );
 }
 

@@ -78,7 +78,9 @@ function Frame({ about }: { about: About }): VNode {
         <Content about={about} />
         <Notices />
       </main>
-      <nav class="bottom-bar" aria-label="Main pages" children={links()} />
+      <nav class="bottom-bar" aria-label="Main pages">
+        {links()}
+      </nav>
       {isOpen && (
         <Dialog title="Preferences" onClose={() => setOpen(false)}>
           <chrome.PreferenceFields />

@@ -1,4 +1,5 @@
 import type { ComponentChildren, VNode } from "preact";
+import { useMemo } from "preact/hooks";
 import { failureOf } from "../../node/console/cluster/api.ts";
 import { download } from "../../node/console/parts/download.ts";
 import { notify } from "../../node/console/parts/notices.tsx";
@@ -22,7 +23,11 @@ const readable = (text: string): string =>
 /** Renders plain text unless the URL is http or https. */
 function Link({ url, children }: { url: string; children: ComponentChildren }): VNode {
   if (!/^https?:\/\//i.test(url)) return <span>{children}</span>;
-  return <a href={url} title={visible(url)} target="_blank" rel="noreferrer" children={children} />;
+  return (
+    <a href={url} title={visible(url)} target="_blank" rel="noreferrer">
+      {children}
+    </a>
+  );
 }
 
 export const failureText = ({ reason, code, detail }: Failure): string =>
@@ -53,13 +58,14 @@ export function Bubble(props: { message: Message; original: Message | undefined;
   const { direction, role, status, text, reaction, location: place, template, choice, error } = message;
   const side = direction ?? (role === "assistant" ? "out" : "in");
   const sender = message.senderName ?? message.sender ?? (direction && (side === "in" ? "Customer" : "Application"));
-  const quote = original === undefined || original.status === "deleted" ? "an earlier message" : summary(original);
-  const parts = readable(text ?? "").split(URL_IN_TEXT);
+  const quote =
+    original && original.status !== "deleted" ? <q dir="auto">{summary(original)}</q> : "an earlier message";
+  const parts = useMemo(() => readable(text ?? "").split(URL_IN_TEXT), [text]);
   return (
     <article class={`bubble ${role === "system" ? "system" : side}`}>
       {message.replyTo !== undefined && (
         <blockquote>
-          {reaction === undefined ? "Reply to" : "Reaction to"} <bdi>{quote}</bdi>
+          {reaction === undefined ? "Reply to" : "Reaction to"} {quote}
         </blockquote>
       )}
       {reaction !== undefined && <p>{reaction === "" ? <i>Removed the reaction</i> : readable(reaction)}</p>}

@@ -23,6 +23,7 @@ export async function tourHub(profile: Profile, look: Looker): Promise<void> {
   await button(page, "Send reply").click();
   await field(page, "Reply").fill("Your parcel arrives on Friday.");
   await field(page, "Buttons").fill("");
+  await field(page, "Message").focus();
   await view("sandbox", "Thursday");
 
   const upload = await hub.fetch("POST", "/v1/people/sandbox:ben/files?name=return-label.pdf", { body: "%PDF" });
@@ -44,6 +45,13 @@ export async function tourHub(profile: Profile, look: Looker): Promise<void> {
   await goTo(page, "#/endpoints?failed=app");
   await view("endpoints", "invoice");
 
+  await button(page, "Add endpoint").click();
+  await field(page, "Name").fill("audit");
+  await field(page, "URL").fill(`${hub.serviceUrl}/audit`);
+  await page.keyboard.press("Enter");
+  await view("secret", "whsec_");
+  await button(page, "I have copied it").click();
+
   hub.service.statusFor = () => 401;
   await hub.call("PUT", "/v1/accounts/sms", { type: "webhook", url: `${hub.serviceUrl}/sms`, secret: SECRET });
   await hub.call("POST", "/v1/messages", { account: "sms", to: "15550100", text: "Your code is 1234" });
@@ -53,5 +61,7 @@ export async function tourHub(profile: Profile, look: Looker): Promise<void> {
   await button(page, "Add account").click();
   await page.getByLabel("Type").selectOption("webhook");
   await view("add-account", "Optional settings");
+  await page.keyboard.press("Escape");
+  await hub.restartApi(() => view("disconnected", "Reconnecting"));
   await page.close();
 }

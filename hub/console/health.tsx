@@ -1,6 +1,8 @@
 import type { VNode } from "preact";
+import { useEffect, useRef } from "preact/hooks";
+import { Empty, Panel } from "../../node/console/parts/layout.tsx";
 import { Note, State } from "../../node/console/parts/state.tsx";
-import type { Column } from "../../node/console/parts/table.tsx";
+import { type Column, Table } from "../../node/console/parts/table.tsx";
 import { linkWith } from "../../node/console/route.ts";
 import { Time } from "../../node/console/shared/time.tsx";
 import { visible } from "../../node/console/text/bytes.ts";
@@ -8,6 +10,7 @@ import { whole } from "../../node/console/text/numbers.ts";
 import type { AccountInfo, EndpointInfo } from "../delivery/schema.ts";
 import type { Message } from "../history/schema.ts";
 import { chatLink } from "./conversations.tsx";
+import { Paged } from "./lists.tsx";
 import { summary } from "./message.tsx";
 
 const STATES = {
@@ -40,17 +43,48 @@ export function healthColumns<Row extends AccountInfo | EndpointInfo>(own: {
   ];
 }
 
+/** Renders the names that a problem or a description puts in backticks. */
+export const withCode = (text: string): VNode => (
+  <span>
+    {visible(text)
+      .split(/`([^`]+)`/)
+      .map((part, at) => (at % 2 === 0 ? part : <code>{part}</code>))}
+  </span>
+);
+
 export function problemOf({ problem }: AccountInfo | EndpointInfo): VNode | undefined {
-  return problem === undefined ? undefined : <Note tone="warn">{visible(problem)}</Note>;
+  return problem === undefined ? undefined : <Note tone="warn">{withCode(problem)}</Note>;
 }
 
-export function failureColumns<Row>(messageOf: (row: Row) => Message): Column<Row>[] {
-  const person = ({ person, conversation }: Message): VNode => (
+/** Lists the failed messages or events of one account or endpoint. */
+export function Failures<Row>(props: {
+  title: string;
+  path: string;
+  name: string;
+  messageOf: (row: Row) => Message;
+  columns: Column<Row>[];
+  actions?: VNode;
+}): VNode {
+  const { title, path, name, messageOf, actions } = props;
+  // The panel opens below a list that may fill the screen.
+  const element = useRef<HTMLDivElement>(null);
+  useEffect(() => element.current?.focus(), []);
+  const linkTo = ({ person, conversation }: Message): VNode => (
     <a href={chatLink(person, conversation)}>{visible(person)}</a>
   );
-  return [
-    { name: "Person", cell: (row) => person(messageOf(row)) },
+  const columns: Column<Row>[] = [
+    { name: "Person", cell: (row) => linkTo(messageOf(row)) },
     { name: "Time", cell: (row) => <Time ms={Date.parse(messageOf(row).time)} /> },
     { name: "Message", cell: (row) => <bdi class="excerpt">{summary(messageOf(row))}</bdi> },
+    ...props.columns,
   ];
+  return (
+    <div ref={element} tabIndex={-1}>
+      <Panel title={`${title} of ${visible(name)}`} actions={actions}>
+        <Paged<Row> path={path} query={{ name }} what="the failures" empty={<Empty title="Nothing has failed" />}>
+          {(rows) => <Table label={title} columns={columns} rows={rows} idOf={(row) => rows.indexOf(row)} />}
+        </Paged>
+      </Panel>
+    </div>
+  );
 }

@@ -1,0 +1,23 @@
+import { Type } from "typebox";
+import { expect, test } from "vitest";
+import { BUILT_IN } from "../../../hub/connectors/index.ts";
+import { sandbox } from "../../../hub/connectors/sandbox.ts";
+import { CONSOLE_HEADERS } from "../../../node/api/http/console-files.ts";
+import { startTestHub } from "../../support/hub.ts";
+
+test("the hub serves its console without a token, and reveals no default of a connector", async () => {
+  const settings = Type.Object({ key: Type.String({ default: "private" }), state: Type.String({ readOnly: true }) });
+  await using hub = await startTestHub({
+    delivery: { connectors: [...BUILT_IN, { ...sandbox, name: "own", settings }] },
+  });
+  const get = (path: string, headers = {}) => fetch(hub.url + path, { headers, redirect: "manual" });
+  for (const path of ["/", "/console"]) expect((await get(path)).headers.get("location")).toBe("console/");
+  const page = await get("/console/");
+  expect(await page.text()).toContain("<title>Concord hub</title>");
+  expect(Object.fromEntries(page.headers)).toMatchObject(CONSOLE_HEADERS);
+  expect((await get("/console/", { "if-none-match": page.headers.get("etag") })).status).toBe(304);
+  expect((await get("/console/..%2F..%2Fpackage.json")).status).toBe(404);
+  const about = await (await get("/console/about.json")).text();
+  expect(about).toContain('"own":[{"name":"key"');
+  expect(about).not.toMatch(/"private"|"name":"state"/);
+});
