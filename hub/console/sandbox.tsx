@@ -31,10 +31,12 @@ export function Sandbox({ about }: { about: About }): VNode {
   const replyWith = (text: string): object => ({ account: "sandbox", to: from, text, ...(choices[0] && { choices }) });
   const sendReply = (text: string, id: string): Promise<unknown> =>
     call("POST", "v1/messages", { body: { id, ...replyWith(text) } });
+  // The spaces let the line wrap between fields.
+  const json = JSON.stringify(replyWith(reply[0] || "Hello from curl"), null, 1).replace(/\n */g, " ");
   const command = [
     `curl ${shellWord(urlOf("v1/messages").href)}`,
     ...(about.auth === "on" ? [`-H "Authorization: Bearer $(${PRINT_ROOT_TOKEN})"`] : []),
-    `--json ${shellWord(JSON.stringify(replyWith(reply[0] || "Hello from curl")))}`,
+    `--json ${shellWord(json)}`,
   ].join(" \\\n  ");
 
   const rename = (customer: string): void => setParameters({ customer });

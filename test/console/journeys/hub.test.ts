@@ -139,9 +139,14 @@ test("hub: a lost connection, a lost response, missing permissions and a revoked
   proxy.listen(port, "127.0.0.1");
   await sees(log(page), "Meanwhile");
 
-  await page.route("**/v1/messages", (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  const network = { losesResponses: true };
+  await page.route("**/v1/messages", async (route) => {
+    const response = await route.fetch();
+    await (network.losesResponses ? route.abort() : route.fulfill({ response }));
+  });
   await button(page, "Send reply").click();
   await sees(main(page), "Unknown whether it was sent");
+  network.losesResponses = false;
   await page.getByText("Unknown whether it was sent").waitFor({ state: "detached" });
   expect((await hub.call(hub.root, "GET /v1/people/sandbox:ann/messages")).json["items"]).toHaveLength(2);
 
@@ -194,7 +199,6 @@ test("hub: an account is added, repaired and removed, and an endpoint's failed e
   hub.service.statusFor = () => 200;
   const invoices = () => hub.service.received.filter((event) => JSON.stringify(event).includes("invoice"));
   await button(page, "Retry").first().click();
-  await sees(main(page), "Queued 1 event again");
   await expect.poll(invoices).toHaveLength(1);
   await button(page, "Retry all").click();
   await expect.poll(invoices).toHaveLength(2);

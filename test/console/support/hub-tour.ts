@@ -51,6 +51,7 @@ export async function tourHub(profile: Profile, look: Looker): Promise<void> {
   await page.keyboard.press("Enter");
   await view("secret", "whsec_");
   await button(page, "I have copied it").click();
+  await page.getByRole("button", { name: "Dismiss" }).evaluateAll((all: HTMLElement[]) => all[0]?.click());
 
   hub.service.statusFor = () => 401;
   await hub.call("PUT", "/v1/accounts/sms", { type: "webhook", url: `${hub.serviceUrl}/sms`, secret: SECRET });
