@@ -1,6 +1,6 @@
 import type { MessageFile } from "../../history/schema.ts";
 import type { Draft } from "../connector.ts";
-import { characters, checkLimit, describeFile, type Fields, invalid, locationText } from "../content.ts";
+import { characters, checkLimit, describeFile, type Fields, fieldsOf, invalid, locationText } from "../content.ts";
 import { checkDraft, checkFile, MEGABYTE, visibleText } from "./graph.ts";
 import type { Platform } from "./messenger-events.ts";
 
@@ -55,8 +55,8 @@ export function messengerParts(draft: Draft, platform: Platform): Part[] {
   else checkLimit(platform, what, characters(text), 2000);
 
   const parts = [...files.map((file) => filePart(file, platform)), ...(text ? [{ message: { text } }] : [])];
-  if (parts.length === 0 && draft.reaction === undefined && draft.native === undefined)
-    throw invalid(`The message has no text or file, which ${platform} requires. Add one`);
+  if (parts.length === 0 && draft.reaction === undefined && !("message" in fieldsOf(draft.native)))
+    throw invalid(`The message has no text or file, which ${platform} requires. Add one, or native.message`);
   if (choices.length === 0) return parts.length > 0 ? parts : [{}];
   if (platform === "Instagram" && !text) throw invalid("Instagram shows choices only below a text. Add text");
   // Quick replies disappear with the next message, so they belong to the last part.

@@ -65,7 +65,7 @@ test.each<[string, number, (size: number) => Omit<Draft, "address">]>([
 });
 
 test.each<[string, string, Omit<Draft, "address">]>([
-  ["whatsapp", "nothing that WhatsApp can show", { text: " \n" }],
+  ["whatsapp", "nothing that WhatsApp can show", { text: " \n", native: {} }],
   ["whatsapp", "only below a text", { files: [link("a.png")], choices: choices(1) }],
   ["whatsapp", "same text", { text: "?", choices: [...choices(1), { id: "other", text: "Choice 0" }] }],
   ["whatsapp", "outer spaces", { text: "?", choices: [{ id: " a", text: "a" }] }],
@@ -80,7 +80,7 @@ test.each<[string, string, Omit<Draft, "address">]>([
   ["messenger", "one emoji", { reaction: "love" }],
   ["messenger", "no threads", { text: "a", thread: "1" }],
   ["messenger", "no approved templates", { template }],
-  ["messenger", "no text or file", { text: " " }],
+  ["messenger", "no text or file", { text: " ", native: { tag: "HUMAN_AGENT" } }],
   ["messenger", "blank", { text: "?", choices: [{ id: "a", text: " " }] }],
   ["instagram", "image/webp", { files: [link("a.webp")] }],
   ["instagram", "only below a text", { files: [link("a.png")], choices: choices(1) }],

@@ -1,6 +1,6 @@
 import type { MessageFile } from "../../history/schema.ts";
 import type { Draft } from "../connector.ts";
-import { characters, checkLimit, describeFile, type Fields, invalid, present } from "../content.ts";
+import { characters, checkLimit, describeFile, type Fields, fieldsOf, invalid, present } from "../content.ts";
 import { checkDraft, checkFile, MEGABYTE, visibleText } from "./graph.ts";
 
 /** One request of a message. `media` refers to its file, once that is uploaded. */
@@ -100,6 +100,7 @@ export function whatsappParts(draft: Draft): Part[] {
   if (choices.length > 0) parts.push(choicesPart(text, choices));
   else if (text !== caption) parts.push(plain("text", { body: text }));
   if (parts.length > 0) return parts;
-  if (draft.native === undefined) throw invalid("The message has nothing that WhatsApp can show. Add text or a file");
+  if (!("type" in fieldsOf(draft.native)))
+    throw invalid("The message has nothing that WhatsApp can show. Add text, a file, or native with a type");
   return [{ content: () => ({}) }];
 }

@@ -12,7 +12,7 @@ import type { MockGraph } from "./meta-mock.ts";
 const quiet = () => undefined;
 const logger = { debug: quiet, info: quiet, warn: quiet, error: quiet };
 
-export const until = <Value>(read: () => Value) => expect.poll(read, { interval: 5 });
+export const until: typeof expect.poll = (read) => expect.poll(read, { interval: 5 });
 
 /** Starts the mock and a hub with its account `shop`, until the test ends. The hub can restart on the same data. */
 export async function startWith<Mock extends MockGraph>(mock: Mock, settings: object = {}) {
