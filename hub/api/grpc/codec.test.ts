@@ -18,6 +18,14 @@ test("any JSON survives, and protobufjs reads the same message", () => {
   fc.assert(property, { ...RUNS, examples: examples.map((text) => [JSON.parse(text) as fc.JsonValue]) });
 });
 
+test("integers and lengths of every size survive", () => {
+  const file = ROOT.lookupType("FileChunk");
+  for (const bytes of [0, 127, 128, 16_384, 2 ** 32, Number.MAX_SAFE_INTEGER]) {
+    const chunk = { name: "é".repeat(64), bytes, data: Buffer.alloc(bytes % 20_000, 1) };
+    expect(encode(file, chunk).equals(file.encode(chunk).finish())).toBe(true);
+  }
+});
+
 test("any bytes are a request or an invalid argument", () => {
   const valid = encode(APPEND, { person: "ann", content: [{ a: 1.5 }, null], messages: [{ files: [{ bytes: 3 }] }] });
   const property = fc.property(fc.nat(valid.length - 1), fc.nat(255), (at, byte) => {

@@ -1,16 +1,16 @@
 import { isUtf8 } from "node:buffer";
-import protobuf, { type Field, type Reader, type Type, type Writer } from "protobufjs";
+import protobuf, { type Field, type Reader, type Type } from "protobufjs";
 import { ConcordError } from "../../../node/contract/errors.ts";
 import { invalid } from "../../history/input.ts";
 import { LIMITS } from "../../history/limits.ts";
+import { LENGTH_DELIMITED, Output } from "./output.ts";
 
 // Converts between protobuf and the JSON of the REST API. The decoder of protobufjs would skip unknown fields, replace
-// invalid UTF-8 and reject deep JSON that REST accepts, so this uses only its reader and writer.
+// invalid UTF-8 and reject deep JSON that REST accepts, so this uses only its reader.
 
 export type Json = Record<string, unknown>;
 type Scalar = "string" | "bytes" | "bool" | "double" | "int32" | "uint32" | "uint64";
 
-const LENGTH_DELIMITED = 2;
 /** One level of JSON is a `Value` and a `Struct`. The exact limit is checked later, as for REST. */
 const DEPTH_MAX = 2 * LIMITS.jsonDepth + 8;
 const SCALARS: Readonly<Record<string, string[]>> = {
@@ -94,44 +94,34 @@ function toRest({ name }: Type, json: Json): unknown {
   throw invalid(`${twice} is both a field and in ${remove.length > 0 ? "remove" : "settings"}. Give it once`);
 }
 
-export function encode(type: Type, json: unknown): Uint8Array {
-  return writeMessage(type, json, protobuf.Writer.create()).finish();
+export function encode(type: Type, json: unknown): Buffer {
+  const output = new Output();
+  writeMessage(type, json as Json, output);
+  return output.result();
 }
 
-function writeMessage(type: Type, json: unknown, writer: Writer): Writer {
-  for (const [name, value] of Object.entries(fromRest(type, json))) {
+function writeMessage(type: Type, json: Json, output: Output): void {
+  if (type.name === "Value") return output.value(json);
+  if (type.name === "Struct") return output.struct(json);
+  for (const [name, given] of Object.entries("settings" in type.fields ? withSettings(type, json) : json).reverse()) {
     const field = type.fields[name];
-    if (field === undefined || value === undefined) continue;
-    if (field.map)
-      for (const [key, item] of Object.entries(value as Json))
-        writeMessage(entryOf(field), { key, value: item }, writer.uint32(tagOf(field)).fork()).ldelim();
-    else for (const item of field.repeated ? (value as unknown[]) : [value]) writeValue(field, item, writer);
+    if (field === undefined || given === undefined) continue;
+    for (const value of field.repeated ? (given as unknown[]).toReversed() : [given]) {
+      const [end, scalar] = [output.length, scalarOf(field)];
+      if (field.resolvedType instanceof protobuf.Type) writeMessage(field.resolvedType, value as Json, output);
+      else if (scalar === "string" || scalar === "bytes") output.bytes(value as string | Uint8Array);
+      else if (scalar === "double") output.double(value as number);
+      else output.varint(Number(value));
+      output.tag(tagOf(field), end);
+    }
   }
-  return writer;
 }
 
-function writeValue(field: Field, value: unknown, writer: Writer): void {
-  const type = field.resolvedType;
-  writer.uint32(tagOf(field));
-  if (!(type instanceof protobuf.Type)) writer[scalarOf(field)](value as never);
-  // A writer keeps an object for each value until it finishes, so the items of a list are finished one by one.
-  else if (field.repeated) writer.bytes(encode(type, value));
-  else writeMessage(type, value, writer.fork()).ldelim();
-}
-
-function fromRest({ name, fields }: Type, json: unknown): Json {
-  if (name === "Struct") return { fields: json };
-  if (name === "ListValue") return { values: json };
-  if (name === "Value") {
-    if (json === null) return { nullValue: 0 };
-    if (typeof json === "object") return Array.isArray(json) ? { listValue: json } : { structValue: json };
-    return { [typeof json === "boolean" ? "boolValue" : `${typeof json}Value`]: json };
-  }
-  if (!("settings" in fields)) return json as Json;
+function withSettings({ fields }: Type, json: Json): Json {
   // A loaded connector may use the name of a built-in setting for another type.
   const hasField = ([key, value]: [string, unknown]): boolean =>
     SCALARS[typeof value]?.includes(fields[key]?.type ?? "") === true;
-  const groups = Map.groupBy(Object.entries(json as Json), hasField);
+  const groups = Map.groupBy(Object.entries(json), hasField);
   const others = groups.get(false);
   return { ...Object.fromEntries(groups.get(true) ?? []), settings: others && Object.fromEntries(others) };
 }
