@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { type AddressInfo, isIPv6, type Server, type Socket } from "node:net";
-import type { Server as SecureServer } from "node:tls";
+import { Server as SecureServer } from "node:tls";
 import { ConcordError } from "../../node/contract/errors.ts";
 import type { Logger } from "../../node/observability/log.ts";
 import type { TlsSource } from "../../node/security/tls.ts";
@@ -48,7 +48,9 @@ export async function listen(
   }
   server.on("error", ({ message }) => logger.error("A connection could not be accepted", { detail: message }));
   const detachTls = tls?.attach({
-    setSecureContext: (material) => (server as SecureServer).setSecureContext({ ...material, minVersion: "TLSv1.3" }),
+    setSecureContext: (material) => {
+      if (server instanceof SecureServer) server.setSecureContext({ ...material, minVersion: "TLSv1.3" });
+    },
   });
 
   const disconnectAll = (): void => sockets.forEach((socket) => socket.destroy());

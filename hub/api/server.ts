@@ -108,7 +108,7 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
   return {
     url: `${tls === undefined ? "http" : "https"}://${http.address}`,
     grpcAddress: grpc?.address,
-    close: async () => void (await Promise.all([http.close(), grpc?.close()])),
+    close: () => Promise.all([http.close(), grpc?.close()]).then(ignore),
   };
 }
 

@@ -1,3 +1,4 @@
+import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readdir, readFile } from "node:fs/promises";
@@ -9,6 +10,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { Overload } from "../../hub/api/overload.ts";
 import type { ApiOptions } from "../../hub/api/server.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
+import { packagePath } from "../../node/package.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { FaultProxy } from "../support/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../support/hub.ts";
@@ -438,6 +440,26 @@ describe("the server", () => {
     const taken = { host: "127.0.0.1", port: hub.port };
     await expect(hub.serve({ grpc: taken })).rejects.toThrow("Choose another address with --listen-grpc");
     await expect(securedHub({ listenGrpc: { host: "0.0.0.0", port: 0 } })).rejects.toThrow("needs TLS");
+  });
+
+  test.runIf(IS_DEEP)("the built program serves gRPC, and ends its streams on SIGTERM", async () => {
+    const flags = [
+      "--listen=127.0.0.1:0",
+      "--listen-grpc=127.0.0.1:0",
+      "--auth=off",
+      `--data-dir=${hub.dataDir}/built`,
+    ];
+    const child = spawn(process.execPath, [packagePath("node/cli/concord.js"), "hub", ...flags], { env: {} });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    let output = "";
+    for (const pipe of [child.stdout, child.stderr]) pipe.on("data", (chunk: Buffer) => (output += chunk.toString()));
+    using other = grpcClient(await until(() => /gRPC is at (.+)\n/.exec(output)?.[1]), "");
+    await other.ok("Send", { account: "sandbox", to: "ann", text: "a" });
+    const following = await other.follow({ person: "sandbox:ann" });
+    const exited = once(child, "close");
+    child.kill("SIGTERM");
+    expect((await following.ended).code).toBe("CONCORD_STOPPED");
+    expect(await exited).toEqual([0, null]);
   });
 
   test.runIf(IS_DEEP)("both transports share one rate limit", async () => {

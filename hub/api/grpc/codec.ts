@@ -101,10 +101,14 @@ export function encode(type: Type, json: unknown): Buffer {
 }
 
 function writeMessage(type: Type, json: Json, output: Output): void {
-  if (type.name === "Value") return output.value(json);
-  if (type.name === "Struct") return output.struct(json);
-  for (const [name, given] of Object.entries("settings" in type.fields ? withSettings(type, json) : json).reverse()) {
-    const field = type.fields[name];
+  if (type.name === "Value") output.value(json);
+  else if (type.name === "Struct") output.struct(json);
+  else writeFields(type, "settings" in type.fields ? withSettings(type, json) : json, output);
+}
+
+function writeFields({ fields }: Type, json: Json, output: Output): void {
+  for (const [name, given] of Object.entries(json).reverse()) {
+    const field = fields[name];
     if (field === undefined || given === undefined) continue;
     for (const value of field.repeated ? (given as unknown[]).toReversed() : [given]) {
       const [end, scalar] = [output.length, scalarOf(field)];

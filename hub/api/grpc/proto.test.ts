@@ -64,7 +64,7 @@ function typeOf({ repeated, map, resolvedType, type }: Field): string {
 
 function compare(type: Type, schemas: readonly Schema[], isRequest: boolean, found: Set<string>): string[] {
   const isAccount = schemas.some(({ additionalProperties }) => additionalProperties === true);
-  const settings = BUILT_IN.map(({ settings }) => ({ ...settings, required: [] }) as Schema);
+  const settings: Schema[] = BUILT_IN.map(({ settings }) => ({ ...settings, required: [] }));
   return [...schemas.flatMap(variantsOf), ...(isAccount ? settings : [])].flatMap(({ properties = {}, required }) =>
     Object.entries(properties).flatMap(([name, schema]) => {
       if (schema.not !== undefined || (isRequest ? schema.readOnly : schema.writeOnly) === true) return [];
@@ -74,6 +74,7 @@ function compare(type: Type, schemas: readonly Schema[], isRequest: boolean, fou
       const variants = variantsOf(schema).filter((variant) => variant.type !== "null");
       const [actual, expected] = [typeOf(field), typesFor(variants)];
       if (!expected.includes(actual)) return [`${place} is ${actual}, expected ${expected.join(" or ")}`];
+      if (field.map && !isRequest) return [`${place} is a map, which the codec cannot write`];
       if (actual.endsWith("message")) {
         const nested = variants.map((variant) => variant.items ?? variant);
         return compare(field.resolvedType as Type, nested, isRequest, found);

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { status } from "@grpc/grpc-js";
-import protobuf, { type Enum, type Field, type Method, type Namespace, type Type } from "protobufjs";
+import protobuf, { type Enum, type Field, type Method, type Namespace, type Service, type Type } from "protobufjs";
 import descriptorJson from "protobufjs/google/protobuf/descriptor.json" with { type: "json" };
 import { packagePath } from "../../../node/package.ts";
 import { entryOf, type Json } from "./codec.ts";
@@ -66,7 +66,7 @@ export function reflect(request: Json): Json {
   return { ...echo, fileDescriptorResponse: { fileDescriptorProto: files.map(({ bytes }) => bytes) } };
 }
 
-function commentsOf(path: number[], ...[owner, members]: [Namespace, (Field | Method)[]]): Json[] {
+function commentsOf(path: number[], owner: Type | Service, members: (Field | Method)[]): Json[] {
   return [owner, ...members].flatMap(({ comment }, at) => {
     const place = { path: at === 0 ? path : [...path, PATHS.member, at - 1], span: [0, 0, 0] };
     return comment ? [{ ...place, leadingComments: `${comment.replace(/^/gm, " ")}\n` }] : [];

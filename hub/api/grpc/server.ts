@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { createServer } from "node:net";
+import { createServer, type Socket } from "node:net";
 import { createServer as createSecureServer } from "node:tls";
 import { logVerbosity, Server, ServerCredentials, ServerInterceptingCall, setLogVerbosity } from "@grpc/grpc-js";
 import type { Method } from "protobufjs";
@@ -34,7 +34,7 @@ export function serveGrpc(options: ListenOptions, context: GrpcContext): Promise
     if (stopped !== undefined) stream.abort(stopped);
     await handle(stream).then(
       () => stream.end(),
-      (error: unknown) => stream.end(error),
+      (error: unknown) => stream.fail(error),
     );
     running.delete(stream);
   };
@@ -66,10 +66,9 @@ export function serveGrpc(options: ListenOptions, context: GrpcContext): Promise
   add(REFLECTION, reflection, REFLECTION.replace("v1", "v1alpha"));
 
   // With its own listener, this port has the same TLS settings and certificate reloading as that of HTTP.
-  const { injectConnection } = server.createConnectionInjector(ServerCredentials.createInsecure());
-  const listener = options.tls
-    ? createSecureServer({ ALPNProtocols: ["h2"] }, injectConnection)
-    : createServer(injectConnection);
+  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  const accept = (socket: Socket): void => injector.injectConnection(socket);
+  const listener = options.tls ? createSecureServer({ ALPNProtocols: ["h2"] }, accept) : createServer(accept);
   return listen(listener, options, "--listen-grpc", async () => {
     stopped = new ConcordError("CONCORD_STOPPED", "The hub is shutting down. Retry later");
     for (const stream of running.keys()) if (isEndless(stream.method)) stream.abort(stopped);

@@ -89,13 +89,17 @@ export class Stream {
     return length;
   }
 
-  end(error?: unknown): void {
-    if (error === undefined) return this.#call.sendStatus({ code: status.OK, details: "" });
+  end(): void {
+    this.#call.sendStatus({ code: status.OK, details: "" });
+  }
+
+  fail(error: unknown): void {
     const problem = problemOf(error, "");
     const metadata = this.metadata.clone();
     const trailers = { "concord-code": problem.code, "concord-outcome": problem.outcome, ...problemHeaders(error) };
     for (const [name, value] of Object.entries(trailers)) metadata.set(name, value);
-    const code = CODES[problem.status] ?? ERROR_TABLE[problem.code].grpc;
+    // eslint-disable-next-line @typescript-eslint/no-unsafe-enum-assignment -- The table has the numbers of this enum.
+    const code: status = CODES[problem.status] ?? ERROR_TABLE[problem.code].grpc;
     // The library throws on half a surrogate pair.
     const details = problem.detail.slice(0, DETAIL_LENGTH_MAX).replace(/\p{Cs}/gu, "");
     this.#call.sendStatus({ code, details, metadata });
