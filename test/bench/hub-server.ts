@@ -1,23 +1,19 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { Agent, type IncomingMessage, request } from "node:http";
 import { connect, type Socket } from "node:net";
-import { join } from "node:path";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { setTimeout as delay } from "node:timers/promises";
 import { crc32 } from "node:zlib";
-import { freePort } from "../support/free-port.ts";
+import { HubProcess } from "../hub/delivery/hub-process.ts";
 import { type Figures, sample } from "./hub-subjects.ts";
 import { forSeconds, inFlight, latencies, MB, percentiles, timed } from "./hub-timing.ts";
 import { cpuSecondsOf, residentBytesOf } from "./system.ts";
 
 // Measures `concord hub` with its defaults: a token on each request, encryption, and a log line for each request.
 
-const COMMAND = join(import.meta.dirname, "../../node/cli/concord.js");
 const CHUNK = randomBytes(2 ** 20);
 /** The hub and this process also need some descriptors for their files. */
 const SPARE_DESCRIPTORS = 500;
@@ -31,17 +27,10 @@ interface Hub {
 }
 
 async function withHub(dataDir: string, measure: (hub: Hub) => Promise<Figures>): Promise<Figures> {
-  const port = await freePort();
-  const flags = [`--data-dir=${dataDir}`, `--listen=127.0.0.1:${port}`];
-  const child = spawn(process.execPath, [COMMAND, "hub", ...flags], { stdio: "ignore" });
-  const exited = once(child, "exit");
+  await using hub = await HubProcess.open(dataDir);
+  const { pid, port, authorization } = hub;
   const agent = new Agent({ keepAlive: true });
   try {
-    while (!(await fetch(`http://127.0.0.1:${port}/readyz`).catch(() => undefined))?.ok) {
-      assert.equal(child.exitCode, null, "The hub exited before it was ready");
-      await delay(20);
-    }
-    const authorization = `Bearer ${readFileSync(join(dataDir, "store/root-token"), "utf8").trim()}`;
     const call: Hub["call"] = async (method, path, body) => {
       const type = body instanceof Readable ? "application/octet-stream" : "application/json";
       const headers = { authorization, "content-type": type };
@@ -52,11 +41,9 @@ async function withHub(dataDir: string, measure: (hub: Hub) => Promise<Figures>)
       if ((response.statusCode ?? 500) >= 300) throw new Error(`${method} ${path}: ${await text(response)}`);
       return response;
     };
-    return await measure({ pid: child.pid!, port, authorization, call });
+    return await measure({ pid, port, authorization, call });
   } finally {
     agent.destroy();
-    child.kill("SIGKILL");
-    await exited;
   }
 }
 

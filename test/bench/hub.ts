@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs, promisify } from "node:util";
+import { backlog, type Direction, PROCESSOR_TIME, SETUPS, traffic } from "./hub-channels.ts";
 import type { Job } from "./hub-library.ts";
 import { file, followers, post } from "./hub-server.ts";
 import { type Figures, SUBJECTS, type SubjectName } from "./hub-subjects.ts";
@@ -15,7 +16,7 @@ const { values: options, positionals } = parseArgs({
   options: { quick: { type: "boolean", default: false }, dir: { type: "string", default: tmpdir() } },
 });
 const SIZES = options.quick
-  ? { calls: 200, seconds: 1, messages: [5000, 40_000], people: [50, 500], followers: 2000, mebibytes: 256 }
+  ? { calls: 200, seconds: 1, messages: [5000, 40_000], people: [50, 500], followers: 2000, mebibytes: 256, waiting: 5000 }
   : {
       calls: 2000,
       seconds: 5,
@@ -23,6 +24,7 @@ const SIZES = options.quick
       people: [1000, 100_000],
       followers: 50_000,
       mebibytes: 2048,
+      waiting: 100_000,
     };
 
 /** The figures of a section, by column. */
@@ -40,6 +42,17 @@ const grows = (small: Figures, large: Figures, labels: string[]): Check[] =>
   labels.map((label) => [`${label}, large against small`, large[label], 4, small[label]]);
 const PROCESSOR = "processor time for a message, with its flush (µs)";
 const STEADY = ["newest 50, p50 (ms)", "append, p50 (ms)", "append with an id, p50 (ms)"];
+
+const channelSection = (direction: Direction): Section => ({
+  measure: () =>
+    columns(SETUPS, String, (setup) =>
+      inDirectory((directory) => traffic(directory, direction, setup, options.quick ? 1 : 10)),
+    ),
+  checks: (hub, withEndpoint, express) => [
+    ["processor time against that of express", hub[PROCESSOR_TIME], 8, express[PROCESSOR_TIME]],
+    ["processor time with an endpoint against that without", withEndpoint[PROCESSOR_TIME], 5, hub[PROCESSOR_TIME]],
+  ],
+});
 
 const SECTIONS: Record<string, Section> = {
   append: {
@@ -80,6 +93,21 @@ const SECTIONS: Record<string, Section> = {
         (hub["processor time of the hub for a message (µs)"] ?? NaN) / 1000,
         5,
         hub["GET the newest 50, p50 (ms)"],
+      ],
+    ],
+  },
+  deliver: channelSection("deliver"),
+  receive: channelSection("receive"),
+  backlog: {
+    measure: async () => ({
+      [`${format(SIZES.waiting)} messages`]: await inDirectory((directory) => backlog(directory, SIZES.waiting)),
+    }),
+    checks: (hub) => [
+      [
+        "memory after a restart against that of an empty hub",
+        hub["resident memory after a restart (MB)"],
+        2,
+        hub["resident memory when empty (MB)"],
       ],
     ],
   },
