@@ -1,0 +1,222 @@
+import { type Message, type MessageEvent, SENDING_STATUSES } from "../../../hub/history/schema.ts";
+import { quantile } from "../../support/quantile.ts";
+
+// Checks the rules of delivery against a record of what clients, channels and endpoints saw. It does no I/O.
+
+/** One run of the hub's process. */
+export interface Life {
+  signal?: "SIGKILL" | "SIGTERM";
+  endedMs?: number;
+}
+
+/** A request of the hub on which a channel or an endpoint acted. */
+export interface Call {
+  readonly life: Life;
+  readonly atMs: number;
+  /** Undefined if the response was dropped. */
+  readonly respondedMs: number | undefined;
+}
+
+/** A message of the load. Each of its parts contains a mark that occurs nowhere else. */
+export interface Entry {
+  readonly marks: readonly string[];
+  readonly direction: "in" | "out";
+  /** The id in each response to its requests. */
+  readonly ids: string[];
+  /** When it was first offered to the hub. */
+  readonly startedMs: number;
+  /** The channel rejected it, or it was given too little time. */
+  mayFail: boolean;
+}
+
+export interface Conversation {
+  readonly person: string;
+  readonly isHealthy: boolean;
+  readonly entries: readonly Entry[];
+  /** The person's screen, in order. */
+  readonly shown: readonly (Call & { readonly marks: readonly string[] })[];
+  /** The arrivals at each endpoint, in order. */
+  readonly events: Readonly<Record<string, readonly (Call & MessageEvent & { readonly webhookId: string })[]>>;
+  readonly history: { readonly changed: number; readonly messages: readonly Message[] };
+}
+
+export interface Recording {
+  readonly conversations: readonly Conversation[];
+  /** The endpoint that never fails. */
+  readonly healthyEndpoint: string;
+  /** The periods in which latencies are compared. */
+  readonly periods: Readonly<Record<string, { readonly fromMs: number; readonly toMs: number }>>;
+  readonly repairedMs: number;
+}
+
+export interface Verdict {
+  /** Counts and latencies by their label, which starts with the rule. */
+  readonly figures: Record<string, number>;
+  readonly violations: string[];
+}
+
+/** Recording a response takes one disk sync. A kill that came later than this cannot explain a duplicate. */
+const RECORDING_MAX_MS = 5000;
+
+export const marksIn = (text: string): string[] => [...new Set(text.match(/mk\d+[a-z]/g))];
+
+class Findings implements Verdict {
+  readonly figures: Record<string, number> = {};
+  readonly violations: string[] = [];
+
+  count(label: string, amount = 1): void {
+    this.figures[label] = (this.figures[label] ?? 0) + amount;
+  }
+
+  require(holds: boolean, rule: number, violation: string): void {
+    if (!holds) this.violations.push(`Rule ${rule}: ${violation}`);
+  }
+}
+
+export function check(recording: Recording): Verdict {
+  const findings = new Findings();
+  for (const conversation of recording.conversations) {
+    const stored = storedByMark(conversation, findings);
+    checkOutcomes(conversation, stored, recording.healthyEndpoint, findings);
+    checkChannel(conversation, stored, findings);
+    for (const endpoint of Object.keys(conversation.events)) checkEndpoint(conversation, endpoint, findings);
+  }
+  checkIsolation(recording, findings);
+  const figures = Object.entries(findings.figures).sort(([a], [b]) => a.localeCompare(b));
+  return { figures: Object.fromEntries(figures), violations: findings.violations };
+}
+
+/** Rule 2: each request and delivery made one message, however often it was repeated. */
+function storedByMark({ person, entries, history }: Conversation, findings: Findings): Map<string, Message> {
+  const byText = Map.groupBy(history.messages, ({ text }) => text);
+  const stored = new Map<string, Message>();
+  let lastReceived = 0;
+  for (const { marks, ids, direction } of entries) {
+    const name = `${marks.at(-1)} of ${person}`;
+    const [message, ...others] = byText.get(marks.at(-1)) ?? [];
+    findings.require(message !== undefined, 1, `${name} was confirmed, but is not in the history`);
+    if (message === undefined) continue;
+    findings.require(others.length === 0, 2, `${name} is in the history ${others.length + 1} times`);
+    findings.require(!ids.some((id) => id !== message.id), 2, `${name} got the ids ${ids.join(", ")}`);
+    findings.count(`2 messages ${direction === "in" ? "received" : "accepted"}, each stored once`);
+    for (const mark of marks) stored.set(mark, message);
+    if (direction === "out") continue;
+    findings.require(message.position > lastReceived, 3, `${name} is stored before an earlier delivery`);
+    lastReceived = message.position;
+  }
+  findings.require(history.messages.length <= entries.length, 2, `${person} has messages that nobody wrote`);
+  return stored;
+}
+
+/** Rule 1: each accepted message reached the channel, or an event says why not. */
+function checkOutcomes(
+  { person, entries, shown, events }: Conversation,
+  stored: ReadonlyMap<string, Message>,
+  endpoint: string,
+  findings: Findings,
+): void {
+  const seen = new Set(shown.flatMap(({ marks }) => marks));
+  const failed = new Set(events[endpoint]?.filter(({ type }) => type === "message.failed").map(({ data }) => data.id));
+  for (const { marks, direction, mayFail } of entries) {
+    const message = stored.get(marks[0] ?? "");
+    if (direction === "in" || message === undefined) continue;
+    const name = `${marks.at(-1)} of ${person}`;
+    if (message.status === "failed") {
+      findings.require(failed.has(message.id), 1, `${name} failed without an event`);
+      findings.require(mayFail, 1, `${name} failed without a cause: ${JSON.stringify(message.error)}`);
+      findings.count(`1 messages that have a failed event: ${message.error?.reason}`);
+    } else {
+      findings.require(message.status !== "accepted", 1, `${name} is still waiting`);
+      findings.require(!marks.some((mark) => !seen.has(mark)), 1, `${name} is ${message.status}, but a part is unseen`);
+      findings.count("1 messages that reached the channel");
+    }
+  }
+}
+
+/** Rules 3 and 4 for the channel. Bulk messages have an order of their own. */
+function checkChannel({ person, shown }: Conversation, stored: ReadonlyMap<string, Message>, findings: Findings): void {
+  const lastPosition = { normal: 0, bulk: 0 };
+  const lastCall = new Map<string, number>();
+  const lastPart = new Map<Message, string>();
+  for (const [at, { marks, life }] of shown.entries()) {
+    const [mark = ""] = marks;
+    const name = `${mark} of ${person}`;
+    const message = stored.get(mark);
+    findings.require(message !== undefined, 2, `${name} reached the channel, but is not in this history`);
+    if (message === undefined) continue;
+    const kind = message.bulk === true ? "bulk" : "normal";
+    findings.require(message.position >= lastPosition[kind], 3, `${name} reached the channel after a later message`);
+    findings.count("3 calls to channels, in the order of the history");
+    lastPosition[kind] = message.position;
+
+    const earlierAt = lastCall.get(mark);
+    if (earlierAt !== undefined) {
+      findings.require(lastPart.get(message) === mark, 3, `${name} was sent again after a later part`);
+      const { life: earlierLife, respondedMs } = shown[earlierAt]!;
+      const wasLastCall = life !== earlierLife && shown[earlierAt + 1]?.life !== earlierLife;
+      const wasKilled =
+        earlierLife.signal === "SIGKILL" && wasLastCall && earlierLife.endedMs! - respondedMs! < RECORDING_MAX_MS;
+      const ending = life === earlierLife ? "by the same process" : `after ${earlierLife.signal}`;
+      findings.require(respondedMs === undefined || wasKilled, 4, `${name} was sent again ${ending}`);
+      findings.count(`4 duplicates after ${respondedMs === undefined ? "a lost response" : "kill -9 during the call"}`);
+    }
+    lastCall.set(mark, at);
+    lastPart.set(message, mark);
+  }
+}
+
+/** Rules 3 and 4 for an endpoint: every change arrives, in order, and a repeated one has the same id and content. */
+function checkEndpoint({ person, events, history }: Conversation, endpoint: string, findings: Findings): void {
+  type Arrival = Conversation["events"][string][number];
+  const arrivals = new Map<number, Arrival>();
+  const statuses = new Map<string, number>();
+  for (const arrival of events[endpoint] ?? []) {
+    const { id, changed, status } = arrival.data;
+    const name = `change ${changed} of ${person} at "${endpoint}"`;
+    const earlier = arrivals.get(changed);
+    if (earlier === undefined) {
+      findings.require(changed === arrivals.size + 1, 3, `${name} came after change ${arrivals.size}`);
+      const rank = (SENDING_STATUSES as readonly string[]).indexOf(status);
+      findings.require(rank >= (statuses.get(id) ?? rank), 3, `${name} moves the status back to ${status}`);
+      statuses.set(id, rank);
+      findings.count("3 events at endpoints, in order and without a gap");
+    } else {
+      const content = ({ webhookId, type, timestamp, data }: Arrival) => JSON.stringify([webhookId, type, timestamp, data]);
+      findings.require(content(earlier) === content(arrival), 4, `${name} was repeated with another id or content`);
+      const isLost = earlier.respondedMs === undefined;
+      const wasKilled = earlier.life !== arrival.life && earlier.life.signal === "SIGKILL";
+      findings.require(isLost || wasKilled, 4, `${name} was repeated without a lost response or a kill`);
+      findings.count(`4 repeated events with the same webhook-id, after ${isLost ? "a lost response" : "kill -9"}`);
+    }
+    arrivals.set(changed, arrival);
+  }
+  const name = `"${endpoint}" for ${person}`;
+  findings.require(arrivals.size === history.changed, 3, `${name} got ${arrivals.size} of ${history.changed} changes`);
+  const ids = new Set([...arrivals.values()].map(({ webhookId }) => webhookId));
+  findings.require(ids.size === arrivals.size, 4, `${name} got different events with one webhook-id`);
+}
+
+/** Rule 7: healthy conversations finish while the broken parts still fail. Their latency is reported, not judged. */
+function checkIsolation({ conversations, healthyEndpoint, periods, repairedMs }: Recording, findings: Findings): void {
+  const latencies: { startedMs: number; ms: number; what: string }[] = [];
+  for (const { person, entries, shown, events } of conversations.filter(({ isHealthy }) => isHealthy)) {
+    const arrivals = {
+      out: new Map(shown.flatMap(({ marks, atMs }) => marks.map((mark) => [mark, atMs] as const))),
+      in: new Map(events[healthyEndpoint]?.map(({ data, atMs }) => [data.text, atMs] as const).reverse()),
+    };
+    for (const { marks, direction, startedMs } of entries) {
+      const arrivedMs = arrivals[direction].get(marks.at(-1)!) ?? Infinity;
+      findings.require(arrivedMs < repairedMs, 7, `${marks.at(-1)} of ${person} waited for the broken parts`);
+      const what = direction === "out" ? "request to channel" : "channel to endpoint";
+      latencies.push({ startedMs, ms: arrivedMs - startedMs, what });
+    }
+  }
+  for (const [period, { fromMs, toMs }] of Object.entries(periods)) {
+    const within = latencies.filter(({ startedMs }) => startedMs >= fromMs && startedMs < toMs);
+    for (const [what, list] of Map.groupBy(within, (each) => each.what)) {
+      const times = list.map(({ ms }) => ms);
+      for (const percent of [50, 99])
+        findings.count(`7 ${what}, p${percent} in ms, ${period}`, Math.round(quantile(times, percent / 100)));
+    }
+  }
+}
