@@ -81,6 +81,9 @@ class Run {
         this.#parties.push({ channel, address, person, kind, entries: [], delivering: Promise.resolve(), deliveries: [] });
       }
       channel.mock.chooseFault = (address, request) => this.#atChannel(channel, address, request);
+      // The hub polls again after a lost response, and gets the same updates.
+      const isUnlucky = (): boolean => this.#isStormy && this.#random.faults.chance(0.05);
+      channel.mock.fault("drop", { times: Infinity, when: ({ path }) => path.endsWith("/getUpdates") && isUnlucky() });
     }
     for (const [name, mock] of endpoints) {
       mock.chooseFault = (_, request) => {
@@ -124,8 +127,8 @@ class Run {
   async #configure(): Promise<void> {
     const pace = { perSecond: 1e5, perSecondInConversation: 1e5 };
     for (const [name, { endpoint }] of this.#endpoints) await this.#hub.json("PUT", `endpoints/${name}`, endpoint);
-    for (const { name, account } of this.#channels)
-      await this.#hub.json("PUT", `accounts/${name}`, { ...account, ...pace });
+    for (const { name, mock } of this.#channels)
+      await this.#hub.json("PUT", `accounts/${name}`, { ...mock.account, ...pace });
   }
 
   /** Offers load for as long as `during` runs, and then waits until the hub has confirmed all of it. */
@@ -250,10 +253,11 @@ class Run {
     }
     const fault = kind === "flaky" ? this.#randomFault() : undefined;
     // Receipts race with the response, and with each other.
-    if (typeof fault !== "string" && random.chance(0.3)) {
+    if (random.chance(0.3)) {
       const report = async (status: "delivered" | "read"): Promise<void> => {
         await delay(random.between(1, 100));
-        await this.#hook(channel, channel.receipt?.(address, request, status));
+        const seen = channel.mock.seen(address).findLast((each) => each.request === request);
+        await this.#hook(channel, seen && channel.receipt?.(address, seen, status));
       };
       this.#track(Promise.all([report("delivered"), report("read")]));
     }
@@ -280,7 +284,6 @@ class Run {
     for (let quiet = 0; quiet < 3 && performance.now() - sinceMs < STALL_MS; await delay(200)) {
       let left = this.#requests.size;
       for (const name of ENDPOINTS) if (name !== "broken" || !this.#isBroken) left += await this.#waiting(`endpoints/${name}`);
-      for (const channel of this.#channels) left += channel.unconfirmed?.() ?? 0;
       for (const party of this.#parties) {
         if (party.kind === "broken" && this.#isBroken) continue;
         const arrivals = this.#endpoints.get("healthy")!.events(party.person);

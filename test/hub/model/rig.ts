@@ -32,6 +32,8 @@ export class Rig implements AsyncDisposable {
   readonly directory = mkdtempSync(join(tmpdir(), "concord-model-"));
   readonly store: Concord;
   engine!: Engine;
+  /** The store as the present engine sees it, with its faults. */
+  engineStore!: Concord;
   intercept: Interceptor = (_, perform) => perform();
   /** The faults that have happened. */
   readonly faults: string[] = [];
@@ -161,6 +163,7 @@ export class Rig implements AsyncDisposable {
         return (...args: unknown[]) => step(`store.${String(name)}`, () => method(...args));
       },
     });
+    this.engineStore = store;
     const wrapFolder = (folder: Folder): Folder => ({
       name: folder.name,
       list: (below) => step("folder.list", () => folder.list(below)),

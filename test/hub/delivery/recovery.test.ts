@@ -1,0 +1,190 @@
+import { describe, expect, test } from "vitest";
+import { MockTelegram } from "../channels/telegram-mock.ts";
+import { FAULTS, ignore } from "../model/rig.ts";
+import { ALWAYS, DeliveryRig, NEVER_MS, until } from "./rig.ts";
+
+/** Nothing is saved unless the test says so. */
+const MANUAL = { checkpointMs: NEVER_MS };
+const THREE_PARTS = { account: "bot", files: ["a", "b", "c"].map((name) => ({ url: `https://files.invalid/${name}.pdf` })) };
+const partsAt = (telegram: MockTelegram) =>
+  telegram.seen("7").map(({ request }) => /(\w)\.pdf/.exec(request.body.toString())?.[1]);
+
+test("after a crash, a message that was recorded as sent is not sent again", async () => {
+  const rig = await DeliveryRig.open(MANUAL);
+  const release = rig.channel.hold();
+  const first = await rig.send("ann", "first");
+  // The saved task outlives the message's turn.
+  await rig.checkpoint();
+  release();
+  await rig.reached("sent", first);
+  await rig.crash();
+  await rig.reached("sent", await rig.send("ann", "second"));
+  expect(rig.channel.texts("ann")).toEqual(["first", "second"]);
+});
+
+test("a conversation's next message waits until the result is durable", async () => {
+  const rig = await DeliveryRig.open(MANUAL);
+  const release = rig.channel.hold();
+  await rig.sendMany(2, () => ({ to: "ann" }));
+  const { reached, release: fail } = rig.storage.hold(/journal.append/);
+  release();
+  await reached;
+  rig.storage.crash();
+  fail();
+  await rig.restart();
+  await rig.drained();
+  expect(rig.channel.texts("ann")).toEqual(["0", "0", "1"]);
+});
+
+test("a stop waits for a running call, so that nothing is sent twice", async () => {
+  const rig = await DeliveryRig.open({ graceMs: NEVER_MS });
+  const release = rig.channel.hold();
+  await rig.sendMany(2, () => ({ to: "ann" }));
+  await until(() => rig.channel.texts("ann")).toEqual(["0"]);
+  const restarted = rig.restart(() => expect(rig.channel.texts("ann")).toEqual(["0"]));
+  release();
+  await restarted;
+  await rig.drained();
+  expect(rig.channel.texts("ann")).toEqual(["0", "1"]);
+});
+
+test("a request that races with a stop is rejected, or else sent after the restart", async () => {
+  const rig = await DeliveryRig.open();
+  const closed = rig.delivery.close();
+  const racing = rig.send("ann", "racing").catch(ignore);
+  await closed;
+  await Promise.all([racing, rig.send("ann", "late").catch(ignore)]);
+  await rig.restart();
+  await rig.drained();
+  expect(rig.channel.texts("ann")).toEqual((await rig.history("shop:ann")).map(({ text }) => text));
+});
+
+test.each(["restart", "crash"] as const)("a backlog survives a flush and a %s, in order", async (end) => {
+  const rig = await DeliveryRig.open(MANUAL);
+  const app = await rig.addEndpoint();
+  const repairs = [rig.channel.fault("hang", ALWAYS), app.fault("hang", ALWAYS)];
+  await rig.sendMany(12, () => ({ to: "ann" }));
+  await rig.checkpoint();
+  await rig.send("ann", "12");
+  await rig.engine.flush();
+  await until(() => rig.channel.requests.length + app.requests.length).toBe(2);
+  await rig[end](() => repairs.forEach((repair) => repair()));
+  await until(() => app.events("shop:ann").length).toBe(26);
+  const numbers = Array.from({ length: 26 }, (_, at) => at);
+  expect(rig.channel.texts("ann")).toEqual(numbers.slice(0, 13).map(String));
+  expect(app.events("shop:ann").map(({ data }) => data.changed - 1)).toEqual(numbers);
+  await until(async () => (await rig.checkpoint(), rig.storage.store.count({ prefix: "hub/data/tasks/" }))).toBe(0);
+});
+
+test("the journal keeps a flushed message until its task is saved", async () => {
+  const rig = await DeliveryRig.open(MANUAL);
+  rig.channel.fault("hang");
+  await rig.send("ann", "only in the journal");
+  await rig.engine.flush();
+  await until(() => rig.channel.requests.length).toBe(1);
+  await rig.crash();
+  await rig.drained();
+  expect(rig.channel.texts("ann")).toEqual(["only in the journal"]);
+  await rig.checkpoint();
+  await rig.engine.flush();
+  expect(await rig.storage.firstJournalEntry()).toBeUndefined();
+});
+
+describe.each(FAULTS)("with the fault '%s'", (fault) => {
+  test.each([0, 1, 2])("a checkpoint that is cut short at write %i loses no task", async (step) => {
+    const rig = await DeliveryRig.open(MANUAL);
+    const release = rig.channel.hold();
+    const first = await rig.send("ann", "first");
+    await rig.checkpoint();
+    release();
+    await rig.reached("sent", first);
+    rig.channel.fault("hang");
+    await rig.sendMany(2, () => ({ to: "ann" }));
+    await until(() => rig.channel.requests.length).toBe(2);
+    // The checkpoint removes a row, adds two, and moves the position.
+    rig.storage.arm(fault, step, /store.txn/);
+    await expect(rig.checkpoint()).rejects.toThrow("Injected fault");
+    if (!rig.storage.isCrashed) await rig.checkpoint();
+    await rig.crash();
+    await rig.drained();
+    expect(rig.channel.texts("ann")).toEqual(["first", "0", "1"]);
+  });
+
+  test("while a part is recorded, every part arrives, and only a crash repeats that part", async () => {
+    const rig = await DeliveryRig.open(MANUAL);
+    const telegram = await rig.addAccount("bot", new MockTelegram());
+    // The first append accepts the message, and the second records its first part.
+    rig.storage.arm(fault, 2, /journal.append/);
+    const message = await rig.send("7", "caption", THREE_PARTS);
+    await until(() => rig.storage.faults).toHaveLength(1);
+    if (rig.storage.isCrashed) await rig.restart();
+    expect((await rig.reached("sent", message)).channelIds).toHaveLength(3);
+    expect(partsAt(telegram)).toEqual(fault === "crash before" ? ["a", "b", "b", "c"] : ["a", "b", "c"]);
+  });
+
+  test("while a request is accepted, its repetition makes one message", async () => {
+    const rig = await DeliveryRig.open(MANUAL);
+    const app = await rig.addEndpoint();
+    rig.storage.arm(fault, 0, /journal.append/);
+    await expect(rig.send("ann", "once", {}, "key")).rejects.toMatchObject({ outcome: "unknown" });
+    if (rig.storage.isCrashed) await rig.restart();
+    await rig.reached("sent", await rig.send("ann", "once", {}, "key"));
+    expect(rig.channel.texts("ann")).toEqual(["once"]);
+    await until(() => [...new Set(app.events("shop:ann").map(({ type }) => type))]).toEqual(["message.accepted", "message.sent"]);
+  });
+});
+
+test("a part that fails is retried without the parts before it", async () => {
+  const rig = await DeliveryRig.open();
+  const telegram = await rig.addAccount("bot", new MockTelegram());
+  telegram.fault("fail", { times: 2, when: ({ body }) => body.includes("b.pdf") });
+  const message = await rig.reached("sent", await rig.send("7", "caption", THREE_PARTS));
+  expect(partsAt(telegram)).toEqual(["a", "b", "c"]);
+  expect(message).toMatchObject({ channelId: "1", channelIds: ["1", "2", "3"] });
+});
+
+test("while the store fails, the delivery reports the problem and recovers by itself", async () => {
+  const rig = await DeliveryRig.open();
+  rig.channel.fault("hang");
+  await rig.reached("accepted", await rig.send("ann", "first"));
+  const { intercept } = rig.storage;
+  rig.storage.intercept = (name, perform) => (name === "store.txn" ? Promise.reject(new Error("Disk full")) : perform());
+  await rig.send("ann", "second");
+  await until(() => rig.delivery.problem).toBe("Disk full");
+  rig.storage.intercept = intercept;
+  await until(() => rig.delivery.problem).toBeUndefined();
+  await until(() => rig.channel.requests.length).toBe(1);
+  await rig.crash();
+  await rig.drained();
+  expect(rig.channel.texts("ann")).toEqual(["first", "second"]);
+});
+
+test("a file that cannot be read delays its conversation, and is no problem of the account", async () => {
+  const rig = await DeliveryRig.open();
+  const repair = rig.channel.fault("fail", ALWAYS);
+  const message = await rig.send("ann", "flushed");
+  await rig.engine.flush();
+  await rig.restart(() => (repair(), rig.storage.arm("fail before", 0, /folder.read .*parquet/)));
+  await until(() => rig.channel.texts("ann")).toEqual(["flushed"]);
+  await rig.reached("sent", message);
+  expect(rig.errors).toEqual(["A task failed and will be retried"]);
+});
+
+test.each(["restart", "crash"] as const)("the library can use the data between a %s and the next hub", async (end) => {
+  const rig = await DeliveryRig.open(MANUAL);
+  const app = await rig.addEndpoint("app", { types: ["message.sent"] });
+  rig.channel.fault("hang");
+  const [, deleted] = await rig.sendMany(3, () => ({ to: "ann" }));
+  await until(() => rig.channel.requests.length).toBe(1);
+  await rig[end](async () => {
+    await rig.engine.delete("shop:ann", deleted!.id);
+    await rig.engine.append("shop:ann", [{ text: "A note" }]);
+    await rig.engine.flush();
+    // After a clean stop, no hub holds the journal back.
+    expect((await rig.storage.firstJournalEntry()) === undefined).toBe(end === "restart");
+    await rig.storage.restart();
+  });
+  await rig.send("ann", "3");
+  await until(() => app.events("shop:ann").map(({ data }) => data.text)).toEqual(["0", "2", "3"]);
+  expect(rig.channel.texts("ann")).toEqual(["0", "2", "3"]);
+});

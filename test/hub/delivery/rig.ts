@@ -1,0 +1,132 @@
+import { expect, onTestFinished } from "vitest";
+import { BUILT_IN } from "../../../hub/connectors/index.ts";
+import { Delivery, type DeliveryOptions } from "../../../hub/delivery/delivery.ts";
+import type { Engine } from "../../../hub/history/engine.ts";
+import type { Message } from "../../../hub/history/schema.ts";
+import type { KeyValueStore } from "../../../node/client/store/store.ts";
+import type { MockChannel } from "../channels/mock.ts";
+import { MockService } from "../channels/webhook-mock.ts";
+import { ignore, Rig } from "../model/rig.ts";
+import type { HookRequest } from "./chaos-channels.ts";
+import { MockEndpoint } from "./endpoint-mock.ts";
+
+export type Testing = DeliveryOptions["testing"];
+
+/** A pause that never ends within a test. */
+export const NEVER_MS = 3_600_000;
+export const ALWAYS = { times: Infinity };
+const QUICK = { retryMs: 2, retryMaxMs: 10, checkpointMs: 10, graceMs: 10 };
+
+export const until = <Value>(read: () => Value | Promise<Value>) => expect.poll(read, { interval: 3 });
+
+/** Starts a mock that runs until the test ends. */
+export async function started<Mock extends MockChannel>(mock: Mock): Promise<Mock> {
+  onTestFinished(() => mock[Symbol.asyncDispose]());
+  return mock.start();
+}
+
+export function openDelivery(engine: Engine, store: KeyValueStore, testing?: Testing, errors: string[] = []) {
+  const logger = { debug: ignore, info: ignore, warn: ignore, error: (message: string) => void errors.push(message) };
+  const options = { engine, store, prefix: "hub/", connectors: BUILT_IN, isOnLoopback: true, logger };
+  return Delivery.open({ ...options, testing: { ...QUICK, ...testing } });
+}
+
+/** A real delivery on storage that is open to faults. It starts with the `webhook` account `shop`. */
+export class DeliveryRig {
+  delivery!: Delivery;
+  /** The messages that were logged as errors. */
+  readonly errors: string[] = [];
+  readonly storage: Rig;
+  readonly channel: MockService;
+  #testing: Testing;
+
+  private constructor(storage: Rig, channel: MockService, testing: Testing) {
+    this.storage = storage;
+    this.channel = channel;
+    this.#testing = testing;
+  }
+
+  /** It is closed when the test ends. */
+  static async open(testing?: Testing, settings?: object): Promise<DeliveryRig> {
+    const rig = new DeliveryRig(await Rig.open(), await started(new MockService()), testing);
+    await rig.#start();
+    onTestFinished(async () => {
+      rig.storage.crash();
+      await rig.delivery.close();
+      await rig.storage[Symbol.asyncDispose]();
+    });
+    await rig.delivery.accounts.put("shop", { ...rig.channel.account, ...settings });
+    return rig;
+  }
+
+  get engine(): Engine {
+    return this.storage.engine;
+  }
+
+  async addAccount<Mock extends MockChannel & { account: object }>(name: string, mock: Mock, settings?: object) {
+    await started(mock);
+    await this.delivery.accounts.put(name, { ...mock.account, perSecondInConversation: 1e6, ...settings });
+    return mock;
+  }
+
+  async addEndpoint(name = "app", settings?: object): Promise<MockEndpoint> {
+    const mock = await started(new MockEndpoint());
+    await this.delivery.endpoints.put(name, { ...mock.endpoint, ...settings });
+    return mock;
+  }
+
+  async send(to: string, text: string, fields?: object, idempotencyKey?: string): Promise<Message> {
+    const { messages } = await this.delivery.send([{ account: "shop", to, text, ...fields }], { idempotencyKey });
+    return messages[0]!;
+  }
+
+  /** Sends `count` messages in one batch. */
+  async sendMany(count: number, fieldsOf: (index: number) => object): Promise<readonly Message[]> {
+    const batch = Array.from({ length: count }, (_, at) => ({ account: "shop", text: String(at), ...fieldsOf(at) }));
+    return (await this.delivery.send(batch)).messages;
+  }
+
+  receive({ headers, body }: HookRequest, account = "shop"): Promise<void> {
+    return this.delivery.receive(account, { headers, body: Buffer.from(body) }, () => Promise.resolve());
+  }
+
+  /** Returns a person's messages, oldest first. */
+  async history(person: string): Promise<Message[]> {
+    return (await this.engine.list(person, { limit: 1000 })).items.toReversed();
+  }
+
+  /** Waits for a status, and returns the message. */
+  async reached(status: Message["status"], { person, id }: Message): Promise<Message> {
+    // A read fails while its partition recovers from a fault.
+    await until(async () => (await this.engine.get(person, id))?.status).toBe(status);
+    return (await this.engine.get(person, id))!;
+  }
+
+  /** Waits until nothing is left in the queue of an account. */
+  async drained(account = "shop"): Promise<void> {
+    await until(async () => (await this.delivery.accounts.get(account)).waiting).toBe(0);
+  }
+
+  /** Listing failed messages saves the queues first. */
+  async checkpoint(): Promise<void> {
+    await this.delivery.failed("shop");
+  }
+
+  /** Stops cleanly unless the storage has crashed. `meanwhile` runs while no delivery is open. */
+  async restart(meanwhile?: () => unknown, testing = this.#testing): Promise<void> {
+    await this.delivery.close();
+    await this.storage.restart();
+    await meanwhile?.();
+    this.#testing = testing;
+    await this.#start();
+  }
+
+  crash(meanwhile?: () => unknown): Promise<void> {
+    this.storage.crash();
+    return this.restart(meanwhile);
+  }
+
+  async #start(): Promise<void> {
+    this.delivery = await openDelivery(this.engine, this.storage.engineStore, this.#testing, this.errors);
+  }
+}
