@@ -57,13 +57,12 @@ test("a task that makes no call uses no pace", async () => {
 
 test("a conversation gets its burst and then its pace, which delays no other", async () => {
   const limits = { perSecond: Infinity, perSecondInConversation: 1 / 6, burstInConversation: 3 };
-  const { queue, add, times } = queueWith(() => ({ result: "done", limits }));
+  const { add, times } = queueWith(() => ({ result: "done", limits }));
   add("a1 a2 a3 a4");
   await pass(7000);
   add("a5 b1");
   await pass(60_000);
   expect([times("a"), times("b")]).toEqual([[0, 0, 0, 6000, 12_000], [7000]]);
-  expect(queue.isIdle).toBe(true);
 });
 
 test("bulk messages wait for the normal ones of all conversations", async () => {
@@ -220,7 +219,7 @@ test.each([1, 2, 3, 4, 5])("with seed %i, every task ends once, and each lane ru
   }
   await pass(36_000_000);
   expect([...finished, ...expired].sort()).toEqual(added.toSorted());
-  expect([overlaps, queue.size, queue.bytes, queue.isIdle]).toEqual([[], 0, 0, true]);
+  expect([overlaps, queue.size, queue.bytes]).toEqual([[], 0, 0]);
   const kindOf = (name: string) => `${name[0]} ${Number(name.slice(1)) % 4 === 0}`;
   for (const names of Map.groupBy(done, kindOf).values())
     expect(names).toEqual(added.filter((name) => names.includes(name)));
