@@ -11,7 +11,7 @@ import { type Call, check, type Conversation, type Entry, type Life, marksIn, ty
 
 export interface ChaosOptions {
   readonly seed: number;
-  /** For how long the hub is killed and faults are injected. */
+  /** For how long the hub runs between kills, in total. */
   readonly seconds: number;
   /** Messages a second, sent and received together. */
   readonly rate: number;
@@ -35,6 +35,8 @@ interface Party {
 }
 
 const PEOPLE_IN_ACCOUNT = 12;
+/** The load pauses at this many unconfirmed requests, so that it cannot outrun a slow machine. */
+const UNCONFIRMED_MAX = 100;
 const BROKEN_ACCOUNT = "broken";
 const ENDPOINTS = ["healthy", "flaky", "broken"] as const;
 /** Longer than a call that hangs, followed by several pauses between retries. */
@@ -100,7 +102,7 @@ class Run {
     await this.#period("Warming up", () => delay(500 * calmSeconds));
     const alone = await this.#period("Without faults", () => delay(1000 * calmSeconds));
     this.#isBroken = this.#isStormy = true;
-    await this.#period("Killing the hub", () => this.#kill(performance.now() + 1000 * seconds));
+    await this.#period("Killing the hub", () => this.#kill(1000 * seconds));
     this.#isStormy = false;
     await this.#drain();
     const beside = await this.#period("Beside the broken parts", () => delay(1000 * calmSeconds));
@@ -137,7 +139,8 @@ class Run {
     const fromMs = performance.now();
     let offered = 0;
     const timer = setInterval(() => {
-      for (; offered < ((performance.now() - fromMs) * this.#options.rate) / 1000; offered++) this.#offer();
+      for (; offered < ((performance.now() - fromMs) * this.#options.rate) / 1000; offered++)
+        if (this.#requests.size < UNCONFIRMED_MAX) this.#offer();
     }, 5);
     await during().finally(() => clearInterval(timer));
     const toMs = performance.now();
@@ -145,11 +148,15 @@ class Run {
     return { fromMs, toMs };
   }
 
-  async #kill(untilMs: number): Promise<void> {
+  /** Only the time in which the hub runs counts, so a slow machine gets the same kills. */
+  async #kill(totalMs: number): Promise<void> {
     const random = this.#random.kills;
-    for (let signals: ("SIGKILL" | "SIGTERM")[] = []; performance.now() < untilMs;) {
-      await delay(random.between(200, 4000));
-      if (signals.length === 0) signals = random.shuffle(["SIGKILL", "SIGKILL", "SIGTERM"] as const);
+    const signals: ("SIGKILL" | "SIGTERM")[] = [];
+    for (let leftMs = totalMs; leftMs > 0;) {
+      const lifeMs = random.between(200, 5000);
+      await delay(lifeMs);
+      leftMs -= lifeMs;
+      if (signals.length === 0) signals.push(...random.shuffle(["SIGKILL", "SIGKILL", "SIGTERM"] as const));
       const signal = signals.pop()!;
       if (!this.#hub.isRunning) this.#violations.push("The hub exited by itself");
       const [status, startedMs] = [this.#hub.stop(signal), performance.now()];
@@ -222,7 +229,7 @@ class Run {
   /** Repeats a request until the hub confirms it. */
   async #post(path: string, { headers, body }: HookRequest): Promise<string> {
     const request = { method: "POST", headers: { "content-type": "application/json", ...headers }, body };
-    for (const untilMs = performance.now() + STALL_MS; performance.now() < untilMs; await delay(150)) {
+    for (const untilMs = performance.now() + STALL_MS; performance.now() < untilMs; await delay(250)) {
       const reply = await fetch(`${this.#hub.url}/v1/${path}`, request)
         .then(async (response) => ({ status: response.status, text: await response.text() }))
         .catch(() => undefined);
@@ -252,8 +259,8 @@ class Run {
       return this.#note(request, { respond: channel.rejection });
     }
     const fault = kind === "flaky" ? this.#randomFault() : undefined;
-    // Receipts race with the response, and with each other.
-    if (random.chance(0.3)) {
+    // Receipts race with the response and with each other. On WhatsApp, a conversation waits for that of a file.
+    if (request.fields["type"] === "document" || random.chance(0.2)) {
       const report = async (status: "delivered" | "read"): Promise<void> => {
         await delay(random.between(1, 100));
         const seen = channel.mock.seen(address).findLast((each) => each.request === request);

@@ -233,8 +233,8 @@ describe("a batch", () => {
     rig.channel.fault("hang", { address: "ann" });
     const toAnn = (count: number) => rig.sendMany(count, () => ({ to: "ann" }));
     await expect(toAnn(501)).rejects.toMatchObject(code("INVALID_ARGUMENT"));
-    await toAnn(500);
-    await toAnn(499);
+    const concurrent = await Promise.allSettled([toAnn(500), toAnn(499), toAnn(500)]);
+    expect(concurrent.map(({ status }) => status)).toEqual(["fulfilled", "fulfilled", "rejected"]);
     await expect(toAnn(2)).rejects.toMatchObject(code("TOO_MANY_REQUESTS"));
     const last = await rig.send("ann", "last", {}, "key");
     await expect(toAnn(1)).rejects.toMatchObject(code("TOO_MANY_REQUESTS"));
