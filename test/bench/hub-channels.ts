@@ -128,7 +128,10 @@ export async function traffic(
     const [path, header] =
       direction === "deliver"
         ? ["/v1/messages", `authorization: ${server.authorization}`]
-        : ["/v1/hooks/shop", `x-hub-signature-256: sha256=${createHmac("sha256", APP_SECRET).update(body).digest("hex")}`];
+        : [
+            "/v1/hooks/shop",
+            `x-hub-signature-256: sha256=${createHmac("sha256", APP_SECRET).update(body).digest("hex")}`,
+          ];
     const repeats = await postUntilAccepted(client, path, header, body);
     shed += repeats;
     if (isStoredOnly) arrivals.set(index, performance.now());

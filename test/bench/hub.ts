@@ -16,7 +16,15 @@ const { values: options, positionals } = parseArgs({
   options: { quick: { type: "boolean", default: false }, dir: { type: "string", default: tmpdir() } },
 });
 const SIZES = options.quick
-  ? { calls: 200, seconds: 1, messages: [5000, 40_000], people: [50, 500], followers: 2000, mebibytes: 256, waiting: 5000 }
+  ? {
+      calls: 200,
+      seconds: 1,
+      messages: [5000, 40_000],
+      people: [50, 500],
+      followers: 2000,
+      mebibytes: 256,
+      waiting: 5000,
+    }
   : {
       calls: 2000,
       seconds: 5,

@@ -1,12 +1,13 @@
 import type { SourceChange } from "../simulation/mutation.ts";
 
-/** A broken variant of the history. Tests that do not find it would not find a bug of the same kind either. */
+/** A broken variant of the hub. Tests that do not find it would not find a bug of the same kind either. */
 export interface Mutant extends SourceChange {
   /** The test file in this folder, and a part of the name of the test that must fail. */
   readonly foundBy: readonly [file: string, name: string];
 }
 
 const rule = (name: string) => ["rules.test.ts", name] as const;
+const delivery = (file: string, name: string) => [`delivery/${file}.test.ts`, name] as const;
 const MODEL = ["model.test.ts", "agrees with the model"] as const;
 
 export const MUTANTS: readonly Mutant[] = [
@@ -226,5 +227,160 @@ export const MUTANTS: readonly Mutant[] = [
     find: "personId === key.id",
     replace: "personId === personId",
     foundBy: rule("when the journal still has the person's changes"),
+  },
+  {
+    name: "a send without a look at the status",
+    file: "hub/delivery/sender.ts",
+    find: 'if (row?.status !== "accepted") return undefined;',
+    replace: "if (row === undefined) return undefined;",
+    foundBy: delivery("recovery", "recorded as sent is not sent again"),
+  },
+  {
+    name: "the next message is sent before the result is durable",
+    file: "hub/delivery/sender.ts",
+    find: "(await this.#persistently(() => this.#record(task, { ...progress, sent }))) ?? {}",
+    replace: "(void this.#record(task, { ...progress, sent }).catch(() => 0), progress)",
+    foundBy: delivery("recovery", "waits until the result is durable"),
+  },
+  {
+    name: "a result that cannot be recorded at once is given up",
+    file: "hub/delivery/sender.ts",
+    find: "if (!ConcordError.is(error)) throw error;\n        await sleep",
+    replace: "throw error;\n        await sleep",
+    foundBy: delivery("recovery", "while a part is recorded"),
+  },
+  {
+    name: "an earlier part is sent again after a failure",
+    file: "hub/delivery/sender.ts",
+    find: "const response = await this.#call(account, message);",
+    replace:
+      'const response = await this.#call(account, message);\nif (response.result === "retry" && message.part > 0) await this.#call(account, { ...message, part: 0 });',
+    foundBy: delivery("recovery", "retried without the parts before it"),
+  },
+  {
+    name: "a part is recorded twice",
+    file: "hub/delivery/progress.ts",
+    find: "? part === parts.length :",
+    replace: "? true :",
+    foundBy: delivery("recovery", "while a part is recorded"),
+  },
+  {
+    name: "a late receipt moves the status back",
+    file: "hub/delivery/progress.ts",
+    find: "rankOf(status) <= rankOf(old.status)",
+    replace: "rankOf(status) === rankOf(old.status)",
+    foundBy: delivery("receiving", "for any sequence of news"),
+  },
+  {
+    name: "a task ignores that its person was erased",
+    file: "hub/delivery/context.ts",
+    find: "person.key?.id === personId ?",
+    replace: "person.key !== undefined ?",
+    foundBy: delivery("sending", "cancels what waits"),
+  },
+  {
+    name: "a signature that is checked over parsed JSON",
+    file: "hub/connectors/meta/graph.ts",
+    find: ".update(body)",
+    replace: ".update(JSON.stringify(JSON.parse(Buffer.from(body).toString())))",
+    foundBy: delivery("receiving", "a signature covers the raw bytes"),
+  },
+  {
+    name: "a 200 before the hook is durable",
+    file: "hub/delivery/inbox.ts",
+    find: "await this.#apply(account, events, true);",
+    replace: "void this.#apply(account, events, true);",
+    foundBy: delivery("receiving", "only when the message is durable"),
+  },
+  {
+    name: "a 200 before an early echo is durable",
+    file: "hub/delivery/inbox.ts",
+    find: "await backlog.checkpoint();",
+    replace: "",
+    foundBy: delivery("receiving", "confirmed during a send survives a crash"),
+  },
+  {
+    name: "a repeated delivery gets a new id",
+    file: "hub/delivery/incoming.ts",
+    find: "await this.#idFor(address, key);",
+    replace: "await this.#idFor(address);",
+    foundBy: delivery("receiving", "only when the message is durable"),
+  },
+  {
+    name: "the feed's positions are saved before the tasks",
+    file: "hub/delivery/backlog.ts",
+    find: "await this.#save();\n      await this.#feed.save(positions);",
+    replace: "await this.#feed.save(positions);\n      await this.#save();",
+    foundBy: delivery("recovery", "a checkpoint that is cut short"),
+  },
+  {
+    name: "a failed checkpoint forgets its tasks",
+    file: "hub/delivery/backlog.ts",
+    find: "for (const task of this.#unsaved) this.#saving.add(task);",
+    replace: "this.#saving.clear();\nfor (const task of this.#unsaved) this.#saving.add(task);",
+    foundBy: delivery("recovery", "a checkpoint that is cut short"),
+  },
+  {
+    name: "a restart ignores the saved tasks",
+    file: "hub/delivery/delivery.ts",
+    find: "queues.get(task.queue).add(task);",
+    replace: "queues.get(task.queue);",
+    foundBy: delivery("recovery", "a backlog survives a flush"),
+  },
+  {
+    name: "a trim that ignores the feed",
+    file: "hub/history/partition.ts",
+    find: "feed?.isOpen === true",
+    replace: "false",
+    foundBy: delivery("recovery", "keeps a flushed message until its task is saved"),
+  },
+  {
+    name: "a stop releases changes that the feed has not read",
+    file: "hub/history/feed.ts",
+    find: "saved === partitions[number]?.writer.durableEnd.at",
+    replace: "true",
+    foundBy: delivery("recovery", "a request that races with a stop"),
+  },
+  {
+    name: "a stop does not wait for running calls",
+    file: "hub/delivery/queue.ts",
+    find: "await Promise.all(this.#running);",
+    replace: "",
+    foundBy: delivery("recovery", "a stop waits for a running call"),
+  },
+  {
+    name: "a lane runs two tasks at once",
+    file: "hub/delivery/queue.ts",
+    find: "if (lane.running !== undefined || this.#isStopped) return;",
+    replace: "if (this.#isStopped) return;",
+    foundBy: delivery("queue", "each lane runs in order"),
+  },
+  {
+    name: "a conversation's failures pause its account",
+    file: "hub/delivery/queue.ts",
+    find: 'if (cause === "conversation") return;',
+    replace: 'if (cause === "conversation") this.#throttledUntilMs = lane.retryAtMs;',
+    foundBy: delivery("queue", "only the conversation waits"),
+  },
+  {
+    name: "all people share one lane",
+    file: "hub/delivery/backlog.ts",
+    find: "lane: personId,",
+    replace: 'lane: "",',
+    foundBy: delivery("sending", "that hang delay no other"),
+  },
+  {
+    name: "each attempt has a new webhook-id",
+    file: "hub/delivery/webhooks.ts",
+    find: "this.#call(endpoint, idOf(task), event)",
+    replace: "this.#call(endpoint, idOf(task) + crypto.randomUUID(), event)",
+    foundBy: delivery("webhooks", "keeps its webhook-id"),
+  },
+  {
+    name: "an event is set aside while its endpoint is down",
+    file: "hub/delivery/queue.ts",
+    find: "lane.failures > 0 && this.#lastSuccessMs > lane.failingSinceMs",
+    replace: "lane.failures > 0",
+    foundBy: delivery("webhooks", "pauses and sets nothing aside"),
   },
 ];

@@ -44,7 +44,10 @@ function meta(type: string, mock: MockWhatsApp | MockMessenger, name = type): Ch
       mock.hook(
         mock instanceof MockWhatsApp
           ? mock.receipt(address, status, {}, seen)
-          : mock.event(address, status === "read" ? { read: { mid: seen.channelId } } : { delivery: { mids: [seen.channelId] } }),
+          : mock.event(
+              address,
+              status === "read" ? { read: { mid: seen.channelId } } : { delivery: { mids: [seen.channelId] } },
+            ),
       ),
   };
 }

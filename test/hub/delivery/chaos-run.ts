@@ -80,7 +80,15 @@ class Run {
         const isBroken = channel.name === BROKEN_ACCOUNT || (number === 0 && at === 0);
         const kind = isBroken ? "broken" : at % 3 === 2 ? "healthy" : "flaky";
         const person = `${channel.prefix}:${address}`;
-        this.#parties.push({ channel, address, person, kind, entries: [], delivering: Promise.resolve(), deliveries: [] });
+        this.#parties.push({
+          channel,
+          address,
+          person,
+          kind,
+          entries: [],
+          delivering: Promise.resolve(),
+          deliveries: [],
+        });
       }
       channel.mock.chooseFault = (address, request) => this.#atChannel(channel, address, request);
       // The hub polls again after a lost response, and gets the same updates.
@@ -160,7 +168,8 @@ class Run {
       const signal = signals.pop()!;
       if (!this.#hub.isRunning) this.#violations.push("The hub exited by itself");
       const [status, startedMs] = [this.#hub.stop(signal), performance.now()];
-      if ((await status) !== 0 && signal === "SIGTERM") this.#violations.push(`SIGTERM gave the status ${await status}`);
+      if ((await status) !== 0 && signal === "SIGTERM")
+        this.#violations.push(`SIGTERM gave the status ${await status}`);
       Object.assign(this.#life, { signal, endedMs: performance.now() });
       this.#options.progress?.(`${signal} took ${Math.round(performance.now() - startedMs)} ms`);
       this.#count(`stops with ${signal}`);
@@ -275,7 +284,8 @@ class Run {
     const atMs = performance.now();
     const call = { life: this.#life, atMs, respondedMs: fault === "drop" ? undefined : atMs };
     this.#calls.set(request, call);
-    if (typeof fault === "object" && "hold" in fault) void fault.hold.then(() => (call.respondedMs = performance.now()));
+    if (typeof fault === "object" && "hold" in fault)
+      void fault.hold.then(() => (call.respondedMs = performance.now()));
     if (fault !== undefined) this.#count(`faults: ${typeof fault === "string" ? fault : Object.keys(fault).join()}`);
     return fault;
   }
@@ -290,11 +300,14 @@ class Run {
     let [least, sinceMs] = [Infinity, performance.now()];
     for (let quiet = 0; quiet < 3 && performance.now() - sinceMs < STALL_MS; await delay(200)) {
       let left = this.#requests.size;
-      for (const name of ENDPOINTS) if (name !== "broken" || !this.#isBroken) left += await this.#waiting(`endpoints/${name}`);
+      for (const name of ENDPOINTS)
+        if (name !== "broken" || !this.#isBroken) left += await this.#waiting(`endpoints/${name}`);
       for (const party of this.#parties) {
         if (party.kind === "broken" && this.#isBroken) continue;
         const arrivals = this.#endpoints.get("healthy")!.events(party.person);
-        const finished = new Set(arrivals.filter(({ data }) => data.status !== "accepted").map(({ data }) => data.text));
+        const finished = new Set(
+          arrivals.filter(({ data }) => data.status !== "accepted").map(({ data }) => data.text),
+        );
         left += party.entries.filter(({ marks }) => !finished.has(marks.at(-1))).length;
       }
       if (left < least) [least, sinceMs] = [left, performance.now()];
@@ -313,7 +326,10 @@ class Run {
     const callsAt = <Details>(mock: MockChannel, to: string, details: (request: MockRequest) => Details) =>
       mock.seen(to).map(({ request }) => ({ ...this.#calls.get(request)!, ...details(request) }));
     const shown = callsAt(channel.mock, address, ({ body }) => ({ marks: marksIn(body.toString()) }));
-    const eventOf = (request: MockRequest) => ({ ...eventIn(request), webhookId: String(request.headers["webhook-id"]) });
+    const eventOf = (request: MockRequest) => ({
+      ...eventIn(request),
+      webhookId: String(request.headers["webhook-id"]),
+    });
     const events = [...this.#endpoints].map(([name, mock]) => [name, callsAt(mock, person, eventOf)] as const);
     return { person, isHealthy: kind === "healthy", entries, shown, events: Object.fromEntries(events), history };
   }

@@ -44,7 +44,9 @@ export class HubProcess implements AsyncDisposable {
 
   /** Resolves when the hub is ready. */
   async start(): Promise<void> {
-    this.#child = spawn(process.execPath, [COMMAND, "hub", ...this.#flags], { stdio: ["ignore", this.#log, this.#log] });
+    this.#child = spawn(process.execPath, [COMMAND, "hub", ...this.#flags], {
+      stdio: ["ignore", this.#log, this.#log],
+    });
     this.#exited = once(this.#child, "exit");
     while (!(await fetch(`${this.url}/readyz`).catch(() => undefined))?.ok) {
       assert.ok(this.isRunning, "The hub exited before it was ready");

@@ -181,7 +181,8 @@ function checkEndpoint({ person, events, history }: Conversation, endpoint: stri
       statuses.set(id, rank);
       findings.count("3 events at endpoints, in order and without a gap");
     } else {
-      const content = ({ webhookId, type, timestamp, data }: Arrival) => JSON.stringify([webhookId, type, timestamp, data]);
+      const content = ({ webhookId, type, timestamp, data }: Arrival) =>
+        JSON.stringify([webhookId, type, timestamp, data]);
       findings.require(content(earlier) === content(arrival), 4, `${name} was repeated with another id or content`);
       const isLost = earlier.respondedMs === undefined;
       const wasKilled = earlier.life !== arrival.life && earlier.life.signal === "SIGKILL";

@@ -34,7 +34,17 @@ function queueWith(
   const add = (names: string, fields?: Partial<Task>) =>
     names.split(" ").map((name) => {
       const [lane, order] = [name.replace(/\d+/, ""), Number(name.replace(/\D+/, ""))];
-      return queue.add({ queue: "", lane, order, pseudonym: "", personId: "", position: 0, createdMs: 0, bytes: 1, ...fields });
+      return queue.add({
+        queue: "",
+        lane,
+        order,
+        pseudonym: "",
+        personId: "",
+        position: 0,
+        createdMs: 0,
+        bytes: 1,
+        ...fields,
+      });
     });
   const times = (prefix = "") => calls.filter(([name]) => name.startsWith(prefix)).map(([, atMs]) => atMs);
   return { queue, add, finished, times, names: () => calls.map(([name]) => name).join(" ") };
@@ -87,7 +97,10 @@ test("pauses double from a second to 10 minutes, and only the conversation waits
   await pass(2_300_000);
   const pauses = times("a").map((atMs, at, all) => (atMs - (all[at - 1] ?? 0)) / 1000);
   expect(pauses).toEqual([0, 1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 600, 600]);
-  expect([times("b"), finished]).toEqual([[0, 0], ["b1", "b2"]]);
+  expect([times("b"), finished]).toEqual([
+    [0, 0],
+    ["b1", "b2"],
+  ]);
 });
 
 test.each([
@@ -181,7 +194,9 @@ test("a conversation waits for the receipt of a file, but no longer than the cha
 
 test("a lane fails alone only if another has succeeded since its first failure", async () => {
   const alone: number[] = [];
-  const { add } = queueWith((name, { failingAloneMs }) => (name === "a1" ? (alone.push(failingAloneMs), retry("channel")) : DONE));
+  const { add } = queueWith((name, { failingAloneMs }) =>
+    name === "a1" ? (alone.push(failingAloneMs), retry("channel")) : DONE,
+  );
   add("a1");
   await pass(2000);
   add("b1");

@@ -9,7 +9,8 @@ import { FAULTS } from "../model/rig.ts";
 import { DeliveryRig, NEVER_MS, until } from "./rig.ts";
 
 const ANN = "4915112345678";
-const said = (rig: DeliveryRig, text: string) => rig.channel.hook({ messages: [{ from: "ann", channelId: text, text }] });
+const said = (rig: DeliveryRig, text: string) =>
+  rig.channel.hook({ messages: [{ from: "ann", channelId: text, text }] });
 
 test("a hook and its concurrent repetition are confirmed only when the message is durable", async () => {
   const rig = await DeliveryRig.open();
@@ -24,14 +25,17 @@ test("a hook and its concurrent repetition are confirmed only when the message i
   expect([early, await rig.history("shop:ann")]).toMatchObject([0, [{ text: "Hello" }]]);
 });
 
-test.each(FAULTS)("a hook that meets the fault '%s' is not confirmed, and is stored once when repeated", async (fault) => {
-  const rig = await DeliveryRig.open();
-  rig.storage.arm(fault, 0, /journal.append/);
-  await expect(rig.receive(said(rig, "Hello"))).rejects.toMatchObject({ outcome: "unknown" });
-  if (rig.storage.isCrashed) await rig.restart();
-  await rig.receive(said(rig, "Hello"));
-  expect(await rig.history("shop:ann")).toMatchObject([{ text: "Hello", status: "received", changed: 1 }]);
-});
+test.each(FAULTS)(
+  "a hook that meets the fault '%s' is not confirmed, and is stored once when repeated",
+  async (fault) => {
+    const rig = await DeliveryRig.open();
+    rig.storage.arm(fault, 0, /journal.append/);
+    await expect(rig.receive(said(rig, "Hello"))).rejects.toMatchObject({ outcome: "unknown" });
+    if (rig.storage.isCrashed) await rig.restart();
+    await rig.receive(said(rig, "Hello"));
+    expect(await rig.history("shop:ann")).toMatchObject([{ text: "Hello", status: "received", changed: 1 }]);
+  },
+);
 
 test("a signature covers the raw bytes, not the JSON that they encode", async () => {
   const rig = await DeliveryRig.open();
@@ -94,7 +98,15 @@ describe("a status only moves forward", () => {
   test("for any sequence of news", () => {
     const random = new Prng(1);
     for (let round = 0; round < 500; round++) {
-      let message: Message = { id: "a", person: "p", conversation: "c", position: 1, changed: 1, time: "", status: "accepted" };
+      let message: Message = {
+        id: "a",
+        person: "p",
+        conversation: "c",
+        position: 1,
+        changed: 1,
+        time: "",
+        status: "accepted",
+      };
       let highest = 0;
       for (let count = random.between(1, 8); count > 0; count--) {
         const news = { status: random.pick(NEWS), channelId: random.pick([undefined, "x"]) };
@@ -119,7 +131,9 @@ describe("a status only moves forward", () => {
       const message = await rig.send("ann", String(round));
       await until(() => rig.channel.texts("ann").length).toBe(round + 1);
       const statuses = Array.from({ length: 3 }, () => random.pick(NEWS));
-      const receipts = statuses.map((status) => rig.channel.hook({ receipts: [{ to: "ann", id: message.id, status }] }));
+      const receipts = statuses.map((status) =>
+        rig.channel.hook({ receipts: [{ to: "ann", id: message.id, status }] }),
+      );
       const steps = [release, () => rig.engine.flush(), ...receipts.map((hook) => () => rig.receive(hook))];
       for (const step of random.shuffle<() => unknown>(steps)) await step();
       await rig.drained();

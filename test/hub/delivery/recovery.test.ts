@@ -5,7 +5,10 @@ import { ALWAYS, DeliveryRig, NEVER_MS, until } from "./rig.ts";
 
 /** Nothing is saved unless the test says so. */
 const MANUAL = { checkpointMs: NEVER_MS };
-const THREE_PARTS = { account: "bot", files: ["a", "b", "c"].map((name) => ({ url: `https://files.invalid/${name}.pdf` })) };
+const THREE_PARTS = {
+  account: "bot",
+  files: ["a", "b", "c"].map((name) => ({ url: `https://files.invalid/${name}.pdf` })),
+};
 const partsAt = (telegram: MockTelegram) =>
   telegram.seen("7").map(({ request }) => /(\w)\.pdf/.exec(request.body.toString())?.[1]);
 
@@ -130,7 +133,10 @@ describe.each(FAULTS)("with the fault '%s'", (fault) => {
     if (rig.storage.isCrashed) await rig.restart();
     await rig.reached("sent", await rig.send("ann", "once", {}, "key"));
     expect(rig.channel.texts("ann")).toEqual(["once"]);
-    await until(() => [...new Set(app.events("shop:ann").map(({ type }) => type))]).toEqual(["message.accepted", "message.sent"]);
+    await until(() => [...new Set(app.events("shop:ann").map(({ type }) => type))]).toEqual([
+      "message.accepted",
+      "message.sent",
+    ]);
   });
 });
 
@@ -148,7 +154,8 @@ test("while the store fails, the delivery reports the problem and recovers by it
   rig.channel.fault("hang");
   await rig.reached("accepted", await rig.send("ann", "first"));
   const { intercept } = rig.storage;
-  rig.storage.intercept = (name, perform) => (name === "store.txn" ? Promise.reject(new Error("Disk full")) : perform());
+  rig.storage.intercept = (name, perform) =>
+    name === "store.txn" ? Promise.reject(new Error("Disk full")) : perform();
   await rig.send("ann", "second");
   await until(() => rig.delivery.problem).toBe("Disk full");
   rig.storage.intercept = intercept;

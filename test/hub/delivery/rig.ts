@@ -10,14 +10,16 @@ import { ignore, Rig } from "../model/rig.ts";
 import type { HookRequest } from "./chaos-channels.ts";
 import { MockEndpoint } from "./endpoint-mock.ts";
 
-export type Testing = DeliveryOptions["testing"];
+type Testing = DeliveryOptions["testing"];
 
 /** A pause that never ends within a test. */
 export const NEVER_MS = 3_600_000;
 export const ALWAYS = { times: Infinity };
 const QUICK = { retryMs: 2, retryMaxMs: 10, checkpointMs: 10, graceMs: 10 };
 
-export const until = <Value>(read: () => Value | Promise<Value>) => expect.poll(read, { interval: 3 });
+export function until<Value>(read: () => Value | Promise<Value>): ReturnType<typeof expect.poll<Value>> {
+  return expect.poll(read, { interval: 3 });
+}
 
 /** Starts a mock that runs until the test ends. */
 export async function started<Mock extends MockChannel>(mock: Mock): Promise<Mock> {
@@ -25,10 +27,11 @@ export async function started<Mock extends MockChannel>(mock: Mock): Promise<Moc
   return mock.start();
 }
 
-export function openDelivery(engine: Engine, store: KeyValueStore, testing?: Testing, errors: string[] = []) {
-  const logger = { debug: ignore, info: ignore, warn: ignore, error: (message: string) => void errors.push(message) };
-  const options = { engine, store, prefix: "hub/", connectors: BUILT_IN, isOnLoopback: true, logger };
-  return Delivery.open({ ...options, testing: { ...QUICK, ...testing } });
+const SILENT = { debug: ignore, info: ignore, warn: ignore, error: ignore };
+
+export function openDelivery(engine: Engine, store: KeyValueStore, given: Partial<DeliveryOptions>): Promise<Delivery> {
+  const options = { engine, store, prefix: "hub/", connectors: BUILT_IN, isOnLoopback: true, logger: SILENT };
+  return Delivery.open({ ...options, ...given, testing: { ...QUICK, ...given.testing } });
 }
 
 /** A real delivery on storage that is open to faults. It starts with the `webhook` account `shop`. */
@@ -38,7 +41,7 @@ export class DeliveryRig {
   readonly errors: string[] = [];
   readonly storage: Rig;
   readonly channel: MockService;
-  #testing: Testing;
+  readonly #testing: Testing;
 
   private constructor(storage: Rig, channel: MockService, testing: Testing) {
     this.storage = storage;
@@ -113,11 +116,10 @@ export class DeliveryRig {
   }
 
   /** Stops cleanly unless the storage has crashed. `meanwhile` runs while no delivery is open. */
-  async restart(meanwhile?: () => unknown, testing = this.#testing): Promise<void> {
+  async restart(meanwhile?: () => unknown): Promise<void> {
     await this.delivery.close();
     await this.storage.restart();
     await meanwhile?.();
-    this.#testing = testing;
     await this.#start();
   }
 
@@ -127,6 +129,7 @@ export class DeliveryRig {
   }
 
   async #start(): Promise<void> {
-    this.delivery = await openDelivery(this.engine, this.storage.engineStore, this.#testing, this.errors);
+    const logger = { ...SILENT, error: (message: string) => void this.errors.push(message) };
+    this.delivery = await openDelivery(this.engine, this.storage.engineStore, { logger, testing: this.#testing });
   }
 }

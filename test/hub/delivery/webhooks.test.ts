@@ -4,10 +4,16 @@ import { eventIn, type MockEndpoint } from "./endpoint-mock.ts";
 import { ALWAYS, DeliveryRig, NEVER_MS, until } from "./rig.ts";
 
 const append = (rig: DeliveryRig, person: string, ...texts: string[]) =>
-  rig.engine.append(person, texts.map((text) => ({ id: text, text })));
+  rig.engine.append(
+    person,
+    texts.map((text) => ({ id: text, text })),
+  );
 const textsAt = (app: MockEndpoint, person: string) => app.events(person).map(({ data }) => data.text);
 const idOf = ({ headers }: MockRequest) => headers["webhook-id"];
-const poisoned = { ...ALWAYS, when: (request: MockRequest) => eventIn(request).data.text?.startsWith("poison") === true };
+const poisoned = {
+  ...ALWAYS,
+  when: (request: MockRequest) => eventIn(request).data.text?.startsWith("poison") === true,
+};
 
 test("a person's events wait for a failing one, which keeps its webhook-id", async () => {
   const rig = await DeliveryRig.open({ webhookMs: NEVER_MS });
@@ -16,7 +22,14 @@ test("a person's events wait for a failing one, which keeps its webhook-id", asy
   for (const fault of ["fail", redirect, { respond: { status: 404 } }, "drop"] as const) app.fault(fault);
   await append(rig, "ann", "a", "b");
   await until(() => textsAt(app, "ann")).toEqual(["a", "a", "b"]);
-  expect(app.requests.map((request) => idOf(request) === idOf(app.requests[0]!))).toEqual([true, true, true, true, true, false]);
+  expect(app.requests.map((request) => idOf(request) === idOf(app.requests[0]!))).toEqual([
+    true,
+    true,
+    true,
+    true,
+    true,
+    false,
+  ]);
   expect(new Set(app.requests.map(({ path }) => path))).toEqual(new Set(["/events"]));
 });
 
