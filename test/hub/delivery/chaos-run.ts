@@ -40,7 +40,7 @@ const UNCONFIRMED_MAX = 100;
 const BROKEN_ACCOUNT = "broken";
 const ENDPOINTS = ["healthy", "flaky", "broken"] as const;
 /** Longer than a call that hangs, followed by several pauses between retries. */
-const STALL_MS = 150_000;
+const STALL_MS = 100_000;
 
 /** Runs a hub under load and faults, and checks the ledger. The seed fixes the choices, but not their timing. */
 export async function runChaos(options: ChaosOptions): Promise<Verdict> {
@@ -67,6 +67,8 @@ class Run {
   readonly #counts: Record<string, number> = {};
   readonly #violations: string[] = [];
   #life: Life = {};
+  /** The work that an earlier wait has given up on. */
+  #stalled = 0;
   #isStormy = false;
   #isBroken = false;
 
@@ -311,8 +313,9 @@ class Run {
         left += party.entries.filter(({ marks }) => !finished.has(marks.at(-1))).length;
       }
       if (left < least) [least, sinceMs] = [left, performance.now()];
-      quiet = left === 0 ? quiet + 1 : 0;
+      quiet = left <= this.#stalled ? quiet + 1 : 0;
     }
+    this.#stalled = least;
   }
 
   async #conversationOf({ channel, address, person, kind, entries }: Party): Promise<Conversation> {
