@@ -1,3 +1,4 @@
+import { LRUCache } from "lru-cache";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { decrypt, encrypt } from "../history/cipher.ts";
 import type { Engine } from "../history/engine.ts";
@@ -11,6 +12,8 @@ interface Alias {
   /** The address that replaces this one, encrypted with the person's key. */
   readonly movedTo?: string | undefined;
 }
+
+const CACHED_ADDRESSES = 50_000;
 
 export interface Resolved {
   readonly person: string;
@@ -26,6 +29,8 @@ export class Directory {
   readonly #engine: Engine;
   readonly #store: KeyValueStore;
   readonly #prefix: string;
+  /** Rows by pseudonym. Most addresses have none, and every message would otherwise read the store to find that out. */
+  readonly #rows = new LRUCache<string, Promise<Alias | undefined>>({ max: CACHED_ADDRESSES });
 
   constructor(engine: Engine, store: KeyValueStore, prefix: string) {
     this.#engine = engine;
@@ -74,9 +79,9 @@ export class Directory {
   }
 
   async #alias(name: string): Promise<Resolved | undefined> {
-    const row = await this.#store.read(this.#prefix + this.#engine.pseudonymOf(name));
-    if (row === undefined) return undefined;
-    const { pseudonym, personId, movedTo } = JSON.parse(row.text()) as Alias;
+    const alias = await this.#row(this.#engine.pseudonymOf(name));
+    if (alias === undefined) return undefined;
+    const { pseudonym, personId, movedTo } = alias;
     const key = await this.#engine.keyOf(pseudonym);
     if (key?.id !== personId) return undefined;
     return { person: key.name, movedTo: movedTo && decrypt(key.cipher, "address", Buffer.from(movedTo, "base64")) };
@@ -87,7 +92,18 @@ export class Directory {
     if (key === undefined) return;
     const movedTo = to && encrypt(key.cipher, "address", to).toString("base64");
     const alias: Alias = { pseudonym: this.#engine.pseudonymOf(person), personId: key.id, movedTo };
-    await this.#store.put(this.#prefix + this.#engine.pseudonymOf(name), JSON.stringify(alias));
+    const pseudonym = this.#engine.pseudonymOf(name);
+    await this.#store.put(this.#prefix + pseudonym, JSON.stringify(alias)).finally(() => this.#rows.delete(pseudonym));
+  }
+
+  #row(pseudonym: string): Promise<Alias | undefined> {
+    let row = this.#rows.get(pseudonym);
+    if (row === undefined) {
+      row = this.#store.read(this.#prefix + pseudonym).then((found) => found && (JSON.parse(found.text()) as Alias));
+      row.catch(() => this.#rows.delete(pseudonym));
+      this.#rows.set(pseudonym, row);
+    }
+    return row;
   }
 
   #keyOf(person: string): Promise<PersonKey | undefined> {

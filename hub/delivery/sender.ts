@@ -113,7 +113,11 @@ export class Sender {
     } catch (error) {
       if (isNotFound(error))
         return { result: "rejected", reason: "content", detail: "An attachment was deleted before it was sent" };
-      if (ConcordError.is(error) && STORAGE_CODES.has(error.code)) throw error;
+      if (!ConcordError.is(error)) return retryAfter(error, account);
+      // An edit can make a waiting message invalid, which no retry would change.
+      if (error.code === "CONCORD_INVALID_ARGUMENT")
+        return { result: "rejected", reason: "content", detail: error.message };
+      if (STORAGE_CODES.has(error.code)) throw error;
       return retryAfter(error, account);
     }
   }
