@@ -108,7 +108,7 @@ export class Exchange {
     const { request } = this;
     const source = this.body(LIMITS.requestBytes);
     // A small body has usually arrived with its headers, and then needs no iterator.
-    if (request.complete && !request.destroyed) {
+    if (request.readableLength === Number(request.headers["content-length"]) && !request.destroyed) {
       const whole = (request.read() as Buffer | null) ?? Buffer.alloc(0);
       this.observation.bytes += whole.length;
       return this.#reserve(whole);
