@@ -8,7 +8,7 @@ import { LIMITS } from "../history/limits.ts";
 import type { FileInfo } from "../history/schema.ts";
 import { decodeUtf8, readJson } from "./json.ts";
 import type { Observation } from "./observability/observer.ts";
-import type { Overload } from "./overload.ts";
+import type { Overload, Pool } from "./overload.ts";
 import { problemHeaders, problemOf } from "./problem.ts";
 
 /** curl sends this type unless it is told otherwise, so it says nothing about the body. */
@@ -28,6 +28,7 @@ export class Exchange {
   isDetached = false;
   readonly #overload: Overload;
   #reservedBytes = 0;
+  #pool: Pool | undefined;
   #controller: AbortController | undefined;
   #isClosed = false;
   readonly #closed: Promise<void>;
@@ -104,7 +105,8 @@ export class Exchange {
   }
 
   /** Reads the whole body into memory, whatever its type. */
-  async bytes(): Promise<Buffer> {
+  async bytes(pool?: Pool): Promise<Buffer> {
+    this.#pool = pool;
     const { request } = this;
     const source = this.body(LIMITS.requestBytes);
     // A small body has usually arrived with its headers, and then needs no iterator.
@@ -165,7 +167,7 @@ export class Exchange {
   /** Releases the body and discards its unread part. Resolves when the response is sent or the client has left. */
   finish(): Promise<void> {
     const { request } = this;
-    this.#overload.release(this.#reservedBytes);
+    this.#overload.release(this.#reservedBytes, this.#pool);
     request.resume();
     if (!request.complete) setTimeout(() => request.complete || request.socket.destroy(), DISCARD_MS).unref();
     return this.#closed;
@@ -173,7 +175,7 @@ export class Exchange {
 
   #reserve(chunk: Buffer): Buffer {
     this.#reservedBytes += chunk.length;
-    this.#overload.reserve(chunk.length, this.#reservedBytes);
+    this.#overload.reserve(chunk.length, this.#reservedBytes, this.#pool);
     return chunk;
   }
 

@@ -16,24 +16,17 @@ export const HOOK_ROUTES: readonly PublicRoute[] = [
     body: "bytes",
     response: json(Type.Object({})),
     async handle(call) {
-      const {
-        delivery,
-        access,
-        exchange,
-        names: { account = "" },
-      } = call;
+      const { delivery, access, exchange, names } = call;
+      const { name, connector } = delivery.accounts.require(names["account"] ?? "");
+      const headers = exchange.request.headers as Record<string, string>;
+      const authorize = (): Promise<void> => access.admitHook(headers["authorization"], actionOf(call), name);
       // A signature covers the exact bytes, so they are neither decoded nor parsed here.
-      const hook = { headers: exchange.request.headers as Record<string, string>, body: await exchange.bytes() };
-      const action = actionOf(call);
-      let hasCheckedToken = false;
+      const body = await exchange.bytes("hooks");
       try {
-        await delivery.receive(account, hook, () => {
-          hasCheckedToken = true;
-          return access.admitHook(hook.headers["authorization"], action, account);
-        });
+        await delivery.receive(name, { headers, body }, authorize);
       } catch (error) {
         // `admitHook` records its own denials.
-        if (!hasCheckedToken) auditDenial(call, error);
+        if (connector.verify !== undefined) auditDenial(call, error);
         throw error;
       }
       return {};
@@ -46,14 +39,10 @@ export const HOOK_ROUTES: readonly PublicRoute[] = [
     summary: "Responds to the challenge with which a channel tests the hook",
     response: { "text/plain": Type.String() },
     handle(call) {
-      const {
-        delivery,
-        exchange,
-        names: { account = "" },
-      } = call;
+      const { delivery, exchange, names } = call;
       const query = new URLSearchParams(exchange.request.url.replace(/^[^?]*/, ""));
       try {
-        exchange.send(delivery.challenge(account, query), "text/plain; charset=utf-8");
+        exchange.send(delivery.challenge(names["account"] ?? "", query), "text/plain; charset=utf-8");
       } catch (error) {
         auditDenial(call, error);
         throw error;

@@ -6,7 +6,10 @@ export type Priority = keyof typeof LAG_MAX_MS;
 
 const SAMPLE_MS = 100;
 const SAMPLES = 9;
-/** The bytes of all JSON bodies that are arriving or being handled. */
+
+/** A hook is read before it can be authenticated, so it must not compete for memory with other requests. */
+export type Pool = "requests" | "hooks";
+/** The bytes of all bodies in one pool that are arriving or being handled. */
 const BODY_POOL_BYTES = 64 * 1024 * 1024;
 /** Small bodies are always accepted, so that a few large requests cannot block ordinary messages. */
 const SMALL_BODY_BYTES = 16 * 1024;
@@ -15,7 +18,7 @@ const SMALL_BODY_BYTES = 16 * 1024;
 export class Overload {
   readonly #lagsMs = Array<number>(SAMPLES).fill(0);
   #lagMs = 0;
-  #bodyBytes = 0;
+  readonly #bodyBytes = { requests: 0, hooks: 0 };
 
   /** Samples the event loop until the returned function is called. */
   monitor(): () => void {
@@ -43,14 +46,14 @@ export class Overload {
   }
 
   /** Counts received bytes of a body that now has `totalBytes`. They must be released even if this throws. */
-  reserve(bytes: number, totalBytes: number): void {
-    this.#bodyBytes += bytes;
-    if (this.#bodyBytes > BODY_POOL_BYTES && totalBytes > SMALL_BODY_BYTES)
+  reserve(bytes: number, totalBytes: number, pool: Pool = "requests"): void {
+    this.#bodyBytes[pool] += bytes;
+    if (this.#bodyBytes[pool] > BODY_POOL_BYTES && totalBytes > SMALL_BODY_BYTES)
       throw overloaded("too many large requests are in progress");
   }
 
-  release(bytes: number): void {
-    this.#bodyBytes -= bytes;
+  release(bytes: number, pool: Pool = "requests"): void {
+    this.#bodyBytes[pool] -= bytes;
   }
 }
 

@@ -3,7 +3,7 @@ import { get, type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
-import { Overload } from "../../hub/api/overload.ts";
+import { Overload, type Pool } from "../../hub/api/overload.ts";
 import { runCommand } from "../support/command.ts";
 import { startTestHub, type TestHub, type TestRequest } from "../support/hub.ts";
 import { MockService } from "./channels/webhook-mock.ts";
@@ -201,6 +201,23 @@ describe("hooks", () => {
     for (let count = 0; count < 3; count++) expect(await status("/v1/hooks/sandbox", {})).toBe(200);
     expect(await status("/v1/hooks/sandbox", { origin: "http://hub.example.org" })).toBe(403);
     expect(await status("/v1/messages", {})).toBe(403);
+  });
+
+  test("do not share their memory with other requests", async () => {
+    const overload = new Overload();
+    const { url } = await hub.serve({ testing: { overload } });
+    const text = "a".repeat(20_000);
+    const statusesWithFull = async (pool: Pool) => {
+      overload.reserve(64 * 2 ** 20, 0, pool);
+      const responses = [
+        await post("wa", whatsApp.hook({ text, pool }), url),
+        await call(`POST ${url}/v1/messages`, to("large", { text })),
+      ];
+      overload.release(64 * 2 ** 20, pool);
+      return responses.map(({ status }) => status);
+    };
+    expect(await statusesWithFull("requests")).toEqual([200, 503]);
+    expect(await statusesWithFull("hooks")).toEqual([503, 202]);
   });
 
   test("are rejected last under overload", async () => {

@@ -183,24 +183,18 @@ export class Access {
 
   #require(admission: Admission, permission: Permission): void {
     const { caller, person = "", isReadOnly } = admission;
-    switch (permission) {
-      case "admin":
-        return this.#requireAny(admission, [isReadOnly ? "read" : "write"], ADMIN_KEY);
-      case "token":
-        if (caller.person !== undefined) this.#deny(admission, "A person's token cannot create tokens");
-        return this.#requireAny(admission, VERBS, personKey(person));
-      case "send":
-        if (caller.person !== undefined) this.#deny(admission, "A person's token cannot send. Use a user's token");
-        return;
-      case "readAll":
-        if (caller.readsAll === true) return;
-        return this.#deny(
-          admission,
-          `This needs the permission to read the prefix "${this.#prefix}${personKey("")}". Follow one person instead`,
-        );
-      default:
-        return this.#requireAny(admission, [permission], personKey(person));
-    }
+    if (caller.person !== undefined && (permission === "token" || permission === "send"))
+      this.#deny(
+        admission,
+        `A person's token cannot ${permission === "send" ? "send" : "create tokens"}. Use a user's token`,
+      );
+    if (permission === "admin") this.#requireAny(admission, [isReadOnly ? "read" : "write"], ADMIN_KEY);
+    else if (permission === "readAll") {
+      const prefix = JSON.stringify(this.#prefix + personKey(""));
+      if (caller.readsAll !== true)
+        this.#deny(admission, `This needs the permission to read the prefix ${prefix}. Follow one person instead`);
+    } else if (permission !== "send")
+      this.#requireAny(admission, permission === "token" ? VERBS : [permission], personKey(person));
   }
 
   #requireAny(admission: Admission, verbs: readonly Verb[], key: string): void {
