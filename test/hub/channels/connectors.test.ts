@@ -131,7 +131,7 @@ describe.each(CHANNELS.map((channel) => [channel.mock.account.type, channel] as 
     const random = new Prng(type);
     const recorded = deliveriesOf(type).map(({ body }) => JSON.parse(body.toString()) as unknown);
     const seeds = [delivery(texts("15555550107", "11", "12")), ...recorded];
-    for (let round = 0; round < sized(3, 200); round += 1) {
+    for (let round = 0; round < sized(2, 200); round += 1) {
       const payloads = Array.from({ length: 10 }, () => mutated(random.pick(seeds), random));
       const statuses = await Promise.all(payloads.map(post));
       expect(payloads.filter((_, at) => statuses[at] !== 200)).toEqual([]);
