@@ -6,7 +6,9 @@ import type { TestHub } from "../../support/hub.ts";
 const QUICKLY = { interval: 5 };
 
 /** Polls more often than `expect.poll` does by default. */
-export const eventually = <Value>(read: () => Value | Promise<Value>) => expect.poll(read, QUICKLY);
+export function eventually<Value>(read: () => Value | Promise<Value>): ReturnType<typeof expect.poll<Value>> {
+  return expect.poll(read, QUICKLY);
+}
 
 /** Uses a hub's channels through its REST API, as an application and a channel would. */
 export function restOf(hub: TestHub) {
