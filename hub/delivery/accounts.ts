@@ -96,7 +96,8 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
     // The file describes an account completely, so a secret that it omits is removed.
     const kept = managed ? {} : rules.secretsOf(schema, before?.given ?? {});
     const given = { ...kept, ...request } as AccountRequest;
-    const settings = rules.validated("account", schema, rules.withDefaults(schema, given));
+    const settings = rules.withDefaults(schema, given);
+    rules.checkAccount(schema, settings, old !== before);
     for (const field of rules.URL_FIELDS)
       if (typeof settings[field] === "string") this.#options.http.checkUrl(field, settings[field]);
     if (/[?#]/.test(String(settings["apiUrl"])))

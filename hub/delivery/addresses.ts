@@ -61,7 +61,10 @@ export class AddressGuard {
   /** The socket connects to exactly the addresses that were checked, so a DNS record that changes cannot bypass it. */
   readonly lookup: LookupFunction = (hostname, options, callback) => {
     lookup(hostname, { ...options, all: true }, (error, found) => {
-      if (error !== null) return callback(error, []);
+      if (error !== null) {
+        callback(error, []);
+        return;
+      }
       const allowed = this.#names.includes(hostOf(hostname)) ? found : found.filter((one) => this.allows(one.address));
       if (allowed[0] === undefined) callback(new PrivateAddressError(), []);
       else if (options.all === true) callback(null, allowed);

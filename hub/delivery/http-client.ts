@@ -180,9 +180,9 @@ class Call implements Dispatcher.DispatchHandler {
   }
 
   onResponseStart(_: unknown, status: number, headers: Record<string, string | string[] | undefined>): void {
-    if (status < 200) return;
     if (REDIRECTS.has(status))
-      return this.#fail(`responded with ${status}, but the hub follows no redirects. Use the final URL`);
+      this.#fail(`responded with ${status}, but the hub follows no redirects. Use the final URL`);
+    if (status < 200 || this.#isEnded) return;
     for (const [name, value] of Object.entries(headers)) if (Array.isArray(value)) headers[name] = value.join(", ");
     this.status = status;
     this.headers = headers as HttpResponse["headers"];
@@ -194,9 +194,11 @@ class Call implements Dispatcher.DispatchHandler {
     this.#bytes += chunk.length;
     this.#wake();
     if (this.#bytes <= this.#maxBytes) return;
-    if (this.#isStreamed) return controller.pause();
-    this.#end();
-    controller.abort(new Error("The response is too long"));
+    if (this.#isStreamed) controller.pause();
+    else {
+      this.#end();
+      controller.abort(new Error("The response is too long"));
+    }
   }
 
   onResponseEnd(): void {

@@ -62,18 +62,30 @@ export function normalized(schema: TSchema, body: unknown, old: Settings = {}): 
   });
 }
 
-/** Explains a missing or malformed setting with its description. No error quotes a value. */
-export function validated(what: string, schema: TSchema, settings: Settings): Settings {
+/**
+ * Explains a missing or malformed setting with its description. No error quotes a value.
+ *
+ * @param hasMoved - the account had another type or host, so its secrets were not kept
+ */
+export function checkAccount(schema: TSchema, settings: Settings, hasMoved: boolean): void {
   const { required = [] } = schema as { readonly required?: readonly string[] };
-  for (const [name, field] of Object.entries(fieldsOf(schema))) {
+  const fields = fieldsOf(schema);
+  // A misspelled setting is the likely cause of a missing one, so it is reported first.
+  const unknown = Object.keys(settings).find((name) => !Object.hasOwn(fields, name));
+  if (unknown !== undefined)
+    throw invalid(
+      `account.${unknown.slice(0, 100)} is an unknown field. The fields are ${Object.keys(fields).join(", ")}`,
+    );
+  for (const [name, field] of Object.entries(fields)) {
     const value = settings[name];
     const help = field.description?.replace(/\.$/, "") ?? "See the connector's settings";
-    const note = field.writeOnly === true ? " (a stored secret is kept only for the same type and host)" : "";
-    if (value === undefined && required.includes(name)) throw invalid(`${what}.${name} is missing${note}. ${help}`);
+    const why =
+      hasMoved && field.writeOnly === true ? ", because a secret is kept only for the same type and host" : "";
+    if (value === undefined && required.includes(name)) throw invalid(`account.${name} is missing${why}. ${help}`);
     if (value !== undefined && (field.pattern ?? field.anyOf) !== undefined && !fits(field, value))
-      throw invalid(`${what}.${name} has the wrong format. ${help}`);
+      throw invalid(`account.${name} has the wrong format. ${help}`);
   }
-  return checked(what, schema, settings) as Settings;
+  checked("account", schema, settings);
 }
 
 export const secretsOf = (schema: TSchema, settings: Settings): Settings =>

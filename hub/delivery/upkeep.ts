@@ -109,7 +109,8 @@ export class Upkeep {
       if (signal.aborted) return;
       const event = { step, target: account.name, durationMs: performance.now() - startMs };
       if (typeof outcome === "number") {
-        if (run.problems.delete(step)) this.#options.logger.info("account recovered", { account: account.name, step });
+        if (run.problems.delete(step))
+          this.#options.logger.info("An account has recovered", { account: account.name, step });
         DELIVERIES.publish({ ...event, result: "ok" });
         [failures, waitMs] = [0, Math.max(0, outcome - event.durationMs)];
         continue;
@@ -117,7 +118,7 @@ export class Upkeep {
       const { cause, code, afterMs = 0 } = outcome;
       const problem = account.redact(outcome.detail);
       if (run.problems.get(step)?.problem !== problem)
-        this.#options.logger.warn("account has a problem", { account: account.name, step, problem });
+        this.#options.logger.warn("An account has a problem", { account: account.name, step, problem });
       const isPaused = ++failures >= POLL_FAILURES_TO_PAUSE && step === "poll";
       run.problems.set(step, { state: cause === "attention" ? cause : isPaused ? "paused" : "active", problem });
       DELIVERIES.publish({ ...event, result: "retry", reason: cause, code });

@@ -50,9 +50,9 @@ describe("accounts", () => {
 
   it.each([
     [{ type: "fax" }, "type must be one of"],
-    [{ token: undefined }, "token is missing"],
+    [{ token: undefined }, "token is missing. The token from the provider"],
     [{ token: `${TOKEN} x` }, "token has the wrong format. The token from the provider"],
-    [{ tokn: TOKEN }, "tokn is an unknown field. The fields are type, headers"],
+    [{ token: undefined, tokn: TOKEN }, "tokn is an unknown field. The fields are type, headers"],
     [{ id: JSON.parse("122097329108006499") as number }, "id is a number that cannot be read exactly"],
     [{ renewedMs: 1 }, "renewedMs is set by the hub"],
     [{ perSecond: 0 }, "perSecond must be > 0"],

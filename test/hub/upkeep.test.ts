@@ -56,7 +56,7 @@ async function inFakeTime(methods: Partial<Connector>, publicUrl?: string) {
   const steps: DeliveryEvent[] = [];
   const record = (event: unknown) => void steps.push(event as DeliveryEvent);
   DELIVERIES.subscribe(record);
-  onTestFinished(() => void DELIVERIES.unsubscribe(record));
+  onTestFinished(() => DELIVERIES.unsubscribe(record));
   return { accounts, steps };
 }
 

@@ -53,7 +53,7 @@ async function startApp(fields: object = {}, hub = shared) {
   });
   const app = {
     ...{ path, secret, attempts: [] as Verified[], events: [] as Verified[] },
-    respond: (_: Verified): number | Promise<number> => 204,
+    respond: (() => 204) as (event: Verified) => number | Promise<number>,
     texts: (person: string) => app.events.filter(({ data }) => data.person === person).map(({ data }) => data.text),
     save: () => call<EndpointInfo>(hub, "PUT", path, settings),
     info: () => call<EndpointInfo>(hub, "GET", path),
@@ -122,7 +122,7 @@ describe("an endpoint", () => {
 
   it("delays neither other people nor other endpoints while a call hangs", async () => {
     const [slow, quick] = [await startApp(), await startApp()];
-    let release = (_: number): void => undefined;
+    let release: (status: number) => void = () => undefined;
     slow.respond = ({ data }) => (data.text === "hangs" ? new Promise((resolve) => (release = resolve)) : 200);
     for (const text of ["hangs", "waits"]) await append("cem", text);
     await append("dan", "passes");
@@ -199,6 +199,23 @@ describe("an event that keeps failing", () => {
     expect(await app.retry()).toEqual({ retried: 2 });
     await until(() => app.texts("ida")).toEqual(["good", "bad 2", "bad 1", "bad 3"]);
     await until(app.info).toMatchObject({ waiting: 0, failed: 0 });
+  });
+
+  it("does not bring back content that was deleted or erased meanwhile", async () => {
+    const app = await startApp();
+    app.respond = rejectBad;
+    const { id } = await append("jan", "bad, deleted");
+    await append("kim", "bad, erased");
+    await setAside(app, 2);
+    await call(shared, "DELETE", `/people/jan/messages/${id}`);
+    await call(shared, "DELETE", "/people/kim");
+    const { items } = await app.failed();
+    expect(items.map(({ data }) => [data.person, data.text])).toEqual([["jan", undefined]]);
+    expect(await app.info()).toMatchObject({ failed: 1 });
+    app.respond = () => 200;
+    await app.retry({});
+    await until(app.info).toMatchObject({ waiting: 0, failed: 0 });
+    expect([...app.texts("jan"), ...app.texts("kim")].join()).not.toContain("bad");
   });
 });
 
