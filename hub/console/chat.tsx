@@ -31,7 +31,9 @@ export function useChat(person: string, conversation: string): Chat {
   useEffect(() => {
     if (transcript === undefined || !isVisible) return undefined;
     const stop = new AbortController();
-    const restart = async (): Promise<void> => void ((await pause(RECONNECT_MS, stop.signal)) && loaded.reload());
+    const restart = async (): Promise<void> => {
+      if (await pause(RECONNECT_MS, stop.signal)) loaded.reload();
+    };
     void follow({ person, after: String(transcript.changed) }, stop.signal, (event) => {
       transcript.apply(event);
       redraw({});

@@ -70,7 +70,9 @@ function Person({ name: person }: { name: string }): VNode {
 
 function ConversationTabs({ person, current, items }: { person: string; current: string; items: Conversation[] }) {
   // The newest conversation goes into the address, so that a new message elsewhere cannot switch the view.
-  useEffect(() => void (current === "" && setParameters({ conversation: items[0]?.name })), [current]);
+  useEffect(() => {
+    if (current === "") setParameters({ conversation: items[0]?.name });
+  }, [current]);
   const tabs = items.map(({ name, count }) => ({
     name: `${visible(name)} (${whole(count)})`,
     href: chatLink(person, name),

@@ -19,14 +19,14 @@ export async function signInToHub(page: Page, token: string): Promise<void> {
 
 /** A hub that retries and gives up quickly, with a server that plays both a channel and an application. */
 export async function hubWithService() {
-  const service = {
-    received: [] as Record<string, unknown>[],
-    statusFor: (_path: string, _body: string): number => 200,
+  const service: { received: unknown[]; statusFor: (path: string, body: string) => number } = {
+    received: [],
+    statusFor: () => 200,
   };
   const server = createServer((request, response) => {
     void json(request).then((body) => {
       const status = service.statusFor(request.url ?? "", JSON.stringify(body));
-      if (status === 200) service.received.push(body as Record<string, unknown>);
+      if (status === 200) service.received.push(body);
       response.writeHead(status).end();
     });
   });
