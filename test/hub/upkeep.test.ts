@@ -1,14 +1,12 @@
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { afterAll, afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
+import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Checked, Connector, Exchange, Polled, Retry } from "../../hub/connectors/connector.ts";
 import { DELIVERIES, type DeliveryEvent } from "../../hub/delivery/telemetry.ts";
 import { Concord } from "../../node/index.ts";
 import { pager, registriesIn } from "./registries.ts";
 
-const store = await Concord.open({ memory: true });
-afterAll(() => store.close());
 afterEach(() => vi.useRealTimers());
 
 const DAY_MS = 86_400_000;
@@ -16,6 +14,13 @@ const PAGER = { type: "pager", token: "first-token", id: "1" };
 const EVENTS = [{ kind: "message", address: "ann", text: "Hi" }] as const;
 const QUICKLY = { interval: 2 };
 type Result = Checked<Record<string, unknown>> | Retry;
+
+/** Each test has its own store, because one that is still open would tick through a whole day of fake time. */
+async function openStore() {
+  const store = await Concord.open({ memory: true });
+  onTestFinished(() => store.close());
+  return store;
+}
 
 /** A step that makes no request. */
 function* returning<Value>(value: () => Value): Exchange<Value> {
@@ -63,7 +68,7 @@ async function inFakeTime(methods: Partial<Connector>, publicUrl?: string) {
 describe("polling", () => {
   it("confirms updates only when they are durable, and resumes after a restart", async () => {
     const { connectors, next } = await heldChannel("poll");
-    const hub = registriesIn(store);
+    const hub = registriesIn(await openStore());
     const ingest = vi.fn().mockRejectedValueOnce(new Error("The disk is full")).mockResolvedValue(undefined);
     const first = await hub.accounts(connectors, { hooks: { ingest } });
     first.start();
@@ -86,7 +91,7 @@ describe("polling", () => {
 
   it("keeps the cursor for a new token, but not for another bot or after a removal", async () => {
     const { connectors, next } = await heldChannel("poll");
-    const hub = registriesIn(store);
+    const hub = registriesIn(await openStore());
     const accounts = await hub.accounts(connectors);
     accounts.start();
     await accounts.put("bot", PAGER);
@@ -161,7 +166,7 @@ describe("checks", () => {
 
   it("keeps a renewed token until the configured one changes", async () => {
     const { connectors, next } = await heldChannel("check");
-    const hub = registriesIn(store);
+    const hub = registriesIn(await openStore());
     const first = await hub.accounts(connectors);
     await first.applyConfig({ bot: PAGER });
     first.start();
@@ -183,7 +188,7 @@ describe("checks", () => {
     [{ perSecond: 3 }, { settings: { token: "renewed-token" }, limits: { perSecond: 3 } }],
   ])("does not lose a change of %j that is saved during a renewal", async (change, expected) => {
     const check = vi.fn(() => returning((): Result => ({ result: "checked" })));
-    const accounts = await registriesIn(store).accounts([pager({ check })]);
+    const accounts = await registriesIn(await openStore()).accounts([pager({ check })]);
     check.mockImplementationOnce(() => {
       void accounts.put("bot", { ...PAGER, ...change });
       return returning(() => RENEWED);
