@@ -39,7 +39,9 @@ export function option(flags: string, description: string, { expected, parse }: 
 export function repeatable(flags: string, description: string, parser: Parser): Option {
   const made = option(flags, `${description}; repeatable`, parser);
   const parse = made.parseArg?.bind(made);
-  return made.argParser((text, earlier: unknown[] = []) => earlier.concat(parse?.<unknown>(text, undefined)));
+  return made.argParser((text, earlier: unknown[] | undefined) =>
+    (earlier ?? []).concat(parse?.<unknown>(text, undefined)),
+  );
 }
 
 /** A flag without a value. Its variable is `true` or `false`. */
