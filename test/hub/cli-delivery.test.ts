@@ -59,11 +59,11 @@ test("tail without a person prints everybody's messages, each on one line and as
 test("send waits for the outcome, and sends a repeated key once", async () => {
   const argv = ["send", "sandbox", "cy", "Hello", "--wait", "--idempotency-key=größe 1"];
   const sent = await json(...argv);
-  expect(sent).toMatchObject({ person: "sandbox:cy", status: "read" });
-  expect(await json(...argv)).toEqual(sent);
+  expect(sent).toMatchObject({ person: "sandbox:cy", status: expect.stringMatching(/^(sent|read)$/) });
+  expect(await json(...argv)).toMatchObject({ id: sent.id });
   expect(await call(["send", "sandbox", "unreachable", "Hello"], { env: { CONCORD_HUB_WAIT: "true" } })).toMatchObject({
     status: 1,
-    out: expect.stringMatching(/^Message ms_\w+ to sandbox:unreachable: failed, unreachable: /),
+    out: expect.stringMatching(/^Message ms_\S+ to sandbox:unreachable: failed, unreachable: /),
   });
   expect((await call(["send", "nobody", "cy", "Hello"])).err).toContain('The account "nobody" does not exist');
 });

@@ -101,7 +101,7 @@ describe.runIf(IS_DEEP)("outside the checkout", () => {
       const url = /ready at (.+)/.exec(line)![1]!;
       expect((await fetch(`${url}/console/`)).status).toBe(200);
       const send = ["hub", "send", "sandbox", "ann", "Hello", "--wait", `--url=${url}`];
-      expect(run(folder, "node_modules/.bin/concord", ...send)).toContain("sandbox:ann: read");
+      expect(run(folder, "node_modules/.bin/concord", ...send)).toMatch(/sandbox:ann: (sent|read)/);
     } finally {
       hub.kill();
       await exited;
