@@ -1,4 +1,5 @@
 import { ConcordError } from "../../node/contract/errors.ts";
+import { isNotFound } from "../history/attachments.ts";
 import type { Appended } from "../history/backend.ts";
 import { checked, checkedBatch, checkedFields, checkedName, invalid } from "../history/input.ts";
 import type { MessageInput } from "../history/messages.ts";
@@ -164,7 +165,16 @@ async function appendFor(
       const expires = new Date(Date.now() + 1000 * ttlSeconds).toISOString();
       return { ...input, address, expires, ...(traceparent !== undefined && { traceparent }) };
     };
-    return appendMessages(person, name, inputs, { idempotencyKey, accept: complete, isDryRun });
+    return appendMessages(person, name, inputs, { idempotencyKey, accept: complete, isDryRun }).catch(
+      (error: unknown) => {
+        if (!isNotFound(error)) throw error;
+        // The caller gave an address, and may not know whose history it leads to.
+        throw new ConcordError(
+          "CONCORD_NOT_FOUND",
+          `${(error as Error).message}. The person is ${JSON.stringify(name)}`,
+        );
+      },
+    );
   });
 }
 

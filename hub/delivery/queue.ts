@@ -61,6 +61,8 @@ class Lane {
   retryAtMs = 0;
   heldFor: string | undefined;
   heldUntilMs = 0;
+  /** The last id that was released during the running task, whose hold may not have begun yet. */
+  released: string | undefined;
   /** When the conversation's pace allows the next call, and when its whole burst is available again. */
   pacedUntilMs = 0;
   restedAtMs = 0;
@@ -191,6 +193,7 @@ export class Queue {
 
   release(name: string, id: string): void {
     const lane = this.#lanes.get(name);
+    if (lane?.running !== undefined) lane.released = id;
     if (lane?.heldFor !== id) return;
     lane.heldUntilMs = 0;
     this.#schedule(lane);
@@ -291,7 +294,7 @@ export class Queue {
       this.#lastSuccessMs = nowMs;
       lane.failures = 0;
       lane.heldFor = outcome.hold?.id;
-      lane.heldUntilMs = nowMs + (outcome.hold?.ms ?? 0);
+      lane.heldUntilMs = nowMs + (lane.released === lane.heldFor ? 0 : (outcome.hold?.ms ?? 0));
       if (outcome.limits !== undefined) {
         const { perSecond, perSecondInConversation, burstInConversation } = outcome.limits;
         const pauseMs = 1000 / perSecondInConversation;

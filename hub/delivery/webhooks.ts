@@ -128,7 +128,13 @@ export class Webhooks {
     const failure = await this.#call(endpoint, idOf(task), event);
     const isSetAside = failure !== undefined && failingAloneMs >= times.setAsideMs;
     DELIVERIES.publish({
-      ...{ step: "webhook", target: name, code: failure?.code, traceparent: event.data.traceparent },
+      ...{
+        step: "webhook",
+        target: name,
+        reason: failure && (failure.code === undefined ? "no_response" : "status"),
+        code: failure?.code,
+        traceparent: event.data.traceparent,
+      },
       ...{ durationMs: Date.now() - startedMs, waitedMs: startedMs - task.createdMs },
       result: failure === undefined ? "ok" : isSetAside ? "failed" : "retry",
     });
