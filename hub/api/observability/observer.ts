@@ -65,7 +65,7 @@ export class Observer {
     const traceFields = this.#tracing?.stepFinished(event);
     if (event.result === "ok") return;
     const { step, target, reason, code, durationMs, waitedMs } = event;
-    const fields = { step, target, reason, code, durationMs, waitedMs, ...traceFields };
+    const fields = { step, target, reason, code, durationMs: Math.round(durationMs), waitedMs, ...traceFields };
     this.#logger.warn(event.result === "retry" ? "Delivery step will be retried" : "Delivery step failed", fields);
   };
 
