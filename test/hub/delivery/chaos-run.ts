@@ -69,6 +69,7 @@ class Run {
   #life: Life = {};
   /** The work that an earlier wait has given up on. */
   #stalled = 0;
+  #started: Promise<void> | undefined;
   #isStormy = false;
   #isBroken = false;
 
@@ -178,7 +179,7 @@ class Run {
       // The mocks first read the requests that the old process has left in their sockets.
       await delay(random.between(100, 400));
       this.#life = {};
-      await this.#hub.start();
+      await (this.#started = this.#hub.start());
     }
   }
 
@@ -240,7 +241,10 @@ class Run {
   /** Repeats a request until the hub confirms it. */
   async #post(path: string, { headers, body }: HookRequest): Promise<string> {
     const request = { method: "POST", headers: { "content-type": "application/json", ...headers }, body };
-    for (const untilMs = performance.now() + STALL_MS; performance.now() < untilMs; await delay(250)) {
+    for (let sinceMs = performance.now(); performance.now() - sinceMs < STALL_MS; await delay(250)) {
+      // On a slow machine, many processes in a row can be killed before they respond.
+      if (this.#isStormy) sinceMs = performance.now();
+      await this.#started;
       const reply = await fetch(`${this.#hub.url}/v1/${path}`, request)
         .then(async (response) => ({ status: response.status, text: await response.text() }))
         .catch(() => undefined);
