@@ -112,6 +112,7 @@ class Run {
     await this.#configure();
     await this.#period("Warming up", () => delay(500 * calmSeconds));
     const alone = await this.#period("Without faults", () => delay(1000 * calmSeconds));
+    await this.#drain();
     this.#isBroken = this.#isStormy = true;
     await this.#period("Killing the hub", () => this.#kill(1000 * seconds));
     this.#isStormy = false;
@@ -178,7 +179,7 @@ class Run {
       this.#count(`stops with ${signal}`);
       // The mocks first read the requests that the old process has left in their sockets.
       await delay(random.between(100, 400));
-      this.#life = {};
+      this.#life = { followsKill: signal === "SIGKILL" };
       await (this.#started = this.#hub.start());
     }
   }

@@ -5,6 +5,8 @@ import { quantile } from "../../support/quantile.ts";
 
 /** One run of the hub's process. */
 export interface Life {
+  /** The process before this one ended with kill -9. */
+  readonly followsKill?: boolean;
   signal?: "SIGKILL" | "SIGTERM";
   endedMs?: number;
 }
@@ -185,8 +187,10 @@ function checkEndpoint({ person, events, history }: Conversation, endpoint: stri
         JSON.stringify([webhookId, type, timestamp, data]);
       findings.require(content(earlier) === content(arrival), 4, `${name} was repeated with another id or content`);
       const isLost = earlier.respondedMs === undefined;
-      const wasKilled = earlier.life !== arrival.life && earlier.life.signal === "SIGKILL";
-      findings.require(isLost || wasKilled, 4, `${name} was repeated without a lost response or a kill`);
+      // A kill during a checkpoint leaves an event in both the journal and the store, so one process can send it twice.
+      const wasKilled = earlier.life === arrival.life ? arrival.life.followsKill : earlier.life.signal === "SIGKILL";
+      if (!isLost && earlier.life === arrival.life) findings.count("4 of these, sent twice by one process");
+      findings.require(isLost || wasKilled === true, 4, `${name} was repeated without a lost response or a kill`);
       findings.count(`4 repeated events with the same webhook-id, after ${isLost ? "a lost response" : "kill -9"}`);
     }
     arrivals.set(changed, arrival);

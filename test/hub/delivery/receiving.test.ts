@@ -1,5 +1,5 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { stepsFor } from "../../../hub/delivery/progress.ts";
 import { type Message, SENDING_STATUSES } from "../../../hub/history/schema.ts";
 import { Prng } from "../../support/prng.ts";
@@ -78,6 +78,30 @@ test("an echo that was confirmed during a send survives a crash", async () => {
     { text: "By a colleague", status: "sent" },
   ]);
 });
+
+test.each(["before the response", "while the response is recorded"])(
+  "a file's receipt that arrives %s releases the next part",
+  async (moment) => {
+    const rig = await DeliveryRig.open();
+    const whatsapp = await rig.addAccount("wa", new MockWhatsApp(), { perSecond: 1e6 });
+    const respond = whatsapp.hold();
+    const files = ["a", "b"].map((name) => ({ url: `https://files.invalid/${name}.pdf` }));
+    await rig.send(ANN, "caption", { account: "wa", files });
+    await until(() => whatsapp.seen(ANN).length).toBe(1);
+    // The wait for a receipt never times out on this clock.
+    const stopped = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 1000);
+    onTestFinished(() => stopped.mockRestore());
+    const receipt = () => rig.receive(whatsapp.hook(whatsapp.receipt(ANN, "delivered")), "wa");
+    if (moment === "before the response") await receipt().then(respond);
+    else {
+      const { reached, release } = rig.storage.hold(/journal.append/);
+      respond();
+      await reached;
+      await Promise.all([receipt(), nextIteration().then(() => release())]);
+    }
+    await until(() => whatsapp.seen(ANN).length).toBe(2);
+  },
+);
 
 test("a download that waits at a crash is finished afterwards", async () => {
   const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
