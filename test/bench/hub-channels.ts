@@ -57,7 +57,8 @@ class Recipients {
 }
 
 async function arrived(arrivals: ReadonlyMap<number, number>, count: number): Promise<void> {
-  for (let size = -1, sinceMs = 0; arrivals.size < count; await delay(5)) {
+  for (let size = -1, sinceMs = 0; arrivals.size < count;) {
+    await delay(5);
     if (arrivals.size !== size) [size, sinceMs] = [arrivals.size, performance.now()];
     if (performance.now() - sinceMs > STALL_MS) throw new Error(`Only ${size} of ${count} messages have arrived`);
   }
@@ -76,7 +77,10 @@ function addAccount(hub: HubProcess, apiUrl: string, token = "first"): Promise<u
 async function startBaseline(target: string) {
   const child = fork(join(import.meta.dirname, "hub-baseline.ts"), [target]);
   const [port] = (await once(child, "message")) as [number];
-  const stop = async (): Promise<void> => void (child.kill(), await once(child, "exit"));
+  const stop = async (): Promise<void> => {
+    child.kill();
+    await once(child, "exit");
+  };
   return { pid: child.pid!, port, authorization: "", [Symbol.asyncDispose]: stop };
 }
 

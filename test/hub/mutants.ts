@@ -239,7 +239,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: "the next message is sent before the result is durable",
     file: "hub/delivery/sender.ts",
     find: "(await this.#persistently(() => this.#record(task, { ...progress, sent }))) ?? {}",
-    replace: "(void this.#record(task, { ...progress, sent }).catch(() => 0), progress)",
+    replace: "(void sleep(1000).then(() => this.#record(task, { ...progress, sent })).catch(() => 0), progress)",
     foundBy: delivery("recovery", "waits until the result is durable"),
   },
   {
@@ -379,7 +379,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "an event is set aside while its endpoint is down",
     file: "hub/delivery/queue.ts",
-    find: "lane.failures > 0 && this.#lastSuccessMs > lane.failingSinceMs",
+    find: "lane.failures > 0 && this.#lastSuccessMs > lane.failedMs",
     replace: "lane.failures > 0",
     foundBy: delivery("webhooks", "pauses and sets nothing aside"),
   },

@@ -28,7 +28,10 @@ function telegram(mock: MockTelegram): Channel {
     ...{ name: "telegram", prefix: "telegram", mock, rejection: telegramError(403, "Forbidden: bot was blocked") },
     write(address, text) {
       const message = mock.message(address, text);
-      return () => void mock.emit({ message });
+      return () => {
+        mock.emit({ message });
+        return undefined;
+      };
     },
   };
 }

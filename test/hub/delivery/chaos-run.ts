@@ -242,7 +242,7 @@ class Run {
   /** Repeats a request until the hub confirms it. */
   async #post(path: string, { headers, body }: HookRequest): Promise<string> {
     const request = { method: "POST", headers: { "content-type": "application/json", ...headers }, body };
-    for (let sinceMs = performance.now(); performance.now() - sinceMs < STALL_MS; await delay(250)) {
+    for (let sinceMs = performance.now(); performance.now() - sinceMs < STALL_MS;) {
       // On a slow machine, many processes in a row can be killed before they respond.
       if (this.#isStormy) sinceMs = performance.now();
       await this.#started;
@@ -252,6 +252,7 @@ class Run {
       if (reply === undefined || reply.status === 503) this.#count("2 retries after no response or a 503");
       else if (reply.status < 300) return reply.text;
       else throw new Error(`POST ${path} got ${reply.text}`);
+      await delay(250);
     }
     throw new Error(`POST ${path} was never confirmed`);
   }
@@ -305,7 +306,8 @@ class Run {
   async #drain(): Promise<void> {
     this.#options.progress?.("Waiting for the queues");
     let [least, sinceMs] = [Infinity, performance.now()];
-    for (let quiet = 0; quiet < 3 && performance.now() - sinceMs < STALL_MS; await delay(200)) {
+    for (let quiet = 0; quiet < 3 && performance.now() - sinceMs < STALL_MS;) {
+      await delay(200);
       let left = this.#requests.size;
       for (const name of ENDPOINTS)
         if (name !== "broken" || !this.#isBroken) left += await this.#waiting(`endpoints/${name}`);

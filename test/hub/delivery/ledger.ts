@@ -189,7 +189,6 @@ function checkEndpoint({ person, events, history }: Conversation, endpoint: stri
       const isLost = earlier.respondedMs === undefined;
       // A kill during a checkpoint leaves an event in both the journal and the store, so one process can send it twice.
       const wasKilled = earlier.life === arrival.life ? arrival.life.followsKill : earlier.life.signal === "SIGKILL";
-      if (!isLost && earlier.life === arrival.life) findings.count("4 of these, sent twice by one process");
       findings.require(isLost || wasKilled === true, 4, `${name} was repeated without a lost response or a kill`);
       findings.count(`4 repeated events with the same webhook-id, after ${isLost ? "a lost response" : "kill -9"}`);
     }

@@ -192,7 +192,7 @@ test("a conversation waits for the receipt of a file, but no longer than the cha
   expect(times()).toEqual([0, 200, 5200]);
 });
 
-test("a lane fails alone only if another has succeeded since its first failure", async () => {
+test("a lane fails alone only if another has succeeded since its last failure", async () => {
   const alone: number[] = [];
   const { add } = queueWith((name, { failingAloneMs }) =>
     name === "a1" ? (alone.push(failingAloneMs), retry("channel")) : DONE,
@@ -201,7 +201,7 @@ test("a lane fails alone only if another has succeeded since its first failure",
   await pass(2000);
   add("b1");
   await pass(5000);
-  expect(alone).toEqual([0, 0, 3000, 7000]);
+  expect(alone).toEqual([0, 0, 3000, 0]);
 });
 
 test.each([1, 2, 3, 4, 5])("with seed %i, every task ends once, and each lane runs in order", async (seed) => {

@@ -1,3 +1,4 @@
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { FAULTS, ignore } from "../model/rig.ts";
@@ -45,6 +46,7 @@ test("a stop waits for a running call, so that nothing is sent twice", async () 
   await rig.sendMany(2, () => ({ to: "ann" }));
   await until(() => rig.channel.texts("ann")).toEqual(["0"]);
   const restarted = rig.restart(() => expect(rig.channel.texts("ann")).toEqual(["0"]));
+  for (let turn = 0; turn < 20; turn++) await nextIteration();
   release();
   await restarted;
   await rig.drained();
@@ -171,7 +173,10 @@ test("a file that cannot be read delays its conversation, and is no problem of t
   const repair = rig.channel.fault("fail", ALWAYS);
   const message = await rig.send("ann", "flushed");
   await rig.engine.flush();
-  await rig.restart(() => (repair(), rig.storage.arm("fail before", 0, /folder.read .*parquet/)));
+  await rig.restart(() => {
+    repair();
+    rig.storage.arm("fail before", 0, /folder.read .*parquet/);
+  });
   await until(() => rig.channel.texts("ann")).toEqual(["flushed"]);
   await rig.reached("sent", message);
   expect(rig.errors).toEqual(["A task failed and will be retried"]);

@@ -108,7 +108,10 @@ describe("a message expires", () => {
     const rig = await DeliveryRig.open();
     const end = rig.channel.fault("fail", ALWAYS);
     const message = await rig.send("ann", "late", { ttlSeconds: 60 });
-    await rig.restart(() => (end(), moveClock(61_000)));
+    await rig.restart(() => {
+      end();
+      moveClock(61_000);
+    });
     expect(await rig.reached("failed", message)).toMatchObject({ error: { reason: "expired" } });
     expect(rig.channel.texts("ann")).toEqual([]);
   });
@@ -156,6 +159,18 @@ test("a message whose attachment was deleted fails, and an edit before its turn 
   await rig.drained("bot");
   expect(await rig.reached("failed", broken!)).toMatchObject({ error: { reason: "content" } });
   expect(telegram.texts("7")).toEqual(["0", "corrected"]);
+});
+
+test("a waiting message that is edited beyond the channel's limit fails, and does not block the next", async () => {
+  const rig = await DeliveryRig.open();
+  const whatsapp = await rig.addAccount("wa", new MockWhatsApp());
+  const release = whatsapp.hold();
+  const [, edited] = await rig.sendMany(3, () => ({ account: "wa", to: "4915112345678" }));
+  await rig.engine.update(edited!.person, edited!.id, { text: "x".repeat(5000) });
+  release();
+  await rig.drained("wa");
+  expect(await rig.reached("failed", edited!)).toMatchObject({ error: { reason: "content" } });
+  expect(whatsapp.texts("4915112345678")).toEqual(["0", "2"]);
 });
 
 describe("a repeated request", () => {

@@ -61,7 +61,9 @@ test("a clean restart repeats no event", async () => {
   const release = app.hold();
   await append(rig, "ann", "a", "b");
   await until(() => app.requests.length).toBe(1);
-  await Promise.all([rig.restart(), release()]);
+  const restarted = rig.restart();
+  release();
+  await restarted;
   await append(rig, "ann", "c");
   await until(() => textsAt(app, "ann").at(-1)).toBe("c");
   expect(textsAt(app, "ann")).toEqual(["a", "b", "c"]);
