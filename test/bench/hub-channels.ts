@@ -151,7 +151,8 @@ export async function traffic(
   const first = count;
   const before = { memory: residentBytesOf(server.pid) };
   shed = 0;
-  const steady = await openLoop(STEADY_PER_SECOND * seconds, post);
+  // This phase is long enough to include garbage collections and new log segments at their usual rate.
+  const steady = await openLoop(3 * STEADY_PER_SECOND * seconds, post);
   await arrived(arrivals, count);
   const untilArrival = steady.map(({ dueMs }, at) => arrivals.get(first + at)! - dueMs);
   const untilResponse = steady.map(({ dueMs, endMs }) => endMs - dueMs);
