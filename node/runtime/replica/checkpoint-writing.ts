@@ -7,10 +7,28 @@ import type { Environment } from "../environment.ts";
 
 /** Bytes of pages encoded in one slice, about 1 ms. */
 const SLICE_BYTES = 512 << 10;
+/** A paced checkpoint writes up to 25 MB a second. A small one ends before the first pause. */
+const SLICE_PAUSE_MS = 20;
+const UNPACED_SLICES = 4;
+
+type Scheduler = Pick<Environment, "defer" | "now">;
+
+/** Pauses between slices while it may, because at full speed a checkpoint keeps two threads busy and delays requests. */
+export function paced(environment: Scheduler & Pick<Environment, "timer">, mayPause: () => boolean): Scheduler {
+  let slices = 0;
+  return {
+    now: () => environment.now(),
+    defer(slice) {
+      slices += 1;
+      if (slices > UNPACED_SLICES && mayPause()) environment.timer(SLICE_PAUSE_MS, slice);
+      else environment.defer(slice);
+    },
+  };
+}
 
 /** Writes a whole state into a checkpoint of its own. What fails leaves none. */
 export function writeWholeCheckpoint(
-  { slots, environment }: { readonly slots: CheckpointSlots; readonly environment: Environment },
+  { slots, environment }: { readonly slots: CheckpointSlots; readonly environment: Scheduler },
   frozen: FrozenState,
   snapshot: SnapshotMeta,
   cancelled: () => boolean,
@@ -30,7 +48,7 @@ export function writeWholeCheckpoint(
 
 /** Streams a frozen state into a checkpoint writer, a slice a turn. `commitMs`: how long the last, atomic write took. */
 export function writeFrozen(
-  environment: Pick<Environment, "defer" | "now">,
+  environment: Scheduler,
   writer: CheckpointWriter,
   frozen: FrozenState,
   snapshot: SnapshotMeta,

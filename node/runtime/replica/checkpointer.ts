@@ -4,7 +4,7 @@ import type { Entry, SnapshotMeta } from "../../raft/types.ts";
 import type { LoadedCheckpoint } from "../../storage/checkpoint-store.ts";
 import type { CheckpointPointer, LogStore } from "../../storage/log-store.ts";
 import type { CheckpointSlot, CheckpointSlots } from "./checkpoint-slots.ts";
-import { writeFrozen, writeWholeCheckpoint } from "./checkpoint-writing.ts";
+import { paced, writeFrozen, writeWholeCheckpoint } from "./checkpoint-writing.ts";
 import { membersConfiguration } from "./members-configuration.ts";
 import type { Replica } from "./replica.ts";
 
@@ -61,6 +61,8 @@ export class Checkpointer {
   #failing = false;
   #running = false;
   #onSettled = (): void => undefined;
+  /** The member is about to stop, and waits for the checkpoint. */
+  #isAwaited = false;
   #retryAt = 0;
   /** The current checkpoint cannot be built on: the next one has every page, and a directory of its own. */
   #damaged = false;
@@ -115,6 +117,7 @@ export class Checkpointer {
       done();
       return;
     }
+    this.#isAwaited = true;
     const cancel = this.#replica.environment.timer(SETTLED_MS, () => this.#onSettled());
     this.#onSettled = () => {
       this.#onSettled = () => undefined;
@@ -153,7 +156,7 @@ export class Checkpointer {
         this.#index = meta.index;
       } else this.#failed(error);
     };
-    const { environment } = this.#replica;
+    const environment = paced(this.#replica.environment, this.#mayPause());
     const cancelled = (): boolean => this.#stopped;
     const state = { machine, frozen, meta };
     if (whole) {
@@ -167,6 +170,19 @@ export class Checkpointer {
       if (error !== undefined || this.#isOutdated(machine)) finish(error);
       else this.#update(current, state, (failure) => finish(failure, commitMs));
     });
+  }
+
+  /** Pauses are of no use without writes, and must end if the log grows faster than the checkpoint can finish. */
+  #mayPause(): () => boolean {
+    const { environment, options } = this.#replica;
+    const bytesMax = this.#bytes + this.#logBytes / 2;
+    const entriesMax = this.#entries + (options.checkpointEntries ?? LOG_ENTRIES) / 2;
+    return () =>
+      !this.#isAwaited &&
+      !this.#log.full &&
+      this.#bytes < bytesMax &&
+      this.#entries < entriesMax &&
+      environment.now() - this.#loggedAt < QUIET_MS;
   }
 
   /**
