@@ -2,7 +2,8 @@ import { invariant } from "./assert.ts";
 import { bytesOfKey } from "./access/ledger.ts";
 import { countTenants } from "./access/tenant-limits.ts";
 import { atOnce, Budget } from "./budget.ts";
-import { PAGE_KEY_BYTES, PAGE_VERSION_BYTES, type Store } from "./store.ts";
+import { PAGE_KEY_BYTES, PAGE_VERSION_BYTES } from "./pages/page-sizes.ts";
+import type { Store } from "./store.ts";
 import { Branch, type Leaf, type Node } from "./tables/tree-node.ts";
 
 /** Checks everything that must hold between commands. Reads all of the store; for tests. */

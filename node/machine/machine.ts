@@ -29,7 +29,7 @@ import type {
 } from "./machine-types.ts";
 import { administer } from "./admin-commands.ts";
 import { type Alarm, type AwaitedMember, Members } from "./tables/members.ts";
-import { readSingle, singleKeyRange } from "./range.ts";
+import { singleKeyRange } from "./range.ts";
 import { readReason, readTask } from "./read-task.ts";
 import { meterOfWrite, type ReplyMeter } from "./reply-meter.ts";
 import { Rows } from "./scan.ts";
@@ -231,13 +231,15 @@ export class Machine {
     return this.#store.bytes < 0.9 * this.#options.quotaBytes;
   }
 
-  /** A read of a single key, at once. Revision 0 is the current one. */
+  /** A read of a single key, at once. Revision 0 is the current one. The row shares no buffer. */
   get(key: Uint8Array, revision = 0): ReadResult {
     const operation = singleKeyRange(key, revision);
     const reason = checkCommand(operation, this.#options.limits) ?? checkRevision(this.#store, revision);
     if (reason !== undefined) return { ...this.#refusal(reason), reason: readReason(reason) };
-    const reply = readSingle(this.#store, this.#store.committedAt(revision), operation);
-    return { ok: true, revision: this.revision, reply };
+    const view = this.#store.committedAt(revision);
+    const version = this.#store.find(view, key);
+    const rows = version === 0 ? [] : [this.#store.ownedRowIn(view, version)];
+    return { ok: true, revision: this.revision, reply: { type: "range", rows, count: rows.length, more: false } };
   }
 
   /** Any range, a txn without writes, or the history of a key, in slices. For `valueBytesMax` see `View`. */

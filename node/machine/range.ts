@@ -41,13 +41,11 @@ export function* readRange(store: Store, view: View, operation: RangeOperation, 
 }
 
 /** A range that is one key. */
-export function readSingle(store: Store, view: View, operation: RangeOperation, budget?: Budget): RangeReply {
+function readSingle(store: Store, view: View, operation: RangeOperation, budget: Budget): RangeReply {
   const version = store.find(view, operation.key);
   if (version === 0) return { type: "range", rows: [], count: 0, more: false };
   const shown =
-    !operation.countOnly &&
-    passes(store, version, operation) &&
-    (budget === undefined || mayReturn(store, view, version, operation, budget));
+    !operation.countOnly && passes(store, version, operation) && mayReturn(store, view, version, operation, budget);
   return { type: "range", rows: shown ? [store.rowIn(view, version, operation.keysOnly)] : [], count: 1, more: false };
 }
 

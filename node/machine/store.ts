@@ -5,6 +5,7 @@ import type { Bytes, KeyValue } from "./commands.ts";
 import { ChangeLog } from "./tables/change-log.ts";
 import type { Decompress } from "./compressed-value.ts";
 import { EMPTY } from "./key-range.ts";
+import { PAGE_KEY_BYTES, PAGE_VERSION_BYTES } from "./pages/page-sizes.ts";
 import { SplitPages } from "./pages/split-pages.ts";
 import { RowMaker } from "./row-maker.ts";
 import { KEY_OVERHEAD_BYTES, LEASE_BYTES, ROW_END_BYTES, VERSION_OVERHEAD_BYTES } from "./sizes.ts";
@@ -39,10 +40,6 @@ const WHOLE = { counted: true, changes: ALL_CHANGES, writer: false } as const;
 
 /** A stamp is the time rounded down: who was told of it may have been up to a whole millisecond later. */
 export const STAMP_GRAIN_MS = 1;
-
-/** Bytes of a version and of a key in a page, besides their content. */
-export const PAGE_VERSION_BYTES = 33;
-export const PAGE_KEY_BYTES = 8;
 
 /**
  * All versions of all keys since the last compaction, its own revision included. One writer at a time: `begin`, any number
@@ -251,15 +248,15 @@ export class Store {
 
   /** Version of a key that the view shows; 0 for none. */
   versionOf(view: View, slot: number): number {
-    let version = this.versions.newestAt(this.keys.head(slot), view.revision);
+    let version = slot === 0 ? 0 : this.versions.newestAt(this.keys.head(slot), view.revision);
     if (view.changes !== ALL_CHANGES) version = this.versions.beforeChange(version, view.revision, view.changes);
     return version !== 0 && !this.versions.isTombstone(version) ? version : 0;
   }
 
   /** Version of `key` that the view shows; 0 for none. */
   find(view: View, key: Bytes): number {
-    const slot = findKey(view.root, this.keys, key);
-    return slot === 0 ? 0 : this.versionOf(view, slot);
+    // A key that was compacted away and put again has two slots for a while. At most one has a version in the view.
+    return this.versionOf(view, this.keys.hinted(key)) || this.versionOf(view, findKey(view.root, this.keys, key));
   }
 
   /** A version as a row, with copies of its bytes; a compressed value as it is. */
@@ -271,6 +268,11 @@ export class Store {
   /** Like `rowIn` for the committed view, but without copies: valid only while the version is kept. */
   rowInPlace(version: number): KeyValue {
     return this.#withTtl(this.committed, version, this.#rowMaker.inPlace(version));
+  }
+
+  /** Like `rowIn`, but the key and the value have their own buffers, so a caller can keep them without another copy. */
+  ownedRowIn(view: View, version: number): KeyValue {
+    return this.#withTtl(view, version, this.#rowMaker.owned(version));
   }
 
   /** A row that a reader of the view sees, with what is left of its time when it has an end. */

@@ -245,7 +245,7 @@ export interface NodeApi {
    * them all: once false it stays false, or a new index would take all members out of service together.
    */
   isWarmingUp(): boolean;
-  /** Synchronous local read of one key. */
+  /** Synchronous local read of one key. Its key and value have their own buffers. */
   getLocal(key: Uint8Array, revision?: number): ReadResult;
   /**
    * Revision of the write that had this idempotency key (its digest), as far as this member knows; undefined when it has

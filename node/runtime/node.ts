@@ -198,7 +198,10 @@ export class ConcordNode implements NodeApi {
     const result = this.#replica().machine.get(key, revision);
     if (!result.ok || result.reply.type !== "range") return result;
     const [row] = result.reply.rows;
-    return row?.compressed ? { ...result, reply: { ...result.reply, rows: [decompressRow(row)] } } : result;
+    if (row?.compressed !== true) return result;
+    const plain = decompressRow(row);
+    // The output of zlib can be a part of a larger buffer.
+    return { ...result, reply: { ...result.reply, rows: [{ ...plain, value: plain.value.slice() }] } };
   }
 
   watch(request: WatchRequest, onWake?: () => void): Watch {

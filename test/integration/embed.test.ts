@@ -27,6 +27,20 @@ function temporaryDirectory(): string {
 }
 
 describe("a store in memory", () => {
+  test.each([0, 20, 256, 5000, 100_000])("get returns %i bytes in a buffer that the caller owns", async (length) => {
+    const store = await start({ memory: true });
+    const key = length === 20 ? "grüße/😀" : "k".repeat(1 + (length % 100));
+    await store.put(key, "v".repeat(length));
+    const row = store.get(key)!;
+    expect([row.key, row.text()]).toEqual([key, "v".repeat(length)]);
+    for (const bytes of [row.keyBytes, row.value]) {
+      expect([bytes.constructor, bytes.buffer.constructor]).toEqual([Uint8Array, ArrayBuffer]);
+      expect(bytes.buffer.byteLength).toBe(bytes.length);
+      bytes.fill(0);
+    }
+    expect(store.get(Buffer.from(key))?.text()).toBe("v".repeat(length));
+  });
+
   test("reads at once what it wrote", async () => {
     const store = await start({ memory: true });
     const { revision } = await store.put("flags/a", "on");

@@ -19,7 +19,7 @@ import {
   wholeNumber,
 } from "../../client/store/checks.ts";
 import { bound, lenientOptions } from "../../client/store/lenient.ts";
-import { Row } from "../../client/store/row.ts";
+import { OWNED, Row } from "../../client/store/row.ts";
 import { KeyValueStore } from "../../client/store/store.ts";
 import type { SessionRequest, WatchRequest } from "../../contract/wire/types.ts";
 import type { SavedBackup } from "../../contract/saved-backup.ts";
@@ -38,6 +38,10 @@ import { RequestEvents } from "../request-events.ts";
 
 /** The program that holds the store may do everything: it could read the disk too. */
 const OWNER: Principal = { kind: "admin", name: "embedding program" };
+
+/** `get` accepts the remote client's request options too, although a local read never waits. */
+const GET_OPTIONS = { revision: true, ...REQUEST_OPTIONS } as const;
+const GET_CONVERTERS = { revision: bound };
 
 /** Options of `Store.backup`. */
 export interface BackupOptions {
@@ -76,16 +80,15 @@ export class Store extends KeyValueStore {
    *
    * @throws ConcordError for a key that is empty or too long, or a revision that is compacted or in the future.
    */
-  get(key: Bytes, options: { readonly revision?: number } = {}): Row | undefined {
+  get(key: Bytes, options?: { readonly revision?: number }): Row | undefined {
     const request = this.#events.begin("embed", "get");
     try {
-      // Accepts the remote client's request options too, although a local read never waits.
-      const { revision } = lenientOptions("get", options, { revision: true, ...REQUEST_OPTIONS }, { revision: bound });
+      const { revision } = lenientOptions("get", options, GET_OPTIONS, GET_CONVERTERS);
       const result = this.#node.getLocal(bytesOf(key), wholeNumber("revision", revision ?? 0));
       const reply = result.ok && result.reply.type === "range" ? result.reply : answerOf(result, "range").reply;
       const [row] = reply.rows;
       request.end(GOOD);
-      return row === undefined ? undefined : new Row(row);
+      return row === undefined ? undefined : new Row(row, OWNED);
     } catch (error) {
       request.end(problemOf(error).status);
       throw error;

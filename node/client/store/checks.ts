@@ -27,6 +27,7 @@ import {
 } from "../../contract/wire/types.ts";
 import type { BackendOptions } from "./backend.ts";
 import { convertedTo } from "./warnings.ts";
+import { utf8Of } from "./row.ts";
 
 /** Text is taken as UTF-8. */
 export type Bytes = string | Uint8Array;
@@ -36,7 +37,6 @@ const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 const LEASE_ID_MIN = -(2n ** 63n);
 const LEASE_ID_END = 2n ** 64n;
 const SHOWN_MAX = 64;
-const encoder = new TextEncoder();
 
 /** For an argument that cannot be meant; to be thrown. `expected` ends a sentence. */
 export function unexpected(name: string, value: unknown, expected: string): ConcordError {
@@ -97,7 +97,7 @@ export function isBytes(value: unknown): value is Uint8Array {
 }
 
 export function bytesOf(value: Bytes, name = "key"): Uint8Array {
-  if (typeof value === "string") return encoder.encode(value);
+  if (typeof value === "string") return utf8Of(value);
   if (isBytes(value)) return value;
   const bytes = otherBytes(value);
   if (bytes !== undefined) return convertedTo("a string or a Uint8Array", name, bytes);

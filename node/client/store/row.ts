@@ -1,9 +1,12 @@
 import type { Match } from "../../contract/wire/query-types.ts";
 import type { KeyValue } from "../../contract/wire/types.ts";
 
+const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const SHORT_KEY_BYTES = 64;
 const ASCII_MAX = 0x7f;
+
+export const OWNED = Symbol("owned");
 
 /** A key with its value. The bytes are copies, so later writes do not change them. */
 export class Row {
@@ -24,9 +27,10 @@ export class Row {
   /** Media type of the value, as given in the put. */
   readonly contentType: string | undefined;
 
-  constructor(row: KeyValue) {
-    this.keyBytes = new Uint8Array(row.key);
-    this.value = new Uint8Array(row.value);
+  /** @param isOwned - the key and the value are already copies with their own buffers */
+  constructor(row: KeyValue, isOwned?: typeof OWNED) {
+    this.keyBytes = isOwned === OWNED ? row.key : new Uint8Array(row.key);
+    this.value = isOwned === OWNED ? row.value : new Uint8Array(row.value);
     this.valueBytes = row.valueBytes ?? row.value.length;
     this.createRevision = row.createRevision;
     this.modRevision = row.modRevision;
@@ -65,6 +69,18 @@ export function keyText(bytes: Uint8Array): string {
     codes.push(byte);
   }
   return String.fromCharCode(...codes);
+}
+
+/** The encoder allocates a buffer outside the heap, which takes longer than a whole read. A short array needs none. */
+export function utf8Of(text: string): Uint8Array {
+  if (text.length > SHORT_KEY_BYTES) return encoder.encode(text);
+  const bytes = new Uint8Array(text.length);
+  for (let i = 0; i < text.length; i += 1) {
+    const code = text.charCodeAt(i);
+    if (code > ASCII_MAX) return encoder.encode(text);
+    bytes[i] = code;
+  }
+  return bytes;
 }
 
 /** A change to a key. */

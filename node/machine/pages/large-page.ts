@@ -1,7 +1,8 @@
 import { invariant } from "../assert.ts";
 import type { PageBytes } from "../machine-types.ts";
 import { newestReachable, olderReachable, reachableFrom } from "../reachable.ts";
-import { PAGE_KEY_BYTES, type Store } from "../store.ts";
+import { PAGE_KEY_BYTES } from "./page-sizes.ts";
+import type { Store } from "../store.ts";
 import type { Leaf } from "../tables/tree-node.ts";
 import { PageWriter } from "./page-bytes.ts";
 import { PageSplitter } from "./page-parts.ts";

@@ -1,4 +1,5 @@
 import type { Bytes } from "../commands.ts";
+import { hashOfKey, KeyHints } from "./key-hints.ts";
 import { lastingMemory } from "./lasting-memory.ts";
 import { offsetOf, type Slab } from "./slab.ts";
 
@@ -10,6 +11,7 @@ export class KeyTable {
   readonly #slab: Slab;
   readonly #chunks: Uint32Array[] = [];
   readonly #free: number[] = [];
+  readonly #hints = new KeyHints();
   #next = 1;
   #count = 0;
   #bytes = 0;
@@ -37,6 +39,7 @@ export class KeyTable {
     words[at + HEAD] = 0;
     words[at + LENGTH] = key.length;
     words[at + WEIGHT] = 0;
+    this.#hints.add(hashOfKey(key, 0, key.length), slot);
     this.#count += 1;
     this.#bytes += key.length;
     return slot;
@@ -45,12 +48,21 @@ export class KeyTable {
   /** Frees the bytes and the slot. The caller knows that nobody holds the slot any more. */
   free(slot: number): void {
     const length = this.length(slot);
-    this.#slab.free(this.address(slot), length);
+    const address = this.address(slot);
+    const offset = offsetOf(address);
+    this.#hints.remove(hashOfKey(this.#slab.bytesAt(address), offset, offset + length), slot);
+    this.#slab.free(address, length);
     this.#bytes -= length;
     const at = (slot & CHUNK_MASK) * SLOT_WORDS;
     this.#chunk(slot).fill(0, at, at + SLOT_WORDS);
     this.#free.push(slot);
     this.#count -= 1;
+  }
+
+  /** Returns a slot with this key, or 0. Only the tree can prove that a key is absent: see `KeyHints`. */
+  hinted(key: Bytes): number {
+    const slot = this.#hints.find(hashOfKey(key, 0, key.length));
+    return slot !== 0 && this.compare(slot, key) === 0 ? slot : 0;
   }
 
   /** A copy of the key. */

@@ -58,9 +58,9 @@ export class Slab {
 
   /** A copy, safe to hand out: the block may be used again later. */
   read(address: number, length: number): Uint8Array {
-    if (length === 0) return new Uint8Array(0);
-    const offset = offsetOf(address);
-    return this.#chunk(address).bytes.slice(offset, offset + length);
+    const copy = new Uint8Array(length);
+    this.copyTo(address, length, copy, 0);
+    return copy;
   }
 
   /** No copy: it must not be changed, and is valid until the block is freed. */
@@ -70,10 +70,10 @@ export class Slab {
 
   copyTo(address: number, length: number, target: Uint8Array, at: number): void {
     if (length === 0) return;
-    const { bytes } = this.#chunk(address);
+    const { bytes, buffer } = this.#chunk(address);
     const offset = offsetOf(address);
     // A native call costs more than a short loop.
-    if (length > COPY_LOOP_MAX) target.set(bytes.subarray(offset, offset + length), at);
+    if (length > COPY_LOOP_MAX) target.set(new Uint8Array(buffer, offset, length), at);
     else for (let i = 0; i < length; i += 1) target[at + i] = bytes[offset + i] as number;
   }
 
