@@ -285,7 +285,10 @@ export class Queue {
 
   #settle(lane: Lane, task: Task, outcome: Outcome, intervalMs: number): void {
     const nowMs = performance.now();
-    if (outcome.result === "retry") return this.#failed(lane, outcome, nowMs);
+    if (outcome.result === "retry") {
+      this.#failed(lane, outcome, nowMs);
+      return;
+    }
     if (outcome.result === "skipped") {
       this.#nextStartMs -= intervalMs;
       this.#probeAtMs = 0;

@@ -10,7 +10,8 @@ const VITEST = [
   "run",
   "--experimental.viteModuleRunner=false",
   "--testTimeout=240000",
-  "--expect.poll.timeout=60000",
+  // Several mutants are found by a condition that never holds.
+  "--expect.poll.timeout=10000",
   "--reporter=tap-flat",
   "--bail=1",
 ];
