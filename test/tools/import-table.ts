@@ -323,7 +323,7 @@ export const ROOMS: readonly Room[] = [
   {
     folder: "hub/api/",
     what:
-      "REST, Server-Sent Events and WebSocket. `access/` has tokens, permissions, rate limits and the audit log, and " +
+      "REST, Server-Sent Events, WebSocket and gRPC. `access/` has tokens, permissions, rate limits and the audit log, and " +
       "`observability/` the request log, metrics and traces.",
     imports: [
       "hub/console/about.ts",
