@@ -91,9 +91,10 @@ export class Conversation {
         : undefined;
     const row = named ?? (await this.#find(channelId ?? id));
     if (row === undefined) return reference !== undefined;
-    // A receipt for an earlier part must not keep the other parts from being sent.
-    if (named !== undefined || row.status !== "accepted" || status === "failed")
-      this.#advance(row, { ...progress, channelId }, timeMs);
+    // Any part can fail a message, but only the last one says that all of it has arrived.
+    const isLastPart =
+      named !== undefined || (row.status !== "accepted" && messageOf(row).channelId === (channelId ?? id));
+    if (isLastPart || status === "failed") this.#advance(row, { ...progress, channelId }, timeMs);
     else this.receipts.push({ message: messageOf(row), channelId: status === "sent" ? undefined : channelId });
     return upToMs === undefined;
   }

@@ -33,9 +33,11 @@ export function stepsFor(old: Message, { status, part, channelId, sent, error }:
   // The number of ids says which part is next, so a part without an id is recorded with an empty one.
   if (status === "accepted" ? part === parts.length : channelId !== undefined && !parts.includes(channelId)) {
     if (status === "accepted" || parts.length > 0) message.channelIds = [...parts, channelId ?? ""];
-    if (channelId !== undefined) message.channelId ??= channelId;
+    if (channelId !== undefined) message.channelId = channelId;
   }
-  if (rankOf(status) <= rankOf(old.status))
+  // The delivery of one part does not make up for another one that failed or was never sent.
+  const isFinal = old.status === "failed" && old.channelIds !== undefined;
+  if (isFinal || rankOf(status) <= rankOf(old.status))
     return partsOf(message).length > parts.length ? [{ type: "updated", message }] : [];
   if (sent !== undefined) message.sent ??= sent;
   delete message.error;

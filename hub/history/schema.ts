@@ -155,7 +155,7 @@ export const Message = Type.Object({
   account: optional(name("The account that sends or received the message.")),
   address: optional(name("The person's address on the channel. Pass it as `to` to reply.")),
   direction: optional(Type.Enum(["in", "out"])),
-  channelId: optional(name("The channel's id of the message.")),
+  channelId: optional(name("The channel's id of the message, or of its last part.")),
   channelIds: optional(
     Type.Array(Type.String(), { description: "All ids, if the message was sent in several parts." }),
   ),

@@ -4,6 +4,7 @@ import { stepsFor } from "../../../hub/delivery/progress.ts";
 import { type Message, SENDING_STATUSES } from "../../../hub/history/schema.ts";
 import { Prng } from "../../support/prng.ts";
 import { MockInstagram } from "../channels/messenger-mock.ts";
+import { graphError } from "../channels/meta-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { FAULTS } from "../model/rig.ts";
 import { DeliveryRig, NEVER_MS, until } from "./rig.ts";
@@ -102,6 +103,31 @@ test.each(["before the response", "while the response is recorded"])(
     await until(() => whatsapp.seen(ANN).length).toBe(2);
   },
 );
+
+describe("a message in several parts", () => {
+  async function sendParts(lastResponse?: ReturnType<typeof graphError>) {
+    const rig = await DeliveryRig.open();
+    const instagram = await rig.addAccount("ig", new MockInstagram());
+    if (lastResponse) instagram.fault({ respond: lastResponse }, { when: ({ body }) => body.includes("caption") });
+    const message = await rig.send(ANN, "caption", { account: "ig", files: [{ url: "https://files.invalid/a.pdf" }] });
+    await rig.reached(lastResponse ? "failed" : "sent", message);
+    return async (part: number) => {
+      const read = { mid: instagram.seen(ANN)[part]!.channelId };
+      await rig.receive(instagram.hook(instagram.event(ANN, { read })), "ig");
+      return rig.engine.get(message.person, message.id);
+    };
+  }
+
+  test("stays failed when an earlier part is read", async () => {
+    const afterReading = await sendParts(graphError(100));
+    expect(await afterReading(0)).toMatchObject({ status: "failed", error: { reason: "content" } });
+  });
+
+  test("is read only with its last part", async () => {
+    const afterReading = await sendParts();
+    expect([await afterReading(0), await afterReading(1)]).toMatchObject([{ status: "sent" }, { status: "read" }]);
+  });
+});
 
 test("a download that waits at a crash is finished afterwards", async () => {
   const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });

@@ -148,7 +148,7 @@ test("a part that fails is retried without the parts before it", async () => {
   telegram.fault("fail", { times: 2, when: ({ body }) => body.includes("b.pdf") });
   const message = await rig.reached("sent", await rig.send("7", "caption", THREE_PARTS));
   expect(partsAt(telegram)).toEqual(["a", "b", "c"]);
-  expect(message).toMatchObject({ channelId: "1", channelIds: ["1", "2", "3"] });
+  expect(message).toMatchObject({ channelId: "3", channelIds: ["1", "2", "3"] });
 });
 
 test("while the store fails, the delivery reports the problem and recovers by itself", async () => {
