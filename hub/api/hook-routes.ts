@@ -56,7 +56,7 @@ const actionOf = ({ exchange }: PublicCall): Action => ({
   from: exchange.request.socket.remoteAddress,
 });
 
-/** Only an account that exists can deny a hook, so a stranger cannot write a name of their choice into the log. */
+/** Only an existing account can deny a hook, so an unauthenticated client cannot write arbitrary names into the log. */
 function auditDenial(call: PublicCall, error: unknown): void {
   if (ConcordError.is(error) && ["CONCORD_TOKEN_INVALID", "CONCORD_PERMISSION_DENIED"].includes(error.code))
     call.access.audit.denied(actionOf(call), error, { name: call.names["account"] });

@@ -92,7 +92,7 @@ export interface Sent {
   readonly status?: "delivered" | "read" | undefined;
 }
 
-/** A step that failed for now. */
+/** A temporary failure. The hub repeats the step later. */
 export interface Retry {
   readonly result: "retry";
   /**

@@ -37,7 +37,7 @@ export function checkLimit(channel: string, what: string, size: number, limit: n
     throw invalid(`${what} has ${size} ${unit}, but ${channel} allows at most ${limit}. Shorten or split it`);
 }
 
-const UNKNOWN_TYPE = "application/octet-stream";
+export const UNKNOWN_TYPE = "application/octet-stream";
 
 export interface DescribedFile {
   readonly name: string;

@@ -27,7 +27,7 @@ test("loads one connector, a list and CommonJS, after the built-in ones", async 
 });
 
 test.each([join(folder, "missing.js"), folder])("names a path that is no file", async (path) => {
-  await expect(loadConnectors([path])).rejects.toThrow(`${path}: there is no such file`);
+  await expect(loadConnectors([path])).rejects.toThrow(`${path}: the file does not exist`);
 });
 
 test.each([

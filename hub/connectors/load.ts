@@ -26,7 +26,7 @@ export async function loadConnectors(paths: readonly string[]): Promise<Connecto
 async function defaultExport(path: string): Promise<unknown> {
   const failed = (reason: string, cause?: unknown): ConcordError =>
     new ConcordError("CONCORD_FILE_FAILED", `Cannot load the connector ${path}: ${reason}`, { cause });
-  if (!statSync(path, { throwIfNoEntry: false })?.isFile()) throw failed("there is no such file. Check --connectors");
+  if (!statSync(path, { throwIfNoEntry: false })?.isFile()) throw failed("the file does not exist. Check --connectors");
   const exports = (await import(pathToFileURL(path).href).catch((cause: unknown) => {
     throw failed(`${String(cause)}. Run the file with node to see the line`, cause);
   })) as { readonly default?: unknown };

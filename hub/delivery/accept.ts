@@ -183,7 +183,7 @@ async function checkReply(person: Person, what: string, conversation: string, id
   if (row !== undefined && isLive(row) && row.conversation === conversation) return;
   throw new ConcordError(
     "CONCORD_NOT_FOUND",
-    `${what}.replyTo is no message of this conversation. Pass the id of a message, not its channelId`,
+    `${what}.replyTo is not a message in this conversation. Pass the id of a message, not its channelId`,
   );
 }
 

@@ -1,6 +1,7 @@
 import mime from "mime";
 import { ConcordError } from "../../node/contract/errors.ts";
 import type { Located, Rejected, Retry } from "../connectors/connector.ts";
+import { UNKNOWN_TYPE } from "../connectors/content.ts";
 import { isNotFound } from "../history/attachments.ts";
 import type { UploadOptions } from "../history/backend.ts";
 import type { FeedItem } from "../history/feed.ts";
@@ -22,7 +23,6 @@ const PARALLEL_DOWNLOADS = 16;
 const LINK_ATTEMPTS = 5;
 /** No channel keeps a received file for longer than a week. */
 const GIVE_UP_MS = 7 * 86_400_000;
-const UNKNOWN_TYPE = "application/octet-stream";
 
 type Result = { readonly result: "stored"; readonly info: FileInfo } | Retry | Rejected;
 

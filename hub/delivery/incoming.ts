@@ -194,7 +194,7 @@ export class Conversation {
     };
   }
 
-  /** The address is part of the id, because Telegram numbers a group's messages anew when the group moves. */
+  /** The address is part of the id, because Telegram restarts a group's message ids when the group moves. */
   async #idFor(address: string, key: string = randomUUID()): Promise<string> {
     const personKey = await keyForWriting(this.#person, this.#name);
     return `ms_${personKey.hash(JSON.stringify(["channel", this.#account.name, address, key]))}`;

@@ -1,5 +1,5 @@
 import type { Person } from "../history/person.ts";
-import { messageOf, type Row } from "../history/row.ts";
+import { messageOf, partsOf, type Row } from "../history/row.ts";
 import { type Failure, type Message, SENDING_STATUSES } from "../history/schema.ts";
 import type { Change } from "../history/tail.ts";
 
@@ -22,9 +22,6 @@ export interface Step {
 }
 
 export const rankOf = (status: Message["status"]): number => (SENDING_STATUSES as readonly string[]).indexOf(status);
-
-export const partsOf = ({ channelId, channelIds }: Message): readonly string[] =>
-  channelIds ?? (channelId === undefined ? [] : [channelId]);
 
 /** Returns the changes that the news causes. There are none if it is old. */
 export function stepsFor(old: Message, { status, part, channelId, sent, error }: Progress): Step[] {

@@ -27,6 +27,9 @@ export const attachmentsOf = ({ files = [] }: Message): string[] => files.flatMa
 /** A channel's ids are unique only within a conversation. */
 export const channelKey = (conversation: string, channelId: string): string => `${conversation}\n${channelId}`;
 
-export function channelIdsOf({ conversation, channelId, channelIds }: Message): string[] {
-  return (channelIds ?? (channelId === undefined ? [] : [channelId])).map((id) => channelKey(conversation, id));
-}
+/** Returns the channel's id of each part that a message was sent or received in. */
+export const partsOf = ({ channelId, channelIds }: Message): readonly string[] =>
+  channelIds ?? (channelId === undefined ? [] : [channelId]);
+
+export const channelIdsOf = (message: Message): string[] =>
+  partsOf(message).map((id) => channelKey(message.conversation, id));

@@ -67,7 +67,7 @@ function partsOf({ text = "", files = [], location }: Outgoing): Part[] {
   return parts;
 }
 
-/** A group that became a supergroup numbers its messages anew, so an old id would name another message. */
+/** A group that became a supergroup restarts its message ids, so an old id would name another message. */
 function quotedId({ original }: Outgoing, chat: string): number | undefined {
   const isSameChat = [chat, original?.address].some((each) => each?.startsWith("@")) || original?.address === chat;
   return isSameChat && original?.channelId !== undefined ? Number(original.channelId) : undefined;
