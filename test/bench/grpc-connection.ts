@@ -6,6 +6,7 @@ import { connect as connectTls } from "node:tls";
 // more CPU per call than the servers under test, and would measure itself.
 
 const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
+const EMPTY: Buffer = Buffer.alloc(0);
 export const FRAME_HEADER = 9;
 export const GRPC_PREFIX = 5;
 export const DATA = 0;
@@ -55,7 +56,8 @@ export class GrpcConnection {
   readonly #calls = new Map<number, OpenCall>();
   readonly #waiting: Buffer[] = [];
   #out: Buffer[] = [];
-  #rest: Buffer = Buffer.alloc(0);
+  #rest = EMPTY;
+  #okTrailers: Buffer | undefined;
   #nextStream = 1;
   #sendWindow = WINDOW_DEFAULT;
   #consumed = 0;
@@ -87,12 +89,12 @@ export class GrpcConnection {
     this.#calls.set(stream, { done, bytes: 0 });
     const head = this.#head.length;
     const request = Buffer.allocUnsafe(head + FRAME_HEADER + GRPC_PREFIX + message.length);
-    this.#head.copy(request);
+    request.set(this.#head);
     request.writeUInt32BE(stream, 5);
     writeFrameHeader(request, head, GRPC_PREFIX + message.length, DATA, FLAG_END_STREAM, stream);
     request[head + FRAME_HEADER] = 0;
     request.writeUInt32BE(message.length, head + FRAME_HEADER + 1);
-    message.copy(request, head + FRAME_HEADER + GRPC_PREFIX);
+    request.set(message, head + FRAME_HEADER + GRPC_PREFIX);
     this.#waiting.push(request);
     this.#scheduleFlush();
   }
@@ -130,24 +132,28 @@ export class GrpcConnection {
     const input = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     let at = 0;
     while (at + FRAME_HEADER <= input.length) {
-      const length = input.readUIntBE(at, 3);
-      const end = at + FRAME_HEADER + length;
+      const end = at + FRAME_HEADER + input.readUIntBE(at, 3);
       if (end > input.length) break;
-      const stream = input.readUInt32BE(at + 5) & 0x7fffffff;
-      this.#take(input[at + 3] ?? 0, input[at + 4] ?? 0, stream, input.subarray(at + FRAME_HEADER, end));
+      this.#take(input, at, end);
       at = end;
     }
-    this.#rest = input.subarray(at);
+    this.#rest = at === input.length ? EMPTY : input.subarray(at);
     this.#scheduleFlush();
   }
 
-  #take(type: number, flags: number, stream: number, payload: Buffer): void {
-    if (type === DATA) this.#takeData(stream, payload.length);
-    else if (type === HEADERS) this.#takeHeaders(flags, stream, payload);
-    else if (type === RST_STREAM) this.#finish(stream, false);
+  #take(input: Buffer, at: number, end: number): void {
+    const [type, flags, from] = [input[at + 3], input[at + 4] ?? 0, at + FRAME_HEADER];
+    const stream = input.readUInt32BE(at + 5) & 0x7fffffff;
+    if (type === DATA) this.#takeData(stream, end - from);
+    else if (type === HEADERS) {
+      const readable = (flags & FLAG_END_HEADERS) !== 0 && (flags & FLAG_PADDED) === 0;
+      // The trailers end a call. A response without a message has only trailers.
+      if (!readable || (flags & FLAG_END_STREAM) !== 0) this.#finish(stream, readable && this.#isOk(input, from, end));
+    } else if (type === RST_STREAM) this.#finish(stream, false);
     else if (type === SETTINGS && (flags & FLAG_ACK) === 0) this.#out.push(frame(SETTINGS, FLAG_ACK, 0));
-    else if (type === PING && (flags & FLAG_ACK) === 0) this.#out.push(frame(PING, FLAG_ACK, 0, Buffer.from(payload)));
-    else if (type === WINDOW_UPDATE && stream === 0) this.#sendWindow += payload.readUInt32BE(0);
+    else if (type === PING && (flags & FLAG_ACK) === 0)
+      this.#out.push(frame(PING, FLAG_ACK, 0, input.subarray(from, end)));
+    else if (type === WINDOW_UPDATE && stream === 0) this.#sendWindow += input.readUInt32BE(from);
     else if (type === GOAWAY || type === CONTINUATION) this.#socket.destroy();
   }
 
@@ -160,11 +166,16 @@ export class GrpcConnection {
     this.#consumed = 0;
   }
 
-  /** The trailers end a call; an answer without a message has nothing but trailers. */
-  #takeHeaders(flags: number, stream: number, block: Buffer): void {
-    const readable = (flags & FLAG_END_HEADERS) !== 0 && (flags & FLAG_PADDED) === 0;
-    if (!readable) this.#finish(stream, false);
-    else if ((flags & FLAG_END_STREAM) !== 0) this.#finish(stream, statusIsOk(block));
+  /** Nearly all trailers equal the previous ones, and comparing them is cheaper than searching them. */
+  #isOk(input: Buffer, from: number, end: number): boolean {
+    const known = this.#okTrailers;
+    let same = end - from === known?.length;
+    for (let at = from; same && at < end; at += 1) same = input[at] === known?.[at - from];
+    if (same) return true;
+    const trailers = input.subarray(from, end);
+    if (!statusIsOk(trailers)) return false;
+    this.#okTrailers = Buffer.from(trailers);
+    return true;
   }
 
   #finish(stream: number, ok: boolean): void {
@@ -198,10 +209,10 @@ export function greeting(): Buffer {
   ]);
 }
 
-export async function openSocket(host: string, { ca }: Credentials): Promise<Socket> {
+export async function openSocket(host: string, { ca }: Credentials, protocol = "h2"): Promise<Socket> {
   const url = new URL(`http://${host}`);
   const address = { host: url.hostname, port: Number(url.port) };
-  const socket = ca === undefined ? connect(address) : connectTls({ ...address, ca, ALPNProtocols: ["h2"] });
+  const socket = ca === undefined ? connect(address) : connectTls({ ...address, ca, ALPNProtocols: [protocol] });
   await once(socket, ca === undefined ? "connect" : "secureConnect");
   return socket.setNoDelay();
 }

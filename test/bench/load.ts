@@ -1,54 +1,56 @@
+import { createHistogram } from "node:perf_hooks";
 import { setTimeout as delay } from "node:timers/promises";
-import { GrpcConnection, type CallResult, type Credentials } from "./grpc-connection.ts";
+import { type Api, type Caller, OPEN_CALLER, type Operation, type Target } from "./callers.ts";
 
-/** `fill` puts every key, in order; one that fails is put again. */
-export type LoadKind = "fill" | "put" | "get";
-
-export interface Load {
-  readonly kind: LoadKind;
-  /** host:port of the member that is asked. */
-  readonly host: string;
-  readonly credentials?: Credentials | undefined;
+export interface Load extends Target {
+  /** `fill` puts every key in order, and repeats the puts that fail. */
+  readonly kind: Operation | "fill";
+  /** The default is gRPC. */
+  readonly api?: Api | undefined;
   readonly connections: number;
   readonly inFlight: number;
   readonly keys: number;
-  readonly valueBytes: number;
-  /** Runs this long before anything counts. */
+  /** The load runs this long before the measurement begins. */
   readonly warmUpMs: number;
   readonly measureMs: number;
 }
 
 export interface LoadResult {
   readonly operations: number;
-  /** Answers of the whole run, warm-up included, that were not what was asked for. */
+  /** The number of operations that were completed in each full second. */
+  readonly perSecond: readonly number[];
+  /** The number of failed operations, including those of the warm-up. */
   readonly failed: number;
   readonly seconds: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
 }
 
-/** What the generator tells its parent, so that it reads the servers' CPU at the borders of what is measured. */
+/** The generator sends this to its parent, which then reads the processor time of the servers. */
 export interface Border {
   readonly type: "begin" | "end";
 }
 
-const KEY_DIGITS = 15;
-/** A fill that fails more often, for each call under way, is given up: a new leader costs one or two. */
+/** A fill stops after this many failures for each call in flight. A change of leader causes one or two. */
 const FILL_FAILURES_MAX = 20;
-const PATHS = { fill: "/etcdserverpb.KV/Put", put: "/etcdserverpb.KV/Put", get: "/etcdserverpb.KV/Range" } as const;
+/** More connections at once would overflow a server's listen queue. */
+const OPENED_AT_ONCE = 200;
 
-/** Keeps `inFlight` calls under way, spread evenly over the connections. */
+export async function openMany<T>(count: number, open: () => Promise<T>): Promise<T[]> {
+  const opened: T[] = [];
+  while (opened.length < count)
+    opened.push(...(await Promise.all(Array.from({ length: Math.min(OPENED_AT_ONCE, count - opened.length) }, open))));
+  return opened;
+}
+
+/** Keeps `inFlight` calls in flight. The calls use the connections in rotation if there are more connections. */
 export async function runLoad(load: Load, onBorder: (border: Border) => void): Promise<LoadResult> {
-  const opened = Array.from({ length: load.connections }, async () =>
-    GrpcConnection.open(load.host, PATHS[load.kind], load.credentials),
-  );
-  const connections = await Promise.all(opened);
+  const open = OPEN_CALLER[load.api ?? "grpc"];
+  const callers = await openMany(load.connections, async () => open(load.kind === "fill" ? "put" : load.kind, load));
   const run = new Run(load);
-  const workers: Promise<void>[] = [];
-  for (let worker = 0; worker < load.inFlight; worker += 1) {
-    const connection = connections[worker % connections.length];
-    if (connection !== undefined) workers.push(run.worker(connection));
-  }
+  const workers = Array.from({ length: load.inFlight }, async (_, worker) =>
+    run.work(callers.filter((_, at) => at % load.inFlight === worker % callers.length)),
+  );
   try {
     if (load.kind !== "fill") {
       await delay(load.warmUpMs);
@@ -61,30 +63,30 @@ export async function runLoad(load: Load, onBorder: (border: Border) => void): P
     await Promise.all(workers);
     return run.result();
   } finally {
-    for (const connection of connections) connection.close();
+    await Promise.all(callers.map((caller) => caller.close()));
   }
 }
 
 class Run {
   readonly #load: Load;
-  readonly #value: Buffer;
-  readonly #latencies: number[] = [];
+  readonly #latenciesUs = createHistogram();
+  readonly #perSecond: number[] = [];
+  readonly #unfilled: number[] = [];
   #from = performance.now();
-  #to = Number.POSITIVE_INFINITY;
+  #to: number | undefined;
   #stopping = false;
   #failed = 0;
   #filled = 0;
-  readonly #again: number[] = [];
-  /** Of xorshift32. Both systems get the same keys in the same order. */
+  /** This is the state of xorshift32, so every system gets the same keys in the same order. */
   #random = 0x9e3779b9;
 
   constructor(load: Load) {
     this.#load = load;
-    this.#value = Buffer.alloc(load.valueBytes, "concord ");
   }
 
   begin(): void {
-    this.#latencies.length = 0;
+    this.#latenciesUs.reset();
+    this.#perSecond.length = 0;
     this.#from = performance.now();
   }
 
@@ -93,73 +95,58 @@ class Run {
     this.#stopping = true;
   }
 
-  async worker(connection: GrpcConnection): Promise<void> {
+  async work(callers: readonly Caller[]): Promise<void> {
     await new Promise<void>((resolve) => {
-      const next = (): void => {
-        const number = this.#stopping ? undefined : this.#number();
-        if (number === undefined) {
-          resolve();
-          return;
-        }
-        const at = performance.now();
-        connection.call(this.#request(number), (result) => {
-          if (!this.#answered(at, result) && this.#load.kind === "fill") this.#again.push(number);
-          // A server that answers nothing but errors is not worth a busy loop.
-          const failuresMax = this.#load.inFlight * (this.#load.kind === "fill" ? FILL_FAILURES_MAX : 1);
-          if (this.#failed > failuresMax) this.#stopping = true;
-          next();
-        });
+      let calls = 0;
+      const next = (startedMs: number): void => {
+        const number = this.#stopping ? undefined : this.#nextKey();
+        if (number === undefined) resolve();
+        else
+          callers[calls++ % callers.length]?.call(number, (ok) => {
+            const nowMs = performance.now();
+            if (ok) this.#count(startedMs, nowMs);
+            else this.#fail(number);
+            next(nowMs);
+          });
       };
-      next();
+      next(performance.now());
     });
   }
 
   result(): LoadResult {
-    const latencies = Float64Array.from(this.#latencies).sort();
-    const at = (share: number): number => latencies[Math.floor((latencies.length - 1) * share)] ?? 0;
-    const until = Number.isFinite(this.#to) ? this.#to : performance.now();
+    const seconds = ((this.#to ?? performance.now()) - this.#from) / 1000;
     return {
-      operations: latencies.length,
+      operations: this.#latenciesUs.count,
+      perSecond: Array.from({ length: Math.floor(seconds) }, (_, second) => this.#perSecond[second] ?? 0),
       failed: this.#failed,
-      seconds: (until - this.#from) / 1000,
-      p50Ms: at(0.5),
-      p99Ms: at(0.99),
+      seconds,
+      p50Ms: this.#latenciesUs.percentile(50) / 1000,
+      p99Ms: this.#latenciesUs.percentile(99) / 1000,
     };
   }
 
-  #answered(startedAt: number, { ok, bytes }: CallResult): boolean {
-    // Every key has a value of this size, so a get that found nothing is too short.
-    const whole = this.#load.kind !== "get" || bytes > this.#load.valueBytes;
-    if (!ok || !whole) this.#failed += 1;
-    else if (!this.#stopping) this.#latencies.push(performance.now() - startedAt);
-    return ok && whole;
+  #count(startedMs: number, nowMs: number): void {
+    if (this.#stopping) return;
+    this.#latenciesUs.record(Math.floor((nowMs - startedMs) * 1000) + 1);
+    const second = Math.floor((nowMs - this.#from) / 1000);
+    this.#perSecond[second] = (this.#perSecond[second] ?? 0) + 1;
   }
 
-  /** Of the next key; undefined when all were filled in. */
-  #number(): number | undefined {
+  #fail(number: number): void {
+    const { kind, inFlight } = this.#load;
+    this.#failed += 1;
+    if (kind === "fill") this.#unfilled.push(number);
+    // A server that returns only errors would otherwise keep the generator in a busy loop.
+    if (this.#failed > inFlight * (kind === "fill" ? FILL_FAILURES_MAX : 1)) this.#stopping = true;
+  }
+
+  /** Returns undefined when a fill has put all keys. */
+  #nextKey(): number | undefined {
     const { kind, keys } = this.#load;
-    if (kind !== "fill") return this.#next() % keys;
-    return this.#again.pop() ?? (this.#filled === keys ? undefined : this.#filled++);
-  }
-
-  #request(number: number): Buffer {
-    const { kind } = this.#load;
-    const key = Buffer.from(`bench/${String(number).padStart(KEY_DIGITS, "0")}`, "latin1");
-    const keyField = Buffer.concat([Buffer.of(0x0a, key.length), key]);
-    if (kind === "get") return keyField;
-    return Buffer.concat([keyField, Buffer.of(0x12), varint(this.#value.length), this.#value]);
-  }
-
-  #next(): number {
+    if (kind === "fill") return this.#unfilled.pop() ?? (this.#filled === keys ? undefined : this.#filled++);
     this.#random ^= this.#random << 13;
     this.#random ^= this.#random >>> 17;
     this.#random ^= this.#random << 5;
-    return this.#random >>> 0;
+    return (this.#random >>> 0) % keys;
   }
-}
-
-function varint(value: number): Buffer {
-  const bytes: number[] = [];
-  for (; value > 127; value >>>= 7) bytes.push((value & 127) | 128);
-  return Buffer.of(...bytes, value);
 }

@@ -1,14 +1,16 @@
 import type { ChildProcess } from "node:child_process";
 import { mkdtempSync, readFileSync } from "node:fs";
+import { get } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { type LocalMember, startMember } from "../../node/cli/local-cluster.ts";
 import { AdminClient } from "../../node/client/index.ts";
 import { freeMembers } from "../chaos/cluster.ts";
 import { until } from "../compat/released/program.ts";
 import { runCommand } from "../support/command.ts";
 import type { Credentials } from "./grpc-connection.ts";
-import { processesOf, type Subject } from "./subjects.ts";
+import { processesOf, spawnEtcd, type Subject } from "./subjects.ts";
 
 /**
  * - `auth`: each call has the API token of a user whose role has the prefix of the load's keys.
@@ -26,7 +28,7 @@ export async function startSecured(size: number, name: Protection): Promise<Subj
   const ca = has("tls") ? await issueCertificates(directory, members) : undefined;
   const processes = processesOf(directory, members, "SIGTERM", (member) =>
     startWith(member, members, {
-      ...(has("tls") ? tlsSettings(directory, member) : {}),
+      ...(has("tls") ? tlsSettings("CONCORD", directory, member) : {}),
       ...(has("audit") ? { CONCORD_AUDIT: "writes" } : {}),
     }),
   );
@@ -40,6 +42,33 @@ export async function startSecured(size: number, name: Protection): Promise<Subj
     await processes.stop();
     throw error;
   }
+}
+
+/** etcd with the same certificates as Concord with `tls`. */
+export async function startEtcdWithTls(binary: string, size: number): Promise<Subject> {
+  const directory = mkdtempSync(join(tmpdir(), "etcd-bench-"));
+  const members = (await freeMembers(directory, size)).map(withHttps);
+  const ca = await issueCertificates(directory, members);
+  const processes = processesOf(directory, members, "SIGKILL", (member) =>
+    spawnEtcd(binary, member, members, tlsSettings("ETCD", directory, member)),
+  );
+  const leader = async (): Promise<string> => {
+    let found: string | undefined;
+    await until(async () => {
+      for (const { clientUrl } of members) if (await etcdLeads(clientUrl, ca)) found = new URL(clientUrl).host;
+      return found !== undefined;
+    });
+    return found ?? "";
+  };
+  return Object.assign(processes, { name: "etcd", credentials: { ca }, leader });
+}
+
+async function etcdLeads(url: string, ca: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const onMetrics = (metrics: string): void => resolve(/^etcd_server_is_leader 1$/m.test(metrics));
+    const onError = (): void => resolve(false);
+    get(`${url}/metrics`, { ca }, (response) => void text(response).then(onMetrics, onError)).on("error", onError);
+  });
 }
 
 function withHttps(member: LocalMember): LocalMember {
@@ -56,14 +85,14 @@ async function issueCertificates(directory: string, members: readonly LocalMembe
   return readFileSync(join(directory, "ca.crt"), "utf8");
 }
 
-function tlsSettings(directory: string, { name }: LocalMember): NodeJS.ProcessEnv {
+function tlsSettings(prefix: string, directory: string, { name }: LocalMember): NodeJS.ProcessEnv {
   const [certificate, key] = [join(directory, `${name}.crt`), join(directory, `${name}.key`)];
   return {
-    CONCORD_CERT_FILE: certificate,
-    CONCORD_KEY_FILE: key,
-    CONCORD_PEER_CERT_FILE: certificate,
-    CONCORD_PEER_KEY_FILE: key,
-    CONCORD_PEER_TRUSTED_CA_FILE: join(directory, "ca.crt"),
+    [`${prefix}_CERT_FILE`]: certificate,
+    [`${prefix}_KEY_FILE`]: key,
+    [`${prefix}_PEER_CERT_FILE`]: certificate,
+    [`${prefix}_PEER_KEY_FILE`]: key,
+    [`${prefix}_PEER_TRUSTED_CA_FILE`]: join(directory, "ca.crt"),
   };
 }
 

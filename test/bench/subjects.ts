@@ -52,7 +52,7 @@ export async function startConcord(size: number): Promise<Subject> {
 const LEADER_TIMEOUT_MS = 180_000;
 const LOOK_PERIOD_MS = 50;
 
-/** @param binary - path of an etcd 3.7; everything but names and addresses stays at its defaults. */
+/** @param binary - the path of etcd 3.7. It runs with its default settings. */
 export async function startEtcd(binary: string, size: number): Promise<Subject> {
   const directory = mkdtempSync(join(tmpdir(), "etcd-bench-"));
   const members = await freeMembers(directory, size);
@@ -101,7 +101,12 @@ export function processesOf(
   };
 }
 
-function spawnEtcd(binary: string, member: LocalMember, all: readonly LocalMember[]): ChildProcess {
+export function spawnEtcd(
+  binary: string,
+  member: LocalMember,
+  all: readonly LocalMember[],
+  settings: NodeJS.ProcessEnv = {},
+): ChildProcess {
   const log = openSync(member.logFile, "a");
   const flags = [
     `--name=${member.name}`,
@@ -113,7 +118,7 @@ function spawnEtcd(binary: string, member: LocalMember, all: readonly LocalMembe
     `--initial-cluster=${all.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",")}`,
     "--log-level=error",
   ];
-  const child = spawn(binary, flags, { stdio: ["ignore", log, log] });
+  const child = spawn(binary, flags, { stdio: ["ignore", log, log], env: { ...process.env, ...settings } });
   child.on("error", () => undefined);
   closeSync(log);
   return child;

@@ -2,6 +2,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import type { Credentials } from "./grpc-connection.ts";
+import { openMany } from "./load.ts";
 import { WatchConnection } from "./watch-connection.ts";
 
 /** Clients that each watch all keys of the load over a connection of their own, in one process beside the writers'. */
@@ -42,10 +43,9 @@ export class Watchers {
 
 if (import.meta.main) {
   const [host = "", count, credentials = ""] = process.argv.slice(2);
-  const opened = Array.from({ length: Number(count) }, async () =>
+  const connections = await openMany(Number(count), async () =>
     WatchConnection.open(host, "bench/", "bench0", JSON.parse(credentials) as Credentials),
   );
-  const connections = await Promise.all(opened);
   process.on("message", () => process.send?.(connections.map(({ events }) => events)));
   process.on("disconnect", () => process.exit());
 }
