@@ -55,10 +55,10 @@ const CUT_READS: readonly SessionRequest["type"][] = ["range", "history", "query
  *
  * @throws ConcordError
  */
-export async function carryOut(request: SessionRequest, settings: CallSettings, context: CallContext): Promise<Done> {
-  const { level = "strong", ...options } = settings;
+export async function carryOut(request: SessionRequest, options: CallSettings, context: CallContext): Promise<Done> {
+  const { level = "strong" } = options;
   const { services, principal } = context;
-  if (settings.valueBytesMax !== undefined && !CUT_READS.includes(request.type))
+  if (options.valueBytesMax !== undefined && !CUT_READS.includes(request.type))
     throw badRequest(`A ${request.type} takes no valueBytesMax`);
   switch (request.type) {
     case "range":
@@ -69,7 +69,7 @@ export async function carryOut(request: SessionRequest, settings: CallSettings, 
       return checkSize(await services.kv.history(principal, request, level, options));
     case "put":
       checkKeys(request);
-      return services.kv.put(principal, request, options);
+      return await services.kv.put(principal, request, options);
     case "delete":
       checkKeys(request);
       return services.kv.delete(principal, request, options);
@@ -95,9 +95,9 @@ export async function carryOut(request: SessionRequest, settings: CallSettings, 
     case "status":
       return { revision: services.header().revision, reply: { type: "status", status: await storeStatus(context) } };
     default:
-      if (isDataRequest(request)) return dataCall(request, settings, context);
-      if (isContestRequest(request)) return contestCall(request, settings, context);
-      return leaseCall(request, settings, context);
+      if (isDataRequest(request)) return dataCall(request, options, context);
+      if (isContestRequest(request)) return contestCall(request, options, context);
+      return leaseCall(request, options, context);
   }
 }
 

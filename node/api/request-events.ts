@@ -10,8 +10,10 @@ export interface OpenRequest {
 }
 
 interface RequestOptions {
-  readonly service?: string;
-  readonly kind?: ApiRequest["kind"];
+  readonly service?: string | undefined;
+  readonly kind?: ApiRequest["kind"] | undefined;
+  /** The request proposes nothing. */
+  readonly isRead?: boolean | undefined;
   /** HTTP headers or gRPC metadata, which may carry a trace context. */
   readonly headers?: Readonly<Record<string, unknown>>;
 }
@@ -26,8 +28,9 @@ export class RequestEvents {
 
   begin(door: ApiRequest["door"], operation: string, options: RequestOptions = {}): OpenRequest {
     if (!CHANNELS.started.hasSubscribers && !CHANNELS.finished.hasSubscribers) return UNHEARD;
-    const { service = "", kind = "unary", headers = {} } = options;
-    const { traceparent, tracestate } = headers;
+    const { service = "", kind = "unary", isRead = false, headers } = options;
+    const traceparent = headers?.["traceparent"];
+    const tracestate = headers?.["tracestate"];
     const request: ApiRequest = {
       node: this.#node,
       door,
@@ -38,24 +41,26 @@ export class RequestEvents {
       tracestate: typeof tracestate === "string" ? tracestate : undefined,
       trace: undefined,
     };
-    return new HeardRequest(request);
+    return new HeardRequest(request, isRead);
   }
 }
 
 class HeardRequest implements OpenRequest {
   readonly #request: ApiRequest;
   readonly #startedAt = performance.now();
-  /** Whether somebody was told that it began. */
-  readonly #followed: boolean;
+  /** Whether its work runs with `currentRequest` set. */
+  readonly #hasContext: boolean;
 
-  constructor(request: ApiRequest) {
+  constructor(request: ApiRequest, isRead: boolean) {
     this.#request = request;
-    this.#followed = CHANNELS.started.hasSubscribers;
-    if (this.#followed) CHANNELS.started.publish(request);
+    const isFollowed = CHANNELS.started.hasSubscribers;
+    if (isFollowed) CHANNELS.started.publish(request);
+    // Entering a context builds two maps. Only the events of a proposal and the id of a trace are taken from it.
+    this.#hasContext = isFollowed && (!isRead || request.trace !== undefined);
   }
 
   run<T>(work: () => T): T {
-    return this.#followed ? currentRequest.run(this.#request, work) : work();
+    return this.#hasContext ? currentRequest.run(this.#request, work) : work();
   }
 
   end(status: number): void {

@@ -20,18 +20,19 @@ export class FreshnessTracker {
   /** Whether a read of this kind has to be confirmed by a quorum first. */
   mustConfirm(replica: Replica, level: ReadLevel, options: ReadOptions): boolean {
     if (level !== "eventual") return true;
-    const { minRevision = 0, maxStalenessMs = Number.POSITIVE_INFINITY } = options;
-    return minRevision > replica.machine.revision || this.#stalenessMs(replica) > maxStalenessMs;
+    const { minRevision = 0, maxStalenessMs } = options;
+    if (minRevision > replica.machine.revision) return true;
+    return maxStalenessMs !== undefined && this.#stalenessMs(replica) > maxStalenessMs;
   }
 
   /** What to say of an answer. */
   of(replica: Replica, confirmed: boolean): Freshness {
     const { term, leader } = replica.core;
-    const staleness = this.#stalenessMs(replica);
+    const staleness = confirmed ? 0 : this.#stalenessMs(replica);
     return {
       level: !confirmed ? "eventual" : leader === replica.memberId ? "leader" : "strong",
       term,
-      stalenessMs: confirmed ? 0 : staleness === Number.POSITIVE_INFINITY ? undefined : Math.ceil(staleness),
+      stalenessMs: staleness === Number.POSITIVE_INFINITY ? undefined : Math.ceil(staleness),
     };
   }
 

@@ -16,6 +16,7 @@ import type { AccessObject, Actor } from "../machine/access/objects.ts";
 import type { Command, Member, Outcome, ChangeEvent, KeyRange, ReadOperation } from "../machine/commands.ts";
 import type { Idempotency, Lease, Machine, ReadResult } from "../machine/machine.ts";
 import type { NodeHandle } from "../observability/events.ts";
+import type { Eventually } from "./eventually.ts";
 import type { Inspector } from "./inspection/inspector.ts";
 import type { NodeActivity } from "./replica/activity.ts";
 import type { ResponseMemory } from "./response-memory.ts";
@@ -232,8 +233,8 @@ export interface NodeApi {
   renewLease(id: bigint, options?: RequestOptions): Promise<Outcome>;
   /** What this member knows; in the order of their ids. */
   leases(): readonly Lease[];
-  /** A range, a read-only txn, or the history of a key. `eventual` without a signal to wait for resolves at once. */
-  read(operation: ReadOperation, level: ReadLevel, options?: ReadOptions): Promise<ReadAnswer>;
+  /** A range, a read-only txn, or the history of a key. A short `eventual` read returns at once. */
+  read(operation: ReadOperation, level: ReadLevel, options?: ReadOptions): Eventually<ReadAnswer>;
   /** Checks the request, but not who sent it. A page ends after half of the timeout; a sort or count fails after all of it. */
   query(request: QueryRequest, level: ReadLevel, options?: QueryOptions): Promise<QueryAnswer<QueryReply>>;
   diff(request: DiffRequest, level: ReadLevel, options?: ReadOptions): Promise<QueryAnswer<DiffReply>>;

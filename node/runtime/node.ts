@@ -1,12 +1,13 @@
 import { ConcordError } from "../contract/errors.ts";
 import type { DiffReply, DiffRequest, IndexStatus, QueryReply, QueryRequest } from "../contract/wire/query-types.ts";
-import type { Command, Member as MemberRow, Outcome, RangeOperation, TxnOperation } from "../machine/commands.ts";
+import type { Command, Member as MemberRow, Outcome, ReadOperation } from "../machine/commands.ts";
 import { isClientWrite } from "../machine/command-kind.ts";
 import { type Lease, Machine, type ReadResult } from "../machine/machine.ts";
 import { currentRequest } from "../observability/channels.ts";
 import type { NodeHandle } from "../observability/events.ts";
 import { activityOf, type NodeActivity } from "./replica/activity.ts";
 import { committedLog, wholeLog } from "./committed-log.ts";
+import { after, completion, type Eventually } from "./eventually.ts";
 import { FoundingGate } from "./member/founding-gate.ts";
 import { FreshnessTracker } from "./freshness.ts";
 import { Inspector } from "./inspection/inspector.ts";
@@ -144,31 +145,13 @@ export class ConcordNode implements NodeApi {
   }
 
   async barrier(options: RequestOptions = {}): Promise<void> {
-    const replica = this.#replica();
-    const beganAt = replica.environment.now();
-    await this.#settle<undefined>(options, "read", (timeoutMs, done) => replica.barrier(timeoutMs, done));
-    this.#freshness.confirmed(replica, beganAt);
+    await this.#confirm(options, () => undefined);
   }
 
-  async read(
-    operation: RangeOperation | TxnOperation,
-    level: ReadLevel,
-    options: ReadOptions = {},
-  ): Promise<ReadAnswer> {
-    const confirm = this.#freshness.mustConfirm(this.#replica(), level, options);
-    if (confirm) await this.barrier(options);
-    const replica = this.#replica();
-    const { machine } = replica;
-    const freshness = this.#freshness.of(replica, confirm);
-    if ((options.minRevision ?? 0) > machine.revision) {
-      const { revision, compactRevision } = machine;
-      return { ok: false, revision, reason: "futureRevision", compactRevision, freshness };
-    }
-    const result = await readWithinMemory(replica, operation, options);
-    if (!result.ok) return { ...result, freshness };
-    replica.events.activity.done(result.reply);
-    const reply = this.#values.plain(result.reply, options.valueBytesMax);
-    return { ...result, reply: reply instanceof Promise ? await reply : reply, freshness };
+  read(operation: ReadOperation, level: ReadLevel, options: ReadOptions = {}): Eventually<ReadAnswer> {
+    return this.#freshness.mustConfirm(this.#replica(), level, options)
+      ? this.#confirm(options, () => this.#readHere(operation, true, options))
+      : this.#readHere(operation, false, options);
   }
 
   async query(request: QueryRequest, level: ReadLevel, options: QueryOptions = {}): Promise<QueryAnswer<QueryReply>> {
@@ -351,6 +334,33 @@ export class ConcordNode implements NodeApi {
     return replica;
   }
 
+  /** Calls `next` when a read of this member's machine is linearizable. */
+  #confirm<T>({ signal, timeoutMs = TIMEOUT_MS }: RequestOptions, next: () => Eventually<T>): Promise<T> {
+    const replica = this.#replica();
+    const beganAt = replica.environment.now();
+    return completion<undefined>(signal, "CONCORD_CANCELLED", (done) => replica.barrier(timeoutMs, done)).then(() => {
+      this.#freshness.confirmed(replica, beganAt);
+      return next();
+    });
+  }
+
+  #readHere(operation: ReadOperation, isConfirmed: boolean, options: ReadOptions): Eventually<ReadAnswer> {
+    const replica = this.#replica();
+    const { machine } = replica;
+    const freshness = this.#freshness.of(replica, isConfirmed);
+    if ((options.minRevision ?? 0) > machine.revision) {
+      const { revision, compactRevision } = machine;
+      return { ok: false, revision, reason: "futureRevision", compactRevision, freshness };
+    }
+    return after(readWithinMemory(replica, operation, options), (result): Eventually<ReadAnswer> => {
+      if (!result.ok) return { ...result, freshness };
+      const { revision } = result;
+      replica.events.activity.done(result.reply);
+      const plain = this.#values.plain(result.reply, options.valueBytesMax);
+      return after(plain, (reply) => ({ ok: true, revision, reply, freshness }));
+    });
+  }
+
   async #queried<R>(
     level: ReadLevel,
     options: QueryOptions,
@@ -370,53 +380,31 @@ export class ConcordNode implements NodeApi {
   }
 
   /** Begins a write, after the founding when it is one of a client's. What is refused for it was not done, and waits. */
-  async #write(
+  #write(
     command: Command,
     options: RequestOptions,
     beganAt: number,
     begin: (replica: Replica, leftMs: number, done: Done<Outcome>) => void,
+    waits = this.#founding.isShut && isClientWrite(command),
   ): Promise<Outcome> {
-    const { environment } = this.#member.options;
-    const { timeoutMs = TIMEOUT_MS } = options;
-    let deadline = beganAt + timeoutMs;
-    const leftMs = (): number => Math.max(1, deadline - environment.now());
-    let waits = this.#founding.isShut && isClientWrite(command);
-    for (;;) {
-      if (waits) deadline += await this.#founding.opened(leftMs(), options);
-      const replica = this.#replica();
-      const outcome = await this.#settle<Outcome>(options, "write", (_, done) => begin(replica, leftMs(), done));
-      if (outcome.ok || outcome.reason !== "founding") return outcome;
-      waits = true;
-    }
-  }
-
-  async #membership(
-    request: Parameters<Replica["membership"]["request"]>[0],
-    options: RequestOptions,
-  ): Promise<MembershipAnswer> {
-    const replica = this.#replica();
-    return this.#settle<MembershipAnswer>(options, "write", (timeoutMs, done) =>
-      replica.membership.request(request, timeoutMs, done),
+    const { signal, timeoutMs = TIMEOUT_MS } = options;
+    const leftMs = Math.max(1, beganAt + timeoutMs - this.#member.options.environment.now());
+    if (waits)
+      return this.#founding
+        .opened(leftMs, options)
+        .then((pausedMs) => this.#write(command, options, beganAt + pausedMs, begin, false));
+    return completion<Outcome>(signal, "CONCORD_OUTCOME_UNKNOWN", (done) => begin(this.#replica(), leftMs, done)).then(
+      (outcome) =>
+        outcome.ok || outcome.reason !== "founding" ? outcome : this.#write(command, options, beganAt, begin, true),
     );
   }
 
-  async #settle<T>(
-    options: RequestOptions,
-    kind: "read" | "write",
-    start: (timeoutMs: number, done: Done<T>) => void,
-  ): Promise<T> {
-    const { signal } = options;
-    if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");
-    return new Promise<T>((resolve, reject) => {
-      const onAbort = (): void =>
-        reject(new ConcordError(kind === "write" ? "CONCORD_OUTCOME_UNKNOWN" : "CONCORD_CANCELLED"));
-      signal?.addEventListener("abort", onAbort, { once: true });
-      start(options.timeoutMs ?? TIMEOUT_MS, (result) => {
-        signal?.removeEventListener("abort", onAbort);
-        if (result.ok) resolve(result.value);
-        else reject(result.error);
-      });
-    });
+  #membership(
+    request: Parameters<Replica["membership"]["request"]>[0],
+    { signal, timeoutMs = TIMEOUT_MS }: RequestOptions,
+  ): Promise<MembershipAnswer> {
+    const { membership } = this.#replica();
+    return completion(signal, "CONCORD_OUTCOME_UNKNOWN", (done) => membership.request(request, timeoutMs, done));
   }
 
   async #turn(): Promise<void> {

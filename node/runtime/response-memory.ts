@@ -3,6 +3,7 @@ import type { Command, Operation, ReadOperation } from "../machine/commands.ts";
 import type { Machine, ReadResult } from "../machine/machine.ts";
 import { ReplyMeter, ROW_BYTES } from "../machine/reply-meter.ts";
 import { needsEstimate, type WriteCost } from "../machine/write-cost.ts";
+import { after, type Eventually } from "./eventually.ts";
 import { FIRST_UNITS, type ReadTurns } from "./read-turns.ts";
 
 /** The memory that a member grants one request of a network client for its response. */
@@ -52,21 +53,19 @@ export class MemoryDenied {
  * Repeats `attempt` until its rows fit the memory that it is granted. A read holds nothing while it waits. It begins
  * again on a newer state, which is as consistent as the first one.
  */
-export async function withMemory<T>(
+export function withMemory<T>(
   memory: ResponseMemory | undefined,
-  attempt: (meter: ReplyMeter) => T | MemoryDenied | Promise<T | MemoryDenied>,
-): Promise<T> {
-  for (;;) {
-    const meter = new ReplyMeter(memory && ((bytes) => bytes <= memory.bytesMax && memory.tryReserve(bytes)));
-    const begun = attempt(meter);
-    const result = begun instanceof Promise ? await begun : begun;
+  attempt: (meter: ReplyMeter) => Eventually<T | MemoryDenied>,
+): Eventually<T> {
+  const meter = new ReplyMeter(memory && ((bytes) => bytes <= memory.bytesMax && memory.tryReserve(bytes)));
+  return after(attempt(meter), (result) => {
     if (!(result instanceof MemoryDenied)) {
       memory?.settle(meter.bytes);
       return result;
     }
     if (memory !== undefined && meter.bytes > memory.bytesMax) throw responseTooLarge(memory.bytesMax);
-    await memory?.reserve(result.bytes);
-  }
+    return after(memory?.reserve(result.bytes), () => withMemory(memory, attempt));
+  });
 }
 
 /** Reads in slices. @throws ConcordError `CONCORD_REQUEST_TOO_LARGE`, `CONCORD_CANCELLED` */
@@ -74,7 +73,7 @@ export function readWithinMemory(
   host: Host,
   operation: ReadOperation,
   options: MemoryOptions & { readonly valueBytesMax?: number | undefined },
-): Promise<ReadResult> {
+): Eventually<ReadResult> {
   const { memory, valueBytesMax = Infinity } = options;
   return withMemory(memory, (meter) => {
     const { machine, turns } = host;
@@ -132,7 +131,7 @@ function finish<T, R>(
   task: { advance(units: number): T | undefined; close(): void },
   { signal, memory }: MemoryOptions,
   check: (result: T | undefined) => R | undefined,
-): R | Promise<R> {
+): Eventually<R> {
   let isWaiting = false;
   try {
     const result = check(task.advance(FIRST_UNITS));

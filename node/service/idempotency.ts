@@ -56,16 +56,17 @@ export class IdempotencyKeys {
     options: WriteOptions = {},
     more: readonly string[] = [],
   ): ProposeOptions {
-    const { idempotencyKey, sessionWrite, ...rest } = options;
+    const { idempotencyKey, sessionWrite, memory, signal, timeoutMs, compress } = options;
     const name = nameOf(idempotencyKey, sessionWrite);
-    if (name === undefined) return actor === undefined ? rest : { ...rest, actor };
+    if (name === undefined) return { memory, signal, timeoutMs, compress, actor, idempotency: undefined };
     const request = digest(
       REQUEST_DIGEST_BYTES,
       writerOf(principal, user?.name),
       encoded(command),
       ...more.map((each) => Buffer.from(each)),
     );
-    return { ...rest, actor, idempotency: { ...name, request, ...this.#options.idempotency } };
+    const idempotency = { ...name, request, ...this.#options.idempotency };
+    return { memory, signal, timeoutMs, compress, actor, idempotency };
   }
 }
 

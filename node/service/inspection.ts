@@ -70,14 +70,14 @@ export class InspectionService {
     return this.#authority.may(principal, { type: "monitor" });
   }
 
-  #report<R>(
+  async #report<R>(
     principal: Principal,
     operation: string,
     accesses: readonly Access[],
     { level, options }: Mode,
     make: (inspected: Inspected) => R,
   ): Promise<QueryAnswer<R>> {
-    const answer = this.#authority.reading(principal, accesses, () =>
+    const answer = () => this.#authority.reading(principal, accesses, () =>
       this.#node.inspector.report(level, options, make),
     );
     return this.#authority.audit.read(principal, operation, accesses, answer);

@@ -13,6 +13,7 @@ import type {
   TouchOperation,
   TxnOperation,
 } from "../machine/commands.ts";
+import { after, type Eventually } from "../runtime/eventually.ts";
 import type {
   NodeApi,
   ProposeOptions,
@@ -29,7 +30,8 @@ import { answerOf, type Answer } from "./refusals.ts";
 
 /**
  * Keys and values. Every method has three outcomes: it resolves (done), rejects with a ConcordError whose `outcome` is
- * `failed` (not done, and never will be), or with one whose `outcome` is `unknown`.
+ * `failed` (not done, and never will be), or with one whose `outcome` is `unknown`. A `range` that need not wait
+ * returns or throws at once.
  */
 export class KvService {
   readonly #node: NodeApi;
@@ -49,13 +51,13 @@ export class KvService {
     this.#limits = limits;
   }
 
-  async range(
+  range(
     principal: Principal,
     operation: RangeOperation,
     level: ReadLevel,
     options?: ReadOptions,
-  ): Promise<Answer<"range">> {
-    return answerOf(await this.#read(principal, operation, level, options), "range");
+  ): Eventually<Answer<"range">> {
+    return after(this.#read(principal, operation, level, options), (answer) => answerOf(answer, "range"));
   }
 
   /** What became of one key since the last compaction, newest first. */
@@ -68,8 +70,8 @@ export class KvService {
     return answerOf(await this.#read(principal, operation, level, options), "history");
   }
 
-  async put(principal: Principal, operation: PutOperation, options?: WriteOptions): Promise<Answer<"put">> {
-    return this.#written(await this.#write(principal, operation, options), "put");
+  put(principal: Principal, operation: PutOperation, options?: WriteOptions): Promise<Answer<"put">> {
+    return this.#write(principal, operation, options).then((outcome) => this.#written(outcome, "put"));
   }
 
   async add(principal: Principal, operation: AddOperation, options?: WriteOptions): Promise<Answer<"add">> {
@@ -117,10 +119,11 @@ export class KvService {
     return this.#node.writeRevision(digest);
   }
 
-  #read(principal: Principal, operation: ReadOperation, level: ReadLevel, options?: ReadOptions): Promise<ReadAnswer> {
+  #read(principal: Principal, operation: ReadOperation, level: ReadLevel, options?: ReadOptions): Eventually<ReadAnswer> {
     const accesses = accessesOf(operation);
-    const answer = this.#authority.reading(principal, accesses, () => this.#node.read(operation, level, options));
-    return this.#authority.audit.read(principal, operation.type, accesses, answer);
+    return this.#authority.audit.read(principal, operation.type, accesses, () =>
+      this.#authority.reading(principal, accesses, () => this.#node.read(operation, level, options)),
+    );
   }
 
   #write(principal: Principal, command: Command, options?: WriteOptions): Promise<Outcome> {
@@ -129,12 +132,12 @@ export class KvService {
     );
   }
 
-  async #propose(command: Command, options: ProposeOptions): Promise<Outcome> {
-    const outcome = await this.#node.propose(command, options);
-    if (outcome.ok || outcome.reason !== "unknownVersion") return outcome;
-    // The version may have been raised by an entry that this member has not applied yet.
-    await this.#node.barrier(options);
-    return this.#node.propose(command, options);
+  #propose(command: Command, options: ProposeOptions): Promise<Outcome> {
+    return this.#node.propose(command, options).then((outcome) => {
+      if (outcome.ok || outcome.reason !== "unknownVersion") return outcome;
+      // The version may have been raised by an entry that this member has not applied yet.
+      return this.#node.barrier(options).then(() => this.#node.propose(command, options));
+    });
   }
 
   /** A refusal that the client can do something about says what. */

@@ -49,7 +49,7 @@ export class MaintenanceService {
   }
 
   /** @param revision - 0 = the newest that this member has. */
-  hash(principal: Principal, revision: number, options?: Parameters<NodeApi["hash"]>[1]): Promise<HashAnswer> {
+  async hash(principal: Principal, revision: number, options?: Parameters<NodeApi["hash"]>[1]): Promise<HashAnswer> {
     return this.#authority.reading(principal, [{ type: "monitor" }], async () => {
       const { compactRevision } = this.#node.info();
       const hashed = await this.#node.hash(revision, options);

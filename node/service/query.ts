@@ -81,7 +81,7 @@ export class QueryService {
     return this.#node.isWarmingUp();
   }
 
-  #read<T extends { readonly revision: number }>(
+  async #read<T extends { readonly revision: number }>(
     principal: Principal,
     operation: string,
     range: KeyRange,
@@ -93,7 +93,7 @@ export class QueryService {
       principal,
       operation,
       accesses,
-      this.#authority.reading(principal, accesses, read),
+      () => this.#authority.reading(principal, accesses, read),
     );
   }
 }

@@ -43,7 +43,7 @@ async function cluster(mode: AuthMode = "on") {
   await put(role("read", "write", "delete"), ...users, authSetting(mode));
   await follower.barrier();
   const login = async (at = first) => bearing((await at.logins.login(NOBODY, "ann", PASSWORD)).token);
-  const get = async (as: Principal, at = first) => codeOf(at.kv.range(as, GET, "eventual"));
+  const get = async (as: Principal, at = first) => codeOf((async () => at.kv.range(as, GET, "eventual"))());
   return { leader, follower, first, second, put, issue, ann, login, get };
 }
 
@@ -59,7 +59,7 @@ describe("a member that lags", () => {
 
   const REQUESTS: [string, (services: Services, as: Principal) => Promise<unknown>][] = [
     ["a write", ({ kv }, as) => kv.put(as, PUT)],
-    ["a linearizable read", ({ kv }, as) => kv.range(as, GET, "strong")],
+    ["a linearizable read", async ({ kv }, as) => kv.range(as, GET, "strong")],
     ["a new lease", ({ lease }, as) => lease.grant(as, 0n, 60)],
     ["a new member", ({ cluster }, as) => cluster.addLearner(as, { name: "b", peerUrls: ["http://127.0.0.1:2"] })],
   ];

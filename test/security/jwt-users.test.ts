@@ -65,7 +65,7 @@ test("reads, writes, transactions and watches have the union of the users' permi
   // Members of version 0.1.0 know both kinds of actor.
   const actors = leader.entries.slice(-2).map(([, options]) => options?.actor);
   expect(actors).toMatchObject([{ kind: "subject", user: "b" }, { kind: "member" }]);
-  const read = (to: string) => first.kv.range(both, rangeOf({ ...between("a", to), revision: 0 }), "strong");
+  const read = async (to: string) => first.kv.range(both, rangeOf({ ...between("a", to), revision: 0 }), "strong");
   expect((await read("c")).reply.count).toBe(3);
   expect((await watch.next())?.events[0]?.event.row.key).toEqual(new TextEncoder().encode("b1"));
   watch.cancel();

@@ -1,4 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
+import type { Eventually } from "../../runtime/eventually.ts";
 import type { NodeInfo, ReadOptions } from "../../runtime/node-api.ts";
 import type { WriteOptions } from "../../service/idempotency.ts";
 import type { Principal } from "../../service/principal.ts";
@@ -10,7 +11,7 @@ import { responseHeader } from "./responses.ts";
 import type { ResponseHeader } from "./messages.ts";
 
 /** A unary method: the request as its codec read it. */
-export type UnaryHandler = (request: never, call: CallFacts) => Promise<object>;
+export type UnaryHandler = (request: never, call: CallFacts) => Eventually<object>;
 /** By the names of rpc.proto. */
 export type UnaryHandlers = Readonly<Record<string, UnaryHandler>>;
 
@@ -27,8 +28,8 @@ export class EtcdCalls {
 
   /** Wraps a method: leader check, principal, time limit. */
   unary<Request>(
-    handle: (request: Request, principal: Principal, options: WriteOptions & ReadOptions) => Promise<object>,
-  ): (request: Request, call: CallFacts) => Promise<object> {
+    handle: (request: Request, principal: Principal, options: WriteOptions & ReadOptions) => Eventually<object>,
+  ): (request: Request, call: CallFacts) => Eventually<object> {
     return (request, call) => {
       this.requireLeader(call);
       return handle(request, this.principal(call), this.options(call));
@@ -45,14 +46,17 @@ export class EtcdCalls {
     };
   }
 
-  /** What the metadata of a call ask for. */
+  /** Reads the options in a call's metadata, which mean the same as the headers and parameters of the REST API. */
   options(call: CallFacts): WriteOptions & ReadOptions {
+    const { headers } = call;
+    const key = headers["idempotency-key"];
     return {
       timeoutMs: this.#timeLeft(call),
       memory: call.load,
-      ...idempotencyOf(call),
-      ...compressionOf(call),
-      ...freshnessOf(call),
+      idempotencyKey: typeof key === "string" ? Buffer.from(key, "latin1") : undefined,
+      compress: compressionOf(headers["concord-compress"]),
+      minRevision: wholeNumber("concord-min-revision", headers["concord-min-revision"]),
+      maxStalenessMs: wholeNumber("concord-max-staleness-ms", headers["concord-max-staleness-ms"]),
     };
   }
 
@@ -101,28 +105,11 @@ export class EtcdCalls {
   }
 }
 
-/** Metadata of a write that may be tried again, as the REST door's header of that name. */
-function idempotencyOf({ headers }: CallFacts): WriteOptions {
-  const key = headers["idempotency-key"];
-  return typeof key === "string" ? { idempotencyKey: Buffer.from(key, "latin1") } : {};
-}
-
-/** Metadata of a write whose values are to be compressed, or not, whatever their length. */
-function compressionOf({ headers }: CallFacts): WriteOptions {
-  const wanted = headers["concord-compress"];
-  if (wanted === undefined) return {};
-  if (wanted === "true" || wanted === "false") return { compress: wanted === "true" };
+/** Whether the values of a write are to be compressed, whatever their length. */
+function compressionOf(wanted: string | undefined): boolean | undefined {
+  if (wanted === undefined) return undefined;
+  if (wanted === "true" || wanted === "false") return wanted === "true";
   throw new ConcordError("CONCORD_INVALID_ARGUMENT", "The metadata concord-compress is neither true nor false");
-}
-
-/** Metadata of a serializable read, as the parameters of the REST door. */
-function freshnessOf({ headers }: CallFacts): ReadOptions {
-  const minRevision = wholeNumber("concord-min-revision", headers["concord-min-revision"]);
-  const maxStalenessMs = wholeNumber("concord-max-staleness-ms", headers["concord-max-staleness-ms"]);
-  return {
-    ...(minRevision === undefined ? {} : { minRevision }),
-    ...(maxStalenessMs === undefined ? {} : { maxStalenessMs }),
-  };
 }
 
 function wholeNumber(name: string, value: string | readonly string[] | undefined): number | undefined {

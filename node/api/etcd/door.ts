@@ -95,7 +95,7 @@ export class EtcdDoor {
       messageBytesMax,
       load: services.load,
       statusOf: grpcStatus,
-      begin: (method, headers) => events.begin("etcd", method?.name ?? "other", { ...method, headers }),
+      begin: (method, headers) => events.begin("etcd", method?.name ?? "other", { service: method?.service, kind: method?.kind, isRead: method?.isRead, headers }),
     });
     this.#leaderWatch = setInterval(() => this.#look(), configuration.electionTimeout);
     this.#leaderWatch.unref();
@@ -201,7 +201,8 @@ function methodTable(
   const methods = new Map<string, Method>();
   for (const [service, definition] of Object.entries(loadEtcdServices())) {
     for (const [name, method] of Object.entries(definition)) {
-      const called = { service: method.path.slice(1, method.path.lastIndexOf("/")), name, kind: kindOf(method) };
+      const fullName = method.path.slice(1, method.path.lastIndexOf("/"));
+ const called = { service: fullName, name, kind: kindOf(method), isRead: name === "Range" };
       const handle = unary[service as keyof EtcdServices][name];
       const open = streams[`${service}.${name}`];
       const codec = codecOf(method, configuration);

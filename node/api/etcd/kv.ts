@@ -1,4 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
+import { after } from "../../runtime/eventually.ts";
 import type { EtcdCalls, UnaryHandlers } from "./calls.ts";
 import type { CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest } from "./messages.ts";
 import { deleteOperation, isSerializable, natural, putOperation, rangeOperation, txnOperation } from "./requests.ts";
@@ -8,23 +9,22 @@ import { deleteResponse, putResponse, rangeResponse, txnResponse } from "./respo
 export function kvMethods(calls: EtcdCalls, configuration: { readonly maxTxnOps: number }): UnaryHandlers {
   const { kv } = calls.services;
   return {
-    Range: calls.unary<RangeRequest>(async (request, principal, options) => {
+    Range: calls.unary<RangeRequest>((request, principal, options) => {
       if (!request.serializable) calls.refuseLearner();
       const level = request.serializable ? "eventual" : "strong";
-      const { revision, reply } = await kv.range(principal, rangeOperation(request), level, options);
-      return { header: calls.header(revision), ...rangeResponse(reply) };
+      return after(kv.range(principal, rangeOperation(request), level, options), ({ revision, reply }) =>
+        rangeResponse(calls.header(revision), reply));
     }),
 
-    Put: calls.unary<PutRequest>(async (request, principal, options) => {
+    Put: calls.unary<PutRequest>((request, principal, options) => {
       calls.refuseLearner();
-      const { revision, reply } = await kv.put(principal, putOperation(request), options);
-      return { header: calls.header(revision), ...putResponse(reply) };
+      return kv.put(principal, putOperation(request), options).then(({ revision, reply }) => putResponse(calls.header(revision), reply));
     }),
 
     DeleteRange: calls.unary<DeleteRangeRequest>(async (request, principal, options) => {
       calls.refuseLearner();
       const { revision, reply } = await kv.delete(principal, deleteOperation(request), options);
-      return { header: calls.header(revision), ...deleteResponse(reply) };
+      return deleteResponse(calls.header(revision), reply);
     }),
 
     Txn: calls.unary<TxnRequest>(async (request, principal, options) => {
@@ -36,7 +36,7 @@ export function kvMethods(calls: EtcdCalls, configuration: { readonly maxTxnOps:
         level,
         options,
       );
-      return { header: calls.header(revision), ...txnResponse(reply, revision) };
+      return txnResponse(calls.header(revision), reply);
     }),
 
     // `physical` asks to wait until the space is free. Space is freed in memory right behind the answer, so it waits for

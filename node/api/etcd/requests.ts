@@ -67,7 +67,7 @@ export function putOperation(request: PutRequest): PutOperation {
     type: "put",
     key: request.key,
     value: request.value,
-    lease: BigInt(request.lease),
+    lease: request.lease === "0" ? 0n : BigInt(request.lease),
     previous: request.prev_kv,
     ignoreValue: request.ignore_value,
     ignoreLease: request.ignore_lease,
@@ -151,7 +151,7 @@ export function watchRequest(request: WatchCreateRequest): WatchRequest {
 
 /** Numbers below zero mean the same as zero: not set. Those beyond 2^53 cannot be told from 2^53, which no revision reaches. */
 export function natural(text: string): number {
-  return Math.max(whole(text), 0);
+  return text === "0" ? 0 : Math.max(whole(text), 0);
 }
 
 /** As `natural`, below zero too: what is compared with revisions and versions is told apart from all of them alike. */

@@ -26,33 +26,36 @@ export function decimalId(hex: string): string {
 const DECIMALS_MAX = 256;
 const decimals = new Map<string, string>();
 
-export function rangeResponse(reply: Extract<Reply, { type: "range" }>): object {
-  return { kvs: reply.rows.map(keyValue), more: reply.more, count: reply.count };
+/** A response inside that of a txn has only the revision in its header. */
+type Header = Pick<ResponseHeader, "revision">;
+
+export function rangeResponse(header: Header, reply: Extract<Reply, { type: "range" }>): object {
+  return { header, kvs: reply.rows.map(keyValue), more: reply.more, count: reply.count };
 }
 
-export function putResponse(reply: Extract<Reply, { type: "put" }>): object {
-  return reply.previous === undefined ? {} : { prev_kv: keyValue(reply.previous) };
+export function putResponse(header: Header, reply: Extract<Reply, { type: "put" }>): object {
+  return reply.previous === undefined ? { header } : { header, prev_kv: keyValue(reply.previous) };
 }
 
-export function deleteResponse(reply: Extract<Reply, { type: "delete" }>): object {
-  return { deleted: reply.deleted, prev_kvs: reply.previous.map(keyValue) };
+export function deleteResponse(header: Header, reply: Extract<Reply, { type: "delete" }>): object {
+  return { header, deleted: reply.deleted, prev_kvs: reply.previous.map(keyValue) };
 }
 
-/** The answers inside carry a header with the revision alone, as etcd's do. */
-export function txnResponse(reply: Extract<Reply, { type: "txn" }>, revision: number): object {
-  const header = { revision };
+export function txnResponse(header: Header, reply: Extract<Reply, { type: "txn" }>): object {
+  const inner = { revision: header.revision };
   return {
+ header,
     succeeded: reply.succeeded,
     responses: reply.replies.map((each) => {
       switch (each.type) {
         case "range":
-          return { response_range: { header, ...rangeResponse(each) } };
+          return { response_range: rangeResponse(inner, each) };
         case "put":
-          return { response_put: { header, ...putResponse(each) } };
+          return { response_put: putResponse(inner, each) };
         case "delete":
-          return { response_delete_range: { header, ...deleteResponse(each) } };
+          return { response_delete_range: deleteResponse(inner, each) };
         case "txn":
-          return { response_txn: { header, ...txnResponse(each, revision) } };
+          return { response_txn: txnResponse(inner, each) };
         case "add":
         case "touch":
         case "compact":

@@ -37,6 +37,8 @@ export interface MethodName {
   readonly service: string;
   readonly name: string;
   readonly kind: RequestKind;
+  /** The method never proposes anything. */
+  readonly isRead?: boolean;
 }
 
 /** One request, one response. */
@@ -46,7 +48,7 @@ export interface UnaryMethod<Request = never, Response = unknown> extends Method
   /** Asked before a large request is decoded. It rejects to refuse the call. */
   readonly screen?: (call: CallFacts) => Promise<void>;
   /** What it throws, or rejects with, becomes the call's status. */
-  readonly handle: (request: Request, call: CallFacts) => Promise<Response>;
+  readonly handle: (request: Request, call: CallFacts) => Response | Promise<Response>;
 }
 
 /** Any number of either, at any time. */

@@ -127,7 +127,7 @@ export class Queries {
     throw new ConcordError("CONCORD_FUTURE_REVISION", undefined, { details: { revision, compactRevision } });
   }
 
-  #run<R>(begin: (reading: Reading) => Sliced<R>, isPaged: boolean, options: RunOptions): Promise<Queried<R>> {
+  async #run<R>(begin: (reading: Reading) => Sliced<R>, isPaged: boolean, options: RunOptions): Promise<Queried<R>> {
     return withMemory(options.memory, (meter) => this.#attempt(begin, isPaged, options, meter));
   }
 

@@ -4,6 +4,7 @@ import { type Access, accessesOf } from "../../machine/access/accesses.ts";
 import { type AuthMode, MEMBER } from "../../machine/access/objects.ts";
 import { AccessTable, type AccessView } from "../../machine/access/table.ts";
 import type { Command, KeyRange, Outcome } from "../../machine/commands.ts";
+import { after, type Eventually } from "../../runtime/eventually.ts";
 import type { AccessState, NodeApi, RequestOptions } from "../../runtime/node-api.ts";
 import { type AuditOptions, Auditor } from "../audit/auditor.ts";
 import type { Principal } from "../principal.ts";
@@ -130,12 +131,11 @@ export class Authority {
   }
 
   /** A read may bring this member up to date, so its result is handed out by the rights that hold afterwards. */
-  async reading<T>(principal: Principal, accesses: readonly Access[], read: () => Promise<T>): Promise<T> {
-    const admitted = this.authorize(principal, accesses);
-    if (admitted instanceof Promise) await admitted;
-    const result = await read();
-    if (this.mode === "on") this.recheck(principal, accesses);
-    return result;
+  reading<T>(principal: Principal, accesses: readonly Access[], read: () => Eventually<T>): Eventually<T> {
+    return after(after(this.authorize(principal, accesses), read), (result) => {
+      if (this.mode === "on") this.recheck(principal, accesses);
+      return result;
+    });
   }
 
   /** `apply` decides again. If it refuses, this member was behind: it catches up, and refuses too or proposes once more. */

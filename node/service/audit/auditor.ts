@@ -7,6 +7,7 @@ import { type Access, accessesOf } from "../../machine/access/accesses.ts";
 import type { AccessChange } from "../../machine/access/objects.ts";
 import type { Command, Outcome } from "../../machine/commands.ts";
 import { currentRequest } from "../../observability/channels.ts";
+import type { Eventually } from "../../runtime/eventually.ts";
 import type { ReadAnswer } from "../../runtime/node-api.ts";
 import { digestOf } from "../../security/api-token.ts";
 import type { Authority } from "../access/authority.ts";
@@ -127,10 +128,11 @@ export class Auditor {
     principal: Principal,
     operation: string,
     accesses: readonly Access[],
-    authorized: Promise<T>,
-  ): Promise<T> {
-    if (!this.#wants(LEVELS.all)) return authorized;
-    return this.#settle(authorized, (result) => this.looked(principal, operation, accesses, result), resultOf);
+    authorized: () => Eventually<T>,
+  ): Eventually<T> {
+    if (!this.#wants(LEVELS.all)) return authorized();
+    const read = new Promise<T>((resolve) => resolve(authorized()));
+    return this.#settle(read, (result) => this.looked(principal, operation, accesses, result), resultOf);
   }
 
   /** Records a read that is over, or a watch that has begun. */

@@ -43,11 +43,11 @@ export class Steps {
   }
 
   /** @throws ConcordError `CONCORD_TIMEOUT` if the time is over. */
-  async read<T extends { readonly revision: number }>(read: (options: QueryOptions) => Promise<T>): Promise<T> {
+  async read<T extends { readonly revision: number }>(read: (options: QueryOptions) => T | Promise<T>): Promise<T> {
     if (this.#isOver) throw new ConcordError("CONCORD_TIMEOUT", "Other writers kept changing the row; try again");
     const { principal, operation, accesses } = this.#request;
     const mayRead = (range: KeyRange): boolean => this.#authority.mayRead(principal, range);
-    const answer = this.#authority.reading(principal, accesses, () => read({ ...this.#options(), mayRead }));
+    const answer = () => this.#authority.reading(principal, accesses, () => read({ ...this.#options(), mayRead }));
     const reads = accesses.filter(({ type }) => type === "read");
     return this.#authority.audit.read(principal, operation, reads, answer);
   }
