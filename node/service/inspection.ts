@@ -77,9 +77,8 @@ export class InspectionService {
     { level, options }: Mode,
     make: (inspected: Inspected) => R,
   ): Promise<QueryAnswer<R>> {
-    const answer = () => this.#authority.reading(principal, accesses, () =>
-      this.#node.inspector.report(level, options, make),
-    );
+    const answer = () =>
+      this.#authority.reading(principal, accesses, () => this.#node.inspector.report(level, options, make));
     return this.#authority.audit.read(principal, operation, accesses, answer);
   }
 }

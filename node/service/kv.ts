@@ -119,7 +119,12 @@ export class KvService {
     return this.#node.writeRevision(digest);
   }
 
-  #read(principal: Principal, operation: ReadOperation, level: ReadLevel, options?: ReadOptions): Eventually<ReadAnswer> {
+  #read(
+    principal: Principal,
+    operation: ReadOperation,
+    level: ReadLevel,
+    options?: ReadOptions,
+  ): Eventually<ReadAnswer> {
     const accesses = accessesOf(operation);
     return this.#authority.audit.read(principal, operation.type, accesses, () =>
       this.#authority.reading(principal, accesses, () => this.#node.read(operation, level, options)),

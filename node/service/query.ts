@@ -89,11 +89,8 @@ export class QueryService {
     type: "read" | "browse" = "read",
   ): Promise<T> {
     const accesses = [{ type, range }];
-    return this.#authority.audit.read(
-      principal,
-      operation,
-      accesses,
-      () => this.#authority.reading(principal, accesses, read),
+    return this.#authority.audit.read(principal, operation, accesses, () =>
+      this.#authority.reading(principal, accesses, read),
     );
   }
 }

@@ -134,7 +134,7 @@ describe("a response that is encoded in steps equals one that is encoded at once
     succeeded: true,
     replies: [...inner, { type: "txn", succeeded: true, replies: inner }],
   } as const;
-  const response = { header: { revision: 7 }, ...txnResponse(reply, 7) };
+  const response = txnResponse({ revision: 7 }, reply);
 
   function run(steps: Generator<undefined, Uint8Array[]>): Buffer {
     for (let count = 0; ; count += 1) {

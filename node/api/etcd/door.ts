@@ -95,7 +95,13 @@ export class EtcdDoor {
       messageBytesMax,
       load: services.load,
       statusOf: grpcStatus,
-      begin: (method, headers) => events.begin("etcd", method?.name ?? "other", { service: method?.service, kind: method?.kind, isRead: method?.isRead, headers }),
+      begin: (method, headers) =>
+        events.begin("etcd", method?.name ?? "other", {
+          service: method?.service,
+          kind: method?.kind,
+          isRead: method?.isRead,
+          headers,
+        }),
     });
     this.#leaderWatch = setInterval(() => this.#look(), configuration.electionTimeout);
     this.#leaderWatch.unref();
@@ -202,7 +208,7 @@ function methodTable(
   for (const [service, definition] of Object.entries(loadEtcdServices())) {
     for (const [name, method] of Object.entries(definition)) {
       const fullName = method.path.slice(1, method.path.lastIndexOf("/"));
- const called = { service: fullName, name, kind: kindOf(method), isRead: name === "Range" };
+      const called = { service: fullName, name, kind: kindOf(method), isRead: name === "Range" };
       const handle = unary[service as keyof EtcdServices][name];
       const open = streams[`${service}.${name}`];
       const codec = codecOf(method, configuration);

@@ -13,12 +13,15 @@ export function kvMethods(calls: EtcdCalls, configuration: { readonly maxTxnOps:
       if (!request.serializable) calls.refuseLearner();
       const level = request.serializable ? "eventual" : "strong";
       return after(kv.range(principal, rangeOperation(request), level, options), ({ revision, reply }) =>
-        rangeResponse(calls.header(revision), reply));
+        rangeResponse(calls.header(revision), reply),
+      );
     }),
 
     Put: calls.unary<PutRequest>((request, principal, options) => {
       calls.refuseLearner();
-      return kv.put(principal, putOperation(request), options).then(({ revision, reply }) => putResponse(calls.header(revision), reply));
+      return kv
+        .put(principal, putOperation(request), options)
+        .then(({ revision, reply }) => putResponse(calls.header(revision), reply));
     }),
 
     DeleteRange: calls.unary<DeleteRangeRequest>(async (request, principal, options) => {

@@ -4,19 +4,22 @@ import type { KeyValueMessage, ResponseHeader } from "./messages.ts";
 // Parts of responses in protobuf's binary form: measured first, then written into one buffer. Zeros and empty fields are left
 // out, as proto3 has it.
 
-export function headerLength({
-  cluster_id: cluster,
-  member_id: member,
-  revision,
-  raft_term: term,
-}: ResponseHeader): number {
-  return idBytes(cluster).length + idBytes(member).length + 2 + integerLength(revision) + integerLength(term);
+export function headerLength(header: ResponseHeader): number {
+  return idFields(header).length + integerLength(header.revision) + integerLength(header.raft_term);
+}
+
+let latestIds = { cluster: "", member: "", fields: Buffer.alloc(0) };
+
+/** Encodes the ids of the cluster and the member, which are the same in all responses of a member. */
+function idFields({ cluster_id: cluster, member_id: member }: ResponseHeader): Buffer {
+  if (cluster !== latestIds.cluster || member !== latestIds.member)
+    latestIds = { cluster, member, fields: Buffer.of(0x08, ...idBytes(cluster), 0x10, ...idBytes(member)) };
+  return latestIds.fields;
 }
 
 export function writeHeader(output: Output, header: ResponseHeader): void {
   output.embedded(0x0a, headerLength(header));
-  output.raw(0x08, idBytes(header.cluster_id));
-  output.raw(0x10, idBytes(header.member_id));
+  output.encoded(idFields(header));
   output.integer(0x18, header.revision);
   output.integer(0x20, header.raft_term);
 }

@@ -44,7 +44,7 @@ export function deleteResponse(header: Header, reply: Extract<Reply, { type: "de
 export function txnResponse(header: Header, reply: Extract<Reply, { type: "txn" }>): object {
   const inner = { revision: header.revision };
   return {
- header,
+    header,
     succeeded: reply.succeeded,
     responses: reply.replies.map((each) => {
       switch (each.type) {

@@ -2,7 +2,7 @@ import { etcdFieldsMax, tooManyFields } from "../../contract/load-limits.ts";
 import { countFields } from "./field-count.ts";
 import { frameInSteps } from "./large-response.ts";
 import type { MethodDefinition } from "./method-definition.ts";
-import { frameMessage } from "../grpc/framing.ts";
+import { frameMessage, SMALL_MESSAGE_BYTES } from "../grpc/framing.ts";
 import type { MethodCodec } from "../grpc/method.ts";
 import {
   embeddedLength,
@@ -25,11 +25,12 @@ type Definition = MethodDefinition;
  * request.
  */
 export function codecOf(definition: Definition, limits: { readonly maxTxnOps: number } = { maxTxnOps: 0 }): Codec {
+  const uncountedBytes = FLAT.includes(definition.requestType.name) ? SMALL_MESSAGE_BYTES : UNCOUNTED_BYTES;
   return {
     ...messageCodec(definition),
     fieldsMax: () => etcdFieldsMax(limits.maxTxnOps),
     countFields: (bytes) => {
-      if (bytes.length <= UNCOUNTED_BYTES) return 0;
+      if (bytes.length <= uncountedBytes) return 0;
       const fieldsMax = etcdFieldsMax(limits.maxTxnOps);
       const count = countFields(definition.requestType, bytes, fieldsMax);
       if (count > fieldsMax) throw tooManyFields(fieldsMax);
@@ -41,6 +42,8 @@ export function codecOf(definition: Definition, limits: { readonly maxTxnOps: nu
 
 /** A message this short cannot have enough fields to matter. */
 const UNCOUNTED_BYTES = 128;
+/** These have no repeated or nested fields, so they decode to one object however many fields they have. */
+const FLAT = ["PutRequest", "RangeRequest", "DeleteRangeRequest"];
 
 function messageCodec(definition: Definition): Codec {
   switch (definition.path) {

@@ -93,7 +93,9 @@ export class Gateway {
     // Converting a large request takes as long as handling it, so each has a turn of its own.
     if (admitted !== undefined) await facts.load.turn();
     const late = facts.deadlineAt <= Date.now();
-    const answer = late ? undefined : await beforeDeadline(Promise.resolve(method.handle(request, facts)), facts.deadlineAt);
+    const answer = late
+      ? undefined
+      : await beforeDeadline(Promise.resolve(method.handle(request, facts)), facts.deadlineAt);
     if (answer === undefined) {
       sendError(exchange, DEADLINE_EXCEEDED);
       return DEADLINE_EXCEEDED.code;

@@ -1,3 +1,4 @@
+import { after, type Eventually } from "../../runtime/eventually.ts";
 import type { Client, Load, RequestLoad } from "../../service/load/load.ts";
 import type { ConnectionFacts } from "../../service/principal.ts";
 import { REASON } from "../http2/frames.ts";
@@ -41,7 +42,7 @@ const EXPANSION_MAX = 1032;
 const OK: GrpcStatus = { code: STATUS.ok, details: "" };
 
 /** What both kinds of call share: messages in, at most one status out, the deadline, the client's going away. */
-abstract class Call implements CallFacts {
+abstract class Call implements CallFacts, Receiver {
   readonly headers: HeaderText;
   readonly connection: ConnectionFacts;
   readonly deadlineAt: number;
@@ -76,7 +77,7 @@ abstract class Call implements CallFacts {
     } else {
       this.deadlineAt = Number.POSITIVE_INFINITY;
     }
-    stream.receiver = this.#receiver();
+    stream.receiver = this;
   }
 
   /** Made when it is first asked for: most calls are over before anybody could. */
@@ -102,6 +103,28 @@ abstract class Call implements CallFacts {
     this.#pump();
   }
 
+  received(bytes: Buffer): void {
+    // What comes behind the end of a call is dropped, so that it holds nothing up.
+    if (this.#over) return;
+    this.#reader.push(bytes);
+    if (this.#reader.isLarge) this.#count(bytes.length);
+    this.#pump();
+  }
+
+  ended(): void {
+    this.#input = "ending";
+    this.#pump();
+  }
+
+  drained(): void {
+    // A unary call writes once.
+  }
+
+  closed(): void {
+    this.#finish(STATUS.cancelled);
+    this.load.close();
+  }
+
   /** Ends the call with a status, behind what was written. */
   protected conclude(status: GrpcStatus): void {
     if (this.#over) return;
@@ -115,6 +138,10 @@ abstract class Call implements CallFacts {
     stream.respond(statusHeaders(status, encodings), true);
     // Anything else the client sends will not be read (RFC 9113, section 8.1).
     if (!stream.inputEnded) stream.reset(REASON.none);
+  }
+
+  protected abort(error: unknown): void {
+    this.conclude(this.options.statusOf(error));
   }
 
   /** The last message and the good status. */
@@ -133,49 +160,21 @@ abstract class Call implements CallFacts {
     this.#waits += 1;
     this.stream.pause();
     void work
-      .catch((error: unknown) => this.conclude(this.options.statusOf(error)))
+      .catch((error: unknown) => this.abort(error))
       .then(() => {
         this.#waits -= 1;
         if (!this.#paused) this.resume();
       });
   }
 
-  protected abstract received(message: Buffer): void;
+  protected abstract message(message: Buffer): void;
   /** The client will send no more. */
   protected abstract halfClosed(): void;
   /** The call is over. */
   protected abstract finished(): void;
 
-  /** What was written is on its way. */
-  protected drained(): void {
-    // A unary call writes once.
-  }
-
-  #receiver(): Receiver {
-    return {
-      received: (bytes) => {
-        // What comes behind the end of a call is dropped, so that it holds nothing up.
-        if (this.#over) return;
-        this.#reader.push(bytes);
-        if (this.#reader.isLarge) this.#count(bytes.length);
-        this.#pump();
-      },
-      ended: () => {
-        this.#input = "ending";
-        this.#pump();
-      },
-      drained: () => {
-        if (!this.#over) this.drained();
-      },
-      closed: () => {
-        this.#finish(STATUS.cancelled);
-        this.load.close();
-      },
-    };
-  }
-
   #count(bytes: number): void {
-    const turn = this.load.received(bytes, (error) => this.conclude(this.options.statusOf(error)));
+    const turn = this.load.received(bytes, (error) => this.abort(error));
     if (turn !== undefined) this.waitFor(turn);
   }
 
@@ -199,7 +198,7 @@ abstract class Call implements CallFacts {
 
   #receive(message: Buffer): void {
     this.traffic.received(message);
-    this.received(message);
+    this.message(message);
   }
 
   async #decompress(bytes: Buffer): Promise<void> {
@@ -223,7 +222,7 @@ abstract class Call implements CallFacts {
   #finish(code: number): void {
     if (this.#over) return;
     this.#over = true;
-    clearTimeout(this.#deadline);
+    if (this.#deadline !== undefined) clearTimeout(this.#deadline);
     this.request.end(code);
     this.#reader.clear();
     // A response keeps its memory until it is sent.
@@ -243,7 +242,7 @@ export class UnaryCall<Request, Response> extends Call {
     this.#method = method;
   }
 
-  protected received(message: Buffer): void {
+  protected message(message: Buffer): void {
     if (this.#message === undefined) this.#message = message;
     else this.conclude({ code: STATUS.unimplemented, details: "grpc: received more than one request message" });
   }
@@ -260,26 +259,48 @@ export class UnaryCall<Request, Response> extends Call {
     const message = this.#message;
     this.#message = undefined;
     this.load.arrived();
-    void this.request.run(() => this.#run(message));
+    this.request.run(() => this.#run(message));
   }
 
-  async #run(message: Buffer): Promise<void> {
+  #run(message: Buffer): void {
     try {
-      if (message.length > UNSCREENED_BYTES_MAX) await this.#method.screen?.(this);
-      const { codec } = this.#method;
-      const admitted = this.load.admit(message.length, () => codec.countFields?.(message) ?? 0);
-      if (admitted !== undefined) await admitted;
-      const request = decode(codec.decode, message);
-      if (request === undefined) {
-        this.conclude(UNREADABLE);
-        return;
-      }
-      const response = await this.#method.handle(request.message, this);
-      if (this.over) return;
-      const steps = this.load.isResponseLarge ? codec.frameInSteps?.(response) : undefined;
-      this.complete(steps === undefined ? codec.frame(response) : await this.load.inTurns(steps));
+      const response = after(this.#admit(message), () => this.#handle(message));
+      if (response instanceof Promise)
+        response.then(
+          (ready) => this.#respond(ready),
+          (error: unknown) => this.abort(error),
+        );
+      else this.#respond(response);
     } catch (error) {
-      this.conclude(this.options.statusOf(error));
+      this.abort(error);
+    }
+  }
+
+  #admit(message: Buffer): Eventually<void> {
+    const screened = message.length > UNSCREENED_BYTES_MAX ? this.#method.screen?.(this) : undefined;
+    return after(screened, () => this.load.admit(message.length, () => this.#method.codec.countFields?.(message) ?? 0));
+  }
+
+  #handle(message: Buffer): Eventually<Response | undefined> {
+    const request = decode(this.#method.codec.decode, message);
+    if (request !== undefined) return this.#method.handle(request.message, this);
+    this.conclude(UNREADABLE);
+    return undefined;
+  }
+
+  #respond(response: Response | undefined): void {
+    if (this.over || response === undefined) return;
+    const { codec } = this.#method;
+    try {
+      const steps = this.load.isResponseLarge ? codec.frameInSteps?.(response) : undefined;
+      if (steps === undefined) this.complete(codec.frame(response));
+      else
+        this.load
+          .inTurns(steps)
+          .then((frame) => this.complete(frame))
+          .catch((error: unknown) => this.abort(error));
+    } catch (error) {
+      this.abort(error);
     }
   }
 }
@@ -319,7 +340,7 @@ export class StreamCall<Request, Response> extends Call implements MessageStream
     this.conclude(status);
   }
 
-  protected received(message: Buffer): void {
+  protected message(message: Buffer): void {
     this.load.handled();
     try {
       if (message.length > UNSCREENED_BYTES_MAX) this.#method.screen?.(this);
@@ -339,8 +360,8 @@ export class StreamCall<Request, Response> extends Call implements MessageStream
     this.#listener?.ended();
   }
 
-  protected override drained(): void {
-    this.#listener?.drained();
+  override drained(): void {
+    if (!this.over) this.#listener?.drained();
   }
 
   protected finished(): void {

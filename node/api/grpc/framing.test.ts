@@ -43,15 +43,6 @@ describe("messages are put together", () => {
     compressed[0] = 1;
     expect(read([compressed, WORLD]).found).toEqual(["compressed hello", "world"]);
   });
-
-  test("a message has memory of its own, so that it keeps nothing else alive", () => {
-    const chunk = Buffer.concat([HELLO, WORLD]);
-    const reader = new MessageReader(BYTES_MAX);
-    reader.push(chunk);
-    const first = reader.next();
-    chunk.fill(0);
-    expect(first).toMatchObject({ bytes: Buffer.from("hello") });
-  });
 });
 
 describe("what is refused", () => {

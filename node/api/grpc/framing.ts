@@ -7,6 +7,7 @@ export const PREFIX_BYTES = 5;
 /** A message up to this size is never rejected because other clients use up the memory. */
 export const SMALL_MESSAGE_BYTES = 4096;
 const SMALL_MESSAGE_CHUNKS = 8;
+const NOTHING: Buffer = Buffer.alloc(0);
 
 /** @param frame - whose first PREFIX_BYTES are kept for this. */
 export function writePrefix(frame: Buffer, messageBytes = frame.length - PREFIX_BYTES): void {
@@ -30,8 +31,9 @@ export type ReadResult =
 /** Puts messages together from the pieces they come in. */
 export class MessageReader {
   readonly #bytesMax: number;
-  /** Not yet read. Invariant: none is empty, and their lengths add up to #length. */
-  #chunks: Buffer[] = [];
+  /** The unread bytes are those of `#first` and then those of `#later`. Most messages come in one chunk. */
+  #first = NOTHING;
+  #later: Buffer[] | undefined;
   #length = 0;
 
   /** @param bytesMax - of one message, as it is sent. A longer one is refused as soon as its prefix is here. */
@@ -46,24 +48,26 @@ export class MessageReader {
 
   /** Whether what is buffered takes enough memory to be counted. */
   get isLarge(): boolean {
-    return this.#length > SMALL_MESSAGE_BYTES || this.#chunks.length > SMALL_MESSAGE_CHUNKS;
+    return this.#length > SMALL_MESSAGE_BYTES || (this.#later?.length ?? 0) >= SMALL_MESSAGE_CHUNKS;
   }
 
   clear(): void {
-    this.#chunks.length = 0;
+    this.#first = NOTHING;
+    this.#later = undefined;
     this.#length = 0;
   }
 
   push(chunk: Buffer): void {
     if (chunk.length === 0) return;
-    this.#chunks.push(chunk);
+    if (this.#length === 0) this.#first = chunk;
+    else (this.#later ??= []).push(chunk);
     this.#length += chunk.length;
   }
 
-  /** @returns The next message with memory of its own; undefined when it is not whole yet. */
+  /** @returns The next message, which may be a view of a chunk; undefined when it is not complete yet. */
   next(): ReadResult | undefined {
     if (this.#length < PREFIX_BYTES) return undefined;
-    const prefix = this.#first(PREFIX_BYTES);
+    const prefix = this.#joined(PREFIX_BYTES);
     const flag = prefix[0] ?? 0;
     const length = prefix.readUInt32BE(1);
     if (flag > 1) return refused(STATUS.internal, `grpc: received unexpected payload format ${flag}`);
@@ -73,24 +77,19 @@ export class MessageReader {
     }
     const end = PREFIX_BYTES + length;
     if (this.#length < end) return undefined;
-    const isJoined = (this.#chunks[0]?.length ?? 0) < end;
-    const whole = this.#first(end);
-    const message = whole.subarray(PREFIX_BYTES, end);
-    // A chunk shares the memory of everything that came with it; a request may be kept much longer than that.
-    const bytes = isJoined && whole.length === end && end > Buffer.poolSize ? message : Buffer.from(message);
-    if (whole.length === end) this.#chunks.shift();
-    else this.#chunks[0] = whole.subarray(end);
+    const whole = this.#joined(end);
+    this.#first = whole.length === end ? (this.#later?.shift() ?? NOTHING) : whole.subarray(end);
     this.#length -= end;
-    return { type: "message", compressed: flag === 1, bytes };
+    // A view keeps one read from the socket alive, which is no more than the pool that a copy would keep alive.
+    return { type: "message", compressed: flag === 1, bytes: whole.subarray(PREFIX_BYTES, end) };
   }
 
-  /** The first chunk, joined with those behind it when it is shorter than asked for. */
-  #first(bytes: number): Buffer {
-    const [first] = this.#chunks;
-    if (first !== undefined && first.length >= bytes) return first;
-    const joined = Buffer.concat(this.#chunks, this.#length);
-    this.#chunks = [joined];
-    return joined;
+  /** Returns the first chunk, joined with the later ones if it has fewer bytes than this. */
+  #joined(bytes: number): Buffer {
+    if (this.#first.length >= bytes) return this.#first;
+    this.#first = Buffer.concat([this.#first, ...(this.#later ?? [])], this.#length);
+    this.#later = undefined;
+    return this.#first;
   }
 }
 

@@ -35,3 +35,13 @@ test("responses cannot be saved up for an attack", () => {
     count < 5000 ? budget.refund() : budget.chargeImmediate(0);
   expect(stepsAllowed(savingFirst)).toBe(6000);
 });
+
+test("a response within the read of its request counts, unless that read also cancels the request", () => {
+  const read = (responses: number) => (budget: CancelBudget) => {
+    for (let count = 0; count < responses; count += 1) budget.refundAfterRead();
+    budget.chargeImmediate(0);
+    budget.endRead();
+  };
+  expect(stepsAllowed(read(1))).toBe(1000);
+  expect(stepsAllowed(read(2))).toBe(100_000);
+});

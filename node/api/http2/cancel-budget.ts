@@ -14,6 +14,7 @@ const YOUNG_MS = 1000;
 export class CancelBudget {
   #points = POINTS_MAX;
   #chargedAt = 0;
+  #pendingRefunds = 0;
 
   get isExhausted(): boolean {
     return this.#points < 0;
@@ -22,6 +23,7 @@ export class CancelBudget {
   /** Charges for a cancellation that arrived together with its request, so the client cannot have seen a response. */
   chargeImmediate(now: number): void {
     this.#charge(IMMEDIATE_POINTS, now);
+    if (this.#pendingRefunds > 0) this.#pendingRefunds -= 1;
   }
 
   /** Charges for the cancellation of a request that has no response yet. */
@@ -30,8 +32,18 @@ export class CancelBudget {
   }
 
   /** Credits a request that got its response. */
-  refund(): void {
-    this.#points = Math.min(POINTS_MAX, this.#points + IMMEDIATE_POINTS);
+  refund(count = 1): void {
+    this.#points = Math.min(POINTS_MAX, this.#points + count * IMMEDIATE_POINTS);
+  }
+
+  /** Notes a response during the read that brought its request. The rest of that read may still cancel the request. */
+  refundAfterRead(): void {
+    this.#pendingRefunds += 1;
+  }
+
+  endRead(): void {
+    this.refund(this.#pendingRefunds);
+    this.#pendingRefunds = 0;
   }
 
   #charge(points: number, now: number): void {

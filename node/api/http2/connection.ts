@@ -5,8 +5,9 @@ import { type FrameListener, FrameReader } from "./frame-reader.ts";
 import { FrameWriter } from "./frame-writer.ts";
 import { ConnectionFault, FLAG, FRAME, REASON, SETTING, STREAM_MAX, WINDOW_BYTES, WINDOW_BYTES_MAX } from "./frames.ts";
 import { NO_TABLE } from "./header-block.ts";
-import { HeaderReader, type HeaderText, TABLE_BYTES } from "./headers.ts";
+import { HeaderReader, type HeaderText, type ReadHeaders, TABLE_BYTES } from "./headers.ts";
 import { Stream } from "./stream.ts";
+import { StreamTable } from "./stream-table.ts";
 import { Window } from "./window.ts";
 
 export interface ConnectionOptions {
@@ -44,7 +45,7 @@ export class Connection {
   readonly #options: ConnectionOptions;
   readonly #writer: FrameWriter;
   readonly #headers: HeaderReader;
-  readonly #streams = new Map<number, Stream>();
+  readonly #streams = new StreamTable<Stream>();
   /** They have data to send, and could not. */
   readonly #waiting = new Set<Stream>();
   /** What comes on them was on its way when we reset them. */
@@ -145,6 +146,13 @@ export class Connection {
     this.#writer.frame(FRAME.data, FLAG.endStream, stream);
   }
 
+  /** Sends a data frame now, unless other streams wait for their turn or the client cannot take it. */
+  trySend(stream: number, frame: Buffer): boolean {
+    if (this.#sending || this.#waiting.size > 0 || frame.length > this.#sendableBytes) return false;
+    this.#sendData(stream, frame);
+    return true;
+  }
+
   /** `stream` has data to send. */
   send(stream: Stream): void {
     this.#waiting.add(stream);
@@ -156,7 +164,8 @@ export class Connection {
     this.#reset.add(stream);
     if (this.#reset.size > REMEMBERED_MAX) this.#reset.delete(this.#reset.values().next().value as number);
     // A client can also cancel a request by breaking a rule on its stream (CVE-2025-8671).
-    if (reason !== REASON.none && reason !== REASON.internal && this.#streams.has(stream)) this.#countCancel(stream);
+    if (reason !== REASON.none && reason !== REASON.internal && this.#streams.get(stream) !== undefined)
+      this.#countCancel(stream);
   }
 
   /** The client may send so much more; on all streams together, when `stream` is 0. */
@@ -172,9 +181,19 @@ export class Connection {
 
   forget(stream: Stream): void {
     this.#streams.delete(stream.id);
-    this.#waiting.delete(stream);
+    if (this.#waiting.size > 0) this.#waiting.delete(stream);
     if (stream.isAnswering && stream.id <= this.#lastEarlierStream) this.#cancels.refund();
+    else if (stream.isAnswering) this.#cancels.refundAfterRead();
     this.#endIfIdle();
+  }
+
+  get #sendableBytes(): number {
+    return this.#writer.waitingBytes >= SOCKET_BYTES_MAX ? 0 : this.#outWindow;
+  }
+
+  #sendData(stream: number, frame: Buffer): void {
+    this.#outWindow -= frame.length;
+    this.#writer.frame(FRAME.data, FLAG.none, stream, frame);
   }
 
   /** Each stream sends a frame in its turn, for as long as client and network take them. */
@@ -182,13 +201,12 @@ export class Connection {
     if (this.#sending) return;
     this.#sending = true;
     for (const stream of this.#waiting) {
-      if (this.#outWindow <= 0 || this.#writer.waitingBytes >= SOCKET_BYTES_MAX) break;
+      if (this.#sendableBytes <= 0) break;
       // Once more in the set, it has its next turn behind all others.
       this.#waiting.delete(stream);
       const frame = stream.next(this.#outWindow);
       if (frame === undefined) continue;
-      this.#outWindow -= frame.length;
-      this.#writer.frame(FRAME.data, FLAG.none, stream.id, frame);
+      this.#sendData(stream.id, frame);
       if (stream.sent()) this.#waiting.add(stream);
     }
     this.#sending = false;
@@ -216,7 +234,10 @@ export class Connection {
       this.#end();
       return;
     }
-    if (!this.share.isUsedUp) this.#lastEarlierStream = this.#lastStream;
+    if (!this.share.isUsedUp) {
+      this.#lastEarlierStream = this.#lastStream;
+      this.#cancels.endRead();
+    }
     const isUnheard = this.#writer.waitingBytes >= UNHEARD_BYTES_MAX;
     if (isUnheard) this.#writer.flush();
     if (this.share.isUsedUp || (isUnheard && this.#socket.writableNeedDrain)) this.#socket.pause();
@@ -230,7 +251,7 @@ export class Connection {
         this.share.spend(WORK.frame);
         return true;
       },
-      headers: (id, block, last) => this.#takeHeaders(id, block, last),
+      headers: (id, bytes, start, end, last) => this.#takeHeaders(id, this.#headers.read(bytes, start, end), last),
       data: (id, bytes, frameBytes, last) => this.#takeData(id, bytes, frameBytes, last),
       reset: (id) => this.#takeReset(id),
       settings: (settings) => this.#takeSettings(settings),
@@ -242,9 +263,8 @@ export class Connection {
     };
   }
 
-  #takeHeaders(id: number, block: Buffer, last: boolean): void {
-    // Read in any case: the next ones may depend on them.
-    const read = this.#headers.read(block);
+  /** Headers are decoded even if their stream is rejected, because the next ones may depend on them. */
+  #takeHeaders(id: number, read: ReadHeaders, last: boolean): void {
     if (read.type === "broken") throw new ConnectionFault(REASON.compression, "Headers cannot be read");
     const bytes = read.type === "headers" ? read.bytes : this.#options.headerBytesMax;
     this.share.spend(Math.floor(bytes / HEADER_BYTES_PER_WORK));
@@ -278,7 +298,7 @@ export class Connection {
       headerBytes,
       openedAt: this.#readAt,
     });
-    this.#streams.set(id, stream);
+    this.#streams.add(stream);
     this.#options.begin(stream, headers);
     if (last) stream.endInput();
   }
@@ -320,7 +340,7 @@ export class Connection {
     const wider = window - this.#streamOutWindow;
     this.#streamOutWindow = window;
     this.share.spend(Math.floor(this.#streams.size / STREAMS_PER_WORK));
-    for (const stream of this.#streams.values()) stream.widen(wider);
+    if (wider !== 0) for (const stream of this.#streams.all()) stream.widen(wider);
   }
 
   #takeWindow(id: number, bytes: number): void {
@@ -351,7 +371,7 @@ export class Connection {
   #end(): void {
     if (this.#ended) return;
     this.#ended = true;
-    for (const stream of [...this.#streams.values()]) stream.close();
+    for (const stream of this.#streams.all()) stream.close();
     this.#options.ended();
   }
 }

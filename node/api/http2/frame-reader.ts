@@ -16,8 +16,8 @@ import {
 export interface FrameListener {
   /** Called before each frame. False leaves it and the following ones for a later `read`. */
   accepts(): boolean;
-  /** The block is whole, and still in HPACK's code. `last`: no data follow. */
-  headers(stream: number, block: Buffer, last: boolean): void;
+  /** A complete HPACK block lies in `bytes` from `start` to `end`. `last`: no data follow. */
+  headers(stream: number, bytes: Buffer, start: number, end: number, last: boolean): void;
   /** `frameBytes`: with padding, which counts in windows. */
   data(stream: number, bytes: Buffer, frameBytes: number, last: boolean): void;
   reset(stream: number): void;
@@ -64,7 +64,7 @@ export class FrameReader {
       const start = at + FRAME_HEADER_BYTES;
       if (start + length > input.length || !this.#listener.accepts()) break;
       const stream = input.readUInt32BE(at + 5) & STREAM_MAX;
-      this.#take(input[at + 3] as number, input[at + 4] as number, stream, input.subarray(start, start + length));
+      this.#take(input[at + 3] as number, input[at + 4] as number, stream, input, start, start + length);
       at = start + length;
     }
     this.#input = at === input.length ? NOTHING : input.subarray(at);
@@ -80,13 +80,20 @@ export class FrameReader {
     return length;
   }
 
-  #take(type: number, flags: number, stream: number, payload: Buffer): void {
+  #take(type: number, flags: number, stream: number, input: Buffer, start: number, end: number): void {
     if (this.#expects === "settings") {
       if (type !== FRAME.settings || (flags & FLAG.ack) !== 0) refuse("The first frame has no settings");
       this.#expects = "frames";
     }
     if (this.#block !== undefined && (type !== FRAME.continuation || stream !== this.#block.stream))
       refuse("Headers are not whole");
+    // A frame that holds a complete block and nothing else is read in place, because a view costs as much as reading it.
+    if (type === FRAME.headers && stream !== 0 && (flags & ~FLAG.endStream) === FLAG.endHeaders)
+      this.#listener.headers(stream, input, start, end, (flags & FLAG.endStream) !== 0);
+    else this.#takePayload(type, flags, stream, input.subarray(start, end));
+  }
+
+  #takePayload(type: number, flags: number, stream: number, payload: Buffer): void {
     switch (type) {
       case FRAME.data:
         expectStream(stream);
@@ -143,7 +150,8 @@ export class FrameReader {
     if (block.bytes > BLOCK_BYTES_MAX) throw new ConnectionFault(REASON.calmDown, "Headers are too long");
     if ((flags & FLAG.endHeaders) === 0) return;
     this.#block = undefined;
-    this.#listener.headers(block.stream, block.parts.length === 1 ? part : Buffer.concat(block.parts), block.last);
+    const bytes = Buffer.concat(block.parts);
+    this.#listener.headers(block.stream, bytes, 0, bytes.length, block.last);
   }
 
   #takeSettings(flags: number, payload: Buffer): void {

@@ -63,10 +63,7 @@ export class FrameWriter {
     const { length } = payload;
     const copied = length <= COPY_BYTES_MAX;
     const needed = FRAME_HEADER_BYTES + (copied ? length : 0);
-    if (this.#length + needed > this.#block.length) {
-      this.#seal();
-      this.#block = Buffer.allocUnsafe(Math.max(needed, this.#blockBytes));
-    }
+    if (this.#length + needed > this.#block.length) this.#grow(needed);
     const block = this.#block;
     const at = this.#length;
     block[at] = length >>> 16;
@@ -98,6 +95,14 @@ export class FrameWriter {
     if (parts.length > 1) socket.cork();
     for (const part of parts) socket.write(part);
     if (parts.length > 1) socket.uncork();
+  }
+
+  /** A short block moves to a longer one, because a socket takes one piece much faster than several. */
+  #grow(needed: number): void {
+    if (2 * this.#length > BLOCK_BYTES_MAX) this.#seal();
+    const block = Buffer.allocUnsafe(Math.max(this.#length + needed, 2 * this.#length, this.#blockBytes));
+    if (this.#length > 0) this.#block.copy(block, 0, 0, this.#length);
+    this.#block = block;
   }
 
   #seal(): void {

@@ -16,7 +16,7 @@ export type ReadHeaders =
 /** Of either side's table, as long as the other one has not said otherwise. */
 export const TABLE_BYTES = 4096;
 /** Blocks that are remembered, and the longest of them. */
-const KNOWN_MAX = 64;
+const KNOWN_MAX = 16;
 const KNOWN_BYTES_MAX = 512;
 
 /** Reads the headers of one connection: HPACK, RFC 7541. */
@@ -27,22 +27,21 @@ export class HeaderReader {
    * Clients send the same few blocks all the time. What one means depends on the table, so all are forgotten when that
    * changes.
    */
-  readonly #known = new Map<string, ReadHeaders>();
+  #known: { readonly block: Uint8Array; readonly result: ReadHeaders }[] = [];
 
   /** @param bytesMax - of all names and values of a request, and 32 for each */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
 
-  read(block: Buffer): ReadHeaders {
-    if (block.length > KNOWN_BYTES_MAX) return this.#decode(new Input(block));
-    const text = block.toString("latin1");
-    const known = this.#known.get(text);
-    if (known !== undefined) return known;
+  read(bytes: Buffer, start = 0, end = bytes.length): ReadHeaders {
+    for (const { block, result } of this.#known) if (isAt(block, bytes, start, end)) return result;
+    const block = bytes.subarray(start, end);
     const input = new Input(block);
     const result = this.#decode(input);
-    if (input.changesTable || this.#known.size === KNOWN_MAX) this.#known.clear();
-    if (!input.changesTable) this.#known.set(text, result);
+    if (input.changesTable || this.#known.length === KNOWN_MAX) this.#known = [];
+    if (!input.changesTable && block.length <= KNOWN_BYTES_MAX)
+      this.#known.push({ block: new Uint8Array(block), result });
     return result;
   }
 
@@ -76,6 +75,13 @@ export class HeaderReader {
     }
     return field;
   }
+}
+
+function isAt(block: Uint8Array, bytes: Buffer, start: number, end: number): boolean {
+  const { length } = block;
+  if (length !== end - start) return false;
+  for (let at = 0; at < length; at += 1) if (block[at] !== bytes[start + at]) return false;
+  return true;
 }
 
 /** Numbers and strings of a block (RFC 7541, section 5). */
@@ -133,10 +139,12 @@ const REQUIRED = [":method", ":scheme", ":path"];
 /** Of a connection, which HTTP/2 has other means for. */
 const FORBIDDEN = new Set(["connection", "proxy-connection", "keep-alive", "transfer-encoding", "upgrade"]);
 
+/** Headers inherit nothing, because any name may come. With `null` itself as their prototype, V8 would make them hash tables. */
+const NO_PROPERTIES = Object.create(null) as object;
+
 class RequestHeaders {
   readonly #bytesMax: number;
-  /** Without a prototype: any name may come. */
-  readonly #headers = Object.create(null) as Record<string, string | undefined>;
+  readonly #headers = Object.create(NO_PROPERTIES) as Record<string, string | undefined>;
   #malformed = false;
   #regular = false;
   #size = 0;

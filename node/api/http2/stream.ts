@@ -108,11 +108,9 @@ export class Stream {
   /** @returns False when the client reads slower than it is written to: wait for `drained`. */
   write(bytes: Buffer | readonly Buffer[]): boolean {
     if (this.#closed || this.#outputEnded) return true;
-    for (const piece of Buffer.isBuffer(bytes) ? [bytes] : bytes) {
-      this.#waiting.push(piece);
-      this.#waitingBytes += piece.length;
-    }
-    this.#connection.send(this);
+    if (Buffer.isBuffer(bytes)) this.#add(bytes);
+    else for (const piece of bytes) this.#add(piece);
+    if (this.#waiting.length > 0) this.#connection.send(this);
     if (this.#waitingBytes >= WAITING_BYTES_MAX) this.#asksForBreak = true;
     return !this.#asksForBreak;
   }
@@ -211,10 +209,21 @@ export class Stream {
     if (this.#closed) return;
     this.#closed = true;
     if (this.#linger !== undefined) clearTimeout(this.#linger);
-    this.#waiting.length = 0;
-    this.resume();
+    if (this.#waiting.length > 0) this.#waiting.length = 0;
+    if (this.#paused) this.resume();
     this.#connection.forget(this);
     this.receiver?.closed();
+  }
+
+  #add(piece: Buffer): void {
+    const fits = this.#waiting.length === 0 && piece.length <= Math.min(this.#outWindow, FRAME_BYTES_MAX);
+    if (fits && this.#connection.trySend(this.id, piece)) {
+      this.#sentBytes += piece.length;
+      this.#outWindow -= piece.length;
+    } else {
+      this.#waiting.push(piece);
+      this.#waitingBytes += piece.length;
+    }
   }
 
   #use(bytes: number): void {
