@@ -243,7 +243,7 @@ test("a configuration is checked as a member takes it", async () => {
 });
 
 test("a small load: what was asked for is done, and counted", async () => {
-  const flags = ["--total", "60", "--clients", "4", "--keys", "10", "--size", "10", "-o", "json"];
+  const flags = ["--total", "60", "--clients", "4", "--connections", "3", "--keys", "10", "--size", "10", "-o", "json"];
   const put = JSON.parse((await run(["bench", "put", ...flags])).out) as object;
   expect(put).toMatchObject({ operation: "put", clients: 4, requests: 60, failed: 0 });
   expect((await run(["get", "concord-bench/", "--prefix", "--count"])).out).toBe("10\n");
