@@ -72,9 +72,10 @@ class RemoteBackend implements StoreBackend {
   }
 
   async carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendAnswer> {
-    const settings = checkedOptions(options);
+    let settings = checkedOptions(options);
     const minRevision = settings.level === "eventual" ? Math.max(this.#seen, settings.minRevision ?? 0) : undefined;
-    const answer = await this.#link.request(checkedRequest(request), { ...settings, minRevision });
+    if (minRevision !== settings.minRevision) settings = { ...settings, minRevision };
+    const answer = await this.#link.request(checkedRequest(request), settings);
     this.#seen = Math.max(this.#seen, answer.revision);
     return answer;
   }

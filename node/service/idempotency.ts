@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { ConcordError } from "../contract/errors.ts";
 import type { SessionWrite } from "../contract/wire/types.ts";
 import { CodecError } from "../codec/bytes.ts";
@@ -15,6 +15,8 @@ import type { Principal } from "./principal.ts";
 export const IDEMPOTENCY_KEY_BYTES_MAX = 255;
 /** The id of a write session, which nobody may guess or draw again. */
 const SESSION_ID_BYTES = 16;
+/** A length in decimal, and a colon. */
+const PREFIX_BYTES_MAX = 17;
 
 export interface WriteOptions extends RequestOptions {
   /**
@@ -115,9 +117,19 @@ function writerOf(principal: Principal, user: string | undefined): Uint8Array {
   return Buffer.from(principal.kind === "anonymous" ? principal.kind : `${principal.kind}\0${principal.name}`);
 }
 
-/** Each part with its length before it, so that no two lists of parts are the same bytes. */
+/** Hashes each part with its length before it, so that no two lists of parts are the same bytes. */
 function digest(length: number, ...parts: readonly Uint8Array[]): Uint8Array {
-  const hash = createHash("sha256");
-  for (const part of parts) hash.update(`${part.length}:`).update(part);
-  return hash.digest().subarray(0, length);
+  const input = Buffer.allocUnsafe(parts.reduce((sum, part) => sum + PREFIX_BYTES_MAX + part.length, 0));
+  let end = 0;
+  for (const part of parts) {
+    const prefix = `${part.length}:`;
+    for (let at = 0; at < prefix.length; at += 1) input[end + at] = prefix.charCodeAt(at);
+    input.set(part, end + prefix.length);
+    end += prefix.length + part.length;
+  }
+  // A result in a Buffer would need memory outside the heap, which takes longer to allocate than the hash to compute.
+  const text = hash("sha256", input.subarray(0, end), "binary");
+  const bytes = new Uint8Array(length);
+  for (let at = 0; at < length; at += 1) bytes[at] = text.charCodeAt(at);
+  return bytes;
 }

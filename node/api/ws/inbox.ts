@@ -4,13 +4,16 @@ import { ConcordError } from "../../contract/errors.ts";
 /** Starts what a client sends in the order in which it came, also when a record has to wait for its admission. */
 export class Inbox {
   readonly #socket: WebSocket;
+  readonly #onBug: (error: unknown) => void;
   /** The steps behind one that waits. The socket is paused meanwhile, which limits their number. */
   #held: (() => void)[] | undefined;
   #isOutboxFull = false;
   #closed = false;
 
-  constructor(socket: WebSocket) {
+  /** @param onBug - gets what a step throws after it has waited */
+  constructor(socket: WebSocket, onBug: (error: unknown) => void) {
     this.#socket = socket;
+    this.#onBug = onBug;
   }
 
   get isHeld(): boolean {
@@ -29,14 +32,21 @@ export class Inbox {
    *
    * @param refuse - gets what `admit` or `start` throw
    */
-  async admit(admit: () => unknown, start: () => void, refuse: (error: unknown) => void): Promise<void> {
-    const held: (() => void)[] = [];
+  admit(admit: () => unknown, start: () => void, refuse: (error: unknown) => void): void {
     try {
       const admission = admit();
-      if (admission instanceof Promise) {
-        this.#hold(held);
-        await admission;
-      }
+      if (admission instanceof Promise) this.#startAfter(admission, start, refuse).catch(this.#onBug);
+      else start();
+    } catch (error) {
+      refuse(error);
+    }
+  }
+
+  async #startAfter(admission: Promise<unknown>, start: () => void, refuse: (error: unknown) => void): Promise<void> {
+    const held: (() => void)[] = [];
+    this.#hold(held);
+    try {
+      await admission;
       if (this.#closed) throw new ConcordError("CONCORD_CANCELLED");
       start();
     } catch (error) {
@@ -49,7 +59,7 @@ export class Inbox {
   /** Holds back later steps until `turn` resolves, unless they are held back already. */
   wait(turn: Promise<void>): void {
     const nothing = (): void => undefined;
-    if (!this.isHeld) void this.admit(() => turn, nothing, nothing);
+    if (!this.isHeld) this.admit(() => turn, nothing, nothing);
   }
 
   /** While the client does not read, it is not listened to either. */

@@ -2,8 +2,9 @@ import { ConcordError } from "../../contract/errors.ts";
 import { WireError } from "../../contract/wire/fields.ts";
 import { countTxnParts } from "../../contract/wire/operations.ts";
 import { readClientMessage, REQUEST_KIND, type WireRecord } from "../../contract/wire/requests.ts";
-import type { ClientMessage } from "../../contract/wire/types.ts";
+import type { ClientMessage, RequestSettings } from "../../contract/wire/types.ts";
 import type { RequestLoad } from "../../service/load/load.ts";
+import type { CallSettings } from "../calls.ts";
 
 /** An operation of a transaction takes about as much work as this many fields on the other APIs. */
 const FIELDS_PER_PART = 4;
@@ -23,6 +24,23 @@ export function incoming(record: WireRecord): Incoming {
 /** Waits until the member has the time and memory for the request. Returns undefined if it need not wait. */
 export function admitRecord({ record, bytes, message }: Incoming, load: RequestLoad): Promise<void> | undefined {
   return load.admit(bytes, () => (message === undefined ? FIELDS_PER_PART * countTxnParts(record.fields) : 0));
+}
+
+/** All settings get the same shape, which keeps the services' reads of them fast. */
+export function callSettings(settings: RequestSettings, memory: RequestLoad): Required<Omit<CallSettings, "signal">> {
+  const { level, minRevision, maxStalenessMs, valueBytesMax, idempotencyKey, sessionWrite, timeoutMs, compress } =
+    settings;
+  return {
+    level,
+    minRevision,
+    maxStalenessMs,
+    valueBytesMax,
+    idempotencyKey,
+    sessionWrite,
+    timeoutMs,
+    compress,
+    memory,
+  };
 }
 
 /** Returns the error for a malformed record, which rejects only its own request. */

@@ -21,7 +21,7 @@ import { presentedToken } from "../presented-token.ts";
 import { Inbox } from "./inbox.ts";
 import { Outbox } from "./outbox.ts";
 import { countPartialMessages } from "./partial-messages.ts";
-import { admitRecord, decodeRecord, frameError, incoming, type Incoming } from "./records.ts";
+import { admitRecord, callSettings, decodeRecord, frameError, incoming, type Incoming } from "./records.ts";
 import { SessionWatch } from "./session-watch.ts";
 
 /** Which limits sessions came up against, for the metrics. */
@@ -103,7 +103,7 @@ export class Session {
       () => socket.terminate(),
       (turn) => this.#inbox.wait(turn),
     );
-    this.#inbox = new Inbox(socket);
+    this.#inbox = new Inbox(socket, this.#fail);
     this.#outbox = new Outbox(socket, {
       bufferBytesMax: options.limits.bufferBytesMax,
       slowMs: options.slowMs,
@@ -117,7 +117,13 @@ export class Session {
         for (const watch of this.#watches.values()) watch.tick();
       }, options.progressIntervalMs).unref(),
     ];
-    socket.on("message", (data, isBinary) => this.#inbox.run(() => this.#receive(data as Buffer, isBinary)));
+    socket.on("message", (data, isBinary) => {
+      try {
+        this.#inbox.run(() => this.#receive(data as Buffer, isBinary));
+      } catch (error) {
+        this.#fail(error);
+      }
+    });
     socket.on("pong", () => (this.#heard = true));
     socket.on("ping", (data) => this.#pong(data));
     socket.on("error", (error: Error & { code?: string }) => this.#onError(error));
@@ -210,9 +216,9 @@ export class Session {
       const message = each.message ?? decodeRecord(each.record);
       if (message instanceof ConcordError) throw message;
       this.#checkCapacity();
-      this.#answer(message as RequestMessage, load, release).catch((error: unknown) => this.#fail(error));
+      this.#answer(message as RequestMessage, load, release).catch(this.#fail);
     };
-    this.#inbox.admit(() => admitRecord(each, load), start, refuse).catch((error: unknown) => this.#fail(error));
+    this.#inbox.admit(() => admitRecord(each, load), start, refuse);
   }
 
   #greet({ version, token }: HelloMessage): void {
@@ -228,7 +234,7 @@ export class Session {
     };
     const refuse = (error: unknown): void =>
       ConcordError.is(error) ? this.#closeWith(CLOSE.policy, error) : this.#fail(error);
-    this.#inbox.admit(admit, () => this.#welcome(), refuse).catch((error: unknown) => this.#fail(error));
+    this.#inbox.admit(admit, () => this.#welcome(), refuse);
   }
 
   #welcome(): void {
@@ -269,7 +275,7 @@ export class Session {
         throw new ConcordError("CONCORD_INVALID_ARGUMENT", message);
       }
       const context = { services: this.#services, principal: this.#principal(this.#token), version, signal };
-      const done = await open.run(() => carryOut(request, { ...settings, memory: load }, context));
+      const done = await open.run(() => carryOut(request, callSettings(settings, load), context));
       const { revision, reply, replayed = false, freshness } = done;
       const answer = { type: "answer", id, revision, reply, replayed, freshness } as const;
       const pieces = load.isResponseLarge ? await load.inTurns(answerInSteps(answer)) : undefined;
@@ -321,7 +327,7 @@ export class Session {
       });
       this.#watches.set(id, watch);
     };
-    this.#inbox.admit(admit, start, refuse).catch((error: unknown) => this.#fail(error));
+    this.#inbox.admit(admit, start, refuse);
   }
 
   #watchEnded(id: number, reason: WatchEnd | undefined, open: OpenRequest): void {
@@ -392,10 +398,10 @@ export class Session {
     this.#options.logger.debug("Session failed", { reason: error.message });
   }
 
-  #fail(error: unknown): void {
+  readonly #fail = (error: unknown): void => {
     this.#options.logger.error("Session failed by a bug", { door: "session", error });
     this.#closeWith(CLOSE.internal, new ConcordError("CONCORD_INTERNAL"));
-  }
+  };
 
   #refuse(closeCode: number, sentence: string): void {
     this.#closeWith(closeCode, new ConcordError("CONCORD_INVALID_ARGUMENT", sentence));

@@ -55,16 +55,16 @@ export class Attempts implements Disposable {
     if (error !== undefined) throw this.failure(error);
   }
 
-  /** It is sent now. @returns with which settings. */
-  next(): RequestSettings {
+  /** Starts an attempt. @returns its settings */
+  next(timeoutMs: number): Required<RequestSettings> {
     this.#open = true;
-    if (!this.#isNumbered) return this.#settings;
-    if (this.#number === undefined) {
+    if (this.#isNumbered && this.#number === undefined) {
       const session = this.#sessionOf();
       this.#number = { session, sequence: session.begin() };
     }
-    const { session, sequence } = this.#number;
-    return { ...this.#settings, sessionWrite: session.attempt(sequence) };
+    const sessionWrite = this.#number?.session.attempt(this.#number.sequence);
+    const { level, minRevision, maxStalenessMs, valueBytesMax, idempotencyKey, compress } = this.#settings;
+    return { level, minRevision, maxStalenessMs, valueBytesMax, idempotencyKey, sessionWrite, timeoutMs, compress };
   }
 
   /** The connection ended without an answer. @returns whether it may be sent again. */

@@ -33,6 +33,8 @@ interface HeldRequest {
 
 /** Requests of one turn go into one frame up to about this size. */
 const BATCH_BYTES = 128 * 1024;
+/** Most requests are shorter than this, so the buffer of a frame rarely has to grow. */
+const RECORD_BYTES = 512;
 
 /** One session at one member, over a WebSocket. */
 export class SessionConnection implements MemberConnection {
@@ -189,26 +191,24 @@ export class SessionConnection implements MemberConnection {
     const messages = this.#outbox;
     this.#outbox = [];
     const { frameBytesMax, requestsMax } = this.#welcome.limits;
-    let writer = new WireWriter();
+    let writer = new WireWriter(Math.min(messages.length * RECORD_BYTES, BATCH_BYTES));
     let records = 0;
     for (const message of messages) {
-      const one = new WireWriter();
+      const start = writer.length;
       try {
-        writeClientMessage(one, message);
-        if (one.length > frameBytesMax) throw requestTooLarge("The request", frameBytesMax);
+        writeClientMessage(writer, message);
+        if (writer.length - start > frameBytesMax) throw requestTooLarge("The request", frameBytesMax);
       } catch (error) {
+        writer.splitAt(start);
         this.#refuse(message.id, error);
         continue;
       }
-      if (
-        records > 0 &&
-        (writer.length + one.length > Math.min(BATCH_BYTES, frameBytesMax) || records >= requestsMax)
-      ) {
+      if (records > 0 && (writer.length > Math.min(BATCH_BYTES, frameBytesMax) || records >= requestsMax)) {
+        const record = writer.splitAt(start);
         this.#socket.send(writer.finish());
-        writer = new WireWriter();
+        writer = new WireWriter(BATCH_BYTES).raw(record);
         records = 0;
       }
-      writer.append(one);
       records += 1;
     }
     if (records > 0 && this.#reason === undefined) this.#socket.send(writer.finish());

@@ -1,34 +1,24 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { PatientTimeout } from "../patient-timeout.ts";
 
-/** The end of a wait: a time, or a caller who wants no more. */
+/** Limits consecutive waits by one timeout and one abort signal. It supports one wait at a time. */
 export class Deadline implements Disposable {
   /** Undefined for a wait without an end. */
   readonly #timeout: PatientTimeout | undefined;
   readonly #signal: AbortSignal | undefined;
-  readonly #over: Promise<ConcordError>;
-  readonly #release: () => void;
+  readonly #onAbort = (): void => {
+    this.#expire(new ConcordError("CONCORD_CANCELLED", undefined, { cause: this.#signal?.reason }));
+  };
+  #interrupt: ((error: ConcordError) => void) | undefined;
   #error: ConcordError | undefined;
 
   constructor(timeoutMs: number, signal?: AbortSignal) {
     this.#signal = signal;
-    let end: (error: ConcordError) => void = () => undefined;
-    this.#over = new Promise((resolve) => {
-      end = (error) => {
-        this.#error ??= error;
-        resolve(error);
-      };
-    });
     this.#timeout = Number.isFinite(timeoutMs)
-      ? new PatientTimeout(() => end(new ConcordError("CONCORD_TIMEOUT")), timeoutMs)
+      ? new PatientTimeout(() => this.#expire(new ConcordError("CONCORD_TIMEOUT")), timeoutMs)
       : undefined;
-    const onAbort = (): void => end(new ConcordError("CONCORD_CANCELLED", undefined, { cause: signal?.reason }));
-    if (signal?.aborted === true) onAbort();
-    else signal?.addEventListener("abort", onAbort, { once: true });
-    this.#release = () => {
-      this.#timeout?.clear();
-      signal?.removeEventListener("abort", onAbort);
-    };
+    if (signal?.aborted === true) this.#onAbort();
+    else signal?.addEventListener("abort", this.#onAbort, { once: true });
   }
 
   /** Why it is over, when it is. */
@@ -42,14 +32,12 @@ export class Deadline implements Disposable {
   }
 
   /** @throws ConcordError `CONCORD_TIMEOUT`, `CONCORD_CANCELLED` when the deadline comes first. */
-  async race<T>(work: Promise<T>): Promise<T> {
-    const over = this.#over.then((error) => ({ error }));
-    const first = await Promise.race([work.then((value) => ({ value })), over]);
-    if ("error" in first) {
-      work.catch(() => undefined);
-      throw first.error;
-    }
-    return first.value;
+  race<T>(work: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#interrupt = reject;
+      work.then(resolve, reject);
+      if (this.#error !== undefined) reject(this.#error);
+    });
   }
 
   /** @throws as `race`. */
@@ -64,11 +52,17 @@ export class Deadline implements Disposable {
 
   /** Resolves when it has come. */
   async over(): Promise<void> {
-    await this.#over;
-    this.#release();
+    if (this.#error === undefined) await new Promise((resolve) => (this.#interrupt = resolve));
+    this[Symbol.dispose]();
   }
 
   [Symbol.dispose](): void {
-    this.#release();
+    this.#timeout?.clear();
+    this.#signal?.removeEventListener("abort", this.#onAbort);
+  }
+
+  #expire(error: ConcordError): void {
+    this.#error ??= error;
+    this.#interrupt?.(this.#error);
   }
 }

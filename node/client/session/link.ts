@@ -55,21 +55,20 @@ export class SessionLink {
 
   /** Resolves with the member's answer. @throws ConcordError */
   async request(request: SessionRequest, options: BackendOptions): Promise<AnswerMessage> {
-    const { signal, timeoutMs = this.#options.timeoutMs, ...settings } = options;
+    const { signal, timeoutMs = this.#options.timeoutMs } = options;
     using deadline = new Deadline(timeoutMs, signal);
-    using attempts = new Attempts(request, settings, () => this.#writeSession());
+    using attempts = new Attempts(request, options, this.#writeSession);
     let last: ConcordError | undefined;
     for (let failures = 0; ; failures += 1) {
       if (failures > 0) await this.#pause(deadline, failures, attempts, last);
-      const connection = await this.#connection(deadline, attempts, last);
+      const connection = await (this.current ?? this.#connection(deadline, attempts, last));
       // A retry that the deadline cuts off would turn a write that has certainly failed into one of unknown outcome.
       while (last?.code === "CONCORD_NO_LEADER" && deadline.leftMs < Math.min(ANSWER_MS, timeoutMs / 5))
         await this.#pause(deadline, 0, attempts, last);
       attempts.check(deadline);
       const sent = connection.request(request, () => {
         if (deadline.error !== undefined) return undefined;
-        const leftMs = Math.max(1, Math.min(deadline.leftMs, timeoutMs, REQUEST_TIMEOUT_MAX_MS));
-        return { ...attempts.next(), timeoutMs: leftMs };
+        return attempts.next(Math.max(1, Math.min(deadline.leftMs, timeoutMs, REQUEST_TIMEOUT_MAX_MS)));
       });
       const sentAt = performance.now();
       let outcome;
@@ -81,7 +80,7 @@ export class SessionLink {
         throw attempts.failure(reasonOf(error, last));
       }
       if (outcome?.type === "answer") {
-        if (settings.level !== "eventual") {
+        if (options.level !== "eventual") {
           this.#doneAt = performance.now();
           this.#stuckSince = undefined;
         }
@@ -218,11 +217,11 @@ export class SessionLink {
     throw error;
   }
 
-  #writeSession(): WriteSession {
+  readonly #writeSession = (): WriteSession => {
     let session = this.#writeSessions.find(({ isFull }) => !isFull);
     if (session === undefined) this.#writeSessions.push((session = new WriteSession()));
     return session;
-  }
+  };
 
   /** Doubles with every failure, and half of it is chance: clients that lost a member do not all come back at once. */
   #backoffMs(failures: number): number {

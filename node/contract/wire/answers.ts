@@ -14,7 +14,6 @@ import {
 import { isContestReply, readContestReply, writeContestReply } from "./contests.ts";
 import { WireError, type WireReader, WireWriter } from "./fields.ts";
 import {
-  OPERATION_KIND,
   readChange,
   readOperationReply,
   readRow,
@@ -213,10 +212,8 @@ export function readServerMessage({ kind, id, fields }: WireRecord): ServerMessa
  * @throws WireError when the frame or one of its messages is not right.
  */
 export function decodeServerMessages(frame: Uint8Array): readonly ServerMessage[] {
-  return readFrame(frame, { recordsMax: frame.length, tolerant: true }).flatMap((record) => {
-    const message = readServerMessage(record);
-    return message === undefined ? [] : [message];
-  });
+  const records = readFrame(frame, { recordsMax: frame.length, tolerant: true });
+  return records.map(readServerMessage).filter((message) => message !== undefined);
 }
 
 function readWelcome(fields: WireReader, id: number): ServerMessage {
@@ -285,8 +282,10 @@ function readAnswer(fields: WireReader, kind: number, id: number): ServerMessage
 }
 
 function readReply(fields: WireReader, kind: number, other: OtherField): SessionReply | undefined {
-  if (Object.values<number>(OPERATION_KIND).includes(kind)) return readOperationReply(fields, kind, other);
-  const reply = readContestReply(fields, kind, other) ?? readDataReply(fields, kind, other);
+  const reply =
+    readOperationReply(fields, kind, other) ??
+    readContestReply(fields, kind, other) ??
+    readDataReply(fields, kind, other);
   if (reply !== undefined) return reply;
   let [number, lease] = [0, 0n];
   let optional: number | undefined;

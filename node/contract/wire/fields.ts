@@ -27,12 +27,10 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** Writes records and fields into one growing piece of memory. */
 export class WireWriter {
   #bytes: Uint8Array;
-  #view: DataView;
   #length = 0;
 
   constructor(capacity = 256) {
     this.#bytes = new Uint8Array(capacity);
-    this.#view = new DataView(this.#bytes.buffer);
   }
 
   /** Bytes written so far. */
@@ -99,7 +97,7 @@ export class WireWriter {
   id(tag: number, value: bigint): this {
     if (value === 0n) return this;
     this.#head(tag, ID_BYTES);
-    this.#view.setBigInt64(this.#length, value);
+    new DataView(this.#bytes.buffer).setBigInt64(this.#length, value);
     this.#length += ID_BYTES;
     return this;
   }
@@ -162,6 +160,13 @@ export class WireWriter {
     return this;
   }
 
+  /** Removes the bytes from `offset` on. @returns a view of them, which the next write overwrites */
+  splitAt(offset: number): Uint8Array {
+    const removed = this.#bytes.subarray(offset, this.#length);
+    this.#length = offset;
+    return removed;
+  }
+
   /** Everything that was written. The writer is not used again. */
   finish(): Uint8Array {
     return this.#bytes.subarray(0, this.#length);
@@ -178,7 +183,6 @@ export class WireWriter {
     const grown = new Uint8Array(Math.max(needed, 2 * this.#bytes.length));
     grown.set(this.#bytes.subarray(0, this.#length));
     this.#bytes = grown;
-    this.#view = new DataView(grown.buffer);
   }
 }
 

@@ -5,10 +5,12 @@ import {
   SORT_TARGETS,
   type Change,
   type Compare,
+  type Draft,
   type KeyValue,
   type Operation,
   type OperationReply,
   type PutOperation,
+  type RangeOperation,
 } from "./types.ts";
 import { WireError, type WireReader, type WireWriter } from "./fields.ts";
 import { type Match, MATCHES } from "./query-types.ts";
@@ -104,49 +106,62 @@ export function readOperation(
 }
 
 function readRange(reader: WireReader, other: OtherField): Operation {
-  let [key, rangeEnd, limit, revision] = [EMPTY, EMPTY, 0, 0];
-  let [minModRevision, maxModRevision, minCreateRevision, maxCreateRevision] = [0, 0, 0, 0];
-  let [keysOnly, countOnly] = [false, false];
-  let sortTarget: (typeof SORT_TARGETS)[number] = "key";
-  let sortOrder: (typeof SORT_ORDERS)[number] = "none";
+  const range: Draft<RangeOperation> = {
+    type: "range",
+    key: EMPTY,
+    rangeEnd: EMPTY,
+    limit: 0,
+    revision: 0,
+    sortTarget: "key",
+    sortOrder: "none",
+    keysOnly: false,
+    countOnly: false,
+    minModRevision: 0,
+    maxModRevision: 0,
+    minCreateRevision: 0,
+    maxCreateRevision: 0,
+  };
   while (reader.next()) {
-    if (reader.tag === 1) key = reader.bytes();
-    else if (reader.tag === 2) rangeEnd = reader.bytes();
-    else if (reader.tag === 3) limit = reader.number();
-    else if (reader.tag === 4) revision = reader.number();
-    else if (reader.tag === 5) sortTarget = reader.code(SORT_TARGETS);
-    else if (reader.tag === 6) sortOrder = reader.code(SORT_ORDERS);
-    else if (reader.tag === 7) keysOnly = reader.flag();
-    else if (reader.tag === 8) countOnly = reader.flag();
-    else if (reader.tag === 9) minModRevision = reader.number();
-    else if (reader.tag === 10) maxModRevision = reader.number();
-    else if (reader.tag === 11) minCreateRevision = reader.number();
-    else if (reader.tag === 12) maxCreateRevision = reader.number();
+    if (reader.tag === 1) range.key = reader.bytes();
+    else if (reader.tag === 2) range.rangeEnd = reader.bytes();
+    else if (reader.tag === 3) range.limit = reader.number();
+    else if (reader.tag === 4) range.revision = reader.number();
+    else if (reader.tag === 5) range.sortTarget = reader.code(SORT_TARGETS);
+    else if (reader.tag === 6) range.sortOrder = reader.code(SORT_ORDERS);
+    else if (reader.tag === 7) range.keysOnly = reader.flag();
+    else if (reader.tag === 8) range.countOnly = reader.flag();
+    else if (reader.tag === 9) range.minModRevision = reader.number();
+    else if (reader.tag === 10) range.maxModRevision = reader.number();
+    else if (reader.tag === 11) range.minCreateRevision = reader.number();
+    else if (reader.tag === 12) range.maxCreateRevision = reader.number();
     else other(reader);
   }
-  const revisions = { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision };
-  return { type: "range", key, rangeEnd, limit, revision, sortTarget, sortOrder, keysOnly, countOnly, ...revisions };
+  return range;
 }
 
 export function readPut(reader: WireReader, other: OtherField): PutOperation {
-  let [key, value, lease] = [EMPTY, EMPTY, 0n];
-  let [previous, ignoreValue, ignoreLease, keepTtl] = [false, false, false, false];
-  let ttlMs: number | undefined;
-  let contentType: string | undefined;
+  const put: Draft<PutOperation> = {
+    type: "put",
+    key: EMPTY,
+    value: EMPTY,
+    lease: 0n,
+    previous: false,
+    ignoreValue: false,
+    ignoreLease: false,
+  };
   while (reader.next()) {
-    if (reader.tag === 1) key = reader.bytes();
-    else if (reader.tag === 3) value = reader.bytes();
-    else if (reader.tag === 4) lease = reader.id();
-    else if (reader.tag === 5) previous = reader.flag();
-    else if (reader.tag === 6) ignoreValue = reader.flag();
-    else if (reader.tag === 7) ignoreLease = reader.flag();
-    else if (reader.tag === 8) ttlMs = reader.number();
-    else if (reader.tag === 9) contentType = reader.text();
-    else if (reader.tag === 10) keepTtl = reader.flag();
+    if (reader.tag === 1) put.key = reader.bytes();
+    else if (reader.tag === 3) put.value = reader.bytes();
+    else if (reader.tag === 4) put.lease = reader.id();
+    else if (reader.tag === 5) put.previous = reader.flag();
+    else if (reader.tag === 6) put.ignoreValue = reader.flag();
+    else if (reader.tag === 7) put.ignoreLease = reader.flag();
+    else if (reader.tag === 8) put.ttlMs = reader.number();
+    else if (reader.tag === 9) put.contentType = reader.text();
+    else if (reader.tag === 10) put.keepTtl = reader.flag();
     else other(reader);
   }
-  const put = { type: "put", key, value, lease, previous, ignoreValue, ignoreLease } as const;
-  return { ...put, ...given({ ttlMs, contentType }), ...(keepTtl ? { keepTtl } : {}) };
+  return put;
 }
 
 function readDelete(reader: WireReader, other: OtherField): Operation {
@@ -254,33 +269,21 @@ export function writeRow(writer: WireWriter, row: KeyValue): void {
 }
 
 export function readRow(reader: WireReader): KeyValue {
-  let [key, value, lease] = [EMPTY, EMPTY, 0n];
-  let [createRevision, modRevision, version, valueBytes] = [0, 0, 0, 0];
-  let ttlMs: number | undefined;
-  let contentType: string | undefined;
+  const row: Draft<KeyValue> = { key: EMPTY, value: EMPTY, createRevision: 0, modRevision: 0, version: 0, lease: 0n };
   while (reader.next()) {
-    if (reader.tag === 1) key = reader.bytes();
-    else if (reader.tag === 2) value = reader.bytes();
-    else if (reader.tag === 3) createRevision = reader.number();
-    else if (reader.tag === 4) modRevision = reader.number();
-    else if (reader.tag === 5) version = reader.number();
-    else if (reader.tag === 6) lease = reader.id();
-    else if (reader.tag === 7) ttlMs = reader.number();
-    else if (reader.tag === 8) contentType = reader.text();
-    else if (reader.tag === 9) valueBytes = reader.number();
+    if (reader.tag === 1) row.key = reader.bytes();
+    else if (reader.tag === 2) row.value = reader.bytes();
+    else if (reader.tag === 3) row.createRevision = reader.number();
+    else if (reader.tag === 4) row.modRevision = reader.number();
+    else if (reader.tag === 5) row.version = reader.number();
+    else if (reader.tag === 6) row.lease = reader.id();
+    else if (reader.tag === 7) row.ttlMs = reader.number();
+    else if (reader.tag === 8) row.contentType = reader.text();
+    else if (reader.tag === 9) row.valueBytes = reader.number();
     else reader.unknown();
   }
-  const row = { key, value, createRevision, modRevision, version, lease, ...given({ ttlMs, contentType }) };
-  return valueBytes === 0 ? row : { ...row, valueBytes };
-}
-
-/** Of a row or a put what is there: most have neither. */
-function given(fields: { readonly ttlMs: number | undefined; readonly contentType: string | undefined }): {
-  readonly ttlMs?: number;
-  readonly contentType?: string;
-} {
-  const { ttlMs, contentType } = fields;
-  return { ...(ttlMs === undefined ? {} : { ttlMs }), ...(contentType === undefined ? {} : { contentType }) };
+  if (row.valueBytes === 0) delete row.valueBytes;
+  return row;
 }
 
 export function writeChange(writer: WireWriter, { type, row, previous, match }: Change): void {

@@ -1,7 +1,7 @@
 import {
   READ_LEVELS,
   type ClientMessage,
-  type ReadLevel,
+  type Draft,
   type RequestSettings,
   type SessionRequest,
   type SessionWrite,
@@ -170,9 +170,9 @@ export function readClientMessage({ kind, id, fields }: WireRecord): ClientMessa
       while (fields.next()) fields.unknown();
       return { type: kind === REQUEST_KIND.cancel ? "cancel" : "progress", id };
     default: {
-      const settings = new SettingsReader();
-      const request = readRequest(fields, kind, settings.take);
-      return { type: "request", id, request, settings: settings.result() };
+      const settings: Draft<RequestSettings> = {};
+      const request = readRequest(fields, kind, (each) => readSetting(each, settings));
+      return { type: "request", id, request, settings };
     }
   }
 }
@@ -257,43 +257,21 @@ function readRequest(fields: WireReader, kind: number, other: OtherField): Sessi
   }
 }
 
-/** The fields that every request may have, behind its own. */
-class SettingsReader {
-  #level: ReadLevel | undefined;
-  #minRevision: number | undefined;
-  #maxStalenessMs: number | undefined;
-  #idempotencyKey: Uint8Array | undefined;
-  #timeoutMs: number | undefined;
-  #sessionWrite: SessionWrite | undefined;
-  #valueBytesMax: number | undefined;
-  #compress = 0;
-
-  readonly take: OtherField = (fields) => {
-    if (fields.tag === 32) this.#level = fields.code(READ_LEVELS);
-    else if (fields.tag === 33) this.#minRevision = fields.number();
-    else if (fields.tag === 34) this.#maxStalenessMs = fields.number();
-    else if (fields.tag === 35) this.#idempotencyKey = fields.bytes();
-    else if (fields.tag === 36) this.#timeoutMs = fields.number();
-    else if (fields.tag === 37) this.#sessionWrite = readSessionWrite(fields.nested());
-    else if (fields.tag === 38) this.#valueBytesMax = fields.number();
-    else if (fields.tag === 128) this.#compress = fields.number();
-    else fields.unknown();
-  };
-
-  result(): RequestSettings {
-    return {
-      // The level of a read that names none.
-      ...(this.#level === undefined || this.#level === "strong" ? {} : { level: this.#level }),
-      ...(this.#minRevision === undefined ? {} : { minRevision: this.#minRevision }),
-      ...(this.#maxStalenessMs === undefined ? {} : { maxStalenessMs: this.#maxStalenessMs }),
-      ...(this.#idempotencyKey === undefined ? {} : { idempotencyKey: this.#idempotencyKey }),
-      ...(this.#timeoutMs === undefined ? {} : { timeoutMs: this.#timeoutMs }),
-      ...(this.#sessionWrite === undefined ? {} : { sessionWrite: this.#sessionWrite }),
-      ...(this.#valueBytesMax === undefined ? {} : { valueBytesMax: this.#valueBytesMax }),
-      ...(this.#compress === COMPRESS.yes ? { compress: true } : {}),
-      ...(this.#compress === COMPRESS.no ? { compress: false } : {}),
-    };
-  }
+/** Reads one of the fields that any request may have after its own. */
+function readSetting(fields: WireReader, settings: Draft<RequestSettings>): void {
+  if (fields.tag === 32) {
+    const level = fields.code(READ_LEVELS);
+    if (level !== "strong") settings.level = level;
+  } else if (fields.tag === 33) settings.minRevision = fields.number();
+  else if (fields.tag === 34) settings.maxStalenessMs = fields.number();
+  else if (fields.tag === 35) settings.idempotencyKey = fields.bytes();
+  else if (fields.tag === 36) settings.timeoutMs = fields.number();
+  else if (fields.tag === 37) settings.sessionWrite = readSessionWrite(fields.nested());
+  else if (fields.tag === 38) settings.valueBytesMax = fields.number();
+  else if (fields.tag === 128) {
+    const compress = fields.number();
+    if (compress === COMPRESS.yes || compress === COMPRESS.no) settings.compress = compress === COMPRESS.yes;
+  } else fields.unknown();
 }
 
 function readSessionWrite(fields: WireReader): SessionWrite {

@@ -370,3 +370,6 @@ export type ServerMessage =
 
 export type AnswerMessage = Extract<ServerMessage, { readonly type: "answer" }>;
 export type ErrorMessage = Extract<ServerMessage, { readonly type: "error" }>;
+
+/** An object that is still being filled in. Assigning a field is much cheaper than spreading an object that has it. */
+export type Draft<T> = { -readonly [Name in keyof T]: T[Name] };
