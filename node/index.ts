@@ -10,6 +10,7 @@ import { checkedShape } from "./api/embed/check-options.ts";
 import { checkOptions, type CheckedOptions, LOGGER_OFF, type OpenOptions } from "./api/embed/options.ts";
 import { foundingList } from "./founding-list.ts";
 import type { Listeners } from "./listeners.ts";
+import { ByteArena } from "./machine/tables/byte-arena.ts";
 import { Services } from "./service/services.ts";
 
 export { type BackupOptions, Store } from "./api/embed/store.ts";
@@ -47,6 +48,8 @@ export type {
 } from "./observability/events.ts";
 export { ConcordError, ERROR_TABLE, type ErrorCode } from "./contract/errors.ts";
 
+const POOL_BYTES = 64 * 1024;
+
 /** An embedded store. See `Concord.open`. */
 export class Concord extends Store {
   /** Resolves with the reason when this member has to stop: a damaged or failed disk, its removal, or a bug. */
@@ -56,7 +59,7 @@ export class Concord extends Store {
 
   private constructor(
     assembled: Assembled,
-    { name, idempotency, limits, quotaBytes }: CheckedOptions,
+    { name, idempotency, limits, quotaBytes, pooledBuffers }: CheckedOptions,
     failed: Promise<Error>,
     listeners: Listeners | undefined,
   ) {
@@ -65,6 +68,8 @@ export class Concord extends Store {
       services: new Services(assembled.node, { name, clusterUid: "", idempotency, maxRequestBytes }),
       limits: { quotaBytes, idempotencyBytesMax: idempotency.budgetBytes },
       peers: assembled.peerStatistics,
+      // The machine's arenas also hold the responses for other clients, so the program gets a separate one.
+      pool: pooledBuffers ? new ByteArena(POOL_BYTES) : undefined,
       close: async () => {
         await assembled.node.handOver();
         await listeners?.close();

@@ -231,14 +231,14 @@ export class Machine {
     return this.#store.bytes < 0.9 * this.#options.quotaBytes;
   }
 
-  /** A read of a single key, at once. Revision 0 is the current one. The row shares no buffer. */
+  /** Reads one key at once; revision 0 is the current one. The row points into the store: copy it before the next `sweep`. */
   get(key: Uint8Array, revision = 0): ReadResult {
     const operation = singleKeyRange(key, revision);
     const reason = checkCommand(operation, this.#options.limits) ?? checkRevision(this.#store, revision);
     if (reason !== undefined) return { ...this.#refusal(reason), reason: readReason(reason) };
     const view = this.#store.committedAt(revision);
     const version = this.#store.find(view, key);
-    const rows = version === 0 ? [] : [this.#store.ownedRowIn(view, version)];
+    const rows = version === 0 ? [] : [this.#store.rowInPlace(view, version)];
     return { ok: true, revision: this.revision, reply: { type: "range", rows, count: rows.length, more: false } };
   }
 

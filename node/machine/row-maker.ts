@@ -40,12 +40,6 @@ export class RowMaker {
     return this.#rowOf(version, key, value, compressed);
   }
 
-  owned(version: number): KeyValue {
-    const { keys, versions } = this.#tables;
-    const key = keys.read(versions.key(version));
-    return this.#rowOf(version, key, versions.value(version), versions.isCompressed(version));
-  }
-
   /** Its bytes are those of the slab: valid only while the version is kept. */
   inPlace(version: number): KeyValue {
     const { keys, versions, slab } = this.#tables;

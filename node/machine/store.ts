@@ -9,6 +9,7 @@ import { PAGE_KEY_BYTES, PAGE_VERSION_BYTES } from "./pages/page-sizes.ts";
 import { SplitPages } from "./pages/split-pages.ts";
 import { RowMaker } from "./row-maker.ts";
 import { KEY_OVERHEAD_BYTES, LEASE_BYTES, ROW_END_BYTES, VERSION_OVERHEAD_BYTES } from "./sizes.ts";
+import { KeyHints } from "./tables/key-hints.ts";
 import { KeyTable } from "./tables/keys.ts";
 import { Leases } from "./tables/leases.ts";
 import { type Pin, Pins } from "./tables/pins.ts";
@@ -78,7 +79,7 @@ export class Store {
   constructor(decompress: Decompress, pageBytesMax?: number) {
     this.splitPages = new SplitPages(pageBytesMax);
     this.decompress = decompress;
-    this.keys = new KeyTable(this.slab);
+    this.keys = new KeyTable(this.slab, new KeyHints());
     this.versions = new VersionTable(this.slab);
     this.changes = new ChangeLog(this.versions);
     this.queues = new Queues(this.slab, this.keys, this.versions);
@@ -255,8 +256,12 @@ export class Store {
 
   /** Version of `key` that the view shows; 0 for none. */
   find(view: View, key: Bytes): number {
+    const slot = this.keys.hinted(key);
+    // The version is read before the key is compared, so that the two cache misses overlap.
+    const version = this.versionOf(view, slot);
+    if (version !== 0 && this.keys.compare(slot, key) === 0) return version;
     // A key that was compacted away and put again has two slots for a while. At most one has a version in the view.
-    return this.versionOf(view, this.keys.hinted(key)) || this.versionOf(view, findKey(view.root, this.keys, key));
+    return this.versionOf(view, findKey(view.root, this.keys, key));
   }
 
   /** A version as a row, with copies of its bytes; a compressed value as it is. */
@@ -265,14 +270,9 @@ export class Store {
     return this.#rowMaker.cut(version, keysOnly ? 0 : valueBytesMax);
   }
 
-  /** Like `rowIn` for the committed view, but without copies: valid only while the version is kept. */
-  rowInPlace(version: number): KeyValue {
-    return this.#withTtl(this.committed, version, this.#rowMaker.inPlace(version));
-  }
-
-  /** Like `rowIn`, but the key and the value have their own buffers, so a caller can keep them without another copy. */
-  ownedRowIn(view: View, version: number): KeyValue {
-    return this.#withTtl(view, version, this.#rowMaker.owned(version));
+  /** Like `rowIn`, but without copies: valid only while the version is kept. */
+  rowInPlace(view: View, version: number): KeyValue {
+    return this.#withTtl(view, version, this.#rowMaker.inPlace(version));
   }
 
   /** A row that a reader of the view sees, with what is left of its time when it has an end. */

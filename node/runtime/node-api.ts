@@ -246,7 +246,7 @@ export interface NodeApi {
    * them all: once false it stays false, or a new index would take all members out of service together.
    */
   isWarmingUp(): boolean;
-  /** Synchronous local read of one key. Its key and value have their own buffers. */
+  /** Synchronous local read of one key. The row points into the store, so the caller must copy it at once. */
   getLocal(key: Uint8Array, revision?: number): ReadResult;
   /**
    * Revision of the write that had this idempotency key (its digest), as far as this member knows; undefined when it has

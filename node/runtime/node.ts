@@ -180,11 +180,9 @@ export class ConcordNode implements NodeApi {
   getLocal(key: Uint8Array, revision?: number): ReadResult {
     const result = this.#replica().machine.get(key, revision);
     if (!result.ok || result.reply.type !== "range") return result;
-    const [row] = result.reply.rows;
+    const row = result.reply.rows[0];
     if (row?.compressed !== true) return result;
-    const plain = decompressRow(row);
-    // The output of zlib can be a part of a larger buffer.
-    return { ...result, reply: { ...result.reply, rows: [{ ...plain, value: plain.value.slice() }] } };
+    return { ...result, reply: { ...result.reply, rows: [decompressRow(row)] } };
   }
 
   watch(request: WatchRequest, onWake?: () => void): Watch {

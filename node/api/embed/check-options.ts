@@ -27,6 +27,9 @@ const CHECKS: Readonly<Partial<Record<keyof OpenOptions, (name: string, value: n
     if (wholeNumber(name, value, 1) > valueBytesMax) throw unexpected(name, value, `at most ${valueBytesMax}`);
   },
   compressValuesOver: (name, value: number) => wholeNumber(name, value),
+  pooledBuffers: (name, value: unknown) => {
+    if (typeof value !== "boolean") throw unexpected(name, value, "true or false");
+  },
   heartbeatMs: milliseconds,
   electionTimeoutMs: milliseconds,
   readyTimeoutMs: milliseconds,

@@ -26,6 +26,7 @@ const OPTIONS: Names<OpenOptions> = {
   quotaBytes: true,
   maxRequestBytes: true,
   compressValuesOver: true,
+  pooledBuffers: true,
   autoCompaction: true,
   heartbeatMs: true,
   electionTimeoutMs: true,
@@ -59,6 +60,7 @@ const CONVERTERS: Converters = {
     return typeof bytes === "number" && bytes > 0 ? integerFrom(1, name, bytes) : bytes;
   }),
   compressValuesOver: optional(unchanged),
+  pooledBuffers: optional(unchanged),
   autoCompaction: optional(autoCompaction),
   heartbeatMs: optional(numeric),
   electionTimeoutMs: optional(numeric),

@@ -65,6 +65,12 @@ interface CommonOptions {
   readonly maxRequestBytes?: number;
   /** Values over this many bytes are stored compressed; 0: only if a write requests it. @default 32 KiB */
   readonly compressValuesOver?: number;
+  /**
+   * Lets the rows of `get`, `read`, `list` and `page` share buffers of 64 KiB, which makes these reads much faster. The
+   * bytes are still copies, but `value.buffer` also contains other rows, and a row that you keep retains the entire buffer.
+   * @default false
+   */
+  readonly pooledBuffers?: boolean;
   /** How much history is retained. @default one hour */
   readonly autoCompaction?: AutoCompaction;
   /** Milliseconds between heartbeats. @default 50 */
@@ -104,6 +110,7 @@ export const LOGGER_OFF: EmbedLogger = { debug: nothing, info: nothing, warn: no
 export interface CheckedOptions extends Omit<AssemblyOptions, "logger" | "onFatal"> {
   readonly readyTimeoutMs: number;
   readonly idempotency: IdempotencyLimits;
+  readonly pooledBuffers: boolean;
 }
 
 /**
@@ -150,6 +157,7 @@ export function checkOptions(options: OpenOptions, list: FoundingList): CheckedO
     compressValuesOver: options.compressValuesOver ?? COMPRESS_VALUES_OVER,
     autoCompaction: options.autoCompaction ?? { mode: "periodic", retentionMs: HISTORY_MS },
     peerTls: cluster?.tls,
+    pooledBuffers: options.pooledBuffers ?? false,
     readyTimeoutMs,
   };
 }

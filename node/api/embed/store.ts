@@ -19,7 +19,7 @@ import {
   wholeNumber,
 } from "../../client/store/checks.ts";
 import { bound, lenientOptions } from "../../client/store/lenient.ts";
-import { OWNED, Row } from "../../client/store/row.ts";
+import { type BytePool, Row } from "../../client/store/row.ts";
 import { KeyValueStore } from "../../client/store/store.ts";
 import type { SessionRequest, WatchRequest } from "../../contract/wire/types.ts";
 import type { SavedBackup } from "../../contract/saved-backup.ts";
@@ -56,6 +56,7 @@ export interface StoreParts {
   readonly services: Services;
   readonly limits: ConstructorParameters<typeof EmbeddedMetrics>[1];
   readonly peers: ConstructorParameters<typeof EmbeddedMetrics>[2];
+  readonly pool: BytePool | undefined;
   readonly close: () => Promise<void>;
 }
 
@@ -68,7 +69,7 @@ export class Store extends KeyValueStore {
 
   protected constructor(node: NodeApi, parts: StoreParts) {
     const events = new RequestEvents(node.handle);
-    super(new LocalBackend(parts.services, events, parts.close));
+    super(new LocalBackend(parts, events));
     this.#node = node;
     this.#parts = parts;
     this.#events = events;
@@ -83,12 +84,12 @@ export class Store extends KeyValueStore {
   get(key: Bytes, options?: { readonly revision?: number }): Row | undefined {
     const request = this.#events.begin("embed", "get");
     try {
-      const { revision } = lenientOptions("get", options, GET_OPTIONS, GET_CONVERTERS);
+      const revision = options === undefined ? 0 : lenientOptions("get", options, GET_OPTIONS, GET_CONVERTERS).revision;
       const result = this.#node.getLocal(bytesOf(key), wholeNumber("revision", revision ?? 0));
       const reply = result.ok && result.reply.type === "range" ? result.reply : answerOf(result, "range").reply;
-      const [row] = reply.rows;
+      const row = reply.rows[0];
       request.end(GOOD);
-      return row === undefined ? undefined : new Row(row, OWNED);
+      return row === undefined ? undefined : new Row(row, this.#parts.pool);
     } catch (error) {
       request.end(problemOf(error).status);
       throw error;
@@ -180,11 +181,13 @@ export class Store extends KeyValueStore {
 
 /** The services of the member in this process. */
 class LocalBackend implements StoreBackend {
+  readonly pool: BytePool | undefined;
   readonly #services: Services;
   readonly #events: RequestEvents;
   readonly #close: () => Promise<void>;
 
-  constructor(services: Services, events: RequestEvents, close: () => Promise<void>) {
+  constructor({ services, pool, close }: StoreParts, events: RequestEvents) {
+    this.pool = pool;
     this.#services = services;
     this.#events = events;
     this.#close = close;

@@ -1,5 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { Names } from "./checks.ts";
+import type { BytePool } from "./row.ts";
 import type {
   Change as WireChange,
   Freshness,
@@ -45,6 +46,8 @@ export interface BackendWatch {
 
 /** Where a store's requests go: to a member in this process, or over a session to one elsewhere. */
 export interface StoreBackend {
+  /** Present if the rows of reads may share buffers. */
+  readonly pool?: BytePool | undefined;
   /** @throws ConcordError */
   carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendAnswer>;
   /** Begins before it returns, or before any request that is made later. */
@@ -90,15 +93,14 @@ export async function ask<T extends SessionReply["type"]>(
   type: T,
   request: SessionRequest,
   options: BackendOptions,
-): Promise<BackendAnswer & { readonly reply: Extract<SessionReply, { readonly type: T }> }> {
+): Promise<AnswerOf<T>> {
   const answer = await backend.carryOut(request, options);
-  if (isReply(answer.reply, type)) return { ...answer, reply: answer.reply };
+  if (hasType(answer, type)) return answer;
   throw new ConcordError("CONCORD_INTERNAL", `The answer to a ${request.type} is a ${answer.reply.type}`);
 }
 
-function isReply<T extends SessionReply["type"]>(
-  reply: SessionReply,
-  type: T,
-): reply is Extract<SessionReply, { readonly type: T }> {
-  return reply.type === type;
+type AnswerOf<T> = BackendAnswer & { readonly reply: Extract<SessionReply, { readonly type: T }> };
+
+function hasType<T extends SessionReply["type"]>(answer: BackendAnswer, type: T): answer is AnswerOf<T> {
+  return answer.reply.type === type;
 }

@@ -74,6 +74,7 @@ export const RANGE_OPTIONS: Names<RangeOptions> = {
   sortOrder: true,
 };
 const PREVIOUS_OPTION: Names<PreviousOption> = { previous: true };
+const OP_PUT_OPTIONS = { ...PUT_OPTIONS, ...PREVIOUS_OPTION };
 
 /** As `op.put`, for a request: the store checks that itself. */
 export function putOf(
@@ -117,7 +118,7 @@ export function getOf(selection: Selection, options: RangeOptions): RangeOperati
 /** Builders for the operations of `txn`. */
 export const op = {
   put: (key: Bytes, value: Bytes, options: PutOptions & PreviousOption = {}): PutOperation =>
-    checkedPut(putOf(key, value, lenientOptions("op.put", options, { ...PUT_OPTIONS, ...PREVIOUS_OPTION }))),
+    checkedPut(putOf(key, value, lenientOptions("op.put", options, OP_PUT_OPTIONS))),
   /** Sets the row's TTL, counted from now; 0 removes the TTL. Creates no revision and no watch event. */
   touch: (key: Bytes, ttlMs: number): TouchOperation => checkedTouch({ type: "touch", key: bytesOf(key), ttlMs }),
   /** Adds to a row whose value is a decimal integer. If it is something else, the whole txn is refused. */

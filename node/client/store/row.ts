@@ -6,7 +6,10 @@ const decoder = new TextDecoder();
 const SHORT_KEY_BYTES = 64;
 const ASCII_MAX = 0x7f;
 
-export const OWNED = Symbol("owned");
+/** Provides the memory for the bytes of rows, in buffers that several rows share. */
+export interface BytePool {
+  allocate(length: number): Uint8Array;
+}
 
 /** A key with its value. The bytes are copies, so later writes do not change them. */
 export class Row {
@@ -27,10 +30,10 @@ export class Row {
   /** Media type of the value, as given in the put. */
   readonly contentType: string | undefined;
 
-  /** @param isOwned - the key and the value are already copies with their own buffers */
-  constructor(row: KeyValue, isOwned?: typeof OWNED) {
-    this.keyBytes = isOwned === OWNED ? row.key : new Uint8Array(row.key);
-    this.value = isOwned === OWNED ? row.value : new Uint8Array(row.value);
+  /** @param pool - without one, the key and the value each get their own buffer */
+  constructor(row: KeyValue, pool?: BytePool) {
+    this.keyBytes = copyOf(row.key, pool);
+    this.value = copyOf(row.value, pool);
     this.valueBytes = row.valueBytes ?? row.value.length;
     this.createRevision = row.createRevision;
     this.modRevision = row.modRevision;
@@ -58,6 +61,12 @@ export class Row {
   json(): unknown {
     return JSON.parse(this.text());
   }
+}
+
+function copyOf(bytes: Uint8Array, pool: BytePool | undefined): Uint8Array {
+  const copy = pool === undefined ? new Uint8Array(bytes.length) : pool.allocate(bytes.length);
+  copy.set(bytes);
+  return copy;
 }
 
 /** The decoder first moves a short array out of the heap, which takes longer than all else that a change costs. */

@@ -69,6 +69,8 @@ export interface History {
 const READ_OPTIONS: Names<ReadMode & CutOption> = { ...READ_MODE, valueBytesMax: true };
 const HISTORY_OPTIONS: Names<HistoryOptions> = { fromRevision: true, toRevision: true, limit: true, ...READ_OPTIONS };
 const HISTORY_CONVERTERS = { ...CONVERTERS, fromRevision: bound, toRevision: bound, limit: bound };
+const DELETE_OPTIONS = { ...WRITE_OPTIONS, where: true } as const;
+const PUT_CALL_OPTIONS = { ...PUT_OPTIONS, ...DELETE_OPTIONS };
 /** In version 0.1.0, `read` passed its options on to `list`. */
 const READ_ONE_OPTIONS = { ...READ_OPTIONS, ...RANGE_OPTIONS };
 
@@ -159,7 +161,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
     value: Bytes,
     options: WriteOptions & PutOptions & WhereOption = {},
   ): Promise<{ readonly revision: number }> {
-    const given = lenientOptions("put", options, { ...PUT_OPTIONS, ...WRITE_OPTIONS, where: true });
+    const given = lenientOptions("put", options, PUT_CALL_OPTIONS);
     const put = putOf(key, value, given);
     const where = whereText(given.where);
     const request: SessionRequest = where === "" ? put : { type: "putWhere", put, where };
@@ -221,7 +223,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
    */
   async delete(what: Bytes | Selection, options: WriteOptions & WhereOption = {}): Promise<Deleted> {
     const selection = typeof what === "string" || isBytes(what) ? { key: what } : what;
-    return deleteRows(this.#backend, selection, lenientOptions("delete", options, { ...WRITE_OPTIONS, where: true }));
+    return deleteRows(this.#backend, selection, lenientOptions("delete", options, DELETE_OPTIONS));
   }
 
   /** Runs `then` if all conditions hold, otherwise `else`; see `op` and `when`. */

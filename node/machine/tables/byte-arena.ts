@@ -1,23 +1,28 @@
 /**
- * Makes small byte arrays cheaply: they share buffers of 8 KiB, because a buffer of its own costs more than everything
- * else a read does. One that is kept keeps its 8 KiB alive.
+ * Makes small byte arrays cheaply: they share buffers, because a buffer of its own costs more than everything else a
+ * read does. An array that is kept keeps its entire buffer alive.
  */
 export class ByteArena {
-  #buffer = new ArrayBuffer(ARENA_BYTES);
+  readonly #bufferBytes: number;
+  #buffer = new ArrayBuffer(0);
+  /** Its length drops to 0 if a program transfers the buffer, and the next allocation then starts a new one. */
+  #bytes = new Uint8Array(0);
   #used = 0;
 
-  /** `length` zeroes that nobody else has. */
+  constructor(bufferBytes = 8192) {
+    this.#bufferBytes = bufferBytes;
+  }
+
+  /** `length` zeroes that nobody else has. They start at a multiple of 8, so copies move whole words. */
   allocate(length: number): Uint8Array {
-    if (length > SHARED_BYTES_MAX) return new Uint8Array(length);
-    if (this.#used + length > ARENA_BYTES) {
-      this.#buffer = new ArrayBuffer(ARENA_BYTES);
+    if (length === 0 || 2 * length > this.#bufferBytes) return new Uint8Array(length);
+    if (this.#used + length > this.#bytes.length) {
+      this.#buffer = new ArrayBuffer(this.#bufferBytes);
+      this.#bytes = new Uint8Array(this.#buffer);
       this.#used = 0;
     }
     const bytes = new Uint8Array(this.#buffer, this.#used, length);
-    this.#used += length;
+    this.#used += (length + 7) & ~7;
     return bytes;
   }
 }
-
-const ARENA_BYTES = 8192;
-const SHARED_BYTES_MAX = ARENA_BYTES / 2;

@@ -1,5 +1,5 @@
 import type { Bytes } from "../commands.ts";
-import { hashOfKey, KeyHints } from "./key-hints.ts";
+import { hashOfKey, type KeyHints } from "./key-hints.ts";
 import { lastingMemory } from "./lasting-memory.ts";
 import { offsetOf, type Slab } from "./slab.ts";
 
@@ -11,13 +11,15 @@ export class KeyTable {
   readonly #slab: Slab;
   readonly #chunks: Uint32Array[] = [];
   readonly #free: number[] = [];
-  readonly #hints = new KeyHints();
+  readonly #hints: KeyHints | undefined;
   #next = 1;
   #count = 0;
   #bytes = 0;
 
-  constructor(slab: Slab) {
+  /** @param hints - only for a table whose keys are read one by one */
+  constructor(slab: Slab, hints?: KeyHints) {
     this.#slab = slab;
+    this.#hints = hints;
   }
 
   get count(): number {
@@ -39,7 +41,7 @@ export class KeyTable {
     words[at + HEAD] = 0;
     words[at + LENGTH] = key.length;
     words[at + WEIGHT] = 0;
-    this.#hints.add(hashOfKey(key, 0, key.length), slot);
+    this.#hints?.add(hashOfKey(key, 0, key.length), slot);
     this.#count += 1;
     this.#bytes += key.length;
     return slot;
@@ -50,7 +52,7 @@ export class KeyTable {
     const length = this.length(slot);
     const address = this.address(slot);
     const offset = offsetOf(address);
-    this.#hints.remove(hashOfKey(this.#slab.bytesAt(address), offset, offset + length), slot);
+    this.#hints?.remove(hashOfKey(this.#slab.bytesAt(address), offset, offset + length), slot);
     this.#slab.free(address, length);
     this.#bytes -= length;
     const at = (slot & CHUNK_MASK) * SLOT_WORDS;
@@ -59,10 +61,9 @@ export class KeyTable {
     this.#count -= 1;
   }
 
-  /** Returns a slot with this key, or 0. Only the tree can prove that a key is absent: see `KeyHints`. */
+  /** Returns a slot that probably has this key, or 0. Only the tree can prove that a key is absent: see `KeyHints`. */
   hinted(key: Bytes): number {
-    const slot = this.#hints.find(hashOfKey(key, 0, key.length));
-    return slot !== 0 && this.compare(slot, key) === 0 ? slot : 0;
+    return this.#hints?.find(hashOfKey(key, 0, key.length)) ?? 0;
   }
 
   /** A copy of the key. */
