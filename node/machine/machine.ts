@@ -238,7 +238,7 @@ export class Machine {
     if (reason !== undefined) return { ...this.#refusal(reason), reason: readReason(reason) };
     const view = this.#store.committedAt(revision);
     const version = this.#store.find(view, key);
-    const rows = version === 0 ? [] : [this.#store.rowInPlace(view, version)];
+    const rows = version === 0 ? [] : [this.#store.rowInPlace(view, version, key)];
     return { ok: true, revision: this.revision, reply: { type: "range", rows, count: rows.length, more: false } };
   }
 

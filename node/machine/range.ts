@@ -41,7 +41,7 @@ export function* readRange(store: Store, view: View, operation: RangeOperation, 
 }
 
 /** A range that is one key. */
-function readSingle(store: Store, view: View, operation: RangeOperation, budget: Budget): RangeReply {
+export function readSingle(store: Store, view: View, operation: RangeOperation, budget: Budget): RangeReply {
   const version = store.find(view, operation.key);
   if (version === 0) return { type: "range", rows: [], count: 0, more: false };
   const shown =

@@ -2,8 +2,10 @@ import { invariant } from "./assert.ts";
 import { Budget, type Sliced } from "./budget.ts";
 import type { Operation, ReadOperation, ReadReply, RefusedReason } from "./commands.ts";
 import { readHistory } from "./history.ts";
+import { isSingleKey } from "./key-range.ts";
 import type { ReadResult, ReadTask } from "./machine-types.ts";
 import { PinnedTask } from "./pinned-task.ts";
+import { readSingle } from "./range.ts";
 import type { ReplyMeter } from "./reply-meter.ts";
 import type { Store, View } from "./store.ts";
 import {
@@ -30,14 +32,24 @@ export function readTask(
   valueBytesMax?: number,
   meter?: ReplyMeter,
 ): ReadTask {
-  const view = valueBytesMax === undefined ? store.committed : { ...store.committed, valueBytesMax };
+  // Rows without values report their length only if the view has a limit, even an infinite one.
+  const isPlain = valueBytesMax === undefined || (valueBytesMax === Infinity && operation.type === "range" && !operation.keysOnly);
+  const view = isPlain ? store.committed : { ...store.committed, valueBytesMax };
   const views = new FrozenViews(view, store.compactRevision);
+  const budget = new Budget(meter);
+  if (refused !== undefined) return finished(views.refusal(readReason(refused)));
+  // One key is read at once. A pin would make the next writer copy the nodes on its path.
+  if (operation.type === "range" && isSingleKey(operation)) {
+    const reason = checkRevision(views, operation.revision);
+    if (reason !== undefined) return finished(views.refusal(reason));
+    return finished(views.reply(readSingle(store, views.viewAt(operation.revision), operation, budget)));
+  }
   const pin = operation.type === "history" ? store.pinHistory() : store.pin(oldestToKeep(store, operation));
-  return new PinnedTask(
-    pin,
-    (budget) => (refused === undefined ? read(store, views, operation, budget) : refuse(views, refused)),
-    new Budget(meter),
-  );
+  return new PinnedTask(pin, () => read(store, views, operation, budget), budget);
+}
+
+function finished(result: ReadResult): ReadTask {
+  return { advance: () => result, close: () => undefined };
 }
 
 function* read(store: Store, views: FrozenViews, operation: ReadOperation, budget: Budget): Sliced<ReadResult> {
@@ -55,11 +67,6 @@ function* read(store: Store, views: FrozenViews, operation: ReadOperation, budge
   const refused = checkPlan(store, views, plan);
   if (refused !== undefined) return views.refusal(readReason(refused));
   return views.reply(yield* applyPlan(store, views, plan, budget));
-}
-
-// eslint-disable-next-line require-yield -- a read without work is still a generator, as its caller expects
-function* refuse(views: FrozenViews, refused: RefusedReason): Sliced<ReadResult> {
-  return views.refusal(readReason(refused));
 }
 
 /** The states that could be read at one moment. */

@@ -41,12 +41,16 @@ export class RowMaker {
   }
 
   /** Its bytes are those of the slab: valid only while the version is kept. */
-  inPlace(version: number): KeyValue {
-    const { keys, versions, slab } = this.#tables;
-    const slot = versions.key(version);
-    const key = slab.view(keys.address(slot), keys.length(slot));
+  inPlace(version: number, key = this.#keyInPlace(version)): KeyValue {
+    const { versions, slab } = this.#tables;
     const value = slab.view(versions.valueAddress(version), versions.valueLength(version));
     return this.#rowOf(version, key, value, versions.isCompressed(version));
+  }
+
+  #keyInPlace(version: number): Bytes {
+    const { keys, versions, slab } = this.#tables;
+    const slot = versions.key(version);
+    return slab.view(keys.address(slot), keys.length(slot));
   }
 
   #rowOf(version: number, key: Bytes, value: Bytes, compressed: boolean): KeyValue {

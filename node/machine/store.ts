@@ -271,8 +271,8 @@ export class Store {
   }
 
   /** Like `rowIn`, but without copies: valid only while the version is kept. */
-  rowInPlace(view: View, version: number): KeyValue {
-    return this.#withTtl(view, version, this.#rowMaker.inPlace(version));
+  rowInPlace(view: View, version: number, key?: Bytes): KeyValue {
+    return this.#withTtl(view, version, this.#rowMaker.inPlace(version, key));
   }
 
   /** A row that a reader of the view sees, with what is left of its time when it has an end. */

@@ -85,11 +85,12 @@ export class Store extends KeyValueStore {
     const request = this.#events.begin("embed", "get");
     try {
       const revision = options === undefined ? 0 : lenientOptions("get", options, GET_OPTIONS, GET_CONVERTERS).revision;
-      const result = this.#node.getLocal(bytesOf(key), wholeNumber("revision", revision ?? 0));
+      const bytes = bytesOf(key);
+      const result = this.#node.getLocal(bytes, wholeNumber("revision", revision ?? 0));
       const reply = result.ok && result.reply.type === "range" ? result.reply : answerOf(result, "range").reply;
       const row = reply.rows[0];
       request.end(GOOD);
-      return row === undefined ? undefined : new Row(row, this.#parts.pool);
+      return row === undefined ? undefined : new Row(row, this.#parts.pool, typeof key === "string" ? bytes : undefined);
     } catch (error) {
       request.end(problemOf(error).status);
       throw error;

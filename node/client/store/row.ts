@@ -30,9 +30,12 @@ export class Row {
   /** Media type of the value, as given in the put. */
   readonly contentType: string | undefined;
 
-  /** @param pool - without one, the key and the value each get their own buffer */
-  constructor(row: KeyValue, pool?: BytePool) {
-    this.keyBytes = copyOf(row.key, pool);
+  /**
+   * @param pool - without one, the key and the value each get their own buffer
+   * @param keyBytes - a copy of the key that the row may keep
+   */
+  constructor(row: KeyValue, pool?: BytePool, keyBytes = copyOf(row.key, pool)) {
+    this.keyBytes = keyBytes;
     this.value = copyOf(row.value, pool);
     this.valueBytes = row.valueBytes ?? row.value.length;
     this.createRevision = row.createRevision;
