@@ -95,6 +95,11 @@ export function checkRead(operation: ReadOperation, limits: MachineLimits): Refu
   return checkCommand(operation, limits);
 }
 
+/** Why a read of one key has no valid shape, or undefined. */
+export function checkGet(key: Bytes, revision: number, limits: MachineLimits): RefusedReason | undefined {
+  return Number.isSafeInteger(revision) ? checkRangeKey(key, NO_END, limits) : "numberInvalid";
+}
+
 function checkOperation(
   operation: Operation,
   limits: MachineLimits,

@@ -15,7 +15,7 @@ import { isKeyed, once } from "./idempotent.ts";
 import { checkStore } from "./invariants.ts";
 import { applyLease, checkLease, type LeaseCommand } from "./lease-commands.ts";
 import type { LeaseView } from "./tables/leases.ts";
-import { checkCommand, checkLimits, checkRead } from "./limits.ts";
+import { checkCommand, checkGet, checkLimits, checkRead } from "./limits.ts";
 import { StoreLoader } from "./pages/loader.ts";
 import type {
   EntryContext,
@@ -29,7 +29,6 @@ import type {
 } from "./machine-types.ts";
 import { administer } from "./admin-commands.ts";
 import { type Alarm, type AwaitedMember, Members } from "./tables/members.ts";
-import { singleKeyRange } from "./range.ts";
 import { readReason, readTask } from "./read-task.ts";
 import { meterOfWrite, type ReplyMeter } from "./reply-meter.ts";
 import { Rows } from "./scan.ts";
@@ -233,8 +232,7 @@ export class Machine {
 
   /** Reads one key at once; revision 0 is the current one. The row points into the store: copy it before the next `sweep`. */
   get(key: Uint8Array, revision = 0): ReadResult {
-    const operation = singleKeyRange(key, revision);
-    const reason = checkCommand(operation, this.#options.limits) ?? checkRevision(this.#store, revision);
+    const reason = checkGet(key, revision, this.#options.limits) ?? checkRevision(this.#store, revision);
     if (reason !== undefined) return { ...this.#refusal(reason), reason: readReason(reason) };
     const view = this.#store.committedAt(revision);
     const version = this.#store.find(view, key);

@@ -33,7 +33,8 @@ export function readTask(
   meter?: ReplyMeter,
 ): ReadTask {
   // Rows without values report their length only if the view has a limit, even an infinite one.
-  const isPlain = valueBytesMax === undefined || (valueBytesMax === Infinity && operation.type === "range" && !operation.keysOnly);
+  const isPlain =
+    valueBytesMax === undefined || (valueBytesMax === Infinity && operation.type === "range" && !operation.keysOnly);
   const view = isPlain ? store.committed : { ...store.committed, valueBytesMax };
   const views = new FrozenViews(view, store.compactRevision);
   const budget = new Budget(meter);

@@ -41,6 +41,39 @@ describe("a store in memory", () => {
     expect(store.get(Buffer.from(key))?.text()).toBe("v".repeat(length));
   });
 
+  test("with pooledBuffers, rows share a buffer that the store does not use", async () => {
+    const store = await start({ memory: true, pooledBuffers: true });
+    const long = "v".repeat(100_000);
+    await store.txn({ then: [op.put("a", "one"), op.put("b", "two"), op.put("long", long)] });
+    const texts = async () => (await store.list({ prefix: "" })).map((row) => row.text());
+    const rows = [store.get("a")!, (await store.read("b"))!, ...(await store.list({ from: "a", to: "c" }))];
+    expect(new Set(rows.map(({ value }) => value.buffer)).size).toBe(1);
+    expect(store.get("long")?.text()).toBe(long);
+
+    await store.put("a", "new");
+    await store.compact(store.status().revision);
+    expect(rows.map((row) => `${row.key}=${row.text()}`)).toEqual(["a=one", "b=two", "a=one", "b=two"]);
+    const buffer = rows[0]!.value.buffer as ArrayBuffer;
+    const pending = texts();
+    new Uint8Array(buffer).subarray(0, rows[3]!.value.byteOffset + 3).fill(1);
+    expect(await pending).toEqual(["new", "two", long]);
+    structuredClone(buffer, { transfer: [buffer] });
+    expect(await texts()).toEqual(["new", "two", long]);
+    await expect(start({ memory: true, pooledBuffers: "yes" as never })).rejects.toThrow("expected true or false");
+  });
+
+  test("keeps working after the buffer of a row from a txn was transferred", async () => {
+    const store = await start({ memory: true });
+    await store.put("a", "one");
+    const swap = async (value: string) =>
+      (await store.txn({ then: [op.put("a", value, { previous: true })] })).replies[0] as {
+        previous: { value: Uint8Array };
+      };
+    const buffer = (await swap("two")).previous.value.buffer as ArrayBuffer;
+    structuredClone(buffer, { transfer: [buffer] });
+    expect(Buffer.from((await swap("three")).previous.value).toString()).toBe("two");
+  });
+
   test("reads at once what it wrote", async () => {
     const store = await start({ memory: true });
     const { revision } = await store.put("flags/a", "on");

@@ -90,7 +90,9 @@ export class Store extends KeyValueStore {
       const reply = result.ok && result.reply.type === "range" ? result.reply : answerOf(result, "range").reply;
       const row = reply.rows[0];
       request.end(GOOD);
-      return row === undefined ? undefined : new Row(row, this.#parts.pool, typeof key === "string" ? bytes : undefined);
+      return row === undefined
+        ? undefined
+        : new Row(row, this.#parts.pool, typeof key === "string" ? bytes : undefined);
     } catch (error) {
       request.end(problemOf(error).status);
       throw error;
