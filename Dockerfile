@@ -14,9 +14,7 @@ RUN npm run build:program && npm run build:console && npm run build:docs && \
 
 FROM node:24-bookworm-slim
 ENV NODE_ENV=production \
-    NODE_OPTIONS=--max-semi-space-size=16 \
     NODE_COMPILE_CACHE=/concord/compiled \
-    UV_THREADPOOL_SIZE=16 \
     MALLOC_ARENA_MAX=2
 WORKDIR /concord
 COPY package.json LICENSE ./

@@ -13,6 +13,9 @@ const LAUNCHER_VARIABLE = "_CONCORD_LAUNCHER_PID";
 /** The signals that people and service managers send. systemd's watchdog sends SIGABRT. */
 const FORWARDED_SIGNALS = ["SIGHUP", "SIGINT", "SIGQUIT", "SIGABRT", "SIGUSR1", "SIGUSR2", "SIGTERM"];
 const PARENT_CHECK_MS = 250;
+/** A young generation of V8's default size, 64 MiB, is no faster and takes about 100 MB more memory: see adr/0005. */
+const YOUNG_GENERATION_BYTES = 16 << 20;
+const YOUNG_GENERATION_CHECK_MS = 100;
 
 if (process.env.npm_lifecycle_event === "npx" && /^\W?concord\W?$/.test(process.env.npm_lifecycle_script)) endWithNpx();
 if (Number(process.versions.node.split(".")[0]) < NODE_MAJOR) await handOver();
@@ -20,6 +23,9 @@ else await run();
 
 async function run() {
   if (process.send && process.env[LAUNCHER_VARIABLE]) endWithLauncher();
+  // libuv reads this when it first needs a thread. With its default of 4, a disk sync could wait behind slow DNS lookups.
+  process.env.UV_THREADPOOL_SIZE ??= "16";
+  limitYoungGeneration();
   builtin("node:module").enableCompileCache();
   const { existsSync } = builtin("node:fs");
   const program = programFor(process.argv.slice(2));
@@ -34,6 +40,20 @@ async function run() {
   }
   const { main } = await import(entry.href);
   process.exitCode = await main(process.argv.slice(2), process.env);
+}
+
+/** V8 reads `--max-semi-space-size` only at startup, but it reads the growth factor whenever the generation grows. */
+function limitYoungGeneration() {
+  if (/--max[-_]semi[-_]space[-_]size/.test([...process.execArgv, process.env.NODE_OPTIONS].join(" "))) return;
+  let growthFactor = 2;
+  setInterval(() => {
+    const v8 = builtin("node:v8");
+    const young = v8.getHeapSpaceStatistics().find((space) => space.space_name === "new_space");
+    // The generation shrinks when the process is idle, and may then grow again.
+    const factor = young.space_used_size + young.space_available_size > YOUNG_GENERATION_BYTES * 0.7 ? 1 : 2;
+    if (factor !== growthFactor) v8.setFlagsFromString(`--semi-space-growth-factor=${factor}`);
+    growthFactor = factor;
+  }, YOUNG_GENERATION_CHECK_MS).unref();
 }
 
 function programFor(words) {
@@ -91,13 +111,13 @@ async function handOver() {
     return;
   }
   const heapFlags = process.execArgv.filter((flag) => /^--max[-_](old|semi)[-_]space[-_]size=/.test(flag));
-  const argv = ["--max-semi-space-size=16", ...heapFlags, file("./concord.js"), ...process.argv.slice(2)];
+  const argv = [...heapFlags, file("./concord.js"), ...process.argv.slice(2)];
   // The listeners come first, so that no signal can end the launcher alone.
   const forward = (signal) => child.kill(signal);
   for (const signal of FORWARDED_SIGNALS) process.on(signal, forward);
   const child = spawn(node, argv, {
     stdio: [...inheritedDescriptors(existsSync), "ipc"],
-    env: { UV_THREADPOOL_SIZE: "16", MALLOC_ARENA_MAX: "2", ...process.env, [LAUNCHER_VARIABLE]: String(process.pid) },
+    env: { MALLOC_ARENA_MAX: "2", ...process.env, [LAUNCHER_VARIABLE]: String(process.pid) },
   });
   child.on("message", ({ notify }) => notifyServiceManager(notify, createRequire(import.meta.url)));
   child.on("error", (error) => {

@@ -69,10 +69,9 @@ export function startMember(member: LocalMember, all: readonly LocalMember[]): C
   mkdirSync(member.dataDir, { recursive: true, mode: 0o700 });
   const log = openSync(member.logFile, "a");
   const launcher = packagePath("node/cli/concord.js");
-  const child = spawn(process.execPath, ["--max-semi-space-size=16", launcher, ...memberArguments(member, all)], {
+  const child = spawn(process.execPath, [launcher, ...memberArguments(member, all)], {
     stdio: ["ignore", log, log, "ipc"],
     env: {
-      UV_THREADPOOL_SIZE: "16",
       MALLOC_ARENA_MAX: "2",
       ...process.env,
       // The member ends with this process, which alone reports to a service manager.
