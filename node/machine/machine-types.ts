@@ -94,10 +94,12 @@ export interface FrozenState {
   /** Encoded meta: revisions, members, founding, alarms, machine version, cluster time. */
   readonly meta: Uint8Array;
   /**
-   * The next pages in key order, about `bytes` of them; with `onlyDirty`, those changed since the last committed
-   * checkpoint. Empty while a long history is being measured, and undefined at the end.
+   * The next pages, about `bytes` of them; with `onlyDirty`, those changed since the last committed checkpoint. Empty
+   * after a step that has produced nothing yet, and undefined at the end.
    */
   nextPages(bytes: number): readonly PageBytes[] | undefined;
+  /** Estimates the size of the key pages that `nextPages` returns, and of all key pages. */
+  estimate(): { readonly includedBytes: number; readonly totalBytes: number };
   /** Page numbers that are gone since the last committed checkpoint. Complete once all pages were taken. */
   readonly removedPages: readonly number[];
   close(): void;

@@ -38,7 +38,7 @@ import type { Replica } from "./replica/replica.ts";
 import { admitWrite, readWithinMemory } from "./response-memory.ts";
 import type { Done } from "./settled.ts";
 import { RunningWatch } from "./watches/running-watch.ts";
-import { snapshotChunks } from "./replica/snapshot-chunks.ts";
+import { backupChunks } from "./replica/snapshot-chunks.ts";
 import { decompressRow, type ValueCompression } from "./value-compression.ts";
 
 const TIMEOUT_MS = 5_000;
@@ -263,10 +263,7 @@ export class ConcordNode implements NodeApi {
     const term = core.termAt(machine.appliedIndex);
     if (term === undefined) throw new ConcordError("CONCORD_UNHEALTHY", "This member has no whole state yet");
     replica.events.snapshot("taken", "", machine.appliedIndex);
-    for (const chunks of snapshotChunks(machine, term)) {
-      yield* chunks;
-      await this.#turn();
-    }
+    yield* backupChunks(replica, term);
   }
 
   log(after: number, { uncommitted }: { readonly uncommitted: boolean }): AsyncIterable<Uint8Array> {

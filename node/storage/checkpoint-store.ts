@@ -28,6 +28,9 @@ export type LoadedCheckpoint =
   | { readonly type: "damaged"; readonly reason: string }
   | { readonly type: "failed"; readonly error: ConcordError };
 
+/** Receives the bytes of a finished slice of work, and calls `next` when the next slice may begin. */
+export type Pace = (bytes: number, next: () => void) => void;
+
 /** Completions come later than the call, one for each, in the order of the calls. */
 export interface CheckpointStore {
   /**
@@ -37,9 +40,10 @@ export interface CheckpointStore {
   load(onPages: (pages: readonly Page[]) => void, done: (result: LoadedCheckpoint) => void): void;
   /**
    * Reads the last committed checkpoint back from its files and verifies it as `load` does, without handing out pages.
-   * Only after `loaded` may the log before the checkpoint go. Not while a writer is open.
+   * Only after `loaded` may the log before the checkpoint go. Not while a writer is open. A store that reads in
+   * slices calls `pace` after each.
    */
-  verify(done: (result: LoadedCheckpoint) => void): void;
+  verify(done: (result: LoadedCheckpoint) => void, pace?: Pace): void;
   /** Starts a write on top of the last committed checkpoint; one at a time. Writes to a damaged store fail. */
   begin(): CheckpointWriter;
   /** Bytes of all pages of the last committed checkpoint; 0 until it was loaded. */

@@ -24,8 +24,16 @@ export function logSizes({ totalBytes }: Room): Pick<WalOptions, "segmentBytes" 
   let segmentBytes = SEGMENT_BYTES_MAX;
   while (segmentBytes > SEGMENT_BYTES_MIN && segmentBytes > totalBytes / 32) segmentBytes /= 2;
   const bytesMax = LOG_SHARE * totalBytes;
-  const checkpointLogBytes = Math.min(CHECKPOINT_LOG_BYTES_MAX, Math.floor(CHECKPOINT_SHARE * bytesMax));
-  return { segmentBytes, bytesMax, checkpointLogBytes };
+  return {
+    segmentBytes,
+    bytesMax,
+    checkpointLogBytes: Math.min(CHECKPOINT_LOG_BYTES_MAX, checkpointSpanMax(totalBytes)),
+  };
+}
+
+/** The most that the log on a volume of this size should grow from the start of one checkpoint to the next. */
+export function checkpointSpanMax(totalBytes: number): number {
+  return Math.floor(CHECKPOINT_SHARE * LOG_SHARE * totalBytes);
 }
 
 export function roomAt(path: string): Room {

@@ -181,6 +181,7 @@ export class SimNode {
       logEntriesKept: this.#settings.logEntriesKept,
       replica: {
         checkpointEntries: this.#settings.checkpointEntries,
+        checkpointLogBytes: this.#settings.checkpointLogBytes,
         onApplied: (entry, machine) => this.#events.applied(this, entry, machine),
       },
       onFatal: ended,

@@ -19,6 +19,8 @@ export interface Settings {
   /** Segments that a log may have; Infinity: as on a large volume. */
   readonly segmentsMax: number;
   readonly checkpointEntries: number;
+  /** A small value makes members replace their checkpoints, as they do with large stores. */
+  readonly checkpointLogBytes: number;
   /** Behind a checkpoint; who lags further gets a snapshot. */
   readonly logEntriesKept: number;
   /** Mean time between two faults of each kind, ms; Infinity for never. */
@@ -89,6 +91,7 @@ export const SPLIT_PAGES: Partial<Settings> = {
   pageBytesMax: 1_000,
   compactEveryMs: 1_000,
   checkpointEntries: 10,
+  checkpointLogBytes: 32 << 20,
   logEntriesKept: 20,
   durationMs: 5_000,
 };
@@ -120,6 +123,7 @@ export function drawSettings(random: Prng): Settings {
     segmentBytes: random.pick([16 << 10, 16 << 10, 64 << 10]),
     segmentsMax: Infinity,
     checkpointEntries: random.pick([10, 50, 300]),
+    checkpointLogBytes: 32 << 20,
     logEntriesKept: random.fork("log entries kept").pick([1, 20, 200, 10_000]),
     crashEveryMs: fault(1_500, 0.8),
     powerLossEveryMs: fault(2_500, 0.6),

@@ -62,6 +62,10 @@ test(`pages in parts survive crashes and snapshots, seeds 1 to ${FIXED_SEEDS}`, 
   for (let seed = 1; seed <= FIXED_SEEDS; seed += 1) run(String(seed), SPLIT_PAGES);
 });
 
+test(`checkpoints that replace each other survive crashes and snapshots, seeds 1 to ${FRESH_SEEDS}`, () => {
+  for (let seed = 1; seed <= FRESH_SEEDS; seed += 1) run(String(seed), { checkpointLogBytes: 2048 });
+});
+
 // A log that is full waits for a checkpoint, and asks for one long before it would be due.
 test(`logs on small volumes, seeds 1 to ${FRESH_SEEDS}`, () => {
   for (let seed = 1; seed <= FRESH_SEEDS; seed += 1)

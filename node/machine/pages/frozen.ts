@@ -4,13 +4,14 @@ import { encodeParts, RUN_VERSIONS } from "./large-page.ts";
 import { LeasePages } from "./lease-pages.ts";
 import type { FrozenLeases } from "../tables/leases.ts";
 import type { FrozenState, PageBytes } from "../machine-types.ts";
+import { inPageOrder } from "./page-order.ts";
 import { type Meta, encodeMeta } from "./meta.ts";
 import { PageWriter } from "./page-bytes.ts";
 import { encodePage, type PageMoment } from "./pages.ts";
 import type { Pin } from "../tables/pins.ts";
 import { PAGE_VERSION_BYTES } from "./page-sizes.ts";
 import type { Store } from "../store.ts";
-import { LeafCursor } from "../tables/tree-node.ts";
+import { type Leaf, LeafCursor, type Node } from "../tables/tree-node.ts";
 import { RecordPages, recordPage } from "./write-record-pages.ts";
 import { SessionPages } from "./write-session-pages.ts";
 
@@ -82,7 +83,7 @@ export class FrozenStore implements FrozenState {
   readonly #partCounts = new Map<number, number>();
   readonly #keyPages = this.#encodeLeaves();
   readonly #pin: Pin;
-  readonly #cursor: LeafCursor;
+  readonly #root: Node;
   /** Leaves stamped in this epoch or before are left out. */
   readonly #cleanEpoch: number;
   readonly #writer = new PageWriter();
@@ -90,6 +91,7 @@ export class FrozenStore implements FrozenState {
   readonly #records: RecordPages;
   readonly #sessions: SessionPages;
   readonly #access: AccessPages;
+  #hasKeyPages = true;
   #closed = false;
 
   /** `clean`: epochs of the last committed checkpoint, to page out what changed since; `NOTHING_CLEAN` for everything. */
@@ -101,7 +103,7 @@ export class FrozenStore implements FrozenState {
     this.appliedIndex = meta.appliedIndex;
     this.meta = encodeMeta(meta);
     this.#cleanEpoch = clean.tree;
-    this.#cursor = new LeafCursor(store.committed.root, store.keys);
+    this.#root = store.committed.root;
     this.#pin = store.pinHistory();
     this.#moment = { revision: meta.revision, compactRevision: meta.compactRevision, ends: store.ends.freeze() };
     const leases: FrozenLeases = store.leases.freeze();
@@ -126,11 +128,23 @@ export class FrozenStore implements FrozenState {
   /** Whether all pages were taken. */
   get isDrained(): boolean {
     const tables = [this.#leases, this.#records, this.#sessions, this.#access];
-    return this.#cursor.leaf === undefined && tables.every(({ isDrained }) => isDrained);
+    return !this.#hasKeyPages && tables.every(({ isDrained }) => isDrained);
   }
 
   isOf(store: Store): boolean {
     return this.#store === store;
+  }
+
+  estimate(): ReturnType<FrozenState["estimate"]> {
+    const { keys, changes, versions } = this.#store;
+    let [included, total] = [0, 0];
+    for (const cursor = new LeafCursor(this.#root, keys); cursor.leaf !== undefined; cursor.advance()) {
+      total += cursor.leaf.weight;
+      if (this.#includes(cursor.leaf)) included += cursor.leaf.weight;
+    }
+    // Weights still count the versions that wait for the sweep, about one for each compacted change.
+    const share = Math.max(keys.count, versions.count - (changes.compacted - changes.swept)) / (versions.count || 1);
+    return { includedBytes: included * share, totalBytes: total * share };
   }
 
   nextPages(bytes: number): readonly PageBytes[] | undefined {
@@ -168,15 +182,21 @@ export class FrozenStore implements FrozenState {
   /** Yields the pages and parts of the changed leaves, and undefined after a step that has produced nothing yet. */
   *#encodeLeaves(): Generator<PageBytes | undefined, undefined> {
     const store = this.#store;
-    for (let { leaf } = this.#cursor; leaf !== undefined; leaf = this.#cursor.leaf) {
-      const isDirty = leaf.stamp > this.#cleanEpoch;
-      const isLarge = isDirty && this.#maySplit && leaf.weight > store.splitPages.bytesMax;
+    for (const leaf of inPageOrder(new LeafCursor(this.#root, store.keys), (each) => this.#includes(each))) {
+      if (leaf === undefined) {
+        yield;
+        continue;
+      }
+      const isLarge = this.#maySplit && leaf.weight > store.splitPages.bytesMax;
       const parts = isLarge ? yield* encodeParts(store, leaf, this.#moment) : 0;
-      this.#cursor.advance();
-      if (!isDirty) continue;
       this.#noteParts(leaf.page, parts);
       if (parts === 0) yield { number: leaf.page, bytes: encodePage(store, leaf, this.#moment, this.#writer) };
     }
+    this.#hasKeyPages = false;
+  }
+
+  #includes(leaf: Leaf): boolean {
+    return leaf.stamp > this.#cleanEpoch;
   }
 
   #noteParts(page: number, count: number): void {

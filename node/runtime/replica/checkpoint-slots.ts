@@ -47,7 +47,7 @@ export class CheckpointSlots {
     this.#current = slot;
     const removeOthers = (): void => {
       const others = this.#factory.list().filter((name) => name !== slot.directory);
-      this.#destroy(others, done);
+      this.#destroy(others, () => this.#current === slot, done);
     };
     if (old === undefined || old.directory === slot.directory) removeOthers();
     else old.store.close(removeOthers);
@@ -65,7 +65,7 @@ export class CheckpointSlots {
 
   /** Removes a slot that was never current: what it holds was never the state of this member. */
   discard(slot: CheckpointSlot, done: () => void): void {
-    slot.store.close(() => this.#destroy([slot.directory], done));
+    slot.store.close(() => this.#factory.destroy(slot.directory, () => done()));
   }
 
   close(done: () => void): void {
@@ -75,9 +75,10 @@ export class CheckpointSlots {
     else current.store.close(() => done());
   }
 
-  #destroy(directories: readonly string[], done: () => void): void {
+  /** Stops once another slot has become current, because that one may be among the directories. */
+  #destroy(directories: readonly string[], isCurrent: () => boolean, done: () => void): void {
     const [first, ...rest] = directories;
-    if (first === undefined) done();
-    else this.#factory.destroy(first, () => this.#destroy(rest, done));
+    if (first === undefined || !isCurrent()) done();
+    else this.#factory.destroy(first, () => this.#destroy(rest, isCurrent, done));
   }
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { MemoryCheckpoints } from "../../storage/memory/checkpoint-store.ts";
 import type { CheckpointStore } from "../../storage/checkpoint-store.ts";
-import { paced, writeFrozen } from "./checkpoint-writing.ts";
+import { writeFrozen } from "./checkpoint-writing.ts";
 
 // On a full disk the last step is the one that fails, and the next try needs the store again.
 test("a write whose commit fails is given up: the store takes the next one", async () => {
@@ -17,6 +17,7 @@ test("a write whose commit fails is given up: the store takes the next one", asy
     meta: new Uint8Array(1),
     removedPages: [],
     nextPages: () => undefined,
+    estimate: () => ({ includedBytes: 0, totalBytes: 0 }),
   };
   const write = (): Promise<Error | undefined> =>
     new Promise((resolve) => {
@@ -29,16 +30,4 @@ test("a write whose commit fails is given up: the store takes the next one", asy
     });
   expect((await write())?.message).toBe("ENOSPC");
   expect((await write())?.message).toBe("ENOSPC");
-});
-
-test("a checkpoint pauses between slices once it is large, until it becomes urgent", () => {
-  const pauses: number[] = [];
-  const environment = {
-    now: () => 0,
-    defer: () => void pauses.push(0),
-    timer: (ms: number) => (pauses.push(ms), () => undefined),
-  };
-  const scheduler = paced(environment, () => pauses.length < 6);
-  for (let slice = 0; slice < 8; slice += 1) scheduler.defer(() => undefined);
-  expect(pauses).toEqual([0, 0, 0, 0, 20, 20, 0, 0]);
 });

@@ -1,30 +1,15 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { FrozenState } from "../../machine/machine.ts";
 import type { SnapshotMeta } from "../../raft/types.ts";
-import type { CheckpointWriter } from "../../storage/checkpoint-store.ts";
+import type { CheckpointWriter, Pace } from "../../storage/checkpoint-store.ts";
 import type { CheckpointSlot, CheckpointSlots } from "./checkpoint-slots.ts";
 import type { Environment } from "../environment.ts";
 
 /** Bytes of pages encoded in one slice, about 1 ms. */
-const SLICE_BYTES = 512 << 10;
-/** A paced checkpoint writes up to 25 MB a second. A small one ends before the first pause. */
-const SLICE_PAUSE_MS = 20;
-const UNPACED_SLICES = 4;
+const SLICE_BYTES = 256 << 10;
 
-type Scheduler = Pick<Environment, "defer" | "now">;
-
-/** Pauses between slices while it may, because at full speed a checkpoint keeps two threads busy and delays requests. */
-export function paced(environment: Scheduler & Pick<Environment, "timer">, mayPause: () => boolean): Scheduler {
-  let slices = 0;
-  return {
-    now: () => environment.now(),
-    defer(slice) {
-      slices += 1;
-      if (slices > UNPACED_SLICES && mayPause()) environment.timer(SLICE_PAUSE_MS, slice);
-      else environment.defer(slice);
-    },
-  };
-}
+/** Without a `pace`, each slice follows in the next iteration of the event loop. */
+type Scheduler = Pick<Environment, "now"> & (Pick<Environment, "defer"> | { readonly pace: Pace });
 
 /** Writes a whole state into a checkpoint of its own. What fails leaves none. */
 export function writeWholeCheckpoint(
@@ -59,10 +44,7 @@ export function writeFrozen(
     writer.abort();
     done(error);
   };
-  const next = (error: Error | undefined): void => {
-    if (error !== undefined) fail(error);
-    else environment.defer(slice);
-  };
+  const pace: Pace = "pace" in environment ? environment.pace : (_, next) => environment.defer(next);
   const slice = (): void => {
     if (cancelled()) {
       writer.abort();
@@ -71,7 +53,8 @@ export function writeFrozen(
     }
     const pages = frozen.nextPages(SLICE_BYTES);
     if (pages !== undefined) {
-      writer.put(pages, next);
+      const bytes = pages.reduce((sum, page) => sum + page.bytes.length, 0);
+      writer.put(pages, (error) => (error === undefined ? pace(bytes, slice) : fail(error)));
       return;
     }
     writer.remove(frozen.removedPages, (error) => {

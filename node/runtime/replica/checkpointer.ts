@@ -1,20 +1,29 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { FrozenState, Machine } from "../../machine/machine.ts";
 import type { Entry, SnapshotMeta } from "../../raft/types.ts";
-import type { LoadedCheckpoint } from "../../storage/checkpoint-store.ts";
+import type { LoadedCheckpoint, Pace } from "../../storage/checkpoint-store.ts";
 import type { CheckpointPointer, LogStore } from "../../storage/log-store.ts";
+import { checkpointSpanMax } from "../../storage/volume.ts";
+import { paced } from "./checkpoint-pace.ts";
 import type { CheckpointSlot, CheckpointSlots } from "./checkpoint-slots.ts";
-import { paced, writeFrozen, writeWholeCheckpoint } from "./checkpoint-writing.ts";
+import { writeFrozen, writeWholeCheckpoint } from "./checkpoint-writing.ts";
 import { membersConfiguration } from "./members-configuration.ts";
 import type { Replica } from "./replica.ts";
+import { WriteLoad } from "./write-load.ts";
 
-/**
- * A checkpoint follows this much log, so that a restart replays about as much: half a second of work. Sooner would cost
- * more than the writes themselves, as random writes change nearly every page of a small store in a moment (measured: a
- * checkpoint every 10 000 entries halves the throughput).
- */
+/** A checkpoint is due after this much log, an _interval_, which a restart replays in about half a second. */
 const LOG_BYTES = 32 << 20;
 const LOG_ENTRIES = 100_000;
+/** Under load a checkpoint takes one interval, and more log in proportion to its size: see adr/0043. */
+const SPAN_COST_SHARE = 1 / 2;
+/** A restart loads up to two such spans into memory and applies them, which must fit into the unused quota. */
+const SPAN_FREE_QUOTA_SHARE = 1 / 6;
+/** Reading a byte back takes about a quarter of the time of writing it. */
+const READ_COST = 1 / 4;
+/** The log in memory is trimmed whenever it has grown by this share of an interval. */
+const TRIM_SHARE = 1 / 16;
+/** The log is dropped in whole groups, so the entries that a restart finds are divided. */
+const GROUP_ENTRIES_MAX = 4096;
 /** A shorter log is written up too once it is quiet: then a restart has next to nothing to replay, and memory is let go. */
 const QUIET_LOG_BYTES = 1 << 20;
 const QUIET_MS = 2_000;
@@ -38,16 +47,19 @@ interface Written {
   readonly machine: Machine;
   readonly frozen: FrozenState;
   readonly meta: SnapshotMeta;
+  readonly pace: Pace;
 }
 
 interface LoggedGroup {
-  readonly lastIndex: number;
+  /** The index before its first entry. */
+  readonly after: number;
   readonly entries: number;
   readonly bytes: number;
 }
 
 /** Writes the machine's changed pages to the checkpoint store as the log grows, and lets go of the log behind. */
 export class Checkpointer {
+  readonly load: WriteLoad;
   readonly #replica: Replica;
   readonly #slots: CheckpointSlots;
   readonly #log: LogStore;
@@ -55,7 +67,7 @@ export class Checkpointer {
   #groups: LoggedGroup[] = [];
   #bytes = 0;
   #entries = 0;
-  #loggedAt = 0;
+  #untrimmedIntervals = 0;
   /** Of the last checkpoint that was written. */
   #index = 0;
   #failing = false;
@@ -70,6 +82,7 @@ export class Checkpointer {
 
   /** @param switching - whether a snapshot from the leader is about to take the place of the state */
   constructor(replica: Replica, slots: CheckpointSlots, log: LogStore, switching: () => boolean) {
+    this.load = new WriteLoad(replica.environment);
     this.#replica = replica;
     this.#slots = slots;
     this.#log = log;
@@ -82,25 +95,27 @@ export class Checkpointer {
 
   /** Entries went to the log. */
   logged(entries: readonly Entry[]): void {
-    const last = entries.at(-1);
-    if (last === undefined) return;
-    let bytes = 0;
-    for (const { data } of entries) bytes += data.length;
-    this.#groups.push({ lastIndex: last.index, entries: entries.length, bytes });
-    this.#bytes += bytes;
-    this.#entries += entries.length;
-    this.#loggedAt = this.#replica.environment.now();
+    for (let from = 0; from < entries.length; from += GROUP_ENTRIES_MAX) {
+      const count = Math.min(GROUP_ENTRIES_MAX, entries.length - from);
+      let bytes = 0;
+      for (let at = from; at < from + count; at += 1) bytes += (entries[at] as Entry).data.length;
+      this.#groups.push({ after: (entries[from] as Entry).index - 1, entries: count, bytes });
+      this.#bytes += bytes;
+      this.#entries += count;
+      this.#untrimmedIntervals += this.#intervalsOf(count, bytes);
+      this.load.add(count, bytes);
+    }
   }
 
   maybeStart(): void {
+    if (this.#untrimmedIntervals >= TRIM_SHARE) this.#trimMemory();
     if (this.#running || this.#stopped || !this.#replica.betweenEntries) return;
-    const { options, environment, machine } = this.#replica;
+    const { environment, machine } = this.#replica;
     const due =
       this.#damaged ||
       (this.#log.full && machine.appliedIndex > this.#index) ||
-      this.#bytes >= this.#logBytes ||
-      this.#entries >= (options.checkpointEntries ?? LOG_ENTRIES) ||
-      (this.#bytes >= QUIET_LOG_BYTES && environment.now() - this.#loggedAt >= QUIET_MS);
+      this.#intervalsOf(this.#entries, this.#bytes) >= 1 ||
+      (this.#bytes >= QUIET_LOG_BYTES && this.load.idleMs >= QUIET_MS);
     if (!due || environment.now() < this.#retryAt) return;
     // Release 0.1.0 deletes a checkpoint that it cannot read, so the log must stop it first.
     if (this.#log.format < machine.logFormat) this.#log.raiseFormat(machine.logFormat);
@@ -140,8 +155,7 @@ export class Checkpointer {
     const meta = { index: machine.appliedIndex, term, configuration: membersConfiguration(machine.members()) };
     const [bytes, entries] = [this.#bytes, this.#entries];
     this.#running = true;
-    const whole = this.#damaged || this.#isCrowded(current);
-    const frozen = machine.freeze({ onlyDirty: !whole });
+    const { frozen, whole, costBytes } = this.#freeze(current);
     const over = this.#replica.events.checkpoint(meta.index);
     const finish = (error: Error | undefined, commitMs?: number): void => {
       frozen.close();
@@ -156,9 +170,10 @@ export class Checkpointer {
         this.#index = meta.index;
       } else this.#failed(error);
     };
-    const environment = paced(this.#replica.environment, this.#mayPause());
+    const pace = this.#pace(costBytes);
+    const environment = { now: () => this.#replica.environment.now(), pace };
     const cancelled = (): boolean => this.#stopped;
-    const state = { machine, frozen, meta };
+    const state = { machine, frozen, meta, pace };
     if (whole) {
       writeWholeCheckpoint({ slots: this.#slots, environment }, frozen, meta, cancelled, (error, slot, commitMs) => {
         if (slot === undefined) finish(error);
@@ -172,17 +187,42 @@ export class Checkpointer {
     });
   }
 
-  /** Pauses are of no use without writes, and must end if the log grows faster than the checkpoint can finish. */
-  #mayPause(): () => boolean {
-    const { environment, options } = this.#replica;
-    const bytesMax = this.#bytes + this.#logBytes / 2;
-    const entriesMax = this.#entries + (options.checkpointEntries ?? LOG_ENTRIES) / 2;
-    return () =>
-      !this.#isAwaited &&
-      !this.#log.full &&
-      this.#bytes < bytesMax &&
-      this.#entries < entriesMax &&
-      environment.now() - this.#loggedAt < QUIET_MS;
+  /** Freezes the changed pages, or all of them when a new checkpoint is the better choice. */
+  #freeze({ store }: CheckpointSlot): { frozen: FrozenState; whole: boolean; costBytes: number } {
+    const { machine, options } = this.#replica;
+    const changes = machine.freeze({ onlyDirty: true });
+    const { includedBytes, totalBytes } = changes.estimate();
+    const { freeBytes } = options.room?.() ?? { freeBytes: Infinity };
+    const stored = Math.max(store.bytes(), machine.stats().bytes);
+    const changed = Math.min(stored, this.#bytes + this.#entries * PAGE_BYTES);
+    // Changed pages lie beside those that they replace until LevelDB has merged them, which costs time and disk space.
+    const isCrowded = freeBytes < 2 * changed + 2 * stored;
+    const isMostlyChanged = includedBytes > Math.max(totalBytes, store.bytes(), this.#logBytes / 4) / 2;
+    const whole = this.#damaged || ((isCrowded || isMostlyChanged) && freeBytes > 1.5 * stored);
+    const costBytes = (whole ? totalBytes : includedBytes) + READ_COST * totalBytes;
+    if (!whole) return { frozen: changes, whole, costBytes };
+    changes.close();
+    return { frozen: machine.freeze({ onlyDirty: false }), whole, costBytes };
+  }
+
+  /** Spreads a checkpoint over a span of log that grows with its cost, so that each write pays about the same. */
+  #pace(costBytes: number): Pace {
+    const { environment, options, machine } = this.#replica;
+    const { totalBytes } = options.room?.() ?? { totalBytes: Infinity };
+    const freeQuotaBytes = options.machineOptions.quotaBytes - machine.stats().bytes;
+    const spanMax = Math.min(checkpointSpanMax(totalBytes), SPAN_FREE_QUOTA_SHARE * freeQuotaBytes);
+    const intervals = Math.max(1, Math.min(this.#logBytes + SPAN_COST_SHARE * costBytes, spanMax) / this.#logBytes);
+    const [bytes, entries] = [this.#bytes, this.#entries];
+    // A checkpoint keeps compacted versions in memory, and they count towards the quota.
+    const isUrgent = (): boolean => this.#isAwaited || this.#log.full || !machine.hasRoom || this.#isOutdated(machine);
+    const isAhead = (doneBytes: number): boolean =>
+      this.#intervalsOf(this.#entries - entries, this.#bytes - bytes) < intervals * Math.min(1, doneBytes / costBytes);
+    return paced(environment, this.load, (done) => !isUrgent() && this.load.idleMs < QUIET_MS && isAhead(done));
+  }
+
+  /** Measures a piece of log in multiples of the amount that makes a checkpoint due. */
+  #intervalsOf(entries: number, bytes: number): number {
+    return Math.max(entries / (this.#replica.options.checkpointEntries ?? LOG_ENTRIES), bytes / this.#logBytes);
   }
 
   /**
@@ -198,24 +238,13 @@ export class Checkpointer {
     this.#replica.fatal(new ConcordError("CONCORD_STORAGE_FAILED", message, { cause: error }));
   }
 
-  /**
-   * Changed pages lie beside those that they replace until LevelDB has tidied up. Where a whole checkpoint would not fit
-   * behind that any more, a whole one is written now: the old one goes, with all that it has collected.
-   */
-  #isCrowded({ store }: CheckpointSlot): boolean {
-    const { freeBytes } = this.#replica.options.room?.() ?? { freeBytes: Infinity };
-    const stored = Math.max(store.bytes(), this.#replica.machine.stats().bytes);
-    const changed = Math.min(stored, this.#bytes + this.#entries * PAGE_BYTES);
-    return freeBytes < 2 * changed + 2 * stored && freeBytes > 1.5 * stored;
-  }
-
   /** A snapshot from the leader took the place of the state that was written, or is about to. */
   #isOutdated(machine: Machine): boolean {
     return this.#stopped || this.#replica.machine !== machine || this.#switching();
   }
 
   /** The pages are in the current checkpoint: the log names it, and it is read back. */
-  #update({ directory, store }: CheckpointSlot, { machine, frozen, meta }: Written, finish: Done): void {
+  #update({ directory, store }: CheckpointSlot, { machine, frozen, meta, pace }: Written, finish: Done): void {
     machine.checkpointed(frozen);
     this.#append({ meta, directory }, () => {
       if (this.#stopped) {
@@ -229,12 +258,12 @@ export class Checkpointer {
         if (this.#damaged)
           this.#replica.logger.error("The checkpoint is damaged and is written again", { reason: error?.message });
         finish(error);
-      });
+      }, readBack(pace));
     });
   }
 
   /** Memory is the truth while running. What was there stays until the new one was read back, and the log names it. */
-  #replace(slot: CheckpointSlot, { machine, frozen, meta }: Written, finish: Done): void {
+  #replace(slot: CheckpointSlot, { machine, frozen, meta, pace }: Written, finish: Done): void {
     slot.store.verify((found) => {
       const error = errorOf(found);
       if (error !== undefined || this.#isOutdated(machine)) {
@@ -249,7 +278,7 @@ export class Checkpointer {
           finish(undefined);
         });
       });
-    });
+    }, readBack(pace));
   }
 
   #append(checkpoint: CheckpointPointer, done: () => void): void {
@@ -262,28 +291,43 @@ export class Checkpointer {
   /** The checkpoint was read back whole: the log before it may go, but for what slow followers may want. */
   #letGo(index: number): void {
     if (this.#stopped) return;
-    const { logHolds, options } = this.#replica;
-    const { wantedAfter } = logHolds;
-    // Who wants more than there is room for gets a snapshot.
-    const { full } = this.#log;
-    const isMuch = (entries: number, bytes: number): boolean =>
-      full || entries >= options.logEntriesKept || bytes >= KEPT_SHARE * this.#logBytes;
-    let [entries, bytes, keepFrom] = [0, 0, index];
-    for (let position = this.#groups.length - 1; position >= 0; position -= 1) {
-      const group = this.#groups[position];
-      if (group === undefined) break;
-      entries += group.entries;
-      bytes += group.bytes;
-      keepFrom = Math.min(keepFrom, group.lastIndex - group.entries);
-      if (isMuch(entries, bytes) && (full || keepFrom <= wantedAfter || bytes >= HELD_SHARE * this.#logBytes)) {
-        this.#groups = this.#groups.slice(position);
-        break;
-      }
-    }
-    if (!isMuch(entries, bytes)) return;
+    const position = this.#firstKept(0);
+    if (position < 0 && !this.#log.full) return;
+    this.#groups = this.#groups.slice(position);
+    const keepFrom = Math.min(index, this.#groups[0]?.after ?? index);
     this.#log.release(keepFrom);
     this.#replica.core.compact(keepFrom);
   }
+
+  /** A restart reads its entries from disk, so memory needs only recent ones and those that a follower or reader lacks. */
+  #trimMemory(): void {
+    this.#untrimmedIntervals = 0;
+    const { core, logHolds, status } = this.#replica;
+    const first = this.#groups[this.#firstKept(1)];
+    if (first === undefined) return;
+    core.compact(Math.min(first.after, logHolds.wantedAfter, ...status.peers.map(({ match }) => match)));
+  }
+
+  /** The position of the oldest group that is retained, or -1 while the log is too short to drop any. */
+  #firstKept(intervalsMin: number): number {
+    const { logHolds, options } = this.#replica;
+    const { wantedAfter } = logHolds;
+    const { full } = this.#log;
+    let [entries, bytes] = [0, 0];
+    return this.#groups.findLastIndex((group) => {
+      entries += group.entries;
+      bytes += group.bytes;
+      // A member that needs more than a full log retains gets a snapshot.
+      if (full) return true;
+      const isEnough = entries >= options.logEntriesKept || bytes >= KEPT_SHARE * this.#logBytes;
+      const isHeld = group.after > wantedAfter && bytes < HELD_SHARE * this.#logBytes;
+      return isEnough && !isHeld && this.#intervalsOf(entries, bytes) >= intervalsMin;
+    });
+  }
+}
+
+function readBack(pace: Pace): Pace {
+  return (bytes, next) => pace(READ_COST * bytes, next);
 }
 
 function errorOf(found: LoadedCheckpoint): Error | undefined {

@@ -33,12 +33,11 @@ import { ReadTurns } from "../read-turns.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
+import { Sweeper } from "./sweeper.ts";
 import { WatchHub } from "../watches/watch-hub.ts";
 
 /** Keys of apply work in one turn: about 2 ms. */
 const APPLY_UNITS = 1000;
-/** Versions that a tick removes behind a compaction: about 1 ms, and 200 000 a second. */
-const SWEEP_UNITS = 2_000;
 /** Readies taken in one turn before others get theirs. */
 const READIES_PER_TURN = 8;
 
@@ -75,6 +74,7 @@ export class Replica {
   readonly #leadership: Leadership;
   readonly #expiry: Expiry;
   readonly #advanceListeners = new Set<() => void>();
+  readonly #sweeper = new Sweeper();
   readonly #patience = new Patience();
   #machine: Machine;
   /** The members whose URLs the transport has. */
@@ -428,7 +428,7 @@ export class Replica {
       this.#sender.expire(now);
       const isPatient = this.#patience.lasts(now, dueAt);
       this.watches.tick({ isPatient });
-      this.#machine.sweep(SWEEP_UNITS);
+      this.#sweeper.tick(this.#machine, this.checkpointer.load.level);
       if (!isPatient) this.#expireRequests(now);
       this.#expiry.tick();
       if (!this.#receiver.switching) this.step({ type: "tick" });

@@ -4,9 +4,26 @@ import type { FrozenState, Machine } from "../../machine/machine.ts";
 import type { Term } from "../../raft/types.ts";
 import { membersConfiguration } from "./members-configuration.ts";
 import { GROUP_ID } from "../constants.ts";
+import type { Replica } from "./replica.ts";
 
 /** Bytes of pages in one slice, about 1 ms. */
 const SLICE_BYTES = 256 << 10;
+/** Under heavy load a backup pauses this long after each slice, which allows about 12 MB a second. */
+const PAUSE_MS = 20;
+
+/** Streams a backup of a running member. It slows down as the write load grows. */
+export async function* backupChunks(replica: Replica, term: Term): AsyncGenerator<Uint8Array> {
+  const { machine, environment, checkpointer } = replica;
+  for (const chunks of snapshotChunks(machine, term)) {
+    yield* chunks;
+    // A backup keeps compacted versions in memory, and they count towards the quota.
+    const pauseMs = machine.hasRoom ? Math.floor(PAUSE_MS * checkpointer.load.level) : 0;
+    await new Promise<void>((resolve) => {
+      if (pauseMs === 0) environment.defer(resolve);
+      else environment.timer(pauseMs, resolve);
+    });
+  }
+}
 
 /**
  * The machine's current state in backup format, in slices; the machine keeps running meanwhile.

@@ -1,6 +1,7 @@
 import { readdir } from "node:fs/promises";
 import { type ChainedBatch, ClassicLevel } from "classic-level";
 import { ConcordError } from "../../contract/errors.ts";
+import type { Pace } from "../checkpoint-store.ts";
 import type { JobQueue } from "./job-queue.ts";
 import type { Row } from "./scan.ts";
 
@@ -83,13 +84,16 @@ export class Database {
   }
 
   /** Hands out all rows in key order, a slice at a time; other jobs get their turn in between. */
-  async scan(visit: (rows: readonly Row[]) => void): Promise<void> {
+  async scan(visit: (rows: readonly Row[]) => void, pace?: Pace): Promise<void> {
     const iterator = this.#opened.iterator({ fillCache: false, highWaterMarkBytes: SCAN_BYTES });
     try {
       for (;;) {
         const rows = await this.#read(() => iterator.nextv(SCAN_ROWS));
         if (rows.length === 0) return;
         visit(rows.map(([key, value]) => [plain(key), plain(value)]));
+        if (pace === undefined) continue;
+        const bytes = rows.reduce((sum, [, value]) => sum + value.length, 0);
+        await new Promise<void>((resolve) => pace(bytes, resolve));
       }
     } finally {
       await iterator.close();

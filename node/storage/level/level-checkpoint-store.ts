@@ -1,6 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { invariant } from "../../raft/assert.ts";
-import type { CheckpointStore, CheckpointWriter, LoadedCheckpoint, Page } from "../checkpoint-store.ts";
+import type { CheckpointStore, CheckpointWriter, LoadedCheckpoint, Pace, Page } from "../checkpoint-store.ts";
 import { WriterCalls } from "../writer-calls.ts";
 import { JobQueue } from "./job-queue.ts";
 import type { PagedCheckpoint } from "./paged-checkpoint.ts";
@@ -27,9 +27,9 @@ export class LevelCheckpointStore implements CheckpointStore {
     void this.#calls.run(() => this.#checkpoint.read(onPages)).then(done);
   }
 
-  verify(done: (result: LoadedCheckpoint) => void): void {
+  verify(done: (result: LoadedCheckpoint) => void, pace?: Pace): void {
     this.#mustBeIdle();
-    void this.#calls.run(() => this.#checkpoint.readBack()).then(done);
+    void this.#calls.run(() => this.#checkpoint.readBack(pace)).then(done);
   }
 
   begin(): CheckpointWriter {

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { ConcordError } from "../../contract/errors.ts";
 import { CodecError, NewerFormatError } from "../../codec/bytes.ts";
-import type { CheckpointMeta, LoadedCheckpoint, Page } from "../checkpoint-store.ts";
+import type { CheckpointMeta, LoadedCheckpoint, Pace, Page } from "../checkpoint-store.ts";
 import { newerData } from "../newer-data.ts";
 import { Database, DamagedFilesError } from "./database.ts";
 import { FoundFiles } from "./found-files.ts";
@@ -96,10 +96,10 @@ export class PagedCheckpoint {
   }
 
   /** Reads and verifies all rows from the tables, where the last write's rows are moved first. */
-  readBack(): Promise<LoadedCheckpoint> {
+  readBack(pace?: Pace): Promise<LoadedCheckpoint> {
     return this.#check(async () => {
       await this.#attempt(() => this.#database.flush());
-      return this.#scan(() => undefined);
+      return this.#scan(() => undefined, pace);
     });
   }
 
@@ -189,7 +189,7 @@ export class PagedCheckpoint {
     }
   }
 
-  async #scan(onPages: (pages: readonly Page[]) => void): Promise<LoadedCheckpoint> {
+  async #scan(onPages: (pages: readonly Page[]) => void, pace?: Pace): Promise<LoadedCheckpoint> {
     const witnessed = await this.#witness.read();
     const value = await this.#database.get(META_KEY);
     const row = value === undefined ? undefined : readMetaRow(this.#groupId, value);
@@ -205,7 +205,7 @@ export class PagedCheckpoint {
     await this.#database.scan((rows) => {
       const pages = scan.rows(rows);
       if (pages.length > 0) onPages(pages);
-    });
+    }, pace);
     const last = scan.end();
     if (last.length > 0) onPages(last);
     this.#table = table;

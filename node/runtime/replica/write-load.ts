@@ -1,0 +1,37 @@
+import type { Environment } from "../environment.ts";
+
+/** At this rate and above, background work gets only the time that it needs to keep up. */
+const FULL_ENTRIES_PER_SECOND = 10_000;
+/** A long entry counts as one for each this many bytes. */
+const ENTRY_BYTES = 512;
+const DECAY_MS = 250;
+
+/** Measures how fast the log has been growing, so that checkpoints, the sweep and backups can give way to writes. */
+export class WriteLoad {
+  readonly #environment: Pick<Environment, "now">;
+  #entries = 0;
+  #addedAt = -Infinity;
+
+  constructor(environment: Pick<Environment, "now">) {
+    this.#environment = environment;
+  }
+
+  /** Ranges from 0 without writes to 1 under heavy load. */
+  get level(): number {
+    return Math.min(1, (1000 * this.#recentEntries()) / DECAY_MS / FULL_ENTRIES_PER_SECOND);
+  }
+
+  /** The time since the last entry. */
+  get idleMs(): number {
+    return this.#environment.now() - this.#addedAt;
+  }
+
+  add(entries: number, bytes: number): void {
+    this.#entries = this.#recentEntries() + Math.max(entries, bytes / ENTRY_BYTES);
+    this.#addedAt = this.#environment.now();
+  }
+
+  #recentEntries(): number {
+    return this.#entries * Math.exp(-this.idleMs / DECAY_MS);
+  }
+}
