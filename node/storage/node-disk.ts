@@ -1,6 +1,7 @@
 import {
   close,
   closeSync,
+  constants,
   existsSync,
   fdatasync,
   fdatasyncSync,
@@ -104,6 +105,10 @@ export class NodeDisk implements Disk {
 class NodeDiskFile implements DiskFile {
   readonly path: string;
   readonly #descriptor: number;
+  /** A write to this descriptor returns when it is durable, which takes one trip to the thread pool instead of two. */
+  #syncingDescriptor: number | undefined;
+  /** Bytes of `writeSync` are waiting for a sync, and the syncing descriptor would not cover them. */
+  #isDirty = false;
 
   constructor(path: string) {
     this.path = path;
@@ -113,6 +118,14 @@ class NodeDiskFile implements DiskFile {
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
       this.#descriptor = openSync(path, "wx+", 0o600);
     }
+    try {
+      // Elsewhere O_DSYNC is weaker than the sync of Node.js: on macOS, for example, it leaves data in the drive's cache.
+      if (process.platform === "linux")
+        this.#syncingDescriptor = openSync(path, constants.O_WRONLY | constants.O_DSYNC);
+    } catch (error) {
+      closeSync(this.#descriptor);
+      throw error;
+    }
   }
 
   size(): number {
@@ -120,38 +133,43 @@ class NodeDiskFile implements DiskFile {
   }
 
   writeSync(bytes: Uint8Array, position: number): void {
+    this.#isDirty = true;
     writeWhole(this.#descriptor, bytes, position);
   }
 
   syncSync(): void {
     fdatasyncSync(this.#descriptor);
+    this.#isDirty = false;
   }
 
   writeAndSync(bytes: readonly Uint8Array[], position: number, done: Done): void {
-    const [first, ...rest] = bytes;
-    if (first === undefined) {
-      fdatasync(this.#descriptor, (error) => done(error ?? undefined));
+    if (this.#syncingDescriptor !== undefined && !this.#isDirty) {
+      writeAll(this.#syncingDescriptor, bytes, position, done);
       return;
     }
-    this.#write(first, position, (error) => {
-      if (error === undefined) this.writeAndSync(rest, position + first.length, done);
+    this.#isDirty = false;
+    writeAll(this.#descriptor, bytes, position, (error) => {
+      if (error === undefined) fdatasync(this.#descriptor, (failure) => done(failure ?? undefined));
       else done(error);
     });
   }
 
   close(): void {
+    if (this.#syncingDescriptor !== undefined) closeSync(this.#syncingDescriptor);
     closeSync(this.#descriptor);
   }
+}
 
-  /** A write may take less than it was given: the rest follows. */
-  #write(bytes: Uint8Array, position: number, done: Done): void {
-    write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {
-      if (error !== null) done(error);
-      else if (written >= bytes.length) done(undefined);
-      else if (written === 0) done(new Error(`Disk took no byte of ${bytes.length} at position ${position}`));
-      else this.#write(bytes.subarray(written), position + written, done);
-    });
-  }
+/** A write may take fewer bytes than it was given, so this continues until all chunks are written. */
+function writeAll(descriptor: number, chunks: readonly Uint8Array[], position: number, done: Done): void {
+  const [bytes = new Uint8Array(0), ...rest] = chunks;
+  write(descriptor, bytes, 0, bytes.length, position, (error, written) => {
+    if (error !== null) done(error);
+    else if (written === bytes.length && rest.length === 0) done(undefined);
+    else if (written === bytes.length) writeAll(descriptor, rest, position + written, done);
+    else if (written === 0) done(new Error(`Disk took no byte of ${bytes.length} at position ${position}`));
+    else writeAll(descriptor, [bytes.subarray(written), ...rest], position + written, done);
+  });
 }
 
 function writeWhole(descriptor: number, bytes: Uint8Array, position: number): void {
