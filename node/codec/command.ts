@@ -301,7 +301,7 @@ function readPut(reader: ByteReader): PutOperation {
   const value = reader.bytes();
   if ((flags & PUT_COMPRESSED) !== 0 && value.length <= PLAIN_LENGTH_BYTES)
     throw new CodecError(`A compressed value has ${value.length} bytes`);
-  return {
+  const put: { -readonly [Field in keyof PutOperation]: PutOperation[Field] } = {
     type: "put",
     key,
     value,
@@ -309,11 +309,12 @@ function readPut(reader: ByteReader): PutOperation {
     previous: (flags & PUT_PREVIOUS) !== 0,
     ignoreValue: (flags & PUT_IGNORE_VALUE) !== 0,
     ignoreLease: (flags & PUT_IGNORE_LEASE) !== 0,
-    ...(flags & PUT_TTL ? { ttlMs: reader.u53() } : {}),
-    ...(flags & PUT_CONTENT_TYPE ? { contentType: reader.string() } : {}),
-    ...(flags & PUT_COMPRESSED ? { compressed: true } : {}),
-    ...(flags & PUT_KEEP_TTL ? { keepTtl: true } : {}),
   };
+  if (flags & PUT_TTL) put.ttlMs = reader.u53();
+  if (flags & PUT_CONTENT_TYPE) put.contentType = reader.string();
+  if (flags & PUT_COMPRESSED) put.compressed = true;
+  if (flags & PUT_KEEP_TTL) put.keepTtl = true;
+  return put;
 }
 
 const RANGE_KEYS_ONLY = 1;

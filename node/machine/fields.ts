@@ -123,12 +123,10 @@ export class FieldWriter {
  */
 export abstract class FieldReader {
   readonly #bytes: Uint8Array;
-  readonly #view: DataView;
   #offset = 0;
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
 
   /** `reason` begins in lower case and has no full stop. */
@@ -143,32 +141,36 @@ export abstract class FieldReader {
   }
 
   u8(): number {
-    return this.#view.getUint8(this.#take(1));
+    return this.#bytes[this.#take(1)] as number;
   }
 
   u16(): number {
-    return this.#view.getUint16(this.#take(2), true);
+    const at = this.#take(2);
+    return (this.#bytes[at] as number) | ((this.#bytes[at + 1] as number) << 8);
   }
 
   u32(): number {
-    return this.#view.getUint32(this.#take(4), true);
+    return this.#int32At(this.#take(4)) >>> 0;
   }
 
   /** A whole number from `min` (0 or −1) to 2^53 − 1. */
   u53(min: 0 | -1 = 0): number {
     const at = this.#take(8);
-    const value = this.#view.getInt32(at + 4, true) * TWO_32 + this.#view.getUint32(at, true);
+    const value = this.#int32At(at + 4) * TWO_32 + (this.#int32At(at) >>> 0);
     if (value < min || value > Number.MAX_SAFE_INTEGER)
       this.fail(`number at byte ${at} is out of range, wanted ${min} to 2^53 - 1`);
     return value;
   }
 
   u64(): bigint {
-    return this.#view.getBigUint64(this.#take(8), true);
+    return BigInt.asUintN(64, this.i64());
   }
 
   i64(): bigint {
-    return this.#view.getBigInt64(this.#take(8), true);
+    const at = this.#take(8);
+    const low = this.#int32At(at);
+    const high = this.#int32At(at + 4);
+    return (low | high) === 0 ? 0n : (BigInt(high) << 32n) | BigInt(low >>> 0);
   }
 
   /** A view, not a copy. */
@@ -201,6 +203,17 @@ export abstract class FieldReader {
   /** Called instead of `fail` when a read goes past the end. */
   protected truncated(reason: string): never {
     return this.fail(reason);
+  }
+
+  /** Every log entry gets a reader, and creating a `DataView` would cost more than reading all its fields. */
+  #int32At(at: number): number {
+    const bytes = this.#bytes;
+    return (
+      (bytes[at] as number) |
+      ((bytes[at + 1] as number) << 8) |
+      ((bytes[at + 2] as number) << 16) |
+      ((bytes[at + 3] as number) << 24)
+    );
   }
 
   #take(length: number): number {

@@ -37,7 +37,10 @@ export interface View {
 }
 
 export const ALL_CHANGES = Infinity;
-const WHOLE = { counted: true, changes: ALL_CHANGES, writer: false } as const;
+
+function viewOf(root: Node, revision: number, writer = false, counted = true): View {
+  return { root, revision, counted, changes: ALL_CHANGES, writer };
+}
 
 /** A stamp is the time rounded down: who was told of it may have been up to a whole millisecond later. */
 export const STAMP_GRAIN_MS = 1;
@@ -84,7 +87,7 @@ export class Store {
     this.changes = new ChangeLog(this.versions);
     this.queues = new Queues(this.slab, this.keys, this.versions);
     this.tree = new Tree(this.keys, (slot) => this.isLive(slot), bytesOfKey.bind(undefined, this));
-    this.#committed = { root: this.tree.root, revision: 1, ...WHOLE };
+    this.#committed = viewOf(this.tree.root, 1);
     this.#committedPages = this.tree.pageCount;
   }
 
@@ -107,8 +110,8 @@ export class Store {
 
   /** The state as the writer at work has it so far. */
   get working(): View {
-    if (this.#sub === 0) return { ...this.#committed, writer: true };
-    return { root: this.tree.root, revision: this.revision + 1, ...WHOLE, writer: true };
+    if (this.#sub === 0) return viewOf(this.#committed.root, this.revision, true);
+    return viewOf(this.tree.root, this.revision + 1, true);
   }
 
   /** The state at `revision`; 0 is the writer's. The caller has checked that it exists. */
@@ -119,7 +122,7 @@ export class Store {
   /** The state at `revision`, without the writer's changes; 0 is the current one. */
   committedAt(revision: number): View {
     if (revision <= 0 || revision === this.revision) return this.#committed;
-    return { root: this.#committed.root, revision, ...WHOLE, counted: false };
+    return viewOf(this.#committed.root, revision, false, false);
   }
 
   get isWriting(): boolean {
@@ -151,13 +154,12 @@ export class Store {
   begin(atOnce = false): void {
     invariant(this.#writerEpoch === 0, "Another writer is at work");
     this.#writerEpoch = atOnce ? this.tree.epoch : this.tree.nextEpoch();
-    this.#sub = 0;
   }
 
   /** Ends the writer: its changes are the next revision; without changes there is none. */
   commit(): void {
     invariant(this.#writerEpoch !== 0, "No writer is at work");
-    if (this.#sub > 0) this.#setCommitted({ ...this.working, writer: false });
+    if (this.#sub > 0) this.#setCommitted(viewOf(this.tree.root, this.revision + 1));
     this.ends.commit();
     this.access.ledger.commit();
     this.#writerEpoch = 0;
@@ -190,16 +192,11 @@ export class Store {
     this.#hang(slot, live ? this.versions.lease(head) : 0n, lease);
     this.ends.stage(slot, endMs);
     const content = value.length + contentType.length;
-    const weight = PAGE_VERSION_BYTES + content;
+    const weight = PAGE_VERSION_BYTES + content + (found === 0 ? PAGE_KEY_BYTES + key.length : 0);
     this.#liveBytes += content - (live ? this.versions.contentLength(head) : -this.#liveOverhead(slot));
-    if (found === 0) {
-      const whole = PAGE_KEY_BYTES + key.length + weight;
-      this.keys.addWeight(slot, whole);
-      this.tree.insert(slot, whole);
-    } else {
-      this.keys.addWeight(slot, weight);
-      this.tree.touch(weight, live ? 0 : 1);
-    }
+    this.keys.addWeight(slot, weight);
+    if (found === 0) this.tree.insert(slot, weight);
+    else this.tree.touch(weight, live ? 0 : 1);
     return live ? head : 0;
   }
 
@@ -331,7 +328,7 @@ export class Store {
       if (versions.modRevision(version) > upTo) break;
       this.#sweepVersion(version, changes.sweep());
     }
-    this.#setCommitted({ ...this.#committed, root: this.tree.root });
+    this.#setCommitted(viewOf(this.tree.root, this.revision));
     this.#freeDeadKeys(units);
     return changes.swept === changes.compacted && this.#deadKeys.length === 0;
   }
@@ -340,7 +337,7 @@ export class Store {
   loaded(revision: number, compactRevision: number, liveBytes: number): void {
     this.#compactRevision = compactRevision;
     this.#liveBytes = liveBytes;
-    this.#setCommitted({ root: this.tree.root, revision, ...WHOLE });
+    this.#setCommitted(viewOf(this.tree.root, revision));
   }
 
   /**
