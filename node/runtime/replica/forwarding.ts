@@ -17,8 +17,8 @@ export class Forwarding {
 
   /** Forwards waiting proposals to the leader. They keep waiting if there is no leader or it is unreachable. */
   forwardWaiting(): void {
-    const { proposals, status, environment, memberId } = this.#replica;
-    const leader = status.leader;
+    const { proposals, core, environment, memberId } = this.#replica;
+    const { leader } = core;
     const waiting = proposals.take();
     const kept = [];
     for (const proposal of waiting) {
@@ -70,11 +70,11 @@ export class Forwarding {
   }
 
   #serve(from: MemberId, message: Extract<PeerMessage, { type: "forward" }>): void {
-    const { environment, status, memberId } = this.#replica;
+    const { environment, core, memberId } = this.#replica;
     const reply = (result: ForwardResult): void => {
       this.#replica.send(from, { type: "forwardReply", requestId: message.requestId, result });
     };
-    if (status.leader !== memberId) {
+    if (core.leader !== memberId) {
       reply({ type: "refused", reason: "notLeader" });
       return;
     }

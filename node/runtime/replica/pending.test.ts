@@ -27,3 +27,14 @@ test("the entries are those of the moment", () => {
   expect(seen).toEqual([3, LARGE, LARGE + 1]);
   expect(pending.entries()).toEqual([]);
 });
+
+test("keeps requests apart whose numbers share a bucket", () => {
+  const pending = new Pending<{ number: number }>();
+  const numbers = [5, 5 + 1024, 5 + 2 ** 32, 5 + LARGE];
+  for (const number of numbers) pending.set(number, { number });
+  expect(pending.take(5 + 1024)).toEqual({ number: 5 + 1024 });
+  expect(pending.get(5 + 2048)).toBeUndefined();
+  expect(pending.entries(({ number }) => number > 5).map(([number]) => number)).toEqual(numbers.slice(2));
+  expect(pending.take(5)).toEqual({ number: 5 });
+  expect(pending.size).toBe(2);
+});

@@ -1,10 +1,19 @@
+/** A power of two. Consecutive numbers spread evenly, so a chain has one request until more than this are in flight. */
+const BUCKETS = 1024;
+
+interface Link<T> {
+  readonly number: number;
+  readonly value: T;
+  next: Link<T> | undefined;
+}
+
 /**
- * What is under way, by number. A map would do, but for the garbage collector: the engine links every table that a map has
- * outgrown to the next one. So once one of them is among the old objects, the collector of young ones keeps whatever was
- * under way when a table was given up, and copies it, although it is long over.
+ * Requests in flight, by number: a hash table of a fixed size. A `Map` would burden the garbage collector, because V8
+ * links every table that a map has outgrown to the next one. Once one of them is in the old generation, requests that
+ * are long finished survive every young collection (adr/0017).
  */
 export class Pending<T extends object> {
-  readonly #values: Record<number, T | undefined> = {};
+  readonly #buckets = new Array<Link<T> | undefined>(BUCKETS).fill(undefined);
   #size = 0;
 
   get size(): number {
@@ -12,26 +21,39 @@ export class Pending<T extends object> {
   }
 
   get(number: number): T | undefined {
-    return this.#values[number];
+    let link = this.#buckets[number & (BUCKETS - 1)];
+    while (link !== undefined && link.number !== number) link = link.next;
+    return link?.value;
   }
 
   set(number: number, value: T): void {
-    if (this.#values[number] === undefined) this.#size += 1;
-    this.#values[number] = value;
+    this.take(number);
+    const bucket = number & (BUCKETS - 1);
+    this.#buckets[bucket] = { number, value, next: this.#buckets[bucket] };
+    this.#size += 1;
   }
 
-  /** Takes out what has this number, if anything. */
+  /** Removes and returns the request with this number, if there is one. */
   take(number: number): T | undefined {
-    const value = this.#values[number];
-    if (value === undefined) return undefined;
-    // Setting it to undefined would keep the number for ever.
-    Reflect.deleteProperty(this.#values, number);
-    this.#size -= 1;
-    return value;
+    const bucket = number & (BUCKETS - 1);
+    let previous: Link<T> | undefined;
+    for (let link = this.#buckets[bucket]; link !== undefined; previous = link, link = link.next) {
+      if (link.number !== number) continue;
+      if (previous === undefined) this.#buckets[bucket] = link.next;
+      else previous.next = link.next;
+      this.#size -= 1;
+      return link.value;
+    }
+    return undefined;
   }
 
-  /** All of this moment; the caller may take some out meanwhile. */
-  entries(): [number: number, value: T][] {
-    return Object.entries(this.#values).map(([number, value]) => [Number(number), value as T]);
+  /** Returns the matching requests in ascending order. It is a copy, so the caller may take some of them meanwhile. */
+  entries(matches: (value: T) => boolean = () => true): [number: number, value: T][] {
+    const found: [number, T][] = [];
+    if (this.#size === 0) return found;
+    for (const first of this.#buckets)
+      for (let link = first; link !== undefined; link = link.next)
+        if (matches(link.value)) found.push([link.number, link.value]);
+    return found.sort((left, right) => left[0] - right[0]);
   }
 }

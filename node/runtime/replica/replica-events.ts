@@ -37,20 +37,14 @@ export class ReplicaEvents {
   submitted(proposal: Proposal): Proposal {
     if (!CHANNELS.answered.hasSubscribers || proposal.forwarded) return proposal;
     const began = this.#environment.now();
-    const { command, request, done } = proposal;
-    return {
-      ...proposal,
-      done: (result) => {
-        CHANNELS.answered.publish({
-          node: this.#node,
-          operation: command.type,
-          ...outcomeOf(result),
-          durationMs: this.#environment.now() - began,
-          request,
-        });
-        done(result);
-      },
+    const { command, idempotency, actor, deadline, forwarded, request, trace } = proposal;
+    const done: Proposal["done"] = (result) => {
+      const { outcome, reason } = outcomeOf(result);
+      const durationMs = this.#environment.now() - began;
+      CHANNELS.answered.publish({ node: this.#node, operation: command.type, outcome, reason, durationMs, request });
+      proposal.done(result);
     };
+    return { command, idempotency, actor, deadline, done, forwarded, request, trace };
   }
 
   proposed(index: Index, term: Term, { command, request, trace }: Proposal): void {

@@ -156,7 +156,8 @@ export class Connection {
     if (this.#corked) return;
     this.#corked = true;
     this.#socket.cork();
-    process.nextTick(() => this.#uncork());
+    // A promise reaction costs less than `process.nextTick`, whose record V8 builds on a slow path.
+    void Promise.resolve().then(() => this.#uncork());
   }
 
   #uncork(): void {
