@@ -86,6 +86,8 @@ export function tickLeader(state: CoreState, leadership: Leadership): void {
   state.heartbeatElapsed += 1;
   if (state.heartbeatElapsed >= heartbeatTicks) {
     state.heartbeatElapsed = 0;
+    // All peers compete again, because another one may be faster by now.
+    for (const progress of leadership.peers.values()) progress.isSpare = false;
     sendHeartbeats(state, leadership);
   }
 }
@@ -274,7 +276,7 @@ function sendHeartbeats(state: CoreState, leadership: Leadership): void {
   for (const [id, progress] of leadership.peers) {
     // Never more than the peer is known to have: its log may differ behind that.
     const commit: Index = Math.min(state.log.commit, progress.match);
-    state.send(id, { type: "heartbeat", term: state.term, commit, round: leadership.reads.round });
+    state.send(id, { type: "heartbeat", term: state.term, commit, round: leadership.reads.round }, progress.isSpare);
     progress.sentCommit = Math.max(progress.sentCommit, commit);
   }
 }
@@ -284,6 +286,7 @@ function answerConfirmedReads(state: CoreState, leadership: Leadership): boolean
   if (confirmed === undefined) return false;
   const { index, requests } = confirmed;
   invariant(index > 0, "A read was confirmed before anything was committed");
+  for (const [id, progress] of leadership.peers) progress.isSpare = !leadership.reads.hasAcknowledged(id);
   for (const { from, context } of requests) {
     if (from === NONE) state.reads.push({ context, index });
     else state.send(from, { type: "readIndexResponse", term: state.term, context, index });

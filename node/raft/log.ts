@@ -19,6 +19,12 @@ export function entryBytes(entry: Entry): number {
   return entry.data.length + ENTRY_OVERHEAD_BYTES;
 }
 
+export function sumBytes(entries: readonly Entry[]): number {
+  let bytes = 0;
+  for (const entry of entries) bytes += entryBytes(entry);
+  return bytes;
+}
+
 /**
  * The log in memory: everything behind the compacted point, and how far it is durable, committed and applied.
  *

@@ -27,6 +27,8 @@ export class Progress {
   pingDue = false;
   /** The highest commit index sent. */
   sentCommit: Index = 0;
+  /** The majority of the last commit or read round formed without this peer, so the next one probably will too. */
+  isSpare = false;
   /** Tick of the last message from the peer in this term, or undefined. */
   heardAt: number | undefined;
   /** For so many ticks on end the match was near the commit index. */

@@ -57,6 +57,11 @@ export class ReadRounds {
     if (round !== 0 && round === this.#round) this.#acks.add(from);
   }
 
+  /** Returns whether a member has acknowledged the newest round, which may have ended. */
+  hasAcknowledged(member: MemberId): boolean {
+    return this.#acks.has(member);
+  }
+
   /** Ends the round when a majority of `voters` has answered. */
   takeConfirmed(
     voters: readonly MemberId[],

@@ -1,4 +1,4 @@
-import { entryBytes } from "./log.ts";
+import { sumBytes } from "./log.ts";
 import { majorityIndex } from "./quorum.ts";
 import type { Progress } from "./progress.ts";
 import { SnapshotTransfer } from "./snapshot.ts";
@@ -32,6 +32,7 @@ export function maybeCommit(state: CoreState, leadership: Leadership): boolean {
   if (index <= log.commit || log.termAt(index) !== state.term) return false;
   leadership.uncommittedBytes -= log.bytesBetween(log.commit + 1, index);
   log.commitTo(index);
+  for (const progress of leadership.peers.values()) progress.isSpare = progress.match < index;
   leadership.appendsDue = true;
   return true;
 }
@@ -79,14 +80,12 @@ function sendAppends(
       return;
     }
     const entries = entriesDue ? slices.slice(state, progress.next) : NO_ENTRIES;
-    state.send(id, {
-      type: "appendRequest",
-      term: state.term,
-      previousIndex,
-      previousTerm,
-      commit: log.commit,
-      entries,
-    });
+    const canWait = !probing && (entries.length === 0 || progress.isSpare);
+    state.send(
+      id,
+      { type: "appendRequest", term: state.term, previousIndex, previousTerm, commit: log.commit, entries },
+      canWait,
+    );
     progress.sentCommit = Math.max(progress.sentCommit, log.commit);
     progress.pingDue = false;
     if (probing) {
@@ -96,12 +95,6 @@ function sendAppends(
       progress.window.add(progress.next - 1, sumBytes(entries));
     }
   }
-}
-
-function sumBytes(entries: readonly Entry[]): number {
-  let bytes = 0;
-  for (const entry of entries) bytes += entryBytes(entry);
-  return bytes;
 }
 
 /** Only a snapshot brings the peer back: the entry before the next one is compacted away, or the peer has nothing. */

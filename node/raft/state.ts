@@ -109,8 +109,8 @@ export class CoreState {
   }
 
   /** May leave at once. */
-  send(to: MemberId, message: Message): void {
-    this.messages.push({ to, message });
+  send(to: MemberId, message: Message, canWait = false): void {
+    this.messages.push(canWait ? { to, message, canWait } : { to, message });
   }
 
   /** Leaves when the group of the next `ready()` is durable. */

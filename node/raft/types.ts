@@ -169,6 +169,8 @@ export type Message =
 export interface Outgoing {
   readonly to: MemberId;
   readonly message: Message;
+  /** No request is likely to wait for this message, so the shell may hold it back briefly and merge it with the next. */
+  readonly canWait?: true;
 }
 
 /** Everything that can happen to a replica. */

@@ -1,7 +1,5 @@
 import type { Actor } from "../../machine/access/objects.ts";
 import type { ConcordError } from "../../contract/errors.ts";
-import { encodeEntry, type EntryHeader, type EntryMemory } from "../../codec/entry-data.ts";
-import { encodeTrace } from "../../codec/trace.ts";
 import type { Command, Outcome } from "../../machine/commands.ts";
 import type { Idempotency } from "../../machine/machine-types.ts";
 import type { ApiRequest, TraceContext } from "../../observability/events.ts";
@@ -25,23 +23,6 @@ export interface Proposal {
   readonly request?: ApiRequest | undefined;
   /** Where it belongs in a trace, whichever member's door it came to. */
   readonly trace?: TraceContext | undefined;
-}
-
-/** The log entry of a write. */
-export function dataOf(
-  { command, idempotency, trace, actor }: Proposal,
-  header: EntryHeader,
-  memory: EntryMemory,
-): Uint8Array {
-  if (idempotency === undefined && trace === undefined && actor === undefined)
-    return encodeEntry(header, command, memory);
-  const traceBytes = trace === undefined ? undefined : encodeTrace(trace);
-  const { groupId, machineVersion, clusterTimeMs, wallTimeMs } = header;
-  return encodeEntry(
-    { groupId, machineVersion, clusterTimeMs, wallTimeMs, actor, idempotency, trace: traceBytes },
-    command,
-    memory,
-  );
 }
 
 interface InLog {
@@ -185,13 +166,12 @@ export class Proposals {
       for (const { done } of late)
         done(noLeader === undefined ? failed("CONCORD_TIMEOUT") : failed("CONCORD_NO_LEADER", noLeader));
     }
-    for (const [index, { proposal }] of this.#inLog.entries()) {
-      if (proposal.deadline > now) continue;
+    for (const [index, { proposal }] of this.#inLog.entries((each) => each.proposal.deadline <= now)) {
       this.#inLog.take(index);
       proposal.done(failed("CONCORD_OUTCOME_UNKNOWN", noLeader));
     }
-    for (const [requestId, { proposal, answerBy }] of this.#sent.entries()) {
-      if (proposal.deadline > now && answerBy > now) continue;
+    const isOverdue = ({ proposal, answerBy }: Sent): boolean => proposal.deadline <= now || answerBy <= now;
+    for (const [requestId, { proposal, answerBy }] of this.#sent.entries(isOverdue)) {
       this.#sent.take(requestId);
       proposal.done(failed("CONCORD_OUTCOME_UNKNOWN", answerBy > now ? noLeader : LEADER_FAILED));
     }

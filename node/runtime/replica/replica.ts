@@ -1,6 +1,5 @@
 import { CodecError } from "../../codec/bytes.ts";
-import { EntryMemory } from "../../codec/entry-data.ts";
-import { decodeMessage, encodeMessage, type PeerMessage } from "../../codec/message.ts";
+import { decodeMessage, type PeerMessage } from "../../codec/message.ts";
 import { ACCESS_VERSION, MEMBER } from "../../machine/access/objects.ts";
 import type { Command, Member, Outcome } from "../../machine/commands.ts";
 import type { Machine } from "../../machine/machine.ts";
@@ -20,9 +19,11 @@ import { Leadership } from "./leadership.ts";
 import { LogHolds } from "./log-holds.ts";
 import { MachineVersion } from "./machine-version.ts";
 import { MembershipRequests } from "./membership-requests.ts";
+import { Outbox } from "./outbox.ts";
 import { Patience } from "./patience.ts";
 import { PersistQueue } from "./persist-queue.ts";
-import { dataOf, type Proposal, Proposals } from "./proposals.ts";
+import { type Proposal, Proposals } from "./proposals.ts";
+import { Proposer } from "./proposer.ts";
 import { ReadRequests } from "./read-requests.ts";
 import { ReplicaEvents } from "./replica-events.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
@@ -66,8 +67,9 @@ export class Replica {
   readonly #core: RaftCore;
   readonly #forwarding: Forwarding;
   readonly #applyQueue: ApplyQueue;
+  readonly #outbox: Outbox;
   readonly #persists = new PersistQueue();
-  readonly #entryMemory = new EntryMemory();
+  readonly #proposer = new Proposer(this);
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
   readonly #leaderSearch: LeaderSearch;
@@ -88,6 +90,7 @@ export class Replica {
     this.#core = options.core;
     this.#machine = options.machine;
     this.events = new ReplicaEvents(options.handle, options.environment);
+    this.#outbox = new Outbox(options.transport, options.environment);
     this.#leadership = new Leadership(this, () => this.#sender.stop());
     this.proposals = new Proposals(firstRequestNumber(options.environment));
     this.reads = new ReadRequests(firstRequestNumber(options.environment));
@@ -201,7 +204,9 @@ export class Replica {
     origin: Pick<Proposal, "idempotency" | "request" | "trace" | "actor"> = { actor: MEMBER },
   ): void {
     const actor = this.#machine.version >= ACCESS_VERSION ? origin.actor : undefined;
-    this.submit({ command, ...origin, actor, deadline: this.environment.now() + timeoutMs, done, forwarded: false });
+    const { idempotency, request, trace } = origin;
+    const deadline = this.environment.now() + timeoutMs;
+    this.submit({ command, idempotency, actor, deadline, done, forwarded: false, request, trace });
   }
 
   submit(submitted: Proposal): void {
@@ -234,8 +239,9 @@ export class Replica {
     if (this.#stopped || this.#receiver.switching) return;
     try {
       const { groupId, message } = decodeMessage(payload);
-      if (groupId !== GROUP_ID || this.#forwarding.handle(from, message)) return;
-      this.step({ type: "message", from, message: message as Message });
+      if (groupId !== GROUP_ID) return;
+      this.#outbox.received(from, message);
+      if (!this.#forwarding.handle(from, message)) this.step({ type: "message", from, message: message as Message });
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
       this.logger.warn("Unreadable message dropped", { from, error: error.message });
@@ -261,7 +267,7 @@ export class Replica {
   }
 
   send(to: MemberId, message: PeerMessage): boolean {
-    return this.transport.send(to, encodeMessage(GROUP_ID, message));
+    return this.#outbox.send(to, message);
   }
 
   /** The state is another one now: a snapshot was installed. */
@@ -289,6 +295,7 @@ export class Replica {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#cancelTick();
+    this.#outbox.flush();
     this.#leaderSearch.stop();
     this.#sender.stop();
     this.checkpointer.stop();
@@ -337,13 +344,13 @@ export class Replica {
   }
 
   #handle(ready: Ready): void {
-    for (const { to, message } of ready.messages) this.send(to, message);
+    for (const outgoing of ready.messages) this.#outbox.post(outgoing);
     const persisted = this.events.persisting(ready.entries);
     const whenDurable = (): void => {
       if (this.#stopped) return;
       persisted();
       for (const { to, message } of ready.messagesAfterPersist) this.send(to, message);
-      this.step({ type: "persisted", ready: ready.number });
+      this.#core.step({ type: "persisted", ready: ready.number });
     };
     if (ready.hardState === undefined && ready.entries.length === 0) {
       this.#persists.nothing(ready.number, whenDurable);
@@ -352,6 +359,7 @@ export class Replica {
       this.#options.log.append({ hardState: ready.hardState, entries: ready.entries }, (error) => {
         if (error !== undefined) this.fatal(error);
         else durable();
+        this.schedule();
       });
       this.checkpointer.logged(ready.entries);
     }
@@ -373,24 +381,8 @@ export class Replica {
   #propose(): void {
     if (this.proposals.waiting === 0) return;
     const { clock } = this.#leadership;
-    if (clock === undefined) {
-      this.#forwarding.forwardWaiting();
-      return;
-    }
-    const stamps = clock.stamps();
-    const proposals = this.proposals.take();
-    const header = { groupId: GROUP_ID, machineVersion: this.#machine.version, ...stamps };
-    const result = this.#core.propose(proposals.map((proposal) => dataOf(proposal, header, this.#entryMemory)));
-    if (result.ok) {
-      for (const [position, proposal] of proposals.entries()) {
-        this.proposals.proposed(result.firstIndex + position, result.term, proposal);
-        this.events.proposed(result.firstIndex + position, result.term, proposal);
-      }
-    } else if (result.reason === "tooManyUncommitted") {
-      for (const { done } of proposals) done(failed("CONCORD_TOO_MANY_REQUESTS"));
-    } else {
-      this.proposals.putBack(proposals);
-    }
+    if (clock === undefined) this.#forwarding.forwardWaiting();
+    else this.#proposer.proposeWaiting(clock.stamps());
   }
 
   #onApplied(entry: Entry, result: AppliedCommand | undefined): void {
@@ -414,6 +406,8 @@ export class Replica {
   }
 
   #setPeers(): void {
+    // A removed member is about to lose its connection, and a held message may carry the commit of its removal.
+    this.#outbox.flush();
     this.#peersOf = this.#machine.members();
     this.transport.setPeers(peersOf(this.memberId, this.#peersOf));
   }

@@ -1,0 +1,90 @@
+import { expect, test } from "vitest";
+import { decodeMessage, type PeerMessage } from "../../codec/message.ts";
+import type { Message } from "../../raft/types.ts";
+import { Outbox } from "./outbox.ts";
+
+function setUp() {
+  const sent: [string, PeerMessage][] = [];
+  const clock = { now: 0, timers: new Set<() => void>() };
+  const outbox = new Outbox(
+    { send: (to, chunks) => sent.push([to, decodeMessage(Buffer.concat(chunks)).message]) > 0 },
+    {
+      now: () => clock.now,
+      timer(_, callback) {
+        clock.timers.add(callback);
+        return () => clock.timers.delete(callback);
+      },
+    },
+  );
+  const hold = (to: string, message: Message) => outbox.post({ to, message, canWait: true });
+  const expire = () => [...clock.timers].forEach((callback) => callback());
+  return { outbox, sent, clock, hold, expire };
+}
+
+function append(previousIndex: number, count: number, commit: number, { term = 1, bytes = 1 } = {}): Message {
+  const entries = Array.from({ length: count }, (_, at) => ({
+    type: "normal" as const,
+    index: previousIndex + 1 + at,
+    term,
+    data: new Uint8Array(bytes),
+  }));
+  return { type: "appendRequest", term, previousIndex, previousTerm: 1, commit, entries };
+}
+
+const heartbeat = (round: number): Message => ({ type: "heartbeat", term: 1, commit: 0, round });
+
+test("merges held messages for each member, and sends them when the timer expires", () => {
+  const { sent, clock, hold, expire } = setUp();
+  for (const message of [append(4, 0, 4), append(4, 2, 4), append(6, 0, 6), append(6, 1, 6)]) hold("a", message);
+  for (const round of [1, 2]) hold("b", heartbeat(round));
+  expect(sent).toEqual([]);
+  expire();
+  expect(sent).toEqual([
+    ["a", append(4, 3, 6)],
+    ["b", heartbeat(2)],
+  ]);
+  expect(clock.timers.size).toBe(0);
+});
+
+test("an append that cannot wait replaces a held commit", () => {
+  const { outbox, sent, hold, expire } = setUp();
+  hold("a", append(4, 0, 4));
+  outbox.post({ to: "a", message: append(4, 1, 4) });
+  expect(sent).toEqual([["a", append(4, 1, 4)]]);
+  expire();
+  expect(sent).toHaveLength(1);
+});
+
+test.each([
+  ["repeats entries", append(4, 2, 4)],
+  ["is of another term", append(6, 1, 4, { term: 2 })],
+  ["is of another type", heartbeat(1)],
+])("keeps the order if the next message %s", (_, next) => {
+  const { sent, hold, expire } = setUp();
+  hold("a", append(4, 2, 4));
+  hold("a", next);
+  expire();
+  expect(sent.map(([, message]) => message)).toEqual([append(4, 2, 4), next]);
+});
+
+test("a response follows the message that was held before it", () => {
+  const { outbox, sent, hold } = setUp();
+  hold("a", append(4, 0, 4));
+  outbox.send("a", { type: "forwardReply", requestId: 1, result: { type: "unknown" } });
+  expect(sent.map(([, { type }]) => type)).toEqual(["appendRequest", "forwardReply"]);
+});
+
+test("does not let a held message grow without limit", () => {
+  const { sent, hold } = setUp();
+  for (const index of [4, 5, 6]) hold("a", append(index, 1, 4, { bytes: 100_000 }));
+  expect(sent).toMatchObject([["a", { previousIndex: 4, entries: { length: 3 } }]]);
+});
+
+test("holds nothing for a member while it serves clients", () => {
+  const { outbox, sent, clock, hold } = setUp();
+  outbox.received("a", { type: "readIndexRequest", term: 1, context: 1 });
+  for (const to of ["a", "b"]) hold(to, heartbeat(1));
+  clock.now += 1_000;
+  hold("a", heartbeat(2));
+  expect(sent).toEqual([["a", heartbeat(1)]]);
+});

@@ -1,0 +1,48 @@
+import { encodeEntry, EntryMemory } from "../../codec/entry-data.ts";
+import { encodeTrace } from "../../codec/trace.ts";
+import { GROUP_ID } from "../constants.ts";
+import { failed } from "../settled.ts";
+import type { Proposal } from "./proposals.ts";
+import type { Replica } from "./replica.ts";
+import type { Stamps } from "./stamps.ts";
+
+/** Turns the writes that wait at the leader into log entries. */
+export class Proposer {
+  readonly #replica: Replica;
+  readonly #memory = new EntryMemory();
+
+  constructor(replica: Replica) {
+    this.#replica = replica;
+  }
+
+  proposeWaiting(stamps: Stamps): void {
+    const { core, events, proposals } = this.#replica;
+    const waiting = proposals.take();
+    const result = core.propose(waiting.map((proposal) => this.#encode(proposal, stamps)));
+    if (result.ok) {
+      let index = result.firstIndex;
+      for (const proposal of waiting) {
+        proposals.proposed(index, result.term, proposal);
+        events.proposed(index, result.term, proposal);
+        index += 1;
+      }
+    } else if (result.reason === "tooManyUncommitted") {
+      for (const { done } of waiting) done(failed("CONCORD_TOO_MANY_REQUESTS"));
+    } else {
+      proposals.putBack(waiting);
+    }
+  }
+
+  #encode({ command, idempotency, trace, actor }: Proposal, { clusterTimeMs, wallTimeMs }: Stamps): Uint8Array {
+    const header = {
+      groupId: GROUP_ID,
+      machineVersion: this.#replica.machine.version,
+      clusterTimeMs,
+      wallTimeMs,
+      actor,
+      idempotency,
+      trace: trace === undefined ? undefined : encodeTrace(trace),
+    };
+    return encodeEntry(header, command, this.#memory);
+  }
+}

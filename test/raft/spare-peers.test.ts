@@ -1,0 +1,50 @@
+import { expect, test } from "vitest";
+import { Cluster } from "./cluster.ts";
+
+function ledByA() {
+  const cluster = new Cluster(["a", "b", "c"]);
+  cluster.elect("a");
+  return cluster;
+}
+
+/** Delivers the leader's messages in the given order, and returns the members whose messages could wait. */
+function exchange(cluster: Cluster, order: readonly string[]) {
+  const sent = cluster.sent("a");
+  for (const id of order) {
+    for (const { to, message } of sent) if (to === id) cluster.receive("a", id, message);
+    for (const { message } of cluster.sent(id)) cluster.receive(id, "a", message);
+  }
+  return sent.filter((outgoing) => "canWait" in outgoing).map(({ to }) => to);
+}
+
+const ROUNDS = {
+  writes(cluster: Cluster, order: readonly string[]) {
+    cluster.propose("a", "x");
+    return exchange(cluster, order);
+  },
+  reads(cluster: Cluster, order: readonly string[]) {
+    cluster.member("a").core.step({ type: "readIndex", context: 1 });
+    return exchange(cluster, order);
+  },
+};
+
+test.each(Object.entries(ROUNDS))("%s can wait for the peer that the last majority did not need", (_, round) => {
+  const cluster = ledByA();
+  round(cluster, ["b", "c"]);
+  expect(round(cluster, ["c"])).toEqual(["c"]);
+  expect(round(cluster, ["c"])).toEqual(["b"]);
+});
+
+test.each(Object.entries(ROUNDS))("%s go to all peers at once after a heartbeat", (_, round) => {
+  const cluster = ledByA();
+  round(cluster, ["b", "c"]);
+  cluster.tick("a", 2);
+  cluster.settle();
+  expect(round(cluster, ["b", "c"])).toEqual([]);
+});
+
+test("an append that only carries the commit index can wait", () => {
+  const cluster = ledByA();
+  ROUNDS.writes(cluster, ["b", "c"]);
+  expect(exchange(cluster, [])).toEqual(["b", "c"]);
+});
