@@ -22,8 +22,8 @@ export type Priority = "read" | "background";
 /** Shares a fixed part of each turn of the event loop among long reads, so that any number of them delays a write alike. */
 export class ReadTurns {
   readonly #environment: Pick<Environment, "now" | "defer">;
-  /** A set keeps its order, and gives its first element back in constant time. */
-  readonly #queues = { read: new Set<Work>(), background: new Set<Work>() };
+  /** A `Set` would keep finished reads and their rows alive: see `InFlight`. */
+  readonly #queues: Record<Priority, Work[]> = { read: [], background: [] };
   #isScheduled = false;
 
   constructor(environment: Pick<Environment, "now" | "defer">) {
@@ -31,12 +31,12 @@ export class ReadTurns {
   }
 
   get waiting(): number {
-    return this.#queues.read.size;
+    return this.#queues.read.length;
   }
 
   /** Calls `work` in later turns, a slice at a time and in turn with all other work, until it is done. */
   add(work: Work, priority: Priority = "read"): void {
-    this.#queues[priority].add(work);
+    this.#queues[priority].push(work);
     this.#schedule();
   }
 
@@ -67,15 +67,14 @@ export class ReadTurns {
     this.#isScheduled = false;
     this.#serve(read, TURN_UNITS, SLICE_UNITS);
     this.#serve(background, BACKGROUND_UNITS, BACKGROUND_UNITS);
-    if (read.size + background.size > 0) this.#schedule();
+    if (read.length + background.length > 0) this.#schedule();
   }
 
-  #serve(queue: Set<Work>, units: number, slice: number): void {
+  #serve(queue: Work[], units: number, slice: number): void {
     const until = this.#environment.now() + TURN_MS;
     let left = units;
-    for (const work of queue) {
-      queue.delete(work);
-      if (!work(slice)) queue.add(work);
+    for (let work = queue.shift(); work !== undefined; work = queue.shift()) {
+      if (!work(slice)) queue.push(work);
       left -= slice;
       if (left <= 0 || this.#environment.now() >= until) return;
     }

@@ -6,7 +6,7 @@ import { forSeconds, inFlight } from "./hub-timing.ts";
 
 // One store of `npm run bench:embedded`, in a process of its own, so that no other store's garbage slows it down.
 
-export type SubjectName = "concord" | "lmdb" | "classic-level";
+export type SubjectName = "concord" | "lmdb" | "classic-level" | "concord pooled" | "lmdb pooled";
 export type Load = { readonly seconds: number } & (
   | { readonly kind: "get" | "list"; readonly keys: number }
   | { readonly kind: "put"; readonly keys: number; readonly inFlight: number }
@@ -37,31 +37,51 @@ const VALUE = Buffer.alloc(256, "v");
 const PAGE = 100;
 const FILL_BATCH = 400;
 const KEY_END = "bench/key0";
-/** Every key has 21 bytes. */
-const keyOf = (number: number): string => `bench/key/${10_000_000_000 + number}`;
+const [name, ownDirectory = "", count] = process.argv.slice(2);
+const KEY_STARTS = Array.from({ length: Math.ceil(Number(count) / 1000) }, (_, at) => `bench/key/${10_000_000 + at}`);
+const KEY_ENDS = Array.from({ length: 1000 }, (_, at) => String(at).padStart(3, "0"));
+/** Every key is a new string of 21 bytes. Formatting its number each time would take a fifth as long as a read. */
+const keyOf = (number: number): string =>
+  `${KEY_STARTS[Math.floor(number / 1000)] ?? ""}${KEY_ENDS[number % 1000] ?? ""}`;
+
+async function openConcord(dataDir: string, pooledBuffers: boolean): Promise<Subject> {
+  const built = new URL("../../dist/library/index.js", import.meta.url).href;
+  const { Concord, op } = (await import(built)) as typeof Library;
+  const store = await Concord.open({ dataDir, quotaBytes: 8 * 1024 ** 3, pooledBuffers });
+  return {
+    fill: (keys) => store.txn({ then: keys.map((key) => op.put(key, VALUE)) }),
+    get: (key) => store.get(key)?.value,
+    list: (from) => store.list({ from, to: KEY_END }, { limit: PAGE }),
+    put: (key) => store.put(key, VALUE),
+  };
+}
+
+function openLmdb(directory: string, encoding: object): Subject {
+  const { open } = createRequire(import.meta.url)("lmdb") as { open: (options: object) => Lmdb };
+  const db = open({ path: join(directory, "db"), overlappingSync: false, ...encoding });
+  return {
+    fill: (keys) => db.transactionSync(() => keys.forEach((key) => db.putSync(key, VALUE))),
+    get: (key) => db.get(key),
+    list: (start) => [...db.getRange({ start, limit: PAGE })],
+    put: (key) => db.put(key, VALUE),
+  };
+}
+
+/** A decoder gets the buffer of `getBinaryFast`, which the next read overwrites. This one copies it to Node's pool. */
+const POOLING_ENCODER = {
+  encode: (value: Buffer): Buffer => value,
+  decode(reused: Buffer): Buffer {
+    const value = Buffer.allocUnsafe(reused.length);
+    value.set(new Uint8Array(reused.buffer, reused.byteOffset, reused.length));
+    return value;
+  },
+};
 
 const OPEN: Record<SubjectName, (directory: string) => Promise<Subject> | Subject> = {
-  async concord(dataDir) {
-    const built = new URL("../../dist/library/index.js", import.meta.url).href;
-    const { Concord, op } = (await import(built)) as typeof Library;
-    const store = await Concord.open({ dataDir, quotaBytes: 8 * 1024 ** 3 });
-    return {
-      fill: (keys) => store.txn({ then: keys.map((key) => op.put(key, VALUE)) }),
-      get: (key) => store.get(key)?.value,
-      list: (from) => store.list({ from, to: KEY_END }, { limit: PAGE }),
-      put: (key) => store.put(key, VALUE),
-    };
-  },
-  lmdb(directory) {
-    const { open } = createRequire(import.meta.url)("lmdb") as { open: (options: object) => Lmdb };
-    const db = open({ path: join(directory, "db"), encoding: "binary", overlappingSync: false });
-    return {
-      fill: (keys) => db.transactionSync(() => keys.forEach((key) => db.putSync(key, VALUE))),
-      get: (key) => db.get(key),
-      list: (start) => [...db.getRange({ start, limit: PAGE })],
-      put: (key) => db.put(key, VALUE),
-    };
-  },
+  concord: (directory) => openConcord(directory, false),
+  "concord pooled": (directory) => openConcord(directory, true),
+  lmdb: (directory) => openLmdb(directory, { encoding: "binary" }),
+  "lmdb pooled": (directory) => openLmdb(directory, { encoder: POOLING_ENCODER }),
   async "classic-level"(directory) {
     const db = new ClassicLevel<string, Uint8Array>(directory, { valueEncoding: "view" });
     await db.open();
@@ -84,8 +104,7 @@ const OPEN: Record<SubjectName, (directory: string) => Promise<Subject> | Subjec
   },
 };
 
-const [name, directory = "", count] = process.argv.slice(2);
-const subject = await OPEN[name as SubjectName](directory);
+const subject = await OPEN[name as SubjectName](ownDirectory);
 const emptyBytes = process.memoryUsage.rss();
 for (let first = 0; first < Number(count); first += FILL_BATCH)
   await subject.fill(Array.from({ length: Math.min(FILL_BATCH, Number(count) - first) }, (_, at) => keyOf(first + at)));

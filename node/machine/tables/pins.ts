@@ -3,22 +3,24 @@
  * revision it may read; the sweep keeps what a pin needs.
  */
 export class Pins {
-  readonly #pins = new Set<Pin>();
+  /** A `Set` would keep released pins alive until the next full garbage collection. */
+  readonly #pins: Pin[] = [];
 
   add(epoch: number, oldestRevision: number): Pin {
     const pin: Pin = {
       epoch,
       oldestRevision,
       release: () => {
-        this.#pins.delete(pin);
+        const at = this.#pins.lastIndexOf(pin);
+        if (at >= 0) this.#pins.splice(at, 1);
       },
     };
-    this.#pins.add(pin);
+    this.#pins.push(pin);
     return pin;
   }
 
   get count(): number {
-    return this.#pins.size;
+    return this.#pins.length;
   }
 
   /** Oldest revision that somebody may read; Infinity without pins. */

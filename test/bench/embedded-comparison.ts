@@ -1,0 +1,122 @@
+import { type ChildProcess, fork } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { quantile } from "../support/quantile.ts";
+import type { Load, Measured, SubjectName } from "./embedded-subject.ts";
+
+export interface EmbeddedOptions {
+  readonly keys: number;
+  readonly rounds: number;
+  readonly seconds: number;
+  /** Selects loads by their label. */
+  readonly only?: RegExp;
+  /** Selects stores by their name. */
+  readonly stores?: RegExp;
+}
+
+/** Each store is compared with the Concord before it, whose values have the same kind of buffer. */
+const SUBJECTS: readonly SubjectName[] = ["concord", "lmdb", "classic-level", "concord pooled", "lmdb pooled"];
+
+/** Prints a row for each load and store, and returns their medians in keys a second. */
+export async function compareEmbedded(options: EmbeddedOptions): Promise<Map<string, Map<SubjectName, number>>> {
+  const { keys, rounds, only = /^/, stores = /^/ } = options;
+  const loads = Object.entries(loadsOf(options)).filter(([label]) => only.test(label));
+  const names = installed().filter((name) => stores.test(name) && loads.some(([, load]) => takesPart(name, load)));
+  const directory = mkdtempSync(join(tmpdir(), "concord-embedded-"));
+  const subjects = new Map<SubjectName, ChildProcess>();
+  try {
+    for (const name of names) {
+      const child = fork(new URL("./embedded-subject.ts", import.meta.url), [
+        name,
+        join(directory, name),
+        String(keys),
+      ]);
+      subjects.set(name, child);
+      const { bytesForKey } = await responseOf<{ bytesForKey: number }>(child);
+      console.log(`${name}: ${Math.round(bytesForKey)} resident bytes for a key after the fill`);
+    }
+    printRow("keys a second", "", ["median", "least", "most", "CPU µs", "Concord ÷"]);
+    const medians = new Map<string, Map<SubjectName, number>>();
+    for (const [label, load] of loads) medians.set(label, report(label, await measure(subjects, load, rounds)));
+    return medians;
+  } finally {
+    const running = [...subjects.values()].filter(({ connected }) => connected);
+    await Promise.all(running.map((child) => (child.disconnect(), once(child, "exit"))));
+    rmSync(directory, { recursive: true });
+  }
+}
+
+function loadsOf({ keys, seconds }: EmbeddedOptions): Record<string, Load> {
+  const hotKeys = Math.min(keys, 20_000);
+  return {
+    get: { kind: "get", keys, seconds },
+    [`get among ${hotKeys}`]: { kind: "get", keys: hotKeys, seconds },
+    "list by 100": { kind: "list", keys, seconds },
+    "put, 64 at a time": { kind: "put", keys, inFlight: 64, seconds },
+    "put, 256 at a time": { kind: "put", keys, inFlight: 256, seconds },
+  };
+}
+
+/** Pooled buffers make no difference to writes. */
+function takesPart(name: SubjectName, load: Load): boolean {
+  return load.kind !== "put" || !name.endsWith("pooled");
+}
+
+/** The stores take turns, so that a disturbance of the machine affects all of them. The first round warms them up. */
+async function measure(
+  subjects: ReadonlyMap<SubjectName, ChildProcess>,
+  load: Load,
+  rounds: number,
+): Promise<Map<SubjectName, Measured[]>> {
+  const taking = [...subjects].filter(([name]) => takesPart(name, load));
+  const measured = new Map(taking.map(([name]) => [name, [] as Measured[]]));
+  for (let round = 0; round <= rounds; round += 1)
+    for (const [name, child] of taking) {
+      child.send(load);
+      const result = await responseOf<Measured>(child);
+      if (round > 0) measured.get(name)?.push(result);
+    }
+  return measured;
+}
+
+function report(label: string, measured: ReadonlyMap<SubjectName, Measured[]>): Map<SubjectName, number> {
+  const medians = new Map<SubjectName, number>();
+  for (const [name, results] of measured) {
+    const rates = results.map(({ perSecond }) => perSecond);
+    const cpuUs = results.map((each) => each.cpuUs);
+    const median = quantile(rates, 0.5);
+    const own = medians.get(name.endsWith("pooled") ? "concord pooled" : "concord");
+    const figures = [median, Math.min(...rates), Math.max(...rates)].map((rate) => rate.toFixed(0));
+    const ratio = own === undefined ? "" : (own / median).toFixed(2);
+    printRow(label, name, [...figures, quantile(cpuUs, 0.5).toFixed(2), ratio]);
+    medians.set(name, median);
+  }
+  return medians;
+}
+
+function printRow(label: string, name: string, cells: readonly string[]): void {
+  console.log(`${label.padEnd(21)}${name.padEnd(15)}${cells.map((cell) => cell.padStart(11)).join("")}`);
+}
+
+function responseOf<Response>(child: ChildProcess): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    const onExit = (): void => reject(new Error("A store has exited. Its error is above"));
+    child.once("exit", onExit).once("message", (response) => {
+      child.off("exit", onExit);
+      resolve(response as Response);
+    });
+  });
+}
+
+function installed(): readonly SubjectName[] {
+  try {
+    createRequire(import.meta.url).resolve("lmdb");
+    return SUBJECTS;
+  } catch {
+    console.log("To measure lmdb-js too, run: npm install --no-save lmdb");
+    return SUBJECTS.filter((name) => !name.startsWith("lmdb"));
+  }
+}
