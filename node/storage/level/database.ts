@@ -116,7 +116,8 @@ export class Database {
     const beyond = Uint8Array.of(0xff);
     await this.#jobs.run(() => this.#opened.compactRange(beyond, beyond));
     // It does not say whether it worked, but after a failure every write fails.
-    await this.write((batch) => void batch.del(beyond), { sync: false });
+    // The key is the lowest, because a table from the meta row to `beyond` would be merged with all pages.
+    await this.write((batch) => void batch.del(Uint8Array.of(0)), { sync: false });
   }
 
   get #opened(): Level {
