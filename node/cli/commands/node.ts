@@ -101,6 +101,8 @@ async function runUntilSignal(
   }
   // Not before: what a start reads stays, and to look for garbage among it is in vain.
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
+  // V8 would allocate requests in the old generation once many have survived a collection, and they would die there.
+  setFlagsFromString("--no-allocation-site-pretenuring");
   using _collector = collectUnderPressure(availableMemory());
   // Scripts that start etcd wait for this sentence.
   void node.ready().then(() => {
