@@ -8,17 +8,16 @@ import type { KeyValue } from "./wire/types.ts";
  * for people. Revisions are JSON numbers: they stay below 2^53.
  */
 export function rowJson(row: KeyValue, keysOnly: boolean): Row {
-  return {
-    ...keyJson(row.key),
-    ...(keysOnly ? {} : asText("value", row.value)),
-    ...(row.valueBytes === undefined ? {} : { valueBytes: row.valueBytes }),
-    createRevision: row.createRevision,
-    modRevision: row.modRevision,
-    version: row.version,
-    ...(row.lease === 0n ? {} : { lease: leaseText(row.lease) }),
-    ...(row.contentType === undefined ? {} : { contentType: row.contentType }),
-    ...(row.ttlMs === undefined ? {} : { ttlSeconds: row.ttlMs / 1000 }),
-  };
+  const json: Partial<Row> = asText("key", row.key);
+  if (!keysOnly) addText(json, "value", row.value);
+  if (row.valueBytes !== undefined) json.valueBytes = row.valueBytes;
+  json.createRevision = row.createRevision;
+  json.modRevision = row.modRevision;
+  json.version = row.version;
+  if (row.lease !== 0n) json.lease = leaseText(row.lease);
+  if (row.contentType !== undefined) json.contentType = row.contentType;
+  if (row.ttlMs !== undefined) json.ttlSeconds = row.ttlMs / 1000;
+  return json as Row;
 }
 
 export function keyJson(key: Uint8Array): KeyName {
@@ -46,12 +45,20 @@ export function bytesOf(base64: string | undefined): Uint8Array {
   return Uint8Array.from(Buffer.from(base64 ?? "", "base64"));
 }
 
+const TEXT_NAMES = { key: "keyText", value: "valueText", name: "nameText", prefix: "prefixText" } as const;
+
+type BytesName = keyof typeof TEXT_NAMES;
 type BytesJson<N extends string> = Record<N, string> & Partial<Record<`${N}Text`, string>>;
 
 /** A field of bytes: as base64, and as text beside it if they are valid UTF-8. */
-export function asText<N extends "key" | "value" | "name" | "prefix">(name: N, bytes: Uint8Array): BytesJson<N> {
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const base64 = buffer.toString("base64");
-  const fields = isUtf8(buffer) ? { [name]: base64, [`${name}Text`]: buffer.toString("utf8") } : { [name]: base64 };
+export function asText<N extends BytesName>(name: N, bytes: Uint8Array): BytesJson<N> {
+  const fields = {};
+  addText(fields, name, bytes);
   return fields as BytesJson<N>;
+}
+
+function addText(fields: Record<string, unknown>, name: BytesName, bytes: Uint8Array): void {
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  fields[name] = buffer.toString("base64");
+  if (isUtf8(buffer)) fields[TEXT_NAMES[name]] = buffer.toString("utf8");
 }

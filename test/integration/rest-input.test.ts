@@ -309,6 +309,11 @@ describe("addresses and headers [C68] [C69] [C70] [C74] [C75] [C76] [C77]", () =
     expect((await kv.list("")).items.map(({ keyText }) => keyText)).toEqual(["a%2Fb"]);
   });
 
+  test("a rejected request whose body has arrived leaves its connection open", async () => {
+    const answer = await thenLive("PUT /api/v1/kv/k?x=1 HTTP/1.1\r\nContent-Length: 1", "v");
+    expect(statuses(answer)).toEqual([400, 200]);
+  });
+
   test("no page of another site may read an answer", async () => {
     const answer = await thenLive("GET /api/v1/kv HTTP/1.1\r\nOrigin: http://evil.example");
     expect(statuses(answer)).toEqual([403, 200]);

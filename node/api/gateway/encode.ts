@@ -19,6 +19,13 @@ export function encodeMessage(schema: MessageSchema, message: object, before = "
   return output.pieces();
 }
 
+/** The same as `encodeMessage` in one piece, which is text unless it is long. */
+export function wholeMessage(schema: MessageSchema, message: object): string | Buffer {
+  const output = new Output();
+  writeMessage(output, schema, message);
+  return output.whole();
+}
+
 /** The same text as `encodeMessage`, made one row at a time as it is asked for. */
 export function* piecesOf(schema: MessageSchema, message: object): Generator<string> {
   let separator = "{";
@@ -71,6 +78,10 @@ class Output implements TextSink {
   pieces(): readonly Buffer[] {
     this.#flush();
     return this.#chunks;
+  }
+
+  whole(): string | Buffer {
+    return this.#chunks.length === 0 ? this.#text : Buffer.concat(this.pieces());
   }
 
   #flush(): void {

@@ -1,12 +1,14 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Logger } from "../../observability/log.ts";
+import type { Eventually } from "../../runtime/eventually.ts";
 import { grpcStatus } from "../etcd/status.ts";
 import { TIMER_MS_MAX } from "../grpc/call.ts";
 import { parseTimeout } from "../grpc/headers.ts";
 import type { CallFacts, Method, MethodCodec, StreamMethod, UnaryMethod } from "../grpc/method.ts";
 import { DEADLINE_EXCEEDED, STATUS, type GrpcStatus } from "../grpc/status.ts";
 import { badRequest, printable, type Exchange } from "../http/exchange.ts";
+import type { HttpResponse } from "../http/messages.ts";
 import { type OwnPages, requestFacts } from "../http/own-page.ts";
 import { admitJson } from "../http/request-body.ts";
 import { sendPieces } from "../http/row-answer.ts";
@@ -14,7 +16,7 @@ import type { RequestEvents } from "../request-events.ts";
 import { UNSCREENED_BYTES_MAX } from "../screening.ts";
 import { ANSWER_HEADERS, errorBody, httpStatus } from "./answer.ts";
 import { decodeMessage } from "./decode.ts";
-import { encodeMessage, piecesOf } from "./encode.ts";
+import { piecesOf, wholeMessage } from "./encode.ts";
 import { parseJson } from "./json.ts";
 import { utf8Text } from "./json-splitter.ts";
 import { gatewayRoute, type GatewayRoute } from "./routes.ts";
@@ -56,7 +58,12 @@ export class Gateway {
     const route = gatewayRoute(exchange.path);
     const method = route === undefined ? undefined : this.#methods.get(route.method);
     const { headers } = exchange.request;
-    const request = this.#options.events.begin("gateway", method?.name ?? "other", { ...method, headers });
+    const request = this.#options.events.begin("gateway", method?.name ?? "other", {
+      service: method?.service,
+      kind: method?.kind,
+      isRead: method?.isRead,
+      headers,
+    });
     try {
       if (route === undefined || method === undefined) throw exchange.noSuchRoute();
       request.end(await request.run(() => this.#dispatch(exchange, route, method)));
@@ -75,7 +82,7 @@ export class Gateway {
     if (exchange.method !== "POST") throw exchange.methodNotAllowed(["POST"]);
     // Etcd's clients send any content type, so that cannot keep pages out, as it does at the REST door.
     this.#options.pages.check(exchange.request, "none");
-    const facts = callFacts(exchange);
+    const facts = new GatewayCall(exchange);
     switch (method.type) {
       case "unary":
         return this.#unary(exchange, route, method, facts);
@@ -92,17 +99,14 @@ export class Gateway {
     const request = this.#read(route, method.codec, utf8Text(body));
     // Converting a large request takes as long as handling it, so each has a turn of its own.
     if (admitted !== undefined) await facts.load.turn();
-    const late = facts.deadlineAt <= Date.now();
-    const answer = late
-      ? undefined
-      : await beforeDeadline(Promise.resolve(method.handle(request, facts)), facts.deadlineAt);
+    const answer = await beforeDeadline(() => method.handle(request, facts), facts.deadlineAt);
     if (answer === undefined) {
       sendError(exchange, DEADLINE_EXCEEDED);
       return DEADLINE_EXCEEDED.code;
     }
     if (facts.load.isResponseLarge)
       await sendPieces(exchange, piecesOf(route.response, answer as object), ANSWER_HEADERS);
-    else exchange.sendBytes(Buffer.concat(encodeMessage(route.response, answer as object)), ANSWER_HEADERS);
+    else exchange.sendBytes(wholeMessage(route.response, answer as object), ANSWER_HEADERS);
     return STATUS.ok;
   }
 
@@ -149,48 +153,61 @@ function sendError(exchange: Exchange, status: GrpcStatus): void {
   }
   // What is left of a body that nobody read would be taken for the next request.
   if (!request.complete) response.setHeader("connection", "close");
-  const body = Buffer.from(JSON.stringify(errorBody(status)));
-  exchange.sendBytes(body, { "content-type": "application/json" }, httpStatus(status.code));
+  exchange.sendBytes(
+    JSON.stringify(errorBody(status)),
+    { "content-type": "application/json" },
+    httpStatus(status.code),
+  );
 }
 
-function callFacts({ request, response, load }: Exchange): CallFacts {
-  const value = request.headers["grpc-timeout"]?.toString();
-  const timeoutMs = parseTimeout(value);
-  if (timeoutMs === undefined) {
-    throw badRequest(`The header Grpc-Timeout is "${printable(value ?? "")}", expected for example 500m or 5S`);
+class GatewayCall implements CallFacts {
+  readonly headers: CallFacts["headers"];
+  readonly connection: CallFacts["connection"];
+  readonly deadlineAt: number;
+  readonly load: CallFacts["load"];
+  readonly #response: HttpResponse;
+  #signal: AbortSignal | undefined;
+
+  constructor({ request, response, load }: Exchange) {
+    const value = request.headers["grpc-timeout"]?.toString();
+    const timeoutMs = parseTimeout(value);
+    if (timeoutMs === undefined) {
+      throw badRequest(`The header Grpc-Timeout is "${printable(value ?? "")}", expected for example 500m or 5S`);
+    }
+    this.headers = metadataOf(request.headers);
+    this.connection = requestFacts(request, "gateway");
+    this.deadlineAt = Date.now() + timeoutMs;
+    this.load = load;
+    this.#response = response;
   }
-  const end = new AbortController();
-  response.once("close", () => end.abort());
-  return {
-    headers: metadataOf(request.headers),
-    connection: { ...requestFacts(request), door: "gateway" },
-    deadlineAt: Date.now() + timeoutMs,
-    signal: end.signal,
-    load,
-  };
+
+  /** Created on first use: few methods need a signal, and aborting one costs more than a read. */
+  get signal(): AbortSignal {
+    if (this.#signal !== undefined) return this.#signal;
+    const end = new AbortController();
+    if (this.#response.destroyed) end.abort();
+    else this.#response.once("close", () => end.abort());
+    return (this.#signal = end.signal);
+  }
 }
 
 /** Metadata are headers with a prefix, and a few without it. */
 function metadataOf(headers: IncomingHttpHeaders): CallFacts["headers"] {
   const metadata = Object.create(null) as Record<string, string | undefined>;
-  for (const name of PLAIN_METADATA) metadata[name] = headers[name]?.toString();
-  for (const [name, value] of Object.entries(headers)) {
-    if (name.startsWith(METADATA_PREFIX)) metadata[name.slice(METADATA_PREFIX.length)] = value?.toString();
+  for (const name in headers) {
+    if (name.startsWith(METADATA_PREFIX)) metadata[name.slice(METADATA_PREFIX.length)] = headers[name]?.toString();
+    else if (PLAIN_METADATA.includes(name)) metadata[name] ??= headers[name]?.toString();
   }
   return metadata;
 }
 
 /** @returns Undefined if the deadline passed first. Work already started continues, as when a client disconnects. */
-async function beforeDeadline<T>(answer: Promise<T>, deadlineAt: number): Promise<T | undefined> {
-  if (deadlineAt === Number.POSITIVE_INFINITY) return answer;
-  answer.catch(() => undefined);
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<undefined>((resolve) => {
-    timer = setTimeout(() => resolve(undefined), Math.min(deadlineAt - Date.now(), TIMER_MS_MAX));
+function beforeDeadline<T>(start: () => Eventually<T>, deadlineAt: number): Eventually<T | undefined> {
+  if (deadlineAt === Number.POSITIVE_INFINITY) return start();
+  if (deadlineAt <= Date.now()) return undefined;
+  const answer = Promise.resolve(start());
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => resolve(undefined), Math.min(deadlineAt - Date.now(), TIMER_MS_MAX));
+    answer.finally(() => clearTimeout(timer)).then(resolve, reject);
   });
-  try {
-    return await Promise.race([answer, late]);
-  } finally {
-    clearTimeout(timer);
-  }
 }

@@ -80,7 +80,7 @@ export const GATEWAY_PATHS = Object.keys(PATHS);
 
 /** Made with the first request to a path: most members never get any. @returns Undefined for a path that is none */
 export function gatewayRoute(requested: string): GatewayRoute | undefined {
-  const path = requested.replace(BETA_PREFIX, "/v3/");
+  const path = routes.has(requested) ? requested : requested.replace(BETA_PREFIX, "/v3/");
   const known = routes.get(path);
   if (known !== undefined || !Object.hasOwn(PATHS, path)) return known;
   const [service, name] = PATHS[path] ?? ["KV", ""];

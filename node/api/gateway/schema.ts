@@ -60,7 +60,10 @@ export function schemaOf(type: protobuf.Type): MessageSchema {
 
 function fieldType({ type, resolvedType }: protobuf.Field): FieldType {
   // Messages contain each other: the schema inside is made when it is first needed.
-  if (resolvedType instanceof protobuf.Type) return { kind: "message", schema: () => schemaOf(resolvedType) };
+  if (resolvedType instanceof protobuf.Type) {
+    let schema: MessageSchema | undefined;
+    return { kind: "message", schema: () => (schema ??= schemaOf(resolvedType)) };
+  }
   if (resolvedType instanceof protobuf.Enum) {
     const values = Object.entries(resolvedType.values);
     return { kind: "enum", numbers: new Map(values), names: new Map(values.map(([name, number]) => [number, name])) };

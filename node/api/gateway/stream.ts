@@ -90,10 +90,13 @@ export class GatewayStream implements MessageStream<object> {
     }
     if (request.headers.expect !== undefined) response.writeContinue();
     request.on("data", (chunk: Buffer) => this.#take(chunk));
-    request.on("end", () => {
+    const onEnd = (): void => {
       this.#input = "ending";
       this.#pump();
-    });
+    };
+    // Node.js ends a request without a body before anybody can listen.
+    if (request.readableEnded) setImmediate(onEnd);
+    else request.on("end", onEnd);
   }
 
   write(message: object): boolean {

@@ -3,6 +3,7 @@ import type { Duplex } from "node:stream";
 import type { Socket } from "node:net";
 import { NO_CHALLENGE_HEADER } from "../../contract/console.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import { InFlight } from "../../contract/in-flight.ts";
 import type { Logger } from "../../observability/log.ts";
 import type { Services } from "../../service/services.ts";
 import type { Gateway } from "../gateway/gateway.ts";
@@ -27,7 +28,7 @@ import { Pipeline } from "./pipelining.ts";
 import { sendProblem } from "./problem.ts";
 import { refuseWhereAtGateway } from "./query/where.ts";
 import { hangUp, Refusals } from "./refusals.ts";
-import { carryOut, Router } from "./router.ts";
+import { carryOut, type Route, Router } from "./router.ts";
 import { StalledAnswers } from "./stalled-answers.ts";
 
 export interface HttpDoorOptions extends Omit<DoorContext, "streams" | "openApiDocument"> {
@@ -67,8 +68,10 @@ export class HttpDoor {
   readonly #refusals = new Refusals();
   readonly #pipelines = new WeakMap<Socket, Pipeline>();
   readonly #streams: DoorContext["streams"] = new Set();
-  readonly #unanswered = new Set<HttpResponse>();
+  readonly #unanswered = new InFlight<HttpResponse, true>();
   readonly #stalled = new StalledAnswers(this.#unanswered);
+  /** Requests with a body that began in this iteration of the event loop. */
+  readonly #arriving: Exchange[] = [];
   #draining = false;
 
   constructor(services: Services, options: HttpDoorOptions) {
@@ -89,6 +92,7 @@ export class HttpDoor {
       keepAliveTimeout: KEEP_ALIVE_MS,
       connectionsCheckingInterval: CHECK_INTERVAL_MS,
       requireHostHeader: true,
+      optimizeEmptyRequests: true,
       // Offers of HTTP/2 and of anything else are passed over, as HTTP allows. So is one behind unanswered requests,
       // which still need the connection.
       shouldUpgradeCallback: (request) => isWebSocket(request) && !this.#refusals.hasOpenRequests(request.socket),
@@ -111,7 +115,7 @@ export class HttpDoor {
   /** Serves one request of an HTTP/2 connection. */
   begin(stream: Stream, headers: HeaderText, socket: Socket): void {
     const { request, response } = http2Messages(stream, headers, socket);
-    void this.#handle(request, response);
+    this.#handle(request, response);
   }
 
   get watchCount(): number {
@@ -130,7 +134,8 @@ export class HttpDoor {
    */
   drain(): void {
     this.#draining = true;
-    for (const response of this.#unanswered) if (response instanceof ServerResponse) response.shouldKeepAlive = false;
+    for (const response of this.#unanswered.keys())
+      if (response instanceof ServerResponse) response.shouldKeepAlive = false;
   }
 
   /** Ends idle connections at once, watches too, and busy ones after their answer. */
@@ -147,7 +152,7 @@ export class HttpDoor {
     this.#refusals.track(request, response);
     const start = (): void => {
       if (this.#draining) response.shouldKeepAlive = false;
-      void this.#handle(request, response);
+      this.#handle(request, response);
     };
     if (!isPipelined) {
       start();
@@ -158,44 +163,58 @@ export class HttpDoor {
     pipeline.add(start);
   }
 
-  async #handle(request: HttpRequest, response: HttpResponse): Promise<void> {
+  #handle(request: HttpRequest, response: HttpResponse): void {
     placeOf(request.socket).hasAsked = true;
-    this.#unanswered.add(response);
-    response.once("close", () => this.#unanswered.delete(response));
+    this.#unanswered.set(response, true);
+    response.on("close", () => this.#unanswered.delete(response));
     const exchange = new Exchange(request, response, this.#services);
-    const route = this.#router.find(exchange.path);
     const gateway = this.#options.healthOnly ? undefined : this.#options.gateway;
-    if (route === undefined && gateway !== undefined && isGatewayPath(exchange.path)) {
-      await this.#serve(exchange, "gateway", () => {
+    if (gateway !== undefined && isGatewayPath(exchange.path)) {
+      try {
+        this.#accept(exchange);
         refuseWhereAtGateway(exchange);
-        return gateway.handle(exchange);
-      });
+        void gateway.handle(exchange);
+      } catch (error) {
+        this.#fail(exchange, "gateway", error);
+      }
       return;
     }
+    const route = this.#router.find(exchange.path);
     // A name that no client can choose.
     const name = route?.place.group.name ?? "other";
     const kind = route?.place.endpoints.get(exchange.method)?.isStream === true ? "serverStream" : "unary";
-    const open = this.#options.events.begin("http", name, { kind, headers: request.headers });
-    await open.run(() =>
-      this.#serve(exchange, name, async () => {
-        if (route === undefined) throw exchange.noSuchRoute();
-        if (route.place.group.isPublic !== true) this.#options.pages.check(request);
-        await carryOut(route, exchange, this.#context);
-      }),
-    );
-    open.end(response.statusCode);
+    const open = this.#options.events.begin("http", name, {
+      kind,
+      isRead: exchange.method === "GET",
+      headers: request.headers,
+    });
+    void open.run(async () => {
+      try {
+        this.#accept(exchange);
+        await this.#route(route, exchange);
+      } catch (error) {
+        this.#fail(exchange, name, error);
+      }
+      open.end(response.statusCode);
+    });
   }
 
-  /** Resolves when the answer is complete. Never rejects: what fails is answered. */
-  async #serve(exchange: Exchange, name: string, handle: () => Promise<void>): Promise<void> {
-    try {
-      exchange.checkLimits();
-      if (exchange.request instanceof Http2Request) checkSyntax(exchange.request);
-      this.#limitBody(exchange);
-      await handle();
-    } catch (error) {
-      this.#fail(exchange, name, error);
-    }
+  /** Never throws synchronously: by the time it rejects, the parser has seen whether the body came with the headers. */
+  async #route(route: Route | undefined, exchange: Exchange): Promise<void> {
+    if (route === undefined) throw exchange.noSuchRoute();
+    if (route.place.group.isPublic !== true) this.#options.pages.check(exchange.request);
+    await carryOut(route, exchange, this.#context);
+  }
+
+  /** @throws ConcordError for a request that is malformed or beyond a limit, whatever its path */
+  #accept(exchange: Exchange): void {
+    exchange.checkLimits();
+    if (exchange.request instanceof Http2Request) checkSyntax(exchange.request);
+    // Most bodies arrive with their headers, and then need no timer.
+    if (!exchange.hasBody || this.#arriving.push(exchange) > 1) return;
+    setImmediate(() => {
+      for (const each of this.#arriving.splice(0)) this.#limitBody(each);
+    });
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
@@ -224,7 +243,7 @@ export class HttpDoor {
         sessions.open(exchange, upgrade);
       } else if (gatewaySockets !== undefined && gatewayRoute(exchange.path) !== undefined) {
         pages.check(request);
-        gatewaySockets.open(exchange, upgrade, (call) => void this.#handle(call.request, call.response));
+        gatewaySockets.open(exchange, upgrade, (call) => this.#handle(call.request, call.response));
       } else throw exchange.noSuchRoute();
       open.end(SWITCHING_PROTOCOLS);
     } catch (error) {
@@ -236,8 +255,7 @@ export class HttpDoor {
 
   #limitBody(exchange: Exchange): void {
     const { request, response } = exchange;
-    const { headers } = request;
-    if (headers["content-length"] === undefined && headers["transfer-encoding"] === undefined) return;
+    if (request.complete || request.destroyed) return;
     const timer = setTimeout(() => {
       if (request.complete || exchange.bodyStaysOpen) return;
       // Only over HTTP/1.1 does a late body end the whole connection.
@@ -249,7 +267,8 @@ export class HttpDoor {
   }
 
   #fail(exchange: Exchange, route: string, error: unknown): void {
-    if (!ConcordError.is(error) && !exchange.request.destroyed) {
+    const isClientGone = exchange.request.errored !== null || exchange.request.socket.destroyed;
+    if (!ConcordError.is(error) && !isClientGone) {
       this.#options.logger.error("Request failed by a bug", { route, error });
     }
     // What is left of a body that nobody read would be taken for the next request.
@@ -257,6 +276,7 @@ export class HttpDoor {
       exchange.response.setHeader("connection", "close");
     sendProblem(exchange.response, error, {
       mayChallenge: exchange.request.headers[NO_CHALLENGE_HEADER] === undefined,
+      headers: exchange.commonHeaders(),
     });
   }
 }

@@ -183,7 +183,8 @@ export const VALUE_BODY: BodyForm<Buffer> = {
   schema: BYTES,
   async read(exchange, { configuration: { maxRequestBytes } }) {
     const value = await exchange.body(maxRequestBytes, () => requestTooLarge("The value", maxRequestBytes));
-    await exchange.load.admit(value.length);
+    const admission = exchange.load.admit(value.length);
+    if (admission !== undefined) await admission;
     return value;
   },
 };

@@ -10,7 +10,7 @@ import { checkSize } from "../calls.ts";
 import { clientOf } from "../client-connection.ts";
 import { presentedToken } from "../presented-token.ts";
 import { screen, UNSCREENED_BYTES_MAX } from "../screening.ts";
-import type { HttpRequest, HttpResponse } from "./messages.ts";
+import type { HttpRequest, HttpResponse, ResponseHeaders } from "./messages.ts";
 import { requestFacts } from "./own-page.ts";
 import { admitJson, readBody } from "./request-body.ts";
 
@@ -37,6 +37,7 @@ export class Exchange {
   readonly #query: string;
   #bodyStaysOpen = false;
   #warnings: string | undefined;
+  #freshness: Freshness | undefined;
   #load: RequestLoad | undefined;
 
   /** @throws ConcordError when the target or the headers are beyond a limit. */
@@ -75,27 +76,27 @@ export class Exchange {
     if (this.#load !== undefined) return this.#load;
     const load = (this.#load = this.services.load.begin(clientOf(this.request.socket), "json"));
     if (this.response.destroyed) load.close();
-    else this.response.once("close", () => load.close());
+    else this.response.on("close", () => load.close());
     return load;
   }
 
   principal(): Principal {
-    const facts = { ...requestFacts(this.request), door: "http" } as const;
-    return this.services.principalOf(facts, { token: presentedToken(this.request.headers) });
+    const { request } = this;
+    return this.services.principalOf(requestFacts(request, "http"), { token: presentedToken(request.headers) });
   }
 
   /**
    * Of a write: its idempotency key, from the header of that name. Bytes that are no text come as `:base64:` (RFC 9651).
    * Clients that number their writes say so in `write-session`, see the page of the session protocol.
    */
-  writeOptions(): WriteOptions {
+  writeOptions(compress?: boolean): WriteOptions {
     const sessionWrite = sessionWriteOf(this.request.headers["write-session"]);
     const key = this.request.headers["idempotency-key"];
-    if (typeof key !== "string") return { sessionWrite, memory: this.load };
+    if (typeof key !== "string") return { sessionWrite, compress, memory: this.load };
     const [, base64 = ""] = /^:([A-Za-z0-9+/]+={0,2}):$/.exec(key) ?? [];
     const bytes = Buffer.from(base64, "base64");
     const isBinary = base64 !== "" && bytes.toString("base64") === base64;
-    return { sessionWrite, memory: this.load, idempotencyKey: isBinary ? bytes : Buffer.from(key, "latin1") };
+    return { sessionWrite, compress, memory: this.load, idempotencyKey: isBinary ? bytes : Buffer.from(key, "latin1") };
   }
 
   /** Says of the answer of a write whether an earlier request with its idempotency key did it. */
@@ -119,9 +120,21 @@ export class Exchange {
   }
 
   tellFreshness(freshness: Freshness): void {
-    this.response.setHeader("concord-consistency", freshness.level);
-    this.response.setHeader("concord-term", freshness.term);
-    if (freshness.stalenessMs !== undefined) this.response.setHeader("concord-staleness-ms", freshness.stalenessMs);
+    this.#freshness = freshness;
+  }
+
+  /** Returns a new object with the headers of every response. One `setHeader` would make Node.js copy all of them. */
+  commonHeaders(): Record<string, string | number> {
+    if (this.#freshness === undefined) return { "cache-control": "no-store", "x-content-type-options": "nosniff" };
+    const { level, term, stalenessMs } = this.#freshness;
+    const headers: Record<string, string | number> = {
+      "concord-consistency": level,
+      "concord-term": term,
+      "cache-control": "no-store",
+      "x-content-type-options": "nosniff",
+    };
+    if (stalenessMs !== undefined) headers["concord-staleness-ms"] = stalenessMs;
+    return headers;
   }
 
   /**
@@ -155,6 +168,7 @@ export class Exchange {
    * @throws ConcordError for one that is unknown or given twice.
    */
   query(known: Readonly<Record<string, QuerySyntax>> = {}): Partial<Record<string, Buffer>> {
+    if (this.#query === "") return {};
     const names = Object.keys(known);
     const found = new Map<string, Buffer>();
     for (const pair of this.#query.split("&")) {
@@ -176,6 +190,12 @@ export class Exchange {
     return Object.fromEntries(found);
   }
 
+  /** Whether the headers announce a body. */
+  get hasBody(): boolean {
+    const { headers } = this.request;
+    return (headers["content-length"] ?? "0") !== "0" || headers["transfer-encoding"] !== undefined;
+  }
+
   /** Whether the client may take as long as it likes to send the body. */
   get bodyStaysOpen(): boolean {
     return this.#bodyStaysOpen;
@@ -195,8 +215,8 @@ export class Exchange {
     const encoding = this.request.headers["content-encoding"] ?? "identity";
     if (encoding !== "identity") throw unsupported(`The content encoding "${printable(encoding)}" is not supported`);
     // Node.js removes the chunks of `gzip, chunked` and passes on the compressed bytes.
-    const transfer = this.request.headers["transfer-encoding"] ?? "chunked";
-    if (!/^(identity\s*,\s*)?chunked$/i.test(transfer))
+    const transfer = this.request.headers["transfer-encoding"];
+    if (transfer !== undefined && !/^(identity\s*,\s*)?chunked$/i.test(transfer))
       throw unsupported(`The transfer encoding "${printable(transfer)}" is not supported. Send the body uncompressed`);
   }
 
@@ -204,8 +224,9 @@ export class Exchange {
    * The body, refused before it is read when its length says it is too large.
    *
    * @param tooLarge - makes the refusal. @default one that names the limit
+   * @throws ConcordError without a promise, if the headers alone show that the body is not acceptable
    */
-  async body(
+  body(
     bytesMax: number,
     tooLarge = (): ConcordError =>
       new ConcordError("CONCORD_REQUEST_TOO_LARGE", `The body is larger than ${bytesMax} bytes`),
@@ -231,17 +252,20 @@ export class Exchange {
     return body;
   }
 
-  send(body: object, headers: Readonly<Record<string, string>> = {}): void {
-    this.sendBytes(Buffer.from(JSON.stringify(body)), { "content-type": "application/json", ...headers });
+  send(body: object, headers: ResponseHeaders = {}): void {
+    this.sendBytes(JSON.stringify(body), Object.assign({ "content-type": "application/json" }, headers));
   }
 
   /** The head of an answer whose body follows. */
-  begin(headers: Readonly<Record<string, string | number>>, status = 200): void {
-    this.response.writeHead(status, { "cache-control": "no-store", "x-content-type-options": "nosniff", ...headers });
+  begin(headers: ResponseHeaders, status = 200): void {
+    this.response.writeHead(status, Object.assign(this.commonHeaders(), headers));
   }
 
-  sendBytes(body: Uint8Array, headers: Readonly<Record<string, string>>, status = 200): void {
-    this.begin({ "content-length": body.length, ...headers }, status);
+  /** @param body - text is sent as UTF-8, which is cheaper than converting it to bytes first */
+  sendBytes(body: Uint8Array | string, headers: ResponseHeaders, status = 200): void {
+    const all = this.commonHeaders();
+    all["content-length"] = Buffer.byteLength(body);
+    this.response.writeHead(status, Object.assign(all, headers));
     if (this.method === "HEAD") this.response.end();
     else this.response.end(body);
   }

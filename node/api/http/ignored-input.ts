@@ -13,6 +13,14 @@ const FILTERS = ["where", "until"];
 /** Fields with which a body tries to select keys or to set a condition: list items, JSON Pointers and common names. */
 const SELECTING_FIELD =
   /^(\d+|\/.*|keys|keyText|items|value|valueText|version|(mod|create)?Revision|compare|filter|and|or|not|(if|prev)[A-Z].*)$/i;
+const CHECKED_HEADERS: ReadonlySet<string> = new Set([
+  "if-match",
+  "if-none-match",
+  "if-unmodified-since",
+  "content-range",
+  "idempotency-key",
+  "x-http-method-override",
+]);
 const READING_POSTS = ["/api/v1/bulk/get", "/api/v1/changes/lookup", "/api/v1/login"];
 
 /** The text of each path and query parameter of a request. */
@@ -21,6 +29,7 @@ export type UrlParameters = Readonly<Partial<Record<string, Buffer>>>;
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a condition that a write would not check. */
 export function checkUnusedHeaders(endpoint: Endpoint, exchange: Exchange): void {
   const { headers } = exchange.request;
+  if (!Object.keys(headers).some((name) => CHECKED_HEADERS.has(name))) return;
   const isWrite = endpoint.method !== "GET" && !READING_POSTS.includes(endpoint.path);
   // Granting, renewing or acquiring overwrites nothing, so a condition has nothing to protect.
   const isHolding = endpoint.method === "POST" && /^\/api\/v1\/(leases|locks|elections)/.test(endpoint.path);
@@ -46,11 +55,6 @@ export function checkUnusedHeaders(endpoint: Endpoint, exchange: Exchange): void
   if (isWrite && headers["idempotency-key"] !== undefined && !endpoint.headers.includes("Idempotency-Key"))
     exchange.warn("The Idempotency-Key header was ignored: a retry runs this request again");
   if (headers["x-http-method-override"] !== undefined) exchange.warn("The X-HTTP-Method-Override header was ignored");
-}
-
-export function hasUnusedBody({ body }: Endpoint, { request: { headers } }: Exchange): boolean {
-  if (body !== undefined) return false;
-  return (headers["content-length"] ?? "0") !== "0" || headers["transfer-encoding"] !== undefined;
 }
 
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a body that asks for something that the URL does not. */

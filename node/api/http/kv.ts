@@ -3,8 +3,9 @@ import { RowRead, Touched } from "../../contract/rest.ts";
 import { CONTENT_TYPE_MAX } from "../../contract/rest-limits.ts";
 import { DeletedPage, RowWritten } from "../../contract/rest-query.ts";
 import { rowJson } from "../../contract/rest-row.ts";
+import type { Draft } from "../../contract/wire/types.ts";
 import type { Compare, KeyRange, KeyValue, Operation, PutOperation, Reply } from "../../machine/commands.ts";
-import { putOf, rangeOf } from "../../machine/operations.ts";
+import { rangeOf } from "../../machine/operations.ts";
 import { badRequest, printable, type Exchange } from "./exchange.ts";
 import {
   BYTES,
@@ -23,7 +24,6 @@ import {
   KEY_PARAMETER,
   LEASE_QUERY,
   READ_QUERY,
-  readMode,
   REVISION_QUERY,
   seconds,
   text,
@@ -77,7 +77,7 @@ const get = endpoint({
     if (isRaw) {
       exchange.sendBytes(row.value, { "content-type": row.contentType ?? OCTET_STREAM, ...SANDBOX, ...headers });
     } else {
-      exchange.send({ ...rowJson(row, false), revision } satisfies RowRead, headers);
+      exchange.send(Object.assign(rowJson(row, false), { revision }) satisfies RowRead, headers);
     }
   },
 });
@@ -111,17 +111,19 @@ const put = endpoint({
     if (/^application\/(json|merge)-patch\+json/i.test(exchange.request.headers["content-type"] ?? ""))
       exchange.warn("PUT stores the patch as the value. To apply a merge patch, use POST /api/v1/merge/{key}");
     const { lease = 0n, ttlSeconds: ttlMs, where, compress } = query;
-    const command = putOf({
+    const command: Draft<PutOperation> = {
+      type: "put",
       key,
       value: await body(),
       lease,
-      ...(ttlMs === undefined ? {} : { ttlMs }),
       previous: query.previous === true,
       ignoreValue: query.keepValue === true,
       ignoreLease: query.keepLease === true,
-      ...(query.keepTtl === true ? { keepTtl: true } : {}),
-      ...contentType(exchange, query.contentType),
-    });
+    };
+    const contentType = contentTypeOf(exchange, query.contentType);
+    if (ttlMs !== undefined) command.ttlMs = ttlMs;
+    if (contentType !== undefined) command.contentType = contentType;
+    if (query.keepTtl === true) command.keepTtl = true;
     const { revision, reply } = await (where === undefined
       ? write(exchange, command, compare, compress)
       : putWhere(exchange, command, where, compress));
@@ -208,9 +210,10 @@ async function plainRow(
   query: QueryValues<typeof GET_QUERY>,
 ): Promise<{ readonly revision: number; readonly row: KeyValue }> {
   const range = rangeOf({ key, rangeEnd: NO_BYTES, revision: query.revision ?? 0 });
-  const { level, options } = readMode(query);
+  const { consistency = "strong", minRevision, maxStalenessMs, valueBytesMax } = query;
+  const options = { minRevision, maxStalenessMs, valueBytesMax, memory: exchange.load };
   const { revision, reply } = exchange.read(
-    await exchange.services.kv.range(exchange.principal(), range, level, { ...options, memory: exchange.load }),
+    await exchange.services.kv.range(exchange.principal(), range, consistency, options),
   );
   const [row] = reply.rows;
   if (row === undefined) throw new ConcordError("CONCORD_KEY_NOT_FOUND");
@@ -225,7 +228,7 @@ async function putWhere(
 ): Promise<{ readonly revision: number; readonly reply: Reply }> {
   refuseConditionHeaders(exchange);
   const request = { type: "putWhere", put, where } as const;
-  const options = { ...exchange.writeOptions(), compress };
+  const options = exchange.writeOptions(compress);
   return exchange.written(await exchange.services.conditional.put(exchange.principal(), request, options));
 }
 
@@ -235,12 +238,11 @@ async function deleteAll(exchange: Exchange, range: KeyRange, compare?: Compare)
 }
 
 /** @param named - in the address */
-function contentType(exchange: Exchange, named: string | undefined): { readonly contentType?: string } {
+function contentTypeOf(exchange: Exchange, named: string | undefined): string | undefined {
   const header = exchange.request.headers["content-type"];
   const isGeneric = header === OCTET_STREAM || header === "application/x-www-form-urlencoded";
   const type = named ?? (isGeneric ? undefined : header);
-  if (type === undefined) return {};
-  if (type.length <= CONTENT_TYPE_MAX && /^[\x20-\x7e]+$/.test(type)) return { contentType: type };
+  if (type === undefined || (type.length <= CONTENT_TYPE_MAX && /^[\x20-\x7e]+$/.test(type))) return type;
   throw badRequest(
     `Content-Type is "${printable(type)}", expected 1 to ${CONTENT_TYPE_MAX} printable ASCII characters`,
   );
@@ -255,7 +257,7 @@ async function write(
 ): Promise<{ readonly revision: number; readonly reply: Reply }> {
   const { kv } = exchange.services;
   const principal = exchange.principal();
-  const options = { ...exchange.writeOptions(), compress };
+  const options = exchange.writeOptions(compress);
   if (compare === undefined) {
     if (command.type === "put") return exchange.written(await kv.put(principal, command, options));
     if (command.type === "touch") return exchange.written(await kv.touch(principal, command, options));

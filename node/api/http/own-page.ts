@@ -18,7 +18,8 @@ export interface PageFacts {
 
 export type OwnPagesConfiguration = Pick<Configuration, "advertiseClientUrls" | "consoleOrigins">;
 
-const THIS_MACHINE = ["localhost", "127.0.0.1", "[::1]"];
+/** Matches the Host header of a request that addresses this machine. */
+const THIS_MACHINE = /^(?:localhost|127\.0\.0\.1|\[::1\])\.?(?::\d{1,5})?$/i;
 /** Names under these suffixes are assigned by the network's administrator, never to outsiders. */
 const PRIVATE_ENDINGS = [".localhost", ".local", ".internal", ".svc"];
 
@@ -56,8 +57,9 @@ export class OwnPages {
   /** Why a request is rejected; undefined if it is allowed. */
   refusal({ host, origin, local }: PageFacts): string | undefined {
     if (origin === undefined) {
+      if (!local || THIS_MACHINE.test(host)) return undefined;
       const asked = originOf(`http://${host}`);
-      if (!local || (asked !== undefined && this.#isKnown(asked.name))) return undefined;
+      if (asked !== undefined && this.#isKnown(asked.name)) return undefined;
       return asked === undefined ? "Expected one header Host with the name of this machine" : stranger(asked);
     }
     const page = originOf(origin);
@@ -85,22 +87,24 @@ export class OwnPages {
  * Who sends an HTTP request. The rights of this machine are for programs on it that mean it: not for what a proxy
  * next to this member passes on.
  */
-export function requestFacts(request: HttpRequest): ConnectionFacts {
-  const { local, ...facts } = connectionFacts(request.socket);
-  return { ...facts, local: local && isForThisMachine(request) };
+export function requestFacts(request: HttpRequest, door?: ConnectionFacts["door"]): ConnectionFacts {
+  const { address, local, secure, certificate, place } = connectionFacts(request.socket);
+  return { door, address, local: local && isForThisMachine(request), secure, certificate, place };
 }
 
 function isForThisMachine(request: HttpRequest): boolean {
   const { forwarded, "x-forwarded-for": forwardedFor } = request.headers;
-  const asked = originOf(`http://${hostOf(request)}`);
-  return (forwarded ?? forwardedFor) === undefined && asked !== undefined && THIS_MACHINE.includes(asked.name);
+  return (forwarded ?? forwardedFor) === undefined && THIS_MACHINE.test(hostOf(request));
 }
 
 /** Node keeps the first of several, and a proxy may have looked at another. */
 function hostOf({ headers, rawHeaders }: HttpRequest): string {
-  const isHost = (text: string, at: number): boolean =>
-    at % 2 === 0 && text.length === 4 && text.toLowerCase() === "host";
-  return rawHeaders.filter(isHost).length === 1 ? (headers.host ?? "") : "";
+  let hosts = 0;
+  for (let at = 0; at < rawHeaders.length; at += 2) {
+    const name = rawHeaders[at] as string;
+    if (name.length === 4 && name.toLowerCase() === "host") hosts += 1;
+  }
+  return hosts === 1 ? (headers.host ?? "") : "";
 }
 
 function stranger(origin: Origin): string {

@@ -1,7 +1,7 @@
 import { type Static, Type } from "typebox";
 import { adviceFor } from "../../contract/advice.ts";
 import { ConcordError, ERROR_TABLE, type ErrorCode, generalCode } from "../../contract/errors.ts";
-import type { HttpResponse } from "./messages.ts";
+import type { HttpResponse, ResponseHeaders } from "./messages.ts";
 
 /** What a failure says in an answer: one sentence and a code, never a stack or a cause. */
 export const Problem = Type.Object({
@@ -58,6 +58,7 @@ export interface ProblemOptions {
   readonly title?: string;
   /** False sends 403 instead of 401, which makes a browser forget the password of a proxy. @default true */
   readonly mayChallenge?: boolean;
+  readonly headers?: ResponseHeaders;
 }
 
 /** Answers with `application/problem+json` (RFC 9457). Nothing happens when the answer has begun already. */
@@ -70,6 +71,7 @@ export function sendProblem(response: HttpResponse, error: unknown, options: Pro
   const problem = known.status === 401 && options.mayChallenge === false ? { ...known, status: 403 } : known;
   const body = JSON.stringify(problem);
   response.writeHead(problem.status, {
+    ...options.headers,
     "content-type": "application/problem+json",
     "content-length": Buffer.byteLength(body),
     "cache-control": "no-store",

@@ -11,19 +11,20 @@ const LINGER_MS = 1_000;
  * Responses stay in order: earlier complete requests get theirs first.
  */
 export class Refusals {
-  /** Requests that are not answered yet, in the order they came. */
-  readonly #open = new WeakMap<Duplex, Set<ServerResponse>>();
+  /** The response to the latest request of each connection, until it closes. Earlier ones close before it. */
+  readonly #last = new WeakMap<Duplex, ServerResponse | undefined>();
   readonly #refused = new WeakSet<Duplex>();
 
   /** Takes note of a request for as long as it is open. */
   track({ socket }: IncomingMessage, response: ServerResponse): void {
-    const open = this.#open.get(socket) ?? new Set();
-    this.#open.set(socket, open.add(response));
-    response.once("close", () => open.delete(response));
+    this.#last.set(socket, response);
+    response.on("close", () => {
+      if (this.#last.get(socket) === response) this.#last.set(socket, undefined);
+    });
   }
 
   hasOpenRequests(socket: Duplex): boolean {
-    return (this.#open.get(socket)?.size ?? 0) > 0;
+    return this.#last.get(socket) !== undefined;
   }
 
   refuse(error: Error & { readonly code?: string }, socket: Duplex): void {
@@ -35,7 +36,7 @@ export class Refusals {
     if (this.#refused.has(socket)) return;
     this.#refused.add(socket);
     const refusal = refusalOf(error);
-    const last = [...(this.#open.get(socket) ?? [])].at(-1);
+    const last = this.#last.get(socket);
     if (last === undefined) answer(socket, refusal);
     else if (last.req.complete) last.once("close", () => answer(socket, refusal));
     else {

@@ -18,6 +18,8 @@ export function readBody(
   bytesMax: number,
   tooLarge: () => ConcordError,
 ): Promise<Buffer> {
+  // Node.js ends a request without a body before anybody can listen.
+  if (request.readableEnded) return Promise.resolve(Buffer.alloc(0));
   return new Promise((resolve, reject) => {
     let chunks: Buffer[] | undefined = [];
     let length = 0;

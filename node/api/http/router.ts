@@ -1,6 +1,6 @@
 import { badRequest, percentDecode, printable, type Exchange, type QuerySyntax } from "./exchange.ts";
 import type { DoorContext, Endpoint, EndpointGroup, Query } from "./endpoint.ts";
-import { checkUnusedBody, checkUnusedHeaders, hasUnusedBody, type UrlParameters } from "./ignored-input.ts";
+import { checkUnusedBody, checkUnusedHeaders, type UrlParameters } from "./ignored-input.ts";
 
 /** Endpoints at one path. */
 interface Place {
@@ -45,20 +45,22 @@ export class Router {
 }
 
 /**
- * Has the endpoint of a route done.
+ * Runs the endpoint of a route.
  *
+ * @returns what its handler returns, usually a promise
  * @throws ConcordError when the request does not fit it, or it fails.
  */
-export async function carryOut({ place, segments }: Route, exchange: Exchange, context: DoorContext): Promise<void> {
+export function carryOut({ place, segments }: Route, exchange: Exchange, context: DoorContext): unknown {
   const endpoint = place.endpoints.get(exchange.method);
   if (endpoint === undefined) throw exchange.methodNotAllowed([...place.endpoints.keys()]);
   const given = exchange.query(querySyntaxOf(endpoint));
   const path = readPath(segments, given);
   const query = readQuery(endpoint.query, given);
   checkUnusedHeaders(endpoint, exchange);
-  if (hasUnusedBody(endpoint, exchange)) await checkUnusedBody(endpoint, exchange, { ...given, ...path });
-  const body = async (): Promise<unknown> => endpoint.body?.read(exchange, context);
-  await endpoint.handle(exchange, { path, query, body }, context);
+  const body = (): Promise<unknown> => endpoint.body?.read(exchange, context) ?? Promise.resolve(undefined);
+  const handle = (): unknown => endpoint.handle(exchange, { path, query, body }, context);
+  if (endpoint.body !== undefined || !exchange.hasBody) return handle();
+  return checkUnusedBody(endpoint, exchange, { ...given, ...path }).then(handle);
 }
 
 const querySyntaxes = new WeakMap<Endpoint, Readonly<Record<string, QuerySyntax>>>();
@@ -76,7 +78,8 @@ function querySyntaxOf(endpoint: Endpoint): Readonly<Record<string, QuerySyntax>
 
 function readPath(segments: Route["segments"], given: UrlParameters): Readonly<Record<string, Buffer>> {
   const values: Record<string, Buffer> = {};
-  for (const [name, text] of Object.entries(segments)) {
+  for (const name in segments) {
+    const text = segments[name] as string;
     const inQuery = given[name];
     if (inQuery !== undefined && text !== "-")
       throw badRequest(
@@ -89,9 +92,9 @@ function readPath(segments: Route["segments"], given: UrlParameters): Readonly<R
 
 function readQuery(parameters: Query, given: UrlParameters): Readonly<Record<string, unknown>> {
   const values: Record<string, unknown> = {};
-  for (const [name, parameter] of Object.entries(parameters)) {
-    const bytes = given[name];
-    if (bytes !== undefined) values[name] = parameter.read(name, bytes);
+  for (const [name, bytes] of Object.entries(given)) {
+    const parameter = parameters[name];
+    if (bytes !== undefined && parameter !== undefined) values[name] = parameter.read(name, bytes);
   }
   return values;
 }

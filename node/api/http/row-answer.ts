@@ -52,7 +52,7 @@ export async function sendPieces(
     if (response.destroyed) return;
   }
   if (response.headersSent) response.end(text);
-  else exchange.sendBytes(Buffer.from(text), headers);
+  else exchange.sendBytes(text, headers);
 }
 
 /** Resolves when more can be written, or nobody reads any more. */

@@ -25,9 +25,9 @@ export class StalledAnswers {
   readonly #timer: NodeJS.Timeout;
 
   /** @param open - the responses that are not complete, oldest first, kept current by the caller */
-  constructor(open: ReadonlySet<HttpResponse>) {
+  constructor(open: { keys(): Iterable<HttpResponse> }) {
     this.#timer = setInterval(() => {
-      const stalled = [...open].filter((each) => !waitedFor.has(each) && this.#step(each) >= STALLED_ANSWER_MS);
+      const stalled = [...open.keys()].filter((each) => !waitedFor.has(each) && this.#step(each) >= STALLED_ANSWER_MS);
       for (const response of stalled.slice(0, -STALLED_ANSWERS_MAX)) response.destroy();
     }, STEP_MS).unref();
   }

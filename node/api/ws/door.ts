@@ -104,7 +104,7 @@ export class SessionDoor {
   }
 
   #begin({ request, services }: Exchange, socket: WebSocket, ofHandshake: string | undefined): void {
-    const facts = { ...requestFacts(request), door: "session" } as const;
+    const facts = requestFacts(request, "session");
     const sinceMs = Date.now();
     const principal = (token = ofHandshake): ReturnType<typeof services.principalOf> =>
       services.principalOf(facts, { token, sinceMs });

@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import type { WebSocket } from "ws";
 import { PatientTimeout } from "../../client/patient-timeout.ts";
 import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
+import { InFlight } from "../../contract/in-flight.ts";
 import { WireError } from "../../contract/wire/fields.ts";
 import { answerInSteps } from "../../contract/wire/large-answers.ts";
 import { PROTOCOL_VERSION, readFrame, type WireRecord } from "../../contract/wire/requests.ts";
@@ -67,11 +68,11 @@ export class Session {
   readonly #outbox: Outbox;
   readonly #watches = new Map<number, SessionWatch>();
   /** Requests without an answer; those that wait for a lock can be cancelled. */
-  readonly #requests = new Map<number, AbortController | undefined>();
+  readonly #requests = new InFlight<number, AbortController | undefined>();
   readonly #client: Client;
   /** Counts the frame that is arriving, and paces the records of the session. */
   readonly #frames: RequestLoad;
-  readonly #loads = new Set<RequestLoad>();
+  readonly #loads = new InFlight<RequestLoad, true>();
   readonly #timers: readonly NodeJS.Timeout[];
   readonly #helloTimeout: PatientTimeout;
   /** From the hello; it takes precedence over that of the handshake. */
@@ -203,7 +204,7 @@ export class Session {
 
   #request(each: Incoming): void {
     const load = this.#services.load.begin(this.#client);
-    this.#loads.add(load);
+    this.#loads.set(load, true);
     const release = (): void => {
       this.#loads.delete(load);
       load.close();
@@ -260,7 +261,7 @@ export class Session {
   /** @param release - frees `load` once the response has left */
   async #answer({ id, request, settings }: RequestMessage, load: RequestLoad, release: () => void): Promise<void> {
     const { version, events } = this.#options;
-    const open = events.begin("session", request.type);
+    const open = events.begin("session", request.type, { isRead: request.type === "range" });
     this.#requests.set(id, undefined);
     const signal = (): AbortSignal => {
       const controller = new AbortController();
@@ -424,7 +425,7 @@ export class Session {
     this.#guard?.release();
     this.#inbox.close();
     this.#outbox.close();
-    for (const load of [this.#frames, ...this.#loads]) load.close();
+    for (const load of [this.#frames, ...this.#loads.keys()]) load.close();
     for (const watch of this.#watches.values()) watch.abandon();
     for (const controller of this.#requests.values()) controller?.abort();
   }

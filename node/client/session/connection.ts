@@ -1,4 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
+import { InFlight } from "../../contract/in-flight.ts";
 import { PatientTimeout } from "../patient-timeout.ts";
 import { inBackground } from "../store/timers.ts";
 import { requestTooLarge } from "../../contract/rest-limits.ts";
@@ -42,7 +43,7 @@ export class SessionConnection implements MemberConnection {
   readonly transport = "session";
   readonly #welcome: Welcome;
   readonly #socket: Socket;
-  readonly #requests = new Map<number, (outcome: RequestOutcome) => void>();
+  readonly #requests = new InFlight<number, (outcome: RequestOutcome) => void>();
   /** Beyond what the member takes at a time. */
   readonly #held: HeldRequest[] = [];
   readonly #watches = new Map<number, WatchListener>();
