@@ -302,8 +302,9 @@ export class Checkpointer {
   /** A restart reads its entries from disk, so memory needs only recent ones and those that a follower or reader lacks. */
   #trimMemory(): void {
     this.#untrimmedIntervals = 0;
-    const { core, logHolds, status } = this.#replica;
-    const first = this.#groups[this.#firstKept(1)];
+    const { core, logHolds, machine, status } = this.#replica;
+    // After a failover, followers and readers turn to a member that did not know their position.
+    const first = this.#groups[this.#firstKept(machine.members().length > 1 ? 1 : 0)];
     if (first === undefined) return;
     core.compact(Math.min(first.after, logHolds.wantedAfter, ...status.peers.map(({ match }) => match)));
   }

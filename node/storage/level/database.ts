@@ -1,12 +1,12 @@
 import { readdir } from "node:fs/promises";
-import { type ChainedBatch, ClassicLevel } from "classic-level";
+import { type BatchOperation, ClassicLevel } from "classic-level";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Pace } from "../checkpoint-store.ts";
 import type { JobQueue } from "./job-queue.ts";
 import type { Row } from "./scan.ts";
 
 type Level = ClassicLevel<Uint8Array, Uint8Array>;
-export type Batch = ChainedBatch<Level, Uint8Array, Uint8Array>;
+export type Change = BatchOperation<Level, Uint8Array, Uint8Array>;
 
 /** Rows read in one job, in bytes and number: about a millisecond of work for the loop. */
 const SCAN_BYTES = 256 << 10;
@@ -100,14 +100,10 @@ export class Database {
     }
   }
 
-  /** Writes what `fill` puts into the batch, all or nothing. `sync`: durable afterwards, see the class. */
-  write(fill: (batch: Batch) => void, options: { readonly sync: boolean }): Promise<void> {
-    return this.#jobs.run(async () => {
-      // The chained form: the array form copies every row through JavaScript objects.
-      const batch: Batch = this.#opened.batch();
-      fill(batch);
-      await batch.write(options);
-    });
+  /** Writes all changes or none. With `sync` they are durable afterwards: see the class. */
+  write(changes: Change[], options: { readonly sync: boolean }): Promise<void> {
+    // A chained batch is a little faster, but keeps its copy of the rows until a full garbage collection.
+    return this.#jobs.run(() => this.#opened.batch(changes, options));
   }
 
   /** Moves everything written so far from LevelDB's log into tables, which are synced. */
@@ -117,7 +113,7 @@ export class Database {
     await this.#jobs.run(() => this.#opened.compactRange(beyond, beyond));
     // It does not say whether it worked, but after a failure every write fails.
     // The key is the lowest, because a table from the meta row to `beyond` would be merged with all pages.
-    await this.write((batch) => void batch.del(Uint8Array.of(0)), { sync: false });
+    await this.write([{ type: "del", key: Uint8Array.of(0) }], { sync: false });
   }
 
   get #opened(): Level {

@@ -4,7 +4,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import { CodecError, NewerFormatError } from "../../codec/bytes.ts";
 import type { CheckpointMeta, LoadedCheckpoint, Pace, Page } from "../checkpoint-store.ts";
 import { newerData } from "../newer-data.ts";
-import { Database, DamagedFilesError } from "./database.ts";
+import { type Change, Database, DamagedFilesError } from "./database.ts";
 import { FoundFiles } from "./found-files.ts";
 import { OpenGuard } from "./guard.ts";
 import type { JobQueue } from "./job-queue.ts";
@@ -16,8 +16,9 @@ import { Witness } from "./witness.ts";
 
 /** Bounds of one batch: about a millisecond of work for the loop, and little for LevelDB to hold twice. */
 const BATCH_BYTES_MAX = 1 << 20;
-const BATCH_ROWS_MAX = 1000;
+const BATCH_ROWS_MAX = 200;
 const PAGES_PER_TURN = 1000;
+const UNMAP_BYTES_MIN = 32 << 20;
 
 /**
  * A checkpoint in a directory: LevelDB under `db`, the `witness` of the last commit beside it, and until everything was read,
@@ -127,7 +128,7 @@ export class PagedCheckpoint {
       const { generation } = write;
       const value = metaValue(this.#groupId, write.metaRow(meta));
       await this.#database.flush();
-      await this.#database.write((batch) => void batch.put(META_KEY, value), { sync: true });
+      await this.#database.write([{ type: "put", key: META_KEY, value }], { sync: true });
       await this.#witness.write({ generation, index: meta.snapshot.index });
       this.#generation = generation;
       this.#totals = write.totals;
@@ -177,6 +178,7 @@ export class PagedCheckpoint {
       const result = await read();
       if (this.#unread) await this.#found.forget();
       this.#unread = false;
+      if (this.bytes >= UNMAP_BYTES_MIN) await this.#unmap();
       return result;
     } catch (error) {
       if (ConcordError.is(error)) return { type: "failed", error };
@@ -231,6 +233,17 @@ export class PagedCheckpoint {
     return newerData(this.#describe(error.message), error);
   }
 
+  /** LevelDB keeps the tables that it has read mapped, and they count as resident memory until it is closed. */
+  async #unmap(): Promise<void> {
+    try {
+      await this.#database.close();
+      await this.#database.open();
+    } catch {
+      // The data was read completely. The next write opens the files again, and reports the failure.
+      this.#broken = true;
+    }
+  }
+
   async #reopen(): Promise<void> {
     await this.#database.close();
     await this.#database.open();
@@ -240,16 +253,14 @@ export class PagedCheckpoint {
 
   async #writeRows<T>(items: readonly T[], rowOf: (item: T) => Row | undefined): Promise<void> {
     for (let next = 0; next < items.length;) {
-      const fill = (batch: { put(key: Uint8Array, value: Uint8Array): unknown }): void => {
-        let bytes = 0;
-        for (let rows = 0; next < items.length && rows < BATCH_ROWS_MAX && bytes < BATCH_BYTES_MAX; rows += 1) {
-          const row = rowOf(items[next++] as T);
-          if (row === undefined) continue;
-          batch.put(row[0], row[1]);
-          bytes += row[1].length;
-        }
-      };
-      await this.#database.write(fill, { sync: false });
+      const changes: Change[] = [];
+      for (let bytes = 0; next < items.length && changes.length < BATCH_ROWS_MAX && bytes < BATCH_BYTES_MAX;) {
+        const row = rowOf(items[next++] as T);
+        if (row === undefined) continue;
+        changes.push({ type: "put", key: row[0], value: row[1] });
+        bytes += row[1].length;
+      }
+      await this.#database.write(changes, { sync: false });
     }
   }
 
@@ -259,10 +270,8 @@ export class PagedCheckpoint {
     while (rows.length > 0 && !this.#stopped) {
       let start = Math.max(0, rows.length - BATCH_ROWS_MAX);
       while (start > 0 && rows[start]?.number === rows[start - 1]?.number) start -= 1;
-      const fill = (batch: { del(key: Uint8Array): unknown }): void => {
-        for (const { number, generation } of rows.slice(start)) batch.del(pageKey(number, generation));
-      };
-      await this.#database.write(fill, { sync: false });
+      const keys = rows.slice(start).map(({ number, generation }) => pageKey(number, generation));
+      await this.#database.write(keys.map((key) => ({ type: "del", key })), { sync: false });
       rows.length = start;
     }
   }
