@@ -1,9 +1,15 @@
 import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import type { Api, Operation } from "./callers.ts";
-import { compare, DATA, MEMBERS, printHeader, type Row, withClusters } from "./comparison.ts";
+import { compare, DATA, MEMBERS, type Row, withClusters } from "./comparison.ts";
+import { CURVES } from "./curves.ts";
+import { compareEmbedded } from "./embedded-comparison.ts";
 import { etcdBinary } from "./etcd-binary.ts";
+import { plot } from "./plot.ts";
 import { PROTECTIONS, startEtcdWithTls, startSecured } from "./secured.ts";
 import { startConcord, startEtcd, type Subject } from "./subjects.ts";
 import { fdatasyncMs } from "./system.ts";
@@ -18,10 +24,12 @@ const { values } = parseArgs({
     security: { type: "boolean", default: false },
     rounds: { type: "string", default: "3" },
     seconds: { type: "string", default: "3" },
-    /** The groups of rows to run, such as put,get. */
+    /** The groups of rows and the curves to run, such as put,get. */
     kinds: { type: "string" },
     /** Runs only the rows whose label matches this regular expression, such as "put 64$". */
     only: { type: "string", default: "" },
+    /** The directory for the curves. The default is that of the manual. */
+    plots: { type: "string", default: fileURLToPath(new URL("../../docs/performance", import.meta.url)) },
     /** The directory for CPU profiles of Concord's members. */
     profile: { type: "string" },
   },
@@ -50,17 +58,26 @@ const GROUPS: Record<string, readonly Row[]> = {
 const timing = { rounds: Number(values.rounds), warmUpMs: 1000, measureMs: 1000 * Number(values.seconds) };
 assert(Number.isInteger(timing.rounds) && timing.rounds > 0, `--rounds is ${values.rounds}, expected a count`);
 assert(timing.measureMs > 0, `--seconds is ${values.seconds}, expected a positive number`);
-const kinds = values.kinds?.split(",") ?? (values.security ? ["put", "get"] : Object.keys(GROUPS));
-for (const kind of kinds) assert(kind in GROUPS, `--kinds has "${kind}", expected ${Object.keys(GROUPS).join(",")}`);
+const known = ["embedded", ...Object.keys(GROUPS), ...Object.keys(CURVES)];
+const usual = values.security ? ["put", "get"] : ["embedded", ...Object.keys(GROUPS), "latency"];
+const kinds = values.kinds?.split(",") ?? usual;
+for (const kind of kinds) assert(known.includes(kind), `--kinds has "${kind}", expected some of ${known.join(",")}`);
 const etcd = etcdBinary(values.security ? "none" : values.etcd);
+const only = new RegExp(values.only);
 
-printHeader();
 for (const kind of kinds) {
-  const selected = GROUPS[kind]?.filter(({ label }) => new RegExp(values.only).test(label)) ?? [];
-  if (selected.length === 0) continue;
-  await withClusters(clustersFor(kind), async (subjects) => {
-    for (const row of selected) await compare(subjects, row, timing);
-  });
+  const curve = CURVES[kind];
+  const selected = GROUPS[kind]?.filter(({ label }) => only.test(label)) ?? [];
+  if (kind === "embedded") await compareEmbedded({ keys: 1e6, rounds: 5, seconds: 1, only });
+  else if (curve !== undefined) {
+    const path = join(values.plots, `${kind}.svg`);
+    mkdirSync(values.plots, { recursive: true });
+    writeFileSync(path, plot(await curve(clustersFor(kind), timing), 2));
+    console.log(`Wrote ${path}`);
+  } else if (selected.length > 0)
+    await withClusters(clustersFor(kind), async (subjects) => {
+      for (const row of selected) await compare(subjects, row, timing);
+    });
 }
 console.log(
   `${DATA.valueBytes}-B values, ${DATA.keys} keys, medians of ${timing.rounds} x ${values.seconds} s; ` +

@@ -22,7 +22,7 @@ export interface Caller {
 
 const KEY_PREFIX = "bench/";
 const KEY_DIGITS = 15;
-const keyOf = (number: number): string => KEY_PREFIX + String(number).padStart(KEY_DIGITS, "0");
+export const keyOf = (number: number): string => KEY_PREFIX + String(number).padStart(KEY_DIGITS, "0");
 const valueOf = ({ valueBytes }: Target): Buffer => Buffer.alloc(valueBytes, "concord ");
 
 export const OPEN_CALLER: Record<Api, (operation: Operation, target: Target) => Promise<Caller>> = {

@@ -30,6 +30,7 @@ export async function withClusters<T>(
     for (const start of starts) subjects.push(await start());
     for (const subject of subjects)
       await fill(subject, { ...DATA, connections: 16, inFlight: 256, warmUpMs: 0, measureMs: 0 });
+    printLine("load", "", ["/s", "least", "most", "p50 ms", "p99 ms", "server µs", "foreign"]);
     return await use(subjects);
   } finally {
     await Promise.all(subjects.map(async (subject) => subject.stop()));
@@ -51,10 +52,6 @@ export async function compare(subjects: readonly Subject[], row: Row, timing: Ti
   const medians = new Map([...measured].map(([name, rounds]) => [name, median(rounds)]));
   print(row.label, medians);
   return medians;
-}
-
-export function printHeader(): void {
-  printLine("load", "", ["/s", "least", "most", "p50 ms", "p99 ms", "server µs", "foreign"]);
 }
 
 function print(label: string, medians: ReadonlyMap<string, Median>): void {

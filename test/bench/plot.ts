@@ -14,12 +14,13 @@ export interface Panel {
 }
 
 const WIDTH = 880;
-const PANEL_HEIGHT = 290;
-const MARGIN = { left: 64, right: 24, top: 56, bottom: 48 };
+const PANEL_HEIGHT = 300;
+const MARGIN = { left: 64, right: 24, top: 68, bottom: 48 };
 /** These colours remain distinct with every common kind of colour blindness. */
 const COLOURS = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00"];
 /** Markers would hide a longer line. */
 const MARKED_POINTS_MAX = 20;
+const LEGEND_COLUMNS = 3;
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
 
 /** Draws line charts as an SVG document. */
@@ -44,7 +45,6 @@ function drawPanel({ title, x, y, series }: Panel, width: number): string[] {
   const across = scale(x, values(0), left, right);
   const up = scale(y, values(1), bottom, top);
   const grid = (path: string): string => `<path d="${path}" stroke="#ddd"/>`;
-  let legendAt = left;
   return [
     text(title, left, 22, 'font-size="14" font-weight="bold"'),
     text(x.label, (left + right) / 2, bottom + 36, 'text-anchor="middle"'),
@@ -63,10 +63,9 @@ function drawPanel({ title, x, y, series }: Panel, width: number): string[] {
       const colour = COLOURS[at % COLOURS.length] ?? "";
       const placed = points.map((point) => [across.at(point[0]), up.at(point[1])] as const);
       const marked = placed.length <= MARKED_POINTS_MAX ? placed : [];
-      const legend = text(`━ ${name}`, legendAt, 43, `fill="${colour}"`);
-      legendAt += 7 * name.length + 32;
+      const [column, line] = [at % LEGEND_COLUMNS, Math.floor(at / LEGEND_COLUMNS)];
       return [
-        legend,
+        text(`━ ${name}`, left + (column * (right - left)) / LEGEND_COLUMNS, 41 + 15 * line, `fill="${colour}"`),
         `<polyline points="${placed.join(" ")}" fill="none" stroke="${colour}" stroke-width="1.5"/>`,
         ...marked.map(([cx, cy]) => `<circle cx="${cx}" cy="${cy}" r="3" fill="${colour}"/>`),
       ];

@@ -31,18 +31,24 @@ export class WatchConnection {
   #messages: Buffer = Buffer.alloc(0);
   #consumed = 0;
 
-  private constructor(socket: Socket, onCreated: () => void) {
+  private constructor(socket: Socket, onCreated: () => void, onData: () => void) {
     this.#socket = socket;
     this.#onCreated = onCreated;
-    socket.on("data", (chunk) => this.#receive(chunk));
+    socket.on("data", (chunk) => this.#receive(chunk)).on("data", onData);
     socket.on("error", () => undefined);
   }
 
   /** Resolves when the watch has begun. */
-  static async open(host: string, from: string, to: string, credentials: Credentials): Promise<WatchConnection> {
+  static async open(
+    host: string,
+    from: string,
+    to: string,
+    credentials: Credentials,
+    onData: () => void = () => undefined,
+  ): Promise<WatchConnection> {
     const socket = await openSocket(host, credentials);
     return new Promise((resolve, reject) => {
-      const connection: WatchConnection = new WatchConnection(socket, () => resolve(connection));
+      const connection: WatchConnection = new WatchConnection(socket, () => resolve(connection), onData);
       socket.once("close", () => reject(new Error(`${host} closed a watch`)));
       const range = Buffer.concat([field(0x0a, Buffer.from(from)), field(0x12, Buffer.from(to))]);
       const message = field(0x0a, range);
