@@ -103,9 +103,10 @@ export async function carryOut(request: SessionRequest, options: CallSettings, c
 
 async function dataCall(
   request: DataRequest,
-  { level = "strong", ...options }: CallSettings,
+  options: CallSettings,
   { services: { query, conditional }, principal }: CallContext,
 ): Promise<Done> {
+  const { level = "strong" } = options;
   if ("rangeEnd" in request) checkRange(request);
   switch (request.type) {
     case "query":

@@ -26,7 +26,7 @@ export function isGrpc(headers: HeaderText): boolean {
   return type !== undefined && type.startsWith(CONTENT_TYPE) && (type[16] === "+" || type[16] === ";");
 }
 
-const TIMEOUT = /^(\d{1,8})([HMSmun])$/;
+const TIMEOUT = /^\d{1,8}[HMSmun]$/;
 const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 };
 
 /**
@@ -35,8 +35,8 @@ const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 
  */
 export function parseTimeout(value: string | undefined): number | undefined {
   if (value === undefined) return Number.POSITIVE_INFINITY;
-  const [, digits, unit = ""] = TIMEOUT.exec(value) ?? [];
-  return digits === undefined ? undefined : Number(digits) * (UNIT_MS[unit] ?? 0);
+  if (!TIMEOUT.test(value)) return undefined;
+  return Number.parseInt(value, 10) * (UNIT_MS[value.charAt(value.length - 1)] ?? 0);
 }
 
 /** The trailers of a call. */

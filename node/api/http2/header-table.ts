@@ -2,6 +2,22 @@
 export interface Field {
   readonly name: string;
   readonly value: string;
+  /** Pseudo-headers come before all others, and each only once (RFC 9113, section 8.3). */
+  readonly kind: "pseudo" | "regular" | "malformed";
+}
+
+const NAME = /^[-!#$%&'*+.^_`|~0-9a-z]+$/;
+const BAD_VALUE = /[\0\r\n]/;
+const PSEUDO = new Set([":method", ":scheme", ":authority", ":path"]);
+/** These control an HTTP/1.1 connection, which HTTP/2 has other means for. */
+const FORBIDDEN = new Set(["connection", "proxy-connection", "keep-alive", "transfer-encoding", "upgrade"]);
+
+/** Validates a field once, however many requests refer to it. */
+export function fieldOf(name: string, value: string): Field {
+  if (BAD_VALUE.test(value)) return { name, value, kind: "malformed" };
+  if (PSEUDO.has(name)) return { name, value, kind: "pseudo" };
+  const isAllowed = NAME.test(name) && !FORBIDDEN.has(name) && (name !== "te" || value === "trailers");
+  return { name, value, kind: isAllowed ? "regular" : "malformed" };
 }
 
 /** What every entry counts for besides its characters (RFC 7541, section 4.1). */
@@ -46,9 +62,7 @@ export class HeaderTable {
   }
 
   #evict(): void {
-    let gone = 0;
-    while (this.#bytes > this.#limit) this.#bytes -= sizeOf(this.#entries[gone++] as Field);
-    if (gone > 0) this.#entries.splice(0, gone);
+    while (this.#bytes > this.#limit) this.#bytes -= sizeOf(this.#entries.shift() as Field);
   }
 }
 
@@ -117,5 +131,5 @@ const KNOWN: readonly Field[] = [
   "www-authenticate",
 ].map((line) => {
   const space = line.indexOf(" ");
-  return space < 0 ? { name: line, value: "" } : { name: line.slice(0, space), value: line.slice(space + 1) };
+  return space < 0 ? fieldOf(line, "") : fieldOf(line.slice(0, space), line.slice(space + 1));
 });

@@ -1,4 +1,4 @@
-import { HeaderTable, type Field, sizeOf } from "./header-table.ts";
+import { type Field, fieldOf, HeaderTable, sizeOf } from "./header-table.ts";
 import { decodeHuffman } from "./huffman.ts";
 
 /** Names in small letters. A header that comes more than once has its values joined by commas. */
@@ -68,7 +68,7 @@ export class HeaderReader {
     const name = index === 0 ? input.text() : this.#table.at(index)?.name;
     const value = input.text();
     if (name === undefined || value === undefined) return "broken";
-    const field = { name, value };
+    const field = fieldOf(name, value);
     if (enters) {
       input.changesTable = true;
       this.#table.add(field);
@@ -104,7 +104,7 @@ class Input {
 
   /** @returns Infinite for one that is too large, or not whole. */
   number(bits: number): number {
-    const max = 2 ** bits - 1;
+    const max = (1 << bits) - 1;
     const start = this.next & max;
     this.#at += 1;
     if (start < max) return start;
@@ -130,14 +130,7 @@ class Input {
   }
 }
 
-const NAME = /^[-!#$%&'*+.^_`|~0-9a-z]+$/;
 const LENGTH = /^\d{1,20}$/;
-const BAD_VALUE = /[\0\r\n]/;
-/** Before all others, and each once (RFC 9113, section 8.3). */
-const PSEUDO = new Set([":method", ":scheme", ":authority", ":path"]);
-const REQUIRED = [":method", ":scheme", ":path"];
-/** Of a connection, which HTTP/2 has other means for. */
-const FORBIDDEN = new Set(["connection", "proxy-connection", "keep-alive", "transfer-encoding", "upgrade"]);
 
 /** Headers inherit nothing, because any name may come. With `null` itself as their prototype, V8 would make them hash tables. */
 const NO_PROPERTIES = Object.create(null) as object;
@@ -163,13 +156,8 @@ class RequestHeaders {
     // What the table holds may be named again and again: the limit is for what it would come to.
     if (this.#size > this.#bytesMax) return;
     const before = this.#headers[name];
-    if (name.startsWith(":")) {
-      if (this.#regular || before !== undefined || !PSEUDO.has(name)) this.#malformed = true;
-    } else {
-      this.#regular = true;
-      if (!NAME.test(name) || FORBIDDEN.has(name) || (name === "te" && value !== "trailers")) this.#malformed = true;
-    }
-    if (BAD_VALUE.test(value)) this.#malformed = true;
+    if (field.kind === "regular") this.#regular = true;
+    else if (field.kind === "malformed" || this.#regular || before !== undefined) this.#malformed = true;
     if (name === "content-length" && (before !== undefined || !LENGTH.test(value))) this.#malformed = true;
     // Clients split the cookie header to compress it better (RFC 9113, section 8.2.3).
     this.#headers[name] = before === undefined ? value : `${before}${name === "cookie" ? ";" : ","} ${value}`;
@@ -179,7 +167,7 @@ class RequestHeaders {
     if (this.#size > this.#bytesMax) return { type: "large" };
     if (this.#malformed) return { type: "malformed" };
     const headers = this.#headers;
-    const isRequest = REQUIRED.every((name) => Boolean(headers[name]));
+    const isRequest = Boolean(headers[":method"]) && Boolean(headers[":scheme"]) && Boolean(headers[":path"]);
     return { type: "headers", headers, isRequest, bytes: this.#size };
   }
 }

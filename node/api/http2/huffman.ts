@@ -28,7 +28,7 @@ export function decodeHuffman(bytes: Uint8Array, from: number, to: number): stri
     }
   }
   // What fills the last byte up is the beginning of the longest code, which is all ones.
-  if (length > 7 || code !== 2 ** length - 1) return undefined;
+  if (length > 7 || code !== (1 << length) - 1) return undefined;
   return String.fromCharCode(...characters);
 }
 
