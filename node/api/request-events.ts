@@ -1,3 +1,4 @@
+import { performance } from "node:perf_hooks";
 import { CHANNELS, currentRequest } from "../observability/channels.ts";
 import type { ApiRequest, NodeHandle } from "../observability/events.ts";
 

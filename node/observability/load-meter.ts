@@ -37,7 +37,8 @@ export class LoadMeter {
         if (outcome === "ok") this.#tallies.writes.add(durationMs);
       }),
       listen(CHANNELS.finished, node, ({ request, durationMs }) => {
-        if (READS.has(request.operation) && !wroteOverRest.has(request)) this.#tallies.reads.add(durationMs);
+        if (!READS.has(request.operation) || (request.door === "http" && wroteOverRest.has(request))) return;
+        this.#tallies.reads.add(durationMs);
       }),
     ];
   }

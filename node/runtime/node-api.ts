@@ -204,7 +204,7 @@ export type NodeHeader = Pick<
 };
 
 /** Who may do what, as far as this member has applied the log. */
-export type AccessState = Pick<Machine, "access" | "permits" | "version" | "leases" | "get">;
+export type AccessState = Pick<Machine, "access" | "permits" | "version" | "leases" | "get" | "clusterUid">;
 
 /** All methods reject with ConcordError only. Values are plain here, whatever their form in the store. */
 export interface NodeApi {

@@ -77,7 +77,7 @@ export class Services {
   }
 
   principalOf(facts: ConnectionFacts, presented?: Presented): Principal {
-    const known = this.#node.header().clusterUid;
+    const known = this.#node.accessState()?.clusterUid ?? "";
     return principalOf(facts, known === "" ? this.#clusterUid : known, presented);
   }
 

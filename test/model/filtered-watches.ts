@@ -40,7 +40,14 @@ interface Watcher {
 class World {
   #machine = new Machine(OPTIONS);
   readonly #deferred: (() => void)[] = [];
-  readonly #hub = new WatchHub(() => this.#machine, { now: () => 0, defer: (turn) => this.#deferred.push(turn) });
+  readonly #hub = new WatchHub(() => this.#machine, {
+    now: () => 0,
+    defer: (turn) => this.#deferred.push(turn),
+    timer: (_, turn) => {
+      this.#deferred.push(turn);
+      return () => undefined;
+    },
+  });
   readonly #rows = new Map<string, number>();
   readonly #log: { revision: number; key: string; before: number | undefined; after: number | undefined }[] = [];
   readonly #watchers: Watcher[] = [];

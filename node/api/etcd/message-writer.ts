@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import { PREFIX_BYTES, writePrefix } from "../grpc/framing.ts";
 import type { KeyValueMessage, ResponseHeader } from "./messages.ts";
 

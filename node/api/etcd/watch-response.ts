@@ -15,7 +15,7 @@ import { keyValue } from "./responses.ts";
 import { SharedItems } from "./shared-items.ts";
 
 /** A shorter message is one piece of memory; the events of a longer one are sent from where all watches have them. */
-const COPY_BYTES_MAX = 16 * 1024;
+const COPY_BYTES_MAX = 1024;
 
 /** Changes for one watch. Many watches get the same ones, so the bytes of the events are made once for all of them. */
 export class ChangesResponse implements WatchResponse {

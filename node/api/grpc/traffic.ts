@@ -26,7 +26,7 @@ export class Traffic {
   sent(frame: Buffer | readonly Buffer[]): void {
     this.sentMessages += 1;
     this.sentBytes -= PREFIX_BYTES;
-    if (Buffer.isBuffer(frame)) this.sentBytes += frame.length;
+    if (frame instanceof Uint8Array) this.sentBytes += frame.length;
     else for (const piece of frame) this.sentBytes += piece.length;
   }
 }

@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import { FLAG, FRAME, FRAME_BYTES_MAX, FRAME_HEADER_BYTES, SETTING_BYTES } from "./frames.ts";
 
@@ -12,8 +13,11 @@ export class FrameWriter {
   readonly #socket: Socket;
   /** Frames of this turn, one behind the other. A connection that sends nothing has none. */
   #block: Buffer = NOTHING;
-  #length = 0;
-  /** As much as was sent at once the last time. */
+  /** The bytes of the block from `#start` to `#end` are not among the parts yet. */
+  #start = 0;
+  #end = 0;
+  #copiedBytes = 0;
+  /** As much as was copied for the last flush. */
   #blockBytes = BLOCK_BYTES_MIN;
   #parts: Uint8Array[] = [];
   #waitingBytes = 0;
@@ -63,9 +67,9 @@ export class FrameWriter {
     const { length } = payload;
     const copied = length <= COPY_BYTES_MAX;
     const needed = FRAME_HEADER_BYTES + (copied ? length : 0);
-    if (this.#length + needed > this.#block.length) this.#grow(needed);
+    if (this.#end + needed > this.#block.length) this.#grow(needed);
     const block = this.#block;
-    const at = this.#length;
+    const at = this.#end;
     block[at] = length >>> 16;
     block[at + 1] = length >>> 8;
     block[at + 2] = length;
@@ -76,7 +80,8 @@ export class FrameWriter {
     block[at + 7] = stream >>> 8;
     block[at + 8] = stream;
     if (copied) block.set(payload, at + FRAME_HEADER_BYTES);
-    this.#length += needed;
+    this.#end += needed;
+    this.#copiedBytes += needed;
     this.#waitingBytes += FRAME_HEADER_BYTES + length;
     if (copied) return;
     this.#seal();
@@ -88,8 +93,9 @@ export class FrameWriter {
     const parts = this.#parts;
     if (parts.length === 0) return;
     this.#parts = [];
-    this.#blockBytes = Math.min(Math.max(this.#waitingBytes, BLOCK_BYTES_MIN), BLOCK_BYTES_MAX);
-    this.#waitingBytes = 0;
+    this.#blockBytes = Math.min(Math.max(this.#copiedBytes, BLOCK_BYTES_MIN), BLOCK_BYTES_MAX);
+    this.#block = NOTHING;
+    this.#start = this.#end = this.#copiedBytes = this.#waitingBytes = 0;
     const socket = this.#socket;
     if (socket.destroyed || socket.writableEnded) return;
     if (parts.length > 1) socket.cork();
@@ -99,15 +105,17 @@ export class FrameWriter {
 
   /** A short block moves to a longer one, because a socket takes one piece much faster than several. */
   #grow(needed: number): void {
-    if (2 * this.#length > BLOCK_BYTES_MAX) this.#seal();
-    const block = Buffer.allocUnsafe(Math.max(this.#length + needed, 2 * this.#length, this.#blockBytes));
-    if (this.#length > 0) this.#block.copy(block, 0, 0, this.#length);
+    if (2 * (this.#end - this.#start) > BLOCK_BYTES_MAX) this.#seal();
+    const moved = this.#end - this.#start;
+    const block = Buffer.allocUnsafe(Math.max(moved + needed, 2 * moved, this.#blockBytes));
+    if (moved > 0) this.#block.copy(block, 0, this.#start, this.#end);
+    this.#start = 0;
+    this.#end = moved;
     this.#block = block;
   }
 
   #seal(): void {
-    if (this.#length > 0) this.#parts.push(this.#block.subarray(0, this.#length));
-    this.#block = NOTHING;
-    this.#length = 0;
+    if (this.#end > this.#start) this.#parts.push(this.#block.subarray(this.#start, this.#end));
+    this.#start = this.#end;
   }
 }

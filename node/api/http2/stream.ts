@@ -108,7 +108,7 @@ export class Stream {
   /** @returns False when the client reads slower than it is written to: wait for `drained`. */
   write(bytes: Buffer | readonly Buffer[]): boolean {
     if (this.#closed || this.#outputEnded) return true;
-    if (Buffer.isBuffer(bytes)) this.#add(bytes);
+    if (bytes instanceof Uint8Array) this.#add(bytes);
     else for (const piece of bytes) this.#add(piece);
     if (this.#waiting.length > 0) this.#connection.send(this);
     if (this.#waitingBytes >= WAITING_BYTES_MAX) this.#asksForBreak = true;

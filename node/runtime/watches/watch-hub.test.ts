@@ -29,6 +29,7 @@ const putOf = (key: string, value: string): Operation => ({
 /** Turns pass when the test says so. */
 class Turns {
   nowMs = 0;
+  readonly timers: { readonly delayMs: number; readonly callback: () => void }[] = [];
   #deferred: (() => void)[] = [];
 
   now(): number {
@@ -37,6 +38,11 @@ class Turns {
 
   defer(callback: () => void): void {
     this.#deferred.push(callback);
+  }
+
+  timer(delayMs: number, callback: () => void): () => void {
+    this.timers.push({ delayMs, callback });
+    return () => undefined;
   }
 
   /** @returns whether there was anything to do. */
@@ -111,6 +117,26 @@ describe("a watch", () => {
     expect(woken).toBe(1);
     expect(seen(cursor)).toEqual(["3 put a", "4 put b"]);
     expect(cursor.deliveredRevision).toBe(4);
+  });
+
+  test("among many waits a moment after a round of calls, and then gets all changes of that time together", () => {
+    const cursors = Array.from({ length: 100 }, () => watch());
+    const takeAll = () => cursors.map((cursor) => cursor.take()?.events.length);
+    put("a", "1");
+    turns.passAll();
+    expect(takeAll()).toEqual(cursors.map(() => 1));
+
+    put("a", "2");
+    put("a", "3");
+    turns.passAll();
+    expect([woken, turns.timers.map(({ delayMs }) => delayMs)]).toEqual([100, [3]]);
+    turns.timers.pop()?.callback();
+    expect(takeAll()).toEqual(cursors.map(() => 2));
+
+    turns.nowMs += 3;
+    put("a", "4");
+    turns.passAll();
+    expect([woken, turns.timers]).toEqual([300, []]);
   });
 
   test("that begins while the hub is behind gets the next change", () => {

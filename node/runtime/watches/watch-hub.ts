@@ -15,6 +15,14 @@ const LOOK_CHANGES = 2_000;
 const CALL_MS = 0.05;
 /** A watch in this process reads after it was called, where the clock does not see it. So what it has to read counts too. */
 const CALL_CHANGES = 2_000;
+/**
+ * A message costs both sides a system call, however few changes it has. So after a round of calls the next one waits this
+ * long for each watch that was called, which leaves the processor to writes and puts more changes into each message.
+ */
+const REST_MS_PER_CALL = 0.03;
+const REST_MS_MAX = 5;
+/** Timers are no more precise than this, so a few watches never wait. */
+const REST_MS_MIN = 1;
 /** A watch that is open may still read what was compacted before it came to it, for so long. */
 const OVERTAKEN_MS = 10_000;
 
@@ -26,12 +34,13 @@ export class WatchHub {
   /** That watches have taken. */
   events = 0;
   readonly #machine: () => Machine;
-  readonly #environment: Pick<Environment, "now" | "defer">;
+  readonly #environment: Pick<Environment, "now" | "defer" | "timer">;
   readonly #groups = new Map<string, WatchGroup>();
   readonly #waiting = new RangeIndex<WatchGroup>();
   readonly #slices = new SharedSlices();
-  /** To be called, in this order. */
+  /** To be called in the next round, in this order. */
   #called: WatchCursor[] = [];
+  #restsUntil = 0;
   #calling = false;
   #calledWhenSeen: WatchCursor[] = [];
   /** Position of the first change that the waiting watches were not compared with. */
@@ -49,7 +58,7 @@ export class WatchHub {
   #count = 0;
   #stopped = false;
 
-  constructor(machine: () => Machine, environment: Pick<Environment, "now" | "defer">) {
+  constructor(machine: () => Machine, environment: Pick<Environment, "now" | "defer" | "timer">) {
     this.#machine = machine;
     this.#environment = environment;
     this.#skipToEnd();
@@ -256,32 +265,41 @@ export class WatchHub {
 
   #queue(cursor: WatchCursor): void {
     this.#called.push(cursor);
-    if (this.#calling) return;
-    this.#calling = true;
-    this.#environment.defer(() => this.#callNext());
+    if (!this.#calling) this.#scheduleRound();
   }
 
-  #callNext(): void {
-    const called = this.#called;
-    this.#called = [];
+  #scheduleRound(): void {
+    this.#calling = true;
+    const begin = (): void => this.#callRound(this.#called.splice(0), 0);
+    const restMs = this.#restsUntil - this.#environment.now();
+    if (restMs >= REST_MS_MIN) this.#environment.timer(restMs, begin);
+    else this.#environment.defer(begin);
+  }
+
+  /** Watches that have more to read meanwhile join the next round. */
+  #callRound(round: readonly WatchCursor[], from: number): void {
     const until = this.#environment.now() + CALL_MS;
-    let count = 0;
+    let next = from;
     let changes = 0;
     const { end } = this.#machine().changes;
-    for (const cursor of called) {
+    while (next < round.length) {
+      const cursor = round[next] as WatchCursor;
       if (cursor.state === "called" && cursor.end === undefined) {
         changes += end - cursor.position;
         // One test can take long, so it runs on this clock. The watch finds the slice when it takes it.
         if (cursor.group.where !== undefined) this.read(cursor);
       }
       cursor.wake();
-      count += 1;
+      next += 1;
       if (changes >= CALL_CHANGES || this.#environment.now() >= until) break;
     }
-    // Those that called for more meanwhile come after those that have not had their turn.
-    if (count < called.length) this.#called = [...called.slice(count), ...this.#called];
-    this.#calling = this.#called.length > 0;
-    if (this.#calling) this.#environment.defer(() => this.#callNext());
+    if (next < round.length) {
+      this.#environment.defer(() => this.#callRound(round, next));
+      return;
+    }
+    this.#restsUntil = this.#environment.now() + Math.min(round.length * REST_MS_PER_CALL, REST_MS_MAX);
+    this.#calling = false;
+    if (this.#called.length > 0) this.#scheduleRound();
   }
 
   /** Keeps what the watches that were overtaken have not read, and what was not compared yet. */
