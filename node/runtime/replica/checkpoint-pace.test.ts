@@ -4,13 +4,13 @@ import { paced } from "./checkpoint-pace.ts";
 const MIB = 1 << 20;
 
 /** Returns the number of pauses after each slice of 1 MiB. */
-function pausesOf(slices: number, level: number, isAhead: (doneBytes: number, pauses: number) => boolean): number[] {
+function pausesOf(slices: number, isHeavy: boolean, isAhead: (doneBytes: number, pauses: number) => boolean): number[] {
   let pauses = 0;
   const environment = {
     defer: (next: () => void) => next(),
     timer: (_: number, next: () => void) => ((pauses += 1), next(), () => undefined),
   };
-  const pace = paced(environment, { level }, (doneBytes) => isAhead(doneBytes, pauses));
+  const pace = paced(environment, { isHeavy }, (doneBytes) => isAhead(doneBytes, pauses));
   const counts: number[] = [];
   for (let slice = 0; slice < slices; slice += 1) {
     const before = pauses;
@@ -20,13 +20,13 @@ function pausesOf(slices: number, level: number, isAhead: (doneBytes: number, pa
 }
 
 test("under a light load, a checkpoint pauses once after each slice but the first", () => {
-  expect(pausesOf(4, 0.1, () => true)).toEqual([0, 1, 1, 1]);
+  expect(pausesOf(4, false, () => true)).toEqual([0, 1, 1, 1]);
 });
 
 test("under a heavy load, a checkpoint waits until the log has caught up with it", () => {
-  expect(pausesOf(4, 1, (doneBytes, pauses) => pauses < (3 * doneBytes) / MIB)).toEqual([0, 6, 3, 3]);
+  expect(pausesOf(4, true, (doneBytes, pauses) => pauses < (3 * doneBytes) / MIB)).toEqual([0, 6, 3, 3]);
 });
 
 test("a checkpoint that is behind its schedule never pauses", () => {
-  expect(pausesOf(4, 1, () => false)).toEqual([0, 0, 0, 0]);
+  expect(pausesOf(4, true, () => false)).toEqual([0, 0, 0, 0]);
 });

@@ -7,8 +7,6 @@ const STEP_BYTES = 256 << 10;
 const PAUSE_MS = 10;
 /** A small checkpoint ends before the first pause. */
 const UNPACED_BYTES = 2 << 20;
-/** From this load on, a checkpoint that is ahead of its schedule waits until it no longer is. */
-const HEAVY_LOAD = 0.25;
 
 /**
  * Spreads the work of a checkpoint, because at full speed it keeps two threads busy and delays requests (adr/0043).
@@ -17,7 +15,7 @@ const HEAVY_LOAD = 0.25;
  */
 export function paced(
   environment: Pick<Environment, "defer" | "timer">,
-  load: Pick<WriteLoad, "level">,
+  load: Pick<WriteLoad, "isHeavy">,
   isAhead: (doneBytes: number) => boolean,
 ): Pace {
   let doneBytes = 0;
@@ -30,7 +28,7 @@ export function paced(
     }
     pauseAt = doneBytes + STEP_BYTES;
     const resume = (): void => {
-      if (load.level >= HEAVY_LOAD && isAhead(doneBytes)) environment.timer(PAUSE_MS, resume);
+      if (load.isHeavy && isAhead(doneBytes)) environment.timer(PAUSE_MS, resume);
       else next();
     };
     environment.timer(PAUSE_MS, resume);

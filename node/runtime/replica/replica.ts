@@ -422,7 +422,7 @@ export class Replica {
       this.#sender.expire(now);
       const isPatient = this.#patience.lasts(now, dueAt);
       this.watches.tick({ isPatient });
-      this.#sweeper.tick(this.#machine, this.checkpointer.load.level);
+      this.#sweeper.tick(this.#machine, this.checkpointer.load);
       if (!isPatient) this.#expireRequests(now);
       this.#expiry.tick();
       if (!this.#receiver.switching) this.step({ type: "tick" });

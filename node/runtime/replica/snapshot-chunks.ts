@@ -8,7 +8,7 @@ import type { Replica } from "./replica.ts";
 
 /** Bytes of pages in one slice, about 1 ms. */
 const SLICE_BYTES = 256 << 10;
-/** Under heavy load a backup pauses this long after each slice, which allows about 12 MB a second. */
+/** At the highest load a backup pauses this long after each slice, which allows about 12 MB a second. */
 const PAUSE_MS = 20;
 
 /** Streams a backup of a running member. It slows down as the write load grows. */

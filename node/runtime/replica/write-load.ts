@@ -1,7 +1,8 @@
 import type { Environment } from "../environment.ts";
 
-/** At this rate and above, background work gets only the time that it needs to keep up. */
 const FULL_ENTRIES_PER_SECOND = 10_000;
+/** This is low enough that background work at full speed cannot itself keep a busy member below it. */
+const HEAVY_LEVEL = 0.25;
 /** A long entry counts as one for each this many bytes. */
 const ENTRY_BYTES = 512;
 const DECAY_MS = 250;
@@ -16,9 +17,14 @@ export class WriteLoad {
     this.#environment = environment;
   }
 
-  /** Ranges from 0 without writes to 1 under heavy load. */
+  /** Ranges from 0 without writes to 1 at 10,000 entries a second or more. */
   get level(): number {
     return Math.min(1, (1000 * this.#recentEntries()) / DECAY_MS / FULL_ENTRIES_PER_SECOND);
+  }
+
+  /** Under heavy load, checkpoints and the sweep get only the time that they need to keep up. */
+  get isHeavy(): boolean {
+    return this.level >= HEAVY_LEVEL;
   }
 
   /** The time since the last entry. */
