@@ -1,10 +1,11 @@
 import { invariant } from "./assert.ts";
+import { PackedEntries } from "./packed-entries.ts";
 import type { Entry, Index, SnapshotMeta, Term } from "./types.ts";
 
 /** What an entry costs besides its data, in bytes: header of the record and of the message. */
 export const ENTRY_OVERHEAD_BYTES = 32;
 
-// Slots in front of the log that compaction leaves behind before the array is rebuilt.
+// Slots in front of the log that packing leaves behind before the array is rebuilt.
 const GARBAGE_SLOTS_MAX = 1024;
 
 /** Entries handed to the log store in one `ready()` and not reported durable. */
@@ -35,8 +36,11 @@ export class RaftLog {
   // The entry before the first. Its term is known, its data is not.
   #base: Index;
   #baseTerm: Term;
+  // The entries up to #packedTo, which were applied. Those after it are in #slots.
+  #packed = new PackedEntries();
+  #packedTo: Index;
   #slots: (Entry | undefined)[];
-  // Position of the first entry in #slots. Compaction moves it, so that no array is shifted.
+  // Position of the first entry in #slots. Packing moves it, so that no array is shifted.
   #head = 0;
   #lastIndex: Index;
   #lastTerm: Term;
@@ -60,6 +64,7 @@ export class RaftLog {
   ) {
     this.#base = base.index;
     this.#baseTerm = base.term;
+    this.#packedTo = base.index;
     this.#slots = [...entries];
     this.#lastIndex = base.index + entries.length;
     this.#lastTerm = entries.at(-1)?.term ?? base.term;
@@ -103,11 +108,12 @@ export class RaftLog {
   termAt(index: Index): Term | undefined {
     if (index === this.#lastIndex) return this.#lastTerm;
     if (index === this.#base) return this.#baseTerm;
-    return this.entryAt(index)?.term;
+    return index > this.#base && index <= this.#packedTo ? this.#packed.termAt(index) : this.entryAt(index)?.term;
   }
 
   entryAt(index: Index): Entry | undefined {
-    return index > this.#base ? this.#slots[this.#head + index - this.#base - 1] : undefined;
+    if (index > this.#packedTo) return this.#slots[this.#head + index - this.#packedTo - 1];
+    return index > this.#base ? this.#packed.entryAt(index) : undefined;
   }
 
   /** True when a log that ends with (`lastTerm`, `lastIndex`) holds at least what this one does (paper, 5.4.1). */
@@ -117,19 +123,16 @@ export class RaftLog {
 
   /** Entries from `from`, at most `bytesMax` but at least one. `from` must be in the log. */
   slice(from: Index, bytesMax: number, countMax = Infinity, to: Index = this.#lastIndex): Entry[] {
-    const start = this.#head + from - this.#base - 1;
-    const stop = this.#head + to - this.#base;
-    let end = start;
+    const entries: Entry[] = [];
     let bytes = 0;
-    while (end < stop && end - start < countMax) {
-      const entry = this.#slots[end];
+    for (let index = from; index <= to && entries.length < countMax; index += 1) {
+      const entry = this.entryAt(index);
       invariant(entry !== undefined, "Log has a hole");
       bytes += entryBytes(entry);
-      if (bytes > bytesMax && end > start) break;
-      end += 1;
+      if (bytes > bytesMax && index > from) break;
+      entries.push(entry);
     }
-    // The range was checked entry by entry just now.
-    return this.#slots.slice(start, end) as Entry[];
+    return entries;
   }
 
   /** Sum of `entryBytes` over the entries from `from` to `to`. */
@@ -262,6 +265,7 @@ export class RaftLog {
       invariant(entry?.type === "configuration", "Configuration entry is not in the log");
       onConfiguration(entry);
     }
+    this.#packTo(index);
   }
 
   /** The first configuration entry that is not applied, or undefined. */
@@ -275,15 +279,10 @@ export class RaftLog {
     if (to <= this.#base) return;
     const term = this.termAt(to);
     invariant(term !== undefined, "Compacted entry is not in the log");
-    const head = this.#head + to - this.#base;
-    this.#slots.fill(undefined, this.#head, head);
-    this.#head = head;
+    this.#packTo(to);
+    this.#packed.dropTo(to);
     this.#base = to;
     this.#baseTerm = term;
-    if (this.#head > GARBAGE_SLOTS_MAX && this.#head * 2 > this.#slots.length) {
-      this.#slots = this.#slots.slice(this.#head);
-      this.#head = 0;
-    }
   }
 
   /** True when the log already holds the entry that `meta` ends with: then the log continues after the snapshot. */
@@ -300,6 +299,8 @@ export class RaftLog {
       this.#baseTerm = meta.term;
       this.#slots = [];
       this.#head = 0;
+      this.#packed = new PackedEntries();
+      this.#packedTo = meta.index;
       this.#lastIndex = meta.index;
       this.#lastTerm = meta.term;
       this.#durable = meta.index;
@@ -315,7 +316,8 @@ export class RaftLog {
   }
 
   checkInvariants(): void {
-    invariant(this.#slots.length - this.#head === this.#lastIndex - this.#base, "Log length and indexes disagree");
+    invariant(this.#slots.length - this.#head === this.#lastIndex - this.#packedTo, "Log length and indexes disagree");
+    invariant(this.#base <= this.#packedTo && this.#packedTo <= this.#commit, "Packed entries are not committed ones");
     invariant(this.#base <= this.#applied, "Log is compacted behind the applied index");
     invariant(this.#applied <= this.#applying, "Applied index is above what was handed out");
     invariant(this.#applying <= this.#commit, "Uncommitted entries were handed out");
@@ -347,11 +349,24 @@ export class RaftLog {
     return end;
   }
 
+  #packTo(index: Index): void {
+    for (; this.#packedTo < index; this.#packedTo += 1, this.#head += 1) {
+      const entry = this.#slots[this.#head];
+      invariant(entry !== undefined, "Log has a hole");
+      this.#packed.push(entry);
+      this.#slots[this.#head] = undefined;
+    }
+    if (this.#head > GARBAGE_SLOTS_MAX && this.#head * 2 > this.#slots.length) {
+      this.#slots = this.#slots.slice(this.#head);
+      this.#head = 0;
+    }
+  }
+
   #cutFrom(index: Index): void {
     invariant(index > this.#commit, "A committed entry would be cut");
     const term = this.termAt(index - 1);
     invariant(term !== undefined, "The log is cut before its beginning");
-    this.#slots.length = this.#head + index - this.#base - 1;
+    this.#slots.length = this.#head + index - this.#packedTo - 1;
     this.#lastIndex = index - 1;
     this.#lastTerm = term;
     this.#durable = Math.min(this.#durable, index - 1);
