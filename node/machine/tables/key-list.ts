@@ -49,20 +49,22 @@ export class KeyList {
   countBefore(keys: KeyTable, key: Bytes, orEqual = false): number {
     const slots = this.#slots;
     if (slots.length === 0) return 0;
-    const start = keys.compareStart(slots[0] as number, key, this.#common);
-    if (start !== 0) return start < 0 ? slots.length : 0;
     const marks = this.#marks;
     const mark = markOf(key, this.#common, key.length);
-    const equal = orEqual ? 1 : 0;
     let low = 0;
     let high = slots.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       const other = marks[middle] as number;
-      if (other < mark || (other === mark && keys.compare(slots[middle] as number, key) < equal)) low = middle + 1;
+      const order = other === mark ? keys.compare(slots[middle] as number, key) : other - mark;
+      if (order === 0) return orEqual ? middle + 1 : middle;
+      if (order < 0) low = middle + 1;
       else high = middle;
     }
-    return low;
+    // Marks only order keys that have the common prefix. Checking it last spares a key that is found two cache misses.
+    const start = keys.compareStart(slots[0] as number, key, this.#common);
+    if (start === 0) return low;
+    return start < 0 ? slots.length : 0;
   }
 
   insert(keys: KeyTable, at: number, slot: number): void {
