@@ -70,8 +70,10 @@ export interface Transport {
   /** The identity may be completed once: from waiting to member, with the id that it has there. `minimumVersion` may rise. */
   setIdentity(identity: TransportIdentity): void;
   setPeers(peers: readonly Peer[]): void;
-  /** False: dropped. The chunks are one frame. */
+  /** False: dropped. The chunks are one frame. Frames leave together when the current callback ends. */
   send(to: MemberId, chunks: readonly Uint8Array[]): boolean;
+  /** Sends the frames that are waiting for the end of the current callback now. */
+  flush?(): void;
   /** Whether `member` can be spoken to now, as far as is known here. */
   connected(member: MemberId): boolean;
   /**

@@ -326,6 +326,8 @@ export class Replica {
     this.#askReads();
     this.#propose();
     for (let taken = 0; taken < READIES_PER_TURN && this.#core.hasReady(); taken += 1) this.#handle(this.#core.ready());
+    // The peers can work on the new entries while this member applies the committed ones.
+    if (this.#applyQueue.length > 0) this.transport.flush?.();
     const more = this.#applyQueue.run(APPLY_UNITS);
     this.version.enforce();
     if (this.#applyQueue.inEntry) this.events.applying();

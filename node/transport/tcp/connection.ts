@@ -93,6 +93,13 @@ export class Connection {
     return true;
   }
 
+  /** Sends the frames of this turn now. */
+  flush(): void {
+    if (!this.#corked) return;
+    this.#corked = false;
+    this.#socket.uncork();
+  }
+
   /**
    * To be called every `pingIntervalMs`: says that this side is alive, and ends the connection when the other one has
    * not been heard for too long.
@@ -121,7 +128,7 @@ export class Connection {
   /** Ends the connection after what waits was sent. */
   finish(reason: string): void {
     if (this.#ended) return;
-    this.#uncork();
+    this.flush();
     this.#end(reason);
     this.#socket.destroySoon();
     const timer = setTimeout(() => this.#socket.destroy(), LINGER_MS);
@@ -157,12 +164,6 @@ export class Connection {
     this.#corked = true;
     this.#socket.cork();
     // A promise reaction costs less than `process.nextTick`, whose record V8 builds on a slow path.
-    void Promise.resolve().then(() => this.#uncork());
-  }
-
-  #uncork(): void {
-    if (!this.#corked) return;
-    this.#corked = false;
-    this.#socket.uncork();
+    void Promise.resolve().then(() => this.flush());
   }
 }

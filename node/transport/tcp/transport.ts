@@ -156,6 +156,13 @@ export class TcpTransport implements Transport {
     return false;
   }
 
+  flush(): void {
+    for (const { incoming, outgoing } of this.#links.values()) {
+      outgoing?.flush();
+      incoming?.flush();
+    }
+  }
+
   /** Sends a frame that the handler never hears of, whatever becomes of it. A busy connection is left to Raft. */
   sendAside(to: MemberId, payload: Uint8Array): AsideOutcome {
     const connection = this.#connectionTo(to);
