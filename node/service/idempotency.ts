@@ -67,7 +67,8 @@ export class IdempotencyKeys {
       encoded(command),
       ...more.map((each) => Buffer.from(each)),
     );
-    const idempotency = { ...name, request, ...this.#options.idempotency };
+    const { ttlMs, budgetBytes } = this.#options.idempotency;
+    const idempotency = { key: name.key, inSession: name.inSession, request, ttlMs, budgetBytes };
     return { memory, signal, timeoutMs, compress, actor, idempotency };
   }
 }

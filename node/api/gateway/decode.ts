@@ -126,6 +126,9 @@ const URL_SAFE = /^[A-Za-z0-9_-]*={0,2}$/;
 /** Padded or not; line breaks inside do not count, as some encoders make them. */
 function readBytes(value: JsonValue, path: string): Buffer {
   if (typeof value !== "string") throw refused(path, "bytes in base64", value);
+  const bytes = Buffer.from(value, "base64");
+  // Node.js skips invalid characters. Encoding again proves the usual form valid, faster than the patterns do.
+  if (bytes.toString("base64") === value) return bytes;
   const text = /[\r\n]/.test(value) ? value.replace(/[\r\n]/g, "") : value;
   const padded = text.endsWith("=");
   const rightLength = padded ? text.length % 4 === 0 : text.length % 4 !== 1;

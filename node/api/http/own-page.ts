@@ -1,4 +1,4 @@
-import { isIP } from "node:net";
+import { isIP, type Socket } from "node:net";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Configuration } from "../../config/configuration.ts";
 import { listenAddress, type Origin, originOf, originText } from "../../config/values.ts";
@@ -44,7 +44,7 @@ export class OwnPages {
    */
   check(request: HttpRequest, pages: "own" | "none" = "own"): void {
     const { origin } = request.headers;
-    const { local } = connectionFacts(request.socket);
+    const { local } = factsOf(request.socket);
     // Most requests: a program on another machine, which may call this one what it likes.
     if (origin === undefined && !local) return;
     const refusal =
@@ -88,8 +88,17 @@ export class OwnPages {
  * next to this member passes on.
  */
 export function requestFacts(request: HttpRequest, door?: ConnectionFacts["door"]): ConnectionFacts {
-  const { address, local, secure, certificate, place } = connectionFacts(request.socket);
+  const { address, local, secure, certificate, place } = factsOf(request.socket);
   return { door, address, local: local && isForThisMachine(request), secure, certificate, place };
+}
+
+const factsBySocket = new WeakMap<Socket, ConnectionFacts>();
+
+/** They do not change once a connection has sent a request. */
+function factsOf(socket: Socket): ConnectionFacts {
+  let facts = factsBySocket.get(socket);
+  if (facts === undefined) factsBySocket.set(socket, (facts = connectionFacts(socket)));
+  return facts;
 }
 
 function isForThisMachine(request: HttpRequest): boolean {
