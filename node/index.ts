@@ -68,8 +68,7 @@ export class Concord extends Store {
       services: new Services(assembled.node, { name, clusterUid: "", idempotency, maxRequestBytes }),
       limits: { quotaBytes, idempotencyBytesMax: idempotency.budgetBytes },
       peers: assembled.peerStatistics,
-      // The machine's arenas also hold the responses for other clients, so the program gets a separate one.
-      pool: pooledBuffers ? new ByteArena(POOL_BYTES) : undefined,
+      arena: new ByteArena(pooledBuffers ? POOL_BYTES : 0),
       close: async () => {
         await assembled.node.handOver();
         await listeners?.close();

@@ -17,6 +17,7 @@ import type {
 } from "../contract/wire/types.ts";
 import type { Reply } from "../machine/commands.ts";
 import { isReadOnly } from "../machine/command-kind.ts";
+import type { ByteArena } from "../machine/tables/byte-arena.ts";
 import type { ResponseMemory } from "../runtime/response-memory.ts";
 import { type ContestRequest as ServiceContention, placeOf } from "../service/contest.ts";
 import type { Principal } from "../service/principal.ts";
@@ -43,6 +44,7 @@ export type CallSettings = RequestSettings & {
   /** Ends the wait. A write that was proposed by then is `CONCORD_OUTCOME_UNKNOWN`. */
   readonly signal?: AbortSignal | undefined;
   readonly memory?: ResponseMemory | undefined;
+  readonly arena?: ByteArena | undefined;
 };
 
 /** Rows of one answer to a read; more are read in pages. */

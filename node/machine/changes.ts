@@ -151,7 +151,7 @@ function bytesOf({ key, value, compressed }: KeyValue, valueBytesMax = Infinity)
 }
 
 function wholeRow(store: Store, row: KeyValue, version: number): KeyValue {
-  return row.valueBytes === undefined ? row : store.rowInPlace(store.committed, version);
+  return row.valueBytes === undefined ? row : store.rowInPlace(version);
 }
 
 function wholeEvent(store: Store, event: ChangeEvent, version: number): ChangeEvent {

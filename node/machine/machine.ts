@@ -14,6 +14,7 @@ import { hashTask } from "./hash.ts";
 import { isKeyed, once } from "./idempotent.ts";
 import { checkStore } from "./invariants.ts";
 import { applyLease, checkLease, type LeaseCommand } from "./lease-commands.ts";
+import type { ByteArena } from "./tables/byte-arena.ts";
 import type { LeaseView } from "./tables/leases.ts";
 import { checkCommand, checkGet, checkLimits, checkRead } from "./limits.ts";
 import { StoreLoader } from "./pages/loader.ts";
@@ -230,20 +231,20 @@ export class Machine {
     return this.#store.bytes < 0.9 * this.#options.quotaBytes;
   }
 
-  /** Reads one key at once; revision 0 is the current one. The row points into the store: copy it before the next `sweep`. */
-  get(key: Uint8Array, revision = 0): ReadResult {
+  /** Reads one key at once; revision 0 is the current one. The key of the row is `key` itself. */
+  get(key: Uint8Array, revision = 0, arena?: ByteArena): ReadResult {
     const reason = checkGet(key, revision, this.#options.limits) ?? checkRevision(this.#store, revision);
     if (reason !== undefined) return { ...this.#refusal(reason), reason: readReason(reason) };
     const view = this.#store.committedAt(revision);
     const version = this.#store.find(view, key);
-    const rows = version === 0 ? [] : [this.#store.rowInPlace(view, version, key)];
+    const rows = version === 0 ? [] : [this.#store.rowWithKey(view, version, key, arena)];
     return { ok: true, revision: this.revision, reply: { type: "range", rows, count: rows.length, more: false } };
   }
 
   /** Any range, a txn without writes, or the history of a key, in slices. For `valueBytesMax` see `View`. */
-  read(operation: ReadOperation, valueBytesMax?: number, meter?: ReplyMeter): ReadTask {
+  read(operation: ReadOperation, valueBytesMax?: number, meter?: ReplyMeter, arena?: ByteArena): ReadTask {
     invariant(operation.type === "history" || isReadOnly(operation), "Only reads may be read");
-    return readTask(this.#store, operation, checkRead(operation, this.#options.limits), valueBytesMax, meter);
+    return readTask(this.#store, operation, checkRead(operation, this.#options.limits), valueBytesMax, meter, arena);
   }
 
   /** What writes would cost, and may cost. */

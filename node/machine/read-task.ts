@@ -8,6 +8,7 @@ import { PinnedTask } from "./pinned-task.ts";
 import { readSingle } from "./range.ts";
 import type { ReplyMeter } from "./reply-meter.ts";
 import type { Store, View } from "./store.ts";
+import type { ByteArena } from "./tables/byte-arena.ts";
 import {
   applyOperation,
   applyPlan,
@@ -31,11 +32,12 @@ export function readTask(
   refused: RefusedReason | undefined,
   valueBytesMax?: number,
   meter?: ReplyMeter,
+  arena?: ByteArena,
 ): ReadTask {
   // Rows without values report their length only if the view has a limit, even an infinite one.
   const isPlain =
     valueBytesMax === undefined || (valueBytesMax === Infinity && operation.type === "range" && !operation.keysOnly);
-  const view = isPlain ? store.committed : { ...store.committed, valueBytesMax };
+  const view = isPlain && arena === undefined ? store.committed : { ...store.committed, valueBytesMax, arena };
   const views = new FrozenViews(view, store.compactRevision);
   const budget = new Budget(meter);
   if (refused !== undefined) return finished(views.refusal(readReason(refused)));

@@ -20,37 +20,35 @@ export class RowMaker {
     this.#tables = tables;
   }
 
-  /** Like `copied`, and tells the length of a value that it has cut. */
-  cut(version: number, valueBytesMax: number): KeyValue {
-    const row = this.copied(version, valueBytesMax);
-    const valueBytes = this.#tables.versions.plainLength(version);
-    return row.compressed || row.value.length === valueBytes ? row : { ...row, valueBytes };
+  /** With a `valueBytesMax`, even an infinite one, a row that lacks some of its value reports the length. */
+  copied(version: number, keysOnly: boolean, valueBytesMax?: number, arena = this.#arena): KeyValue {
+    const { keys, versions, slab } = this.#tables;
+    const slot = versions.key(version);
+    const key = arena.allocate(keys.length(slot));
+    slab.copyTo(keys.address(slot), key.length, key, 0);
+    const row = this.withKey(version, key, keysOnly ? 0 : (valueBytesMax ?? Infinity), arena);
+    if (valueBytesMax === undefined || row.compressed) return row;
+    const valueBytes = versions.plainLength(version);
+    return row.value.length === valueBytes ? row : { ...row, valueBytes };
   }
 
   /** A compressed value comes whole or not at all: only who decompresses it can cut it. */
-  copied(version: number, valueBytesMax: number): KeyValue {
-    const { keys, versions, slab } = this.#tables;
-    const slot = versions.key(version);
-    const key = this.#arena.allocate(keys.length(slot));
-    slab.copyTo(keys.address(slot), key.length, key, 0);
+  withKey(version: number, key: Bytes, valueBytesMax: number, arena = this.#arena): KeyValue {
+    const { versions, slab } = this.#tables;
     const compressed = valueBytesMax > 0 && versions.isCompressed(version);
     const length = versions.valueLength(version);
-    const value = this.#arena.allocate(compressed || length <= valueBytesMax ? length : valueBytesMax);
+    const value = arena.allocate(compressed || length <= valueBytesMax ? length : valueBytesMax);
     slab.copyTo(versions.valueAddress(version), value.length, value, 0);
     return this.#rowOf(version, key, value, compressed);
   }
 
   /** Its bytes are those of the slab: valid only while the version is kept. */
-  inPlace(version: number, key = this.#keyInPlace(version)): KeyValue {
-    const { versions, slab } = this.#tables;
-    const value = slab.view(versions.valueAddress(version), versions.valueLength(version));
-    return this.#rowOf(version, key, value, versions.isCompressed(version));
-  }
-
-  #keyInPlace(version: number): Bytes {
+  inPlace(version: number): KeyValue {
     const { keys, versions, slab } = this.#tables;
     const slot = versions.key(version);
-    return slab.view(keys.address(slot), keys.length(slot));
+    const key = slab.view(keys.address(slot), keys.length(slot));
+    const value = slab.view(versions.valueAddress(version), versions.valueLength(version));
+    return this.#rowOf(version, key, value, versions.isCompressed(version));
   }
 
   #rowOf(version: number, key: Bytes, value: Bytes, compressed: boolean): KeyValue {

@@ -103,7 +103,7 @@ export class Rows {
    * beyond the pin.
    */
   stored(version: number, budget: Budget): KeyValue {
-    const row = this.#store.rowInPlace(this.#store.committed, version);
+    const row = this.#store.rowInPlace(version);
     budget.spendBytes(row.key.length + row.value.length);
     return row;
   }

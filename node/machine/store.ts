@@ -2,6 +2,7 @@ import { bytesOfKey, bytesOfVersion } from "./access/ledger.ts";
 import { AccessTable } from "./access/table.ts";
 import { InvariantError, invariant } from "./assert.ts";
 import type { Bytes, KeyValue } from "./commands.ts";
+import type { ByteArena } from "./tables/byte-arena.ts";
 import { ChangeLog } from "./tables/change-log.ts";
 import type { Decompress } from "./compressed-value.ts";
 import { EMPTY } from "./key-range.ts";
@@ -33,7 +34,8 @@ export interface View {
   /** The writer's own: it sees what it has set of the ends of rows. */
   readonly writer: boolean;
   /** Values are cut to this, and a row that lacks some of its value tells the length. Never in the view of a command. */
-  readonly valueBytesMax?: number;
+  readonly valueBytesMax?: number | undefined;
+  readonly arena?: ByteArena | undefined;
 }
 
 export const ALL_CHANGES = Infinity;
@@ -253,28 +255,27 @@ export class Store {
 
   /** Version of `key` that the view shows; 0 for none. */
   find(view: View, key: Bytes): number {
-    const slot = this.keys.hinted(key);
-    // The version is read before the key is compared, so that the two cache misses overlap.
-    const version = this.versionOf(view, slot);
-    if (version !== 0 && this.keys.compare(slot, key) === 0) return version;
     // A key that was compacted away and put again has two slots for a while. At most one has a version in the view.
-    return this.versionOf(view, findKey(view.root, this.keys, key));
+    return this.versionOf(view, this.keys.hinted(key)) || this.versionOf(view, findKey(view.root, this.keys, key));
   }
 
   /** A version as a row, with copies of its bytes; a compressed value as it is. */
-  row(version: number, keysOnly = false, valueBytesMax?: number): KeyValue {
-    if (valueBytesMax === undefined) return this.#rowMaker.copied(version, keysOnly ? 0 : Infinity);
-    return this.#rowMaker.cut(version, keysOnly ? 0 : valueBytesMax);
+  row(version: number, keysOnly = false, valueBytesMax?: number, arena?: ByteArena): KeyValue {
+    return this.#rowMaker.copied(version, keysOnly, valueBytesMax, arena);
   }
 
-  /** Like `rowIn`, but without copies: valid only while the version is kept. */
-  rowInPlace(view: View, version: number, key?: Bytes): KeyValue {
-    return this.#withTtl(view, version, this.#rowMaker.inPlace(version, key));
+  /** Like `rowIn` for the committed view, but without copies: valid only while the version is kept. */
+  rowInPlace(version: number): KeyValue {
+    return this.#withTtl(this.committed, version, this.#rowMaker.inPlace(version));
+  }
+
+  rowWithKey(view: View, version: number, key: Bytes, arena?: ByteArena): KeyValue {
+    return this.#withTtl(view, version, this.#rowMaker.withKey(version, key, Infinity, arena));
   }
 
   /** A row that a reader of the view sees, with what is left of its time when it has an end. */
   rowIn(view: View, version: number, keysOnly: boolean): KeyValue {
-    return this.#withTtl(view, version, this.row(version, keysOnly, view.valueBytesMax));
+    return this.#withTtl(view, version, this.row(version, keysOnly, view.valueBytesMax, view.arena));
   }
 
   #withTtl(view: View, version: number, row: KeyValue): KeyValue {

@@ -15,6 +15,7 @@ import type {
 import type { AccessObject, Actor } from "../machine/access/objects.ts";
 import type { Command, Member, Outcome, ChangeEvent, KeyRange, ReadOperation } from "../machine/commands.ts";
 import type { Idempotency, Lease, Machine, ReadResult } from "../machine/machine.ts";
+import type { ByteArena } from "../machine/tables/byte-arena.ts";
 import type { NodeHandle } from "../observability/events.ts";
 import type { Eventually } from "./eventually.ts";
 import type { Inspector } from "./inspection/inspector.ts";
@@ -53,6 +54,8 @@ export interface ReadOptions extends RequestOptions {
   readonly maxStalenessMs?: number | undefined;
   /** At most so many bytes of each value. A row that lacks some tells the whole length. */
   readonly valueBytesMax?: number | undefined;
+  /** Allocates the keys and values of the rows, which then share no memory with other responses. */
+  readonly arena?: ByteArena | undefined;
 }
 
 /** What an answer is worth. */
@@ -246,8 +249,8 @@ export interface NodeApi {
    * them all: once false it stays false, or a new index would take all members out of service together.
    */
   isWarmingUp(): boolean;
-  /** Synchronous local read of one key. The row points into the store, so the caller must copy it at once. */
-  getLocal(key: Uint8Array, revision?: number): ReadResult;
+  /** Synchronous local read of one key. The key of the row is `key` itself. */
+  getLocal(key: Uint8Array, revision?: number, arena?: ByteArena): ReadResult;
   /**
    * Revision of the write that had this idempotency key (its digest), as far as this member knows; undefined when it has
    * none, or has forgotten it.

@@ -3,6 +3,7 @@ import type { DiffReply, DiffRequest, IndexStatus, QueryReply, QueryRequest } fr
 import type { Command, Member as MemberRow, Outcome, ReadOperation } from "../machine/commands.ts";
 import { isClientWrite } from "../machine/command-kind.ts";
 import { type Lease, Machine, type ReadResult } from "../machine/machine.ts";
+import type { ByteArena } from "../machine/tables/byte-arena.ts";
 import { currentRequest } from "../observability/channels.ts";
 import type { NodeHandle } from "../observability/events.ts";
 import { activityOf, type NodeActivity } from "./replica/activity.ts";
@@ -177,8 +178,8 @@ export class ConcordNode implements NodeApi {
     return this.#member.replica?.queries.isWarmingUp() ?? false;
   }
 
-  getLocal(key: Uint8Array, revision?: number): ReadResult {
-    const result = this.#replica().machine.get(key, revision);
+  getLocal(key: Uint8Array, revision?: number, arena?: ByteArena): ReadResult {
+    const result = this.#replica().machine.get(key, revision, arena);
     if (!result.ok || result.reply.type !== "range") return result;
     const row = result.reply.rows[0];
     if (row?.compressed !== true) return result;

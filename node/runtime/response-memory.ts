@@ -2,6 +2,7 @@ import { ConcordError } from "../contract/errors.ts";
 import type { Command, Operation, ReadOperation } from "../machine/commands.ts";
 import type { Machine, ReadResult } from "../machine/machine.ts";
 import { ReplyMeter, ROW_BYTES } from "../machine/reply-meter.ts";
+import type { ByteArena } from "../machine/tables/byte-arena.ts";
 import { needsEstimate, type WriteCost } from "../machine/write-cost.ts";
 import { after, type Eventually } from "./eventually.ts";
 import { FIRST_UNITS, type ReadTurns } from "./read-turns.ts";
@@ -72,12 +73,12 @@ export function withMemory<T>(
 export function readWithinMemory(
   host: Host,
   operation: ReadOperation,
-  options: MemoryOptions & { readonly valueBytesMax?: number | undefined },
+  options: MemoryOptions & { readonly valueBytesMax?: number | undefined; readonly arena?: ByteArena | undefined },
 ): Eventually<ReadResult> {
   const { memory, valueBytesMax = Infinity } = options;
   return withMemory(memory, (meter) => {
     const { machine, turns } = host;
-    const task = machine.read(operation, valueBytesMax, meter);
+    const task = machine.read(operation, valueBytesMax, meter, options.arena);
     return finish(turns, task, options, (result) => {
       if (memory !== undefined && operation.type === "txn" && meter.bytes > machine.costs.max.replyBytes)
         throw responseTooLarge(machine.costs.max.replyBytes);

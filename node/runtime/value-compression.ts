@@ -149,9 +149,8 @@ export function decompressRow(row: KeyValue): KeyValue {
 }
 
 function plainRow({ compressed, ...row }: KeyValue, value: Uint8Array | undefined): KeyValue {
-  // As the machine gives them: a Buffer, which zlib makes, is another thing to a program.
-  if (compressed && value !== undefined)
-    return { ...row, value: new Uint8Array(value.buffer, value.byteOffset, value.length) };
+  // An embedding program keeps this array, so it must be neither a Buffer nor a part of zlib's larger output.
+  if (compressed && value !== undefined) return { ...row, value: new Uint8Array(value) };
   throw new ConcordError("CONCORD_STORAGE_DAMAGED", `The value of revision ${row.modRevision} cannot be decompressed`);
 }
 

@@ -27,18 +27,24 @@ function temporaryDirectory(): string {
 }
 
 describe("a store in memory", () => {
-  test.each([0, 20, 256, 5000, 100_000])("get returns %i bytes in a buffer that the caller owns", async (length) => {
+  test.each([0, 20, 256, 5000, 100_000])("reads return %i bytes in a buffer that the caller owns", async (length) => {
     const store = await start({ memory: true });
     const key = length === 20 ? "grüße/😀" : "k".repeat(1 + (length % 100));
+    const keyBytes = Buffer.from(key);
     await store.put(key, "v".repeat(length));
-    const row = store.get(key)!;
-    expect([row.key, row.text()]).toEqual([key, "v".repeat(length)]);
-    for (const bytes of [row.keyBytes, row.value]) {
+    const rows = [store.get(key)!, store.get(keyBytes)!, (await store.read(keyBytes))!];
+    const where = { version: 1 };
+    for (const options of [{}, { where }, { where, keysOnly: true }, { keysOnly: true }, { valueBytesMax: 70 }])
+      rows.push(...(await store.list({ prefix: "" }, options)));
+    expect(rows.map((row) => [row.key, row.valueBytes])).toEqual(Array(8).fill([key, length]));
+    const arrays = rows.flatMap((row) => [row.keyBytes, row.value]);
+    expect(new Set(arrays.map(({ buffer }) => buffer)).size).toBe(arrays.length);
+    for (const bytes of arrays) {
       expect([bytes.constructor, bytes.buffer.constructor]).toEqual([Uint8Array, ArrayBuffer]);
       expect(bytes.buffer.byteLength).toBe(bytes.length);
       bytes.fill(0);
     }
-    expect(store.get(Buffer.from(key))?.text()).toBe("v".repeat(length));
+    expect(store.get(keyBytes)?.text()).toBe("v".repeat(length));
   });
 
   test("with pooledBuffers, rows share a buffer that the store does not use", async () => {
@@ -54,9 +60,8 @@ describe("a store in memory", () => {
     await store.compact(store.status().revision);
     expect(rows.map((row) => `${row.key}=${row.text()}`)).toEqual(["a=one", "b=two", "a=one", "b=two"]);
     const buffer = rows[0]!.value.buffer as ArrayBuffer;
-    const pending = texts();
-    new Uint8Array(buffer).subarray(0, rows[3]!.value.byteOffset + 3).fill(1);
-    expect(await pending).toEqual(["new", "two", long]);
+    new Uint8Array(buffer).fill(1);
+    expect(await texts()).toEqual(["new", "two", long]);
     structuredClone(buffer, { transfer: [buffer] });
     expect(await texts()).toEqual(["new", "two", long]);
     await expect(start({ memory: true, pooledBuffers: "yes" as never })).rejects.toThrow("expected true or false");

@@ -19,10 +19,11 @@ import {
   wholeNumber,
 } from "../../client/store/checks.ts";
 import { bound, lenientOptions } from "../../client/store/lenient.ts";
-import { type BytePool, Row } from "../../client/store/row.ts";
+import { OWNED, Row, utf8Of } from "../../client/store/row.ts";
 import { KeyValueStore } from "../../client/store/store.ts";
 import type { SessionRequest, WatchRequest } from "../../contract/wire/types.ts";
 import type { SavedBackup } from "../../contract/saved-backup.ts";
+import type { ByteArena } from "../../machine/tables/byte-arena.ts";
 import type { NodeHandle } from "../../observability/events.ts";
 import type { NodeApi, NodeInfo } from "../../runtime/node-api.ts";
 import type { Principal } from "../../service/principal.ts";
@@ -56,7 +57,8 @@ export interface StoreParts {
   readonly services: Services;
   readonly limits: ConstructorParameters<typeof EmbeddedMetrics>[1];
   readonly peers: ConstructorParameters<typeof EmbeddedMetrics>[2];
-  readonly pool: BytePool | undefined;
+  /** Allocates the rows that the program reads. The machine's own arena also holds responses for other clients. */
+  readonly arena: ByteArena;
   readonly close: () => Promise<void>;
 }
 
@@ -85,14 +87,14 @@ export class Store extends KeyValueStore {
     const request = this.#events.begin("embed", "get");
     try {
       const revision = options === undefined ? 0 : lenientOptions("get", options, GET_OPTIONS, GET_CONVERTERS).revision;
-      const bytes = bytesOf(key);
-      const result = this.#node.getLocal(bytes, wholeNumber("revision", revision ?? 0));
+      const { arena } = this.#parts;
+      // The row keeps these bytes as its key.
+      const bytes = typeof key === "string" ? utf8Of(key, arena) : new Uint8Array(bytesOf(key));
+      const result = this.#node.getLocal(bytes, wholeNumber("revision", revision ?? 0), arena);
       const reply = result.ok && result.reply.type === "range" ? result.reply : answerOf(result, "range").reply;
       const row = reply.rows[0];
       request.end(GOOD);
-      return row === undefined
-        ? undefined
-        : new Row(row, this.#parts.pool, typeof key === "string" ? bytes : undefined);
+      return row === undefined ? undefined : new Row(row, OWNED);
     } catch (error) {
       request.end(problemOf(error).status);
       throw error;
@@ -184,13 +186,14 @@ export class Store extends KeyValueStore {
 
 /** The services of the member in this process. */
 class LocalBackend implements StoreBackend {
-  readonly pool: BytePool | undefined;
+  readonly rows: typeof OWNED = OWNED;
+  readonly #arena: ByteArena;
   readonly #services: Services;
   readonly #events: RequestEvents;
   readonly #close: () => Promise<void>;
 
-  constructor({ services, pool, close }: StoreParts, events: RequestEvents) {
-    this.pool = pool;
+  constructor({ services, arena, close }: StoreParts, events: RequestEvents) {
+    this.#arena = arena;
     this.#services = services;
     this.#events = events;
     this.#close = close;
@@ -199,7 +202,9 @@ class LocalBackend implements StoreBackend {
   async carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendAnswer> {
     const open = this.#events.begin("embed", request.type === "range" ? "read" : request.type);
     try {
-      const settings = checkedOptions(options);
+      const checked = checkedOptions(options);
+      const settings =
+        request.type === "range" || request.type === "query" ? { arena: this.#arena, ...checked } : checked;
       const signal = (): AbortSignal => settings.signal ?? new AbortController().signal;
       const context = { services: this.#services, principal: OWNER, version: VERSION, signal };
       const answer = await open.run(() => carryOut(checkedRequest(request), settings, context));

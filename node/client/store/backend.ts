@@ -1,6 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { Names } from "./checks.ts";
-import type { BytePool } from "./row.ts";
+import type { OWNED } from "./row.ts";
 import type {
   Change as WireChange,
   Freshness,
@@ -46,8 +46,8 @@ export interface BackendWatch {
 
 /** Where a store's requests go: to a member in this process, or over a session to one elsewhere. */
 export interface StoreBackend {
-  /** Present if the rows of reads may share buffers. */
-  readonly pool?: BytePool | undefined;
+  /** `OWNED` if the caller may keep the bytes of the rows that a range or a query returns. */
+  readonly rows?: typeof OWNED;
   /** @throws ConcordError */
   carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendAnswer>;
   /** Begins before it returns, or before any request that is made later. */

@@ -117,7 +117,7 @@ async function range(backend: StoreBackend, selection: Selection, options: PageO
   const { rows, count, more } = answer.reply;
   const last = more && request.sortTarget === "key" ? rows.at(-1) : undefined;
   return {
-    rows: rows.map((row) => new Row(row, backend.pool)),
+    rows: rows.map((row) => new Row(row, backend.rows)),
     count,
     more,
     unread: 0,
@@ -145,7 +145,7 @@ async function query(backend: StoreBackend, selection: Selection, options: PageO
   });
   const { rows, count, looked, unread, cursor, readRevision, explanation } = answer.reply;
   return {
-    rows: rows.map((row) => new Row(row, backend.pool)),
+    rows: rows.map((row) => new Row(row, backend.rows)),
     count,
     more: cursor !== undefined || (!request.countOnly && count > rows.length),
     looked,

@@ -6,10 +6,7 @@ const decoder = new TextDecoder();
 const SHORT_KEY_BYTES = 64;
 const ASCII_MAX = 0x7f;
 
-/** Provides the memory for the bytes of rows, in buffers that several rows share. */
-export interface BytePool {
-  allocate(length: number): Uint8Array;
-}
+export const OWNED = Symbol("owned");
 
 /** A key with its value. The bytes are copies, so later writes do not change them. */
 export class Row {
@@ -30,13 +27,10 @@ export class Row {
   /** Media type of the value, as given in the put. */
   readonly contentType: string | undefined;
 
-  /**
-   * @param pool - without one, the key and the value each get their own buffer
-   * @param keyBytes - a copy of the key that the row may keep
-   */
-  constructor(row: KeyValue, pool?: BytePool, keyBytes = copyOf(row.key, pool)) {
-    this.keyBytes = keyBytes;
-    this.value = copyOf(row.value, pool);
+  /** @param isOwned - the key and the value are already copies that only this row uses */
+  constructor(row: KeyValue, isOwned?: typeof OWNED) {
+    this.keyBytes = isOwned === OWNED ? row.key : new Uint8Array(row.key);
+    this.value = isOwned === OWNED ? row.value : new Uint8Array(row.value);
     this.valueBytes = row.valueBytes ?? row.value.length;
     this.createRevision = row.createRevision;
     this.modRevision = row.modRevision;
@@ -66,12 +60,6 @@ export class Row {
   }
 }
 
-function copyOf(bytes: Uint8Array, pool: BytePool | undefined): Uint8Array {
-  const copy = pool === undefined ? new Uint8Array(bytes.length) : pool.allocate(bytes.length);
-  copy.set(bytes);
-  return copy;
-}
-
 /** The decoder first moves a short array out of the heap, which takes longer than all else that a change costs. */
 export function keyText(bytes: Uint8Array): string {
   if (bytes.length > SHORT_KEY_BYTES) return decoder.decode(bytes);
@@ -84,9 +72,9 @@ export function keyText(bytes: Uint8Array): string {
 }
 
 /** The encoder allocates a buffer outside the heap, which takes longer than a whole read. A short array needs none. */
-export function utf8Of(text: string): Uint8Array {
+export function utf8Of(text: string, arena?: { allocate(length: number): Uint8Array }): Uint8Array {
   if (text.length > SHORT_KEY_BYTES) return encoder.encode(text);
-  const bytes = new Uint8Array(text.length);
+  const bytes = arena?.allocate(text.length) ?? new Uint8Array(text.length);
   for (let i = 0; i < text.length; i += 1) {
     const code = text.charCodeAt(i);
     if (code > ASCII_MAX) return encoder.encode(text);

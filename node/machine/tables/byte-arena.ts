@@ -9,6 +9,7 @@ export class ByteArena {
   #bytes = new Uint8Array(0);
   #used = 0;
 
+  /** @param bufferBytes - an array longer than half of this gets its own buffer, so with 0 every array does */
   constructor(bufferBytes = 8192) {
     this.#bufferBytes = bufferBytes;
   }

@@ -82,10 +82,11 @@ function newSegment(): Uint32Array {
 }
 
 const BUCKET_WORDS = 16;
-const BUCKET_BITS = 9;
+/** Segments of 256 KiB are few enough for their array objects to stay in the cache. */
+const BUCKET_BITS = 12;
 const BUCKET_MASK = (1 << BUCKET_BITS) - 1;
 const SEGMENT_WORDS = BUCKET_WORDS << BUCKET_BITS;
 /** The table doubles when it is half full. About one key in a hundred then finds no free pair in its bucket. */
 const SEGMENT_KEYS = SEGMENT_WORDS / 4;
 /** Spreads the splits of one doubling over many writes. */
-const KEYS_PER_SPLIT = 32;
+const KEYS_PER_SPLIT = 256;

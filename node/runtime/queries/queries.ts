@@ -143,7 +143,7 @@ export class Queries {
     const { timeoutMs, signal } = options;
     let lookedAt = this.#now();
     let leftMs = isPaged ? timeoutMs / 2 : timeoutMs;
-    const reading = new Reading(machine, this.#arena, options.valueBytesMax, meter);
+    const reading = new Reading(machine, options.arena ?? this.#arena, options.valueBytesMax, meter);
     const work = begin(reading);
     const advance = (units: number): R | MemoryDenied | undefined => {
       if (signal?.aborted === true || options.memory?.isClosed === true) throw new ConcordError("CONCORD_CANCELLED");

@@ -107,7 +107,7 @@ export class Reading {
     const wanted = valueBytes > this.valueBytesMax ? row.value.subarray(0, this.valueBytesMax) : row.value;
     // The reading is abandoned at the end of this slice if the meter denies the row.
     if (!this.budget.reply.add(ROW_MEMORY_BYTES + row.key.length + (keysOnly ? 0 : wanted.length))) return row;
-    const kept = { ...row, key: this.#copy(row.key), value: keysOnly ? EMPTY : this.#copy(wanted) };
+    const kept = { ...row, key: this.#copy(row.key), value: this.#copy(keysOnly ? EMPTY : wanted) };
     if (kept.compressed) delete kept.compressed;
     return kept.value.length < valueBytes ? { ...kept, valueBytes } : kept;
   }
