@@ -27,7 +27,10 @@ export function admitRecord({ record, bytes, message }: Incoming, load: RequestL
 }
 
 /** All settings get the same shape, which keeps the services' reads of them fast. */
-export function callSettings(settings: RequestSettings, memory: RequestLoad): Required<Omit<CallSettings, "signal" | "arena">> {
+export function callSettings(
+  settings: RequestSettings,
+  memory: RequestLoad,
+): Required<Omit<CallSettings, "signal" | "arena">> {
   const { level, minRevision, maxStalenessMs, valueBytesMax, idempotencyKey, sessionWrite, timeoutMs, compress } =
     settings;
   return {
