@@ -2,7 +2,8 @@ import type { Budget, Sliced } from "./budget.ts";
 import type { Command, RefusedReason, Reply } from "./commands.ts";
 import { type Lease, LEASE_TTL_MIN_SECONDS, LEASES_MAX } from "./tables/leases.ts";
 import { sortSlots } from "./tables/slot-sort.ts";
-import { STAMP_GRAIN_MS, type Store } from "./store.ts";
+import { STAMP_GRAIN_MS } from "./stamp-grain.ts";
+import type { Store } from "./store.ts";
 
 export type LeaseCommand = Extract<
   Command,

@@ -12,10 +12,10 @@ import { countBetween } from "./tables/tree-node.ts";
 const DECOMPRESSION_UNITS = 20;
 const PLAIN_BYTES_PER_UNIT = 1024;
 
-/** A change of one key, as versions. 0: the key had no row. */
+/** A change of one key. */
 export interface RowChange {
   readonly slot: number;
-  readonly before: number;
+  /** The new version, or 0 if the row was deleted. */
   readonly after: number;
 }
 
@@ -45,7 +45,7 @@ export class Rows {
     return this.#store.pin(revision);
   }
 
-  /** Keeps the changes from a position on, and the rows before them. It holds no root, so it costs writers nothing. */
+  /** Keeps the changes from a position on. It holds no root, so it costs writers nothing. */
   pinChanges(position: number): Pin {
     const { changes, versions, pins, revision } = this.#store;
     return pins.add(Infinity, position < changes.committed ? versions.modRevision(changes.at(position)) - 1 : revision);
@@ -94,8 +94,7 @@ export class Rows {
     const version = changes.at(position);
     const slot = versions.key(version);
     if (!this.isIn(span, slot)) return undefined;
-    const live = (each: number): number => (each === 0 || versions.isTombstone(each) ? 0 : each);
-    return { slot, before: live(versions.previous(version)), after: live(version) };
+    return { slot, after: versions.isTombstone(version) ? 0 : version };
   }
 
   /**

@@ -10,6 +10,7 @@ import { PAGE_KEY_BYTES, PAGE_VERSION_BYTES } from "./pages/page-sizes.ts";
 import { SplitPages } from "./pages/split-pages.ts";
 import { RowMaker } from "./row-maker.ts";
 import { KEY_OVERHEAD_BYTES, LEASE_BYTES, ROW_END_BYTES, VERSION_OVERHEAD_BYTES } from "./sizes.ts";
+import { STAMP_GRAIN_MS } from "./stamp-grain.ts";
 import { KeyHints } from "./tables/key-hints.ts";
 import { KeyTable } from "./tables/keys.ts";
 import { Leases } from "./tables/leases.ts";
@@ -43,9 +44,6 @@ export const ALL_CHANGES = Infinity;
 function viewOf(root: Node, revision: number, writer = false, counted = true): View {
   return { root, revision, counted, changes: ALL_CHANGES, writer };
 }
-
-/** A stamp is the time rounded down: who was told of it may have been up to a whole millisecond later. */
-export const STAMP_GRAIN_MS = 1;
 
 /**
  * All versions of all keys since the last compaction, its own revision included. One writer at a time: `begin`, any number
@@ -255,8 +253,12 @@ export class Store {
 
   /** Version of `key` that the view shows; 0 for none. */
   find(view: View, key: Bytes): number {
+    const slot = this.keys.hinted(key);
+    // The version is read before the key is compared, so that the two cache misses overlap.
+    const version = this.versionOf(view, slot);
+    if (version !== 0 && this.keys.compare(slot, key) === 0) return version;
     // A key that was compacted away and put again has two slots for a while. At most one has a version in the view.
-    return this.versionOf(view, this.keys.hinted(key)) || this.versionOf(view, findKey(view.root, this.keys, key));
+    return this.versionOf(view, findKey(view.root, this.keys, key));
   }
 
   /** A version as a row, with copies of its bytes; a compressed value as it is. */

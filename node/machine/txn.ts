@@ -17,7 +17,8 @@ import { checkAdd, counterBytes, sumOf } from "./counter.ts";
 import { EMPTY, isSingleKey } from "./key-range.ts";
 import { readRange, rangeVersions } from "./range.ts";
 import { rowBytes } from "./reply-meter.ts";
-import { STAMP_GRAIN_MS, type Store, type View } from "./store.ts";
+import { STAMP_GRAIN_MS } from "./stamp-grain.ts";
+import type { Store, View } from "./store.ts";
 
 /** Which revisions can be read. */
 export interface RevisionBounds {

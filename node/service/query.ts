@@ -31,7 +31,7 @@ export class QueryService {
     options?: ReadOptions,
   ): Promise<QueryAnswer<QueryReply>> {
     const mayRead = (range: KeyRange): boolean => this.#authority.mayRead(principal, range);
-    return this.#read(principal, "query", request, () => this.#node.query(request, level, { ...options, mayRead }));
+    return this.#read(principal, "query", request, () => this.#node.query(request, level, { mayRead, ...options }));
   }
 
   diff(

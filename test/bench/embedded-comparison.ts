@@ -5,6 +5,7 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { quantile } from "../support/quantile.ts";
+import { responseOf } from "./child.ts";
 import type { Load, Measured, SubjectName } from "./embedded-subject.ts";
 
 export interface EmbeddedOptions {
@@ -99,16 +100,6 @@ function report(label: string, measured: ReadonlyMap<SubjectName, Measured[]>): 
 
 function printRow(label: string, name: string, cells: readonly string[]): void {
   console.log(`${label.padEnd(21)}${name.padEnd(15)}${cells.map((cell) => cell.padStart(11)).join("")}`);
-}
-
-function responseOf<Response>(child: ChildProcess): Promise<Response> {
-  return new Promise((resolve, reject) => {
-    const onExit = (): void => reject(new Error("A store has exited. Its error is above"));
-    child.once("exit", onExit).once("message", (response) => {
-      child.off("exit", onExit);
-      resolve(response as Response);
-    });
-  });
 }
 
 function installed(): readonly SubjectName[] {

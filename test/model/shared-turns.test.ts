@@ -7,7 +7,7 @@ const FILE = "node/runtime/read-turns.ts";
 const MUTANTS = [
   {
     name: "a read keeps the whole turn",
-    find: "if (!work(slice)) queue.add(work);",
+    find: "if (!work(slice)) queue.push(work);",
     replace: "while (!work(slice));",
   },
   { name: "slices are not counted", find: "left -= slice;", replace: "" },
@@ -15,7 +15,7 @@ const MUTANTS = [
   {
     name: "builds wait for all reads",
     find: "this.#serve(background",
-    replace: "if (read.size === 0) this.#serve(background",
+    replace: "if (read.length === 0) this.#serve(background",
   },
 ];
 

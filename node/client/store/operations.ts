@@ -96,7 +96,7 @@ export function putOf(
 }
 
 /** As `op.get`, for a request. */
-export function getOf(selection: Selection, options: RangeOptions): RangeOperation {
+export function getOf(selection: Selection, options: RangeOptions, countOnly = false): RangeOperation {
   const { key, rangeEnd } = keyRange(selection);
   return {
     type: "range",
@@ -107,7 +107,7 @@ export function getOf(selection: Selection, options: RangeOptions): RangeOperati
     sortTarget: options.sortBy ?? "key",
     sortOrder: options.sortOrder ?? "none",
     keysOnly: options.keysOnly ?? false,
-    countOnly: false,
+    countOnly,
     minModRevision: 0,
     maxModRevision: 0,
     minCreateRevision: 0,

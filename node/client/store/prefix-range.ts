@@ -8,8 +8,8 @@ export function prefixRange(prefix: Uint8Array): KeyRange {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length -= 1;
   if (length === 0) return { key: prefix.length === 0 ? ZERO_BYTE : prefix, rangeEnd: ZERO_BYTE };
-  // A copy: the slice of a Buffer would share its bytes.
-  const rangeEnd = Uint8Array.from(prefix.subarray(0, length));
+  // The slice of a Buffer would share its bytes, and `subarray` would first move a short array out of the heap.
+  const rangeEnd = new Uint8Array(prefix).slice(0, length);
   rangeEnd[length - 1] = (rangeEnd[length - 1] as number) + 1;
   return { key: prefix, rangeEnd };
 }

@@ -71,8 +71,7 @@ export const COUNT_OPTIONS: Names<CountOptions> = { where: true, revision: true,
 
 /** A read that needs nothing of a query is sent as a range, which members of every release know. */
 export function readPage(backend: StoreBackend, selection: Selection, options: PageOptions): Promise<Page> {
-  const sortBy = rangeOrderOf(options);
-  return sortBy === undefined ? query(backend, selection, options) : range(backend, selection, { ...options, sortBy });
+  return isRange(options) ? range(backend, selection, options) : query(backend, selection, options);
 }
 
 /** The rows of all pages, up to the limit. */
@@ -101,18 +100,18 @@ export async function countRows(backend: StoreBackend, selection: Selection, opt
   return count;
 }
 
-/** Undefined if a range cannot do what the options ask for. */
-function rangeOrderOf({ where, cursor, explain, sortBy }: PageOptions): SortTarget | undefined {
+/** Whether a range can do everything that the options request. */
+function isRange(options: PageOptions): options is PageOptions & RangeOptions {
+  const { where, cursor, explain, sortBy } = options;
   const order = sortBy ?? "key";
-  if (typeof order === "string" && (order === "" || order.startsWith("/"))) return undefined;
-  const target = SORT_TARGETS.find((each) => each === order);
-  if (target === undefined)
+  if (typeof order === "string" && (order === "" || order.startsWith("/"))) return false;
+  if (!SORT_TARGETS.some((each) => each === order))
     throw unexpected("sortBy", order, `one of ${SORT_TARGETS.join(", ")}, or a path such as "/port"`);
-  return where === undefined && (cursor ?? undefined) === undefined && !flagOf(explain) ? target : undefined;
+  return where === undefined && (cursor ?? undefined) === undefined && !flagOf(explain);
 }
 
 async function range(backend: StoreBackend, selection: Selection, options: PageOptions & RangeOptions): Promise<Page> {
-  const request = { ...getOf(selection, options), countOnly: options.countOnly ?? false };
+  const request = getOf(selection, options, options.countOnly ?? false);
   const answer = await ask(backend, "range", request, readOptions(options));
   const { rows, count, more } = answer.reply;
   const last = more && request.sortTarget === "key" ? rows.at(-1) : undefined;
@@ -128,10 +127,14 @@ async function range(backend: StoreBackend, selection: Selection, options: PageO
 }
 
 async function query(backend: StoreBackend, selection: Selection, options: PageOptions): Promise<Page> {
+  const { key, rangeEnd } = keyRange(selection);
+  const start = startOf(options);
   const request: QueryRequest = {
     type: "query",
-    ...keyRange(selection),
-    ...startOf(options),
+    key,
+    rangeEnd,
+    revision: start.revision,
+    cursor: start.cursor,
     where: whereText(options.where),
     limit: options.limit ?? 0,
     sortBy: options.sortBy ?? "key",

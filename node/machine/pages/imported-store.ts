@@ -11,7 +11,8 @@ import type { FrozenState, MachineStats } from "../machine-types.ts";
 import { Members } from "../tables/members.ts";
 import { statsOf } from "../stats.ts";
 import { PAGE_KEY_BYTES, PAGE_VERSION_BYTES } from "./page-sizes.ts";
-import { STAMP_GRAIN_MS, Store } from "../store.ts";
+import { STAMP_GRAIN_MS } from "../stamp-grain.ts";
+import { Store } from "../store.ts";
 
 /** A row as it is in another store of etcd's model. */
 export type ImportedRow = Pick<KeyValue, "key" | "value" | "createRevision" | "modRevision" | "version" | "lease">;

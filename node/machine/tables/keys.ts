@@ -61,10 +61,9 @@ export class KeyTable {
     this.#count -= 1;
   }
 
-  /** Returns a slot with this key, or 0. Only the tree can prove that a key is absent: see `KeyHints`. */
+  /** Returns a slot that probably has this key, or 0. Only the tree can prove that a key is absent: see `KeyHints`. */
   hinted(key: Bytes): number {
-    const slot = this.#hints?.find(hashOfKey(key, 0, key.length)) ?? 0;
-    return slot !== 0 && this.compare(slot, key) === 0 ? slot : 0;
+    return this.#hints?.find(hashOfKey(key, 0, key.length)) ?? 0;
   }
 
   /** A copy of the key. */

@@ -5,7 +5,7 @@ import { Budget } from "../../machine/budget.ts";
 import type { Bytes } from "../../machine/commands.ts";
 import { compareBytes } from "../../machine/key-range.ts";
 import type { Lease, Machine } from "../../machine/machine.ts";
-import { STAMP_GRAIN_MS } from "../../machine/store.ts";
+import { STAMP_GRAIN_MS } from "../../machine/stamp-grain.ts";
 import type { Queue } from "../../machine/tables/queues.ts";
 import type { Origin } from "./origins.ts";
 import type { Provenance } from "./provenance.ts";

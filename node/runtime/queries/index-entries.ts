@@ -4,6 +4,7 @@
  */
 import type { Bytes } from "../../machine/commands.ts";
 import { EMPTY } from "../../machine/key-range.ts";
+import type { ByteArena } from "../../machine/tables/byte-arena.ts";
 import type { Span } from "../../machine/tables/slot-walk.ts";
 import { type Encoded, type Interval, only } from "../../query/order.ts";
 import type { Found } from "../../query/path-scanner.ts";
@@ -20,11 +21,12 @@ export function termsOf({ scalars, isIncomplete }: Found, key: Bytes): readonly 
   return isIncomplete || scalars.length * (SCALAR_BYTES_MAX + key.length) > ROW_BYTES_MAX ? [UNJUDGED] : scalars;
 }
 
-export function entryOf(scalar: Encoded, key: Bytes): Bytes {
+export function entryOf(scalar: Encoded, key: Bytes, arena?: ByteArena): Bytes {
   const length = Math.min(scalar.length, SCALAR_BYTES_MAX);
   let zeros = 0;
   for (let i = 0; i < length; i += 1) if (scalar.charCodeAt(i) === 0) zeros += 1;
-  const entry = new Uint8Array(length + zeros + 2 + key.length);
+  const entryBytes = length + zeros + 2 + key.length;
+  const entry = arena?.allocate(entryBytes) ?? new Uint8Array(entryBytes);
   for (let i = 0, at = 0; i < length; i += 1) {
     const byte = scalar.charCodeAt(i);
     entry[at++] = byte;

@@ -1,13 +1,12 @@
 import type { Budget } from "../../machine/budget.ts";
-import type { KeyRange } from "../../machine/commands.ts";
-import { EMPTY } from "../../machine/key-range.ts";
+import type { Bytes, KeyRange } from "../../machine/commands.ts";
 import type { ChangeHistory, Machine } from "../../machine/machine.ts";
 import type { RowChange, Rows } from "../../machine/scan.ts";
 import type { View } from "../../machine/store.ts";
+import { ByteArena } from "../../machine/tables/byte-arena.ts";
 import type { Pin } from "../../machine/tables/pins.ts";
 import { type SlotWalk, type Span, spanOf } from "../../machine/tables/slot-walk.ts";
 import { ValueIndex } from "../../machine/value-index.ts";
-import type { Encoded } from "../../query/order.ts";
 import { Subject } from "../../query/subject.ts";
 import { type Definition, rangeOfPrefix } from "./index-definitions.ts";
 import { entryOf, termsOf } from "./index-entries.ts";
@@ -15,7 +14,6 @@ import { entryOf, termsOf } from "./index-entries.ts";
 const ENTRY_UNITS = 2;
 /** A change outside the prefix costs one comparison of keys. */
 export const CHANGE_UNITS = 0.1;
-const NO_ROW = { key: EMPTY, terms: [] };
 
 /** One index over one machine. It reads the rows of one revision, and then follows the changes after it. */
 export class LiveIndex {
@@ -24,6 +22,7 @@ export class LiveIndex {
   readonly range: KeyRange;
   readonly span: Span;
   readonly entries = new ValueIndex();
+  readonly #arena = new ByteArena();
   readonly #rows: Rows;
   readonly #changes: ChangeHistory;
   /** The rows that the build has not read yet. */
@@ -71,7 +70,7 @@ export class LiveIndex {
     if (this.#unbuilt === undefined) return;
     const { view, next } = this.#unbuilt;
     for (let slot = next(); slot !== 0; slot = next()) {
-      this.#apply({ slot, before: 0, after: this.#rows.versionOf(view, slot) }, budget);
+      this.#apply({ slot, after: this.#rows.versionOf(view, slot) }, budget);
       if (budget.spend()) return;
     }
     this.#unbuilt = undefined;
@@ -103,21 +102,15 @@ export class LiveIndex {
     if (this.lag === 0) this.#state = "ready";
   }
 
-  #apply({ slot, before, after }: RowChange, budget: Budget): void {
-    const old = this.#read(before, budget);
-    const now = this.#read(after, budget);
-    if (old.terms.length === now.terms.length && old.terms.every((term, at) => term === now.terms[at])) return;
-    for (const term of old.terms) this.entries.remove(entryOf(term, old.key));
-    for (const term of now.terms) this.entries.add(entryOf(term, now.key), slot);
-    budget.spend(ENTRY_UNITS * (old.terms.length + now.terms.length));
+  #apply({ slot, after }: RowChange, budget: Budget): void {
+    budget.spend(ENTRY_UNITS * this.entries.set(slot, after === 0 ? [] : this.#entriesOf(after, budget)));
   }
 
-  #read(version: number, budget: Budget): { readonly key: Uint8Array; readonly terms: readonly Encoded[] } {
-    if (version === 0) return NO_ROW;
+  #entriesOf(version: number, budget: Budget): Bytes[] {
     const row = this.#rows.plain(this.#rows.stored(version, budget), budget);
     const subject = new Subject(row);
     const terms = termsOf(subject.at(this.definition.pointer), row.key);
     budget.spend(subject.units);
-    return { key: row.key, terms };
+    return terms.map((term) => entryOf(term, row.key, this.#arena));
   }
 }

@@ -6,7 +6,7 @@ function mutant(name: string, file: string, find: string, replace: string): Sour
 
 /** Broken variants of the product that the comparison with a plain filter must find. */
 export const MUTANTS = [
-  mutant("an index keeps an old entry", "live-index", "term of old.terms", "term of []"),
+  mutant("an index keeps an old entry", "machine/value-index", "this.#remove(slot);", ";"),
   mutant(
     "an index follows by revision",
     "machine/scan",
