@@ -65,8 +65,13 @@ export class Checkpointer {
   readonly #log: LogStore;
   readonly #switching: () => boolean;
   #groups: LoggedGroup[] = [];
+  /** The position of the first group that is not completely applied. */
+  #unapplied = 0;
+  /** These count the log that was applied since the last checkpoint. */
   #bytes = 0;
   #entries = 0;
+  /** The last entry that the log had at startup. */
+  readonly #recoveredIndex: number;
   #untrimmedIntervals = 0;
   /** Of the last checkpoint that was written. */
   #index = 0;
@@ -83,6 +88,7 @@ export class Checkpointer {
   /** @param switching - whether a snapshot from the leader is about to take the place of the state */
   constructor(replica: Replica, slots: CheckpointSlots, log: LogStore, switching: () => boolean) {
     this.load = new WriteLoad(replica.environment);
+    this.#recoveredIndex = replica.status.lastIndex;
     this.#replica = replica;
     this.#slots = slots;
     this.#log = log;
@@ -100,22 +106,22 @@ export class Checkpointer {
       let bytes = 0;
       for (let at = from; at < from + count; at += 1) bytes += (entries[at] as Entry).data.length;
       this.#groups.push({ after: (entries[from] as Entry).index - 1, entries: count, bytes });
-      this.#bytes += bytes;
-      this.#entries += count;
       this.#untrimmedIntervals += this.#intervalsOf(count, bytes);
       this.load.add(count, bytes);
     }
   }
 
   maybeStart(): void {
+    this.#countApplied();
     if (this.#untrimmedIntervals >= TRIM_SHARE) this.#trimMemory();
     if (this.#running || this.#stopped || !this.#replica.betweenEntries) return;
-    const { environment, machine } = this.#replica;
-    const due =
-      this.#damaged ||
-      (this.#log.full && machine.appliedIndex > this.#index) ||
+    const { core, environment, machine } = this.#replica;
+    const isLong =
       this.#intervalsOf(this.#entries, this.#bytes) >= 1 ||
       (this.#bytes >= QUIET_LOG_BYTES && this.load.idleMs >= QUIET_MS);
+    // A checkpoint would delay the end of a restart, and would not cover the rest of the log.
+    const isReplaying = machine.appliedIndex < Math.min(this.#recoveredIndex, core.commit);
+    const due = this.#damaged || (this.#log.full && machine.appliedIndex > this.#index) || (isLong && !isReplaying);
     if (!due || environment.now() < this.#retryAt) return;
     // Release 0.1.0 deletes a checkpoint that it cannot read, so the log must stop it first.
     if (this.#log.format < machine.logFormat) this.#log.raiseFormat(machine.logFormat);
@@ -144,6 +150,16 @@ export class Checkpointer {
   /** The last one did not work out: there may be no room for it. */
   get failing(): boolean {
     return this.#failing;
+  }
+
+  #countApplied(): void {
+    const { appliedIndex } = this.#replica.machine;
+    for (; this.#unapplied < this.#groups.length; this.#unapplied += 1) {
+      const { after, entries, bytes } = this.#groups[this.#unapplied] as LoggedGroup;
+      if (after + entries > appliedIndex) return;
+      this.#entries += entries;
+      this.#bytes += bytes;
+    }
   }
 
   /** Writes a checkpoint of the present state. */
@@ -293,7 +309,9 @@ export class Checkpointer {
     if (this.#stopped) return;
     const position = this.#firstKept(0);
     if (position < 0 && !this.#log.full) return;
-    this.#groups = this.#groups.slice(position);
+    const dropped = Math.min(Math.max(0, position), this.#unapplied);
+    this.#groups = this.#groups.slice(dropped);
+    this.#unapplied -= dropped;
     const keepFrom = Math.min(index, this.#groups[0]?.after ?? index);
     this.#log.release(keepFrom);
     this.#replica.core.compact(keepFrom);

@@ -271,7 +271,10 @@ export class PagedCheckpoint {
       let start = Math.max(0, rows.length - BATCH_ROWS_MAX);
       while (start > 0 && rows[start]?.number === rows[start - 1]?.number) start -= 1;
       const keys = rows.slice(start).map(({ number, generation }) => pageKey(number, generation));
-      await this.#database.write(keys.map((key) => ({ type: "del", key })), { sync: false });
+      await this.#database.write(
+        keys.map((key) => ({ type: "del", key })),
+        { sync: false },
+      );
       rows.length = start;
     }
   }
