@@ -314,6 +314,14 @@ describe("addresses and headers [C68] [C69] [C70] [C74] [C75] [C76] [C77]", () =
     expect(statuses(answer)).toEqual([400, 200]);
   });
 
+  test.each([
+    ["PUT /api/v1/kv/k", 200],
+    ["POST /v3/lease/leases", 200],
+    ["POST /v3/watch", 400],
+  ])("%s without Content-Length has an empty body", async (line, status) => {
+    expect(statuses(await thenLive(`${line} HTTP/1.1`))).toEqual([status, 200]);
+  });
+
   test("no page of another site may read an answer", async () => {
     const answer = await thenLive("GET /api/v1/kv HTTP/1.1\r\nOrigin: http://evil.example");
     expect(statuses(answer)).toEqual([403, 200]);

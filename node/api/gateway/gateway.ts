@@ -78,7 +78,7 @@ export class Gateway {
   }
 
   /** @returns The gRPC code that was answered. */
-  async #dispatch(exchange: Exchange, route: GatewayRoute, method: Method): Promise<number> {
+  #dispatch(exchange: Exchange, route: GatewayRoute, method: Method): Promise<number> {
     if (exchange.method !== "POST") throw exchange.methodNotAllowed(["POST"]);
     // Etcd's clients send any content type, so that cannot keep pages out, as it does at the REST door.
     this.#options.pages.check(exchange.request, "none");

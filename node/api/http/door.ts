@@ -28,7 +28,7 @@ import { Pipeline } from "./pipelining.ts";
 import { sendProblem } from "./problem.ts";
 import { refuseWhereAtGateway } from "./query/where.ts";
 import { hangUp, Refusals } from "./refusals.ts";
-import { carryOut, type Route, Router } from "./router.ts";
+import { carryOut, Router } from "./router.ts";
 import { StalledAnswers } from "./stalled-answers.ts";
 
 export interface HttpDoorOptions extends Omit<DoorContext, "streams" | "openApiDocument"> {
@@ -70,8 +70,8 @@ export class HttpDoor {
   readonly #streams: DoorContext["streams"] = new Set();
   readonly #unanswered = new InFlight<HttpResponse, true>();
   readonly #stalled = new StalledAnswers(this.#unanswered);
-  /** Requests with a body that began in this iteration of the event loop. */
-  readonly #arriving: Exchange[] = [];
+  /** The HTTP/1.1 requests that were parsed in this iteration of the event loop. */
+  readonly #parsed: Exchange[] = [];
   #draining = false;
 
   constructor(services: Services, options: HttpDoorOptions) {
@@ -115,7 +115,7 @@ export class HttpDoor {
   /** Serves one request of an HTTP/2 connection. */
   begin(stream: Stream, headers: HeaderText, socket: Socket): void {
     const { request, response } = http2Messages(stream, headers, socket);
-    this.#handle(request, response);
+    this.#serve(this.#open(request, response));
   }
 
   get watchCount(): number {
@@ -152,7 +152,11 @@ export class HttpDoor {
     this.#refusals.track(request, response);
     const start = (): void => {
       if (this.#draining) response.shouldKeepAlive = false;
-      this.#handle(request, response);
+      const isFirst = !placeOf(socket).hasAsked;
+      this.#parsed.push(this.#open(request, response));
+      // Tools such as netcat close their half after one request, and Node.js then ends the connection in the next iteration.
+      if (isFirst) queueMicrotask(this.#serveParsed);
+      else if (this.#parsed.length === 1) setImmediate(this.#serveParsed);
     };
     if (!isPipelined) {
       start();
@@ -163,11 +167,26 @@ export class HttpDoor {
     pipeline.add(start);
   }
 
-  #handle(request: HttpRequest, response: HttpResponse): void {
+  /**
+   * Parsing all requests and then serving them all keeps the code of each step in the processor's cache. Most bodies have
+   * arrived by then, and need neither a timer nor a stream.
+   */
+  readonly #serveParsed = (): void => {
+    for (const exchange of this.#parsed.splice(0)) {
+      // The client may have left, or the parser may have rejected the body.
+      if (!exchange.response.destroyed && !exchange.response.headersSent) this.#serve(exchange);
+    }
+  };
+
+  #open(request: HttpRequest, response: HttpResponse): Exchange {
     placeOf(request.socket).hasAsked = true;
     this.#unanswered.set(response, true);
     response.on("close", () => this.#unanswered.delete(response));
-    const exchange = new Exchange(request, response, this.#services);
+    return new Exchange(request, response, this.#services);
+  }
+
+  #serve(exchange: Exchange): void {
+    const { request, response } = exchange;
     const gateway = this.#options.healthOnly ? undefined : this.#options.gateway;
     if (gateway !== undefined && isGatewayPath(exchange.path)) {
       try {
@@ -191,7 +210,9 @@ export class HttpDoor {
     void open.run(async () => {
       try {
         this.#accept(exchange);
-        await this.#route(route, exchange);
+        if (route === undefined) throw exchange.noSuchRoute();
+        if (route.place.group.isPublic !== true) this.#options.pages.check(request);
+        await carryOut(route, exchange, this.#context);
       } catch (error) {
         this.#fail(exchange, name, error);
       }
@@ -199,22 +220,11 @@ export class HttpDoor {
     });
   }
 
-  /** Never throws synchronously: by the time it rejects, the parser has seen whether the body came with the headers. */
-  async #route(route: Route | undefined, exchange: Exchange): Promise<void> {
-    if (route === undefined) throw exchange.noSuchRoute();
-    if (route.place.group.isPublic !== true) this.#options.pages.check(exchange.request);
-    await carryOut(route, exchange, this.#context);
-  }
-
   /** @throws ConcordError for a request that is malformed or beyond a limit, whatever its path */
   #accept(exchange: Exchange): void {
     exchange.checkLimits();
     if (exchange.request instanceof Http2Request) checkSyntax(exchange.request);
-    // Most bodies arrive with their headers, and then need no timer.
-    if (!exchange.hasBody || this.#arriving.push(exchange) > 1) return;
-    setImmediate(() => {
-      for (const each of this.#arriving.splice(0)) this.#limitBody(each);
-    });
+    if (!exchange.request.complete && exchange.hasBody) this.#limitBody(exchange);
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
@@ -243,7 +253,7 @@ export class HttpDoor {
         sessions.open(exchange, upgrade);
       } else if (gatewaySockets !== undefined && gatewayRoute(exchange.path) !== undefined) {
         pages.check(request);
-        gatewaySockets.open(exchange, upgrade, (call) => this.#handle(call.request, call.response));
+        gatewaySockets.open(exchange, upgrade, (call) => this.#serve(this.#open(call.request, call.response)));
       } else throw exchange.noSuchRoute();
       open.end(SWITCHING_PROTOCOLS);
     } catch (error) {
@@ -255,7 +265,6 @@ export class HttpDoor {
 
   #limitBody(exchange: Exchange): void {
     const { request, response } = exchange;
-    if (request.complete || request.destroyed) return;
     const timer = setTimeout(() => {
       if (request.complete || exchange.bodyStaysOpen) return;
       // Only over HTTP/1.1 does a late body end the whole connection.

@@ -235,7 +235,7 @@ export class Exchange {
     this.refuseEncoding();
     if (Number(headers["content-length"] ?? 0) > bytesMax) throw tooLarge();
     if (headers.expect !== undefined) this.response.writeContinue();
-    return readBody(this.request, this.load, bytesMax, tooLarge);
+    return this.hasBody ? readBody(this.request, this.load, bytesMax, tooLarge) : Promise.resolve(Buffer.alloc(0));
   }
 
   /** The bytes of a JSON body. Other content types are refused, so that no web page can send one unasked. */

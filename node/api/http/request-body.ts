@@ -18,8 +18,6 @@ export function readBody(
   bytesMax: number,
   tooLarge: () => ConcordError,
 ): Promise<Buffer> {
-  // Node.js ends a request without a body before anybody can listen.
-  if (request.readableEnded) return Promise.resolve(Buffer.alloc(0));
   return new Promise((resolve, reject) => {
     let chunks: Buffer[] | undefined = [];
     let length = 0;
@@ -28,8 +26,8 @@ export function readBody(
       chunks = undefined;
       reject(error);
     };
-    request.on("data", (chunk: Buffer) => {
-      if (chunks === undefined) return;
+    const take = (chunk: Buffer | null): void => {
+      if (chunks === undefined || chunk === null) return;
       length += chunk.length;
       chunks.push(chunk);
       if (length > bytesMax) fail(tooLarge());
@@ -39,13 +37,18 @@ export function readBody(
         request.pause();
         void turn.then(() => request.resume());
       }
-    });
-    request.on("error", fail).on("end", () => {
+    };
+    const finish = (): void => {
       load.arrived();
       if (chunks !== undefined) resolve(Buffer.concat(chunks, length));
       chunks = undefined;
-    });
+    };
     if (request.destroyed) fail(request.errored ?? new Error("The client closed the connection"));
+    else if (!request.complete) request.on("data", take).on("error", fail).on("end", finish);
+    else {
+      take(request.read() as Buffer | null);
+      finish();
+    }
   });
 }
 
