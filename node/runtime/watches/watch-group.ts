@@ -70,6 +70,8 @@ export class SharedSlices {
     const slice = { batch: batchOf(found, group, filter), next: found.next, unread };
     // The next change will have this position, and must not be hidden by "there is nothing".
     if (slice.next === position) return slice;
+    // A single watch reads each slice once, unless the hub has evaluated its `where` in advance.
+    if (group.members.size === 1 && filter === undefined) return slice;
     group.slices.set(position, slice);
     // Rows share their buffers, so those that were left out count too.
     const bytes = found.events.reduce(
