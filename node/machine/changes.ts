@@ -2,7 +2,7 @@ import { invariant } from "./assert.ts";
 import { Budget } from "./budget.ts";
 import type { ChangeEvent, KeyRange, KeyValue } from "./commands.ts";
 import { plainLength } from "./compressed-value.ts";
-import { EMPTY, isOpenEnd, isSingleKey } from "./key-range.ts";
+import { isOpenEnd, isSingleKey } from "./key-range.ts";
 import type { Pin } from "./tables/pins.ts";
 import { findKey } from "./tables/tree-node.ts";
 import type { Store } from "./store.ts";
@@ -160,18 +160,9 @@ function wholeEvent(store: Store, event: ChangeEvent, version: number): ChangeEv
 }
 
 function eventOf(store: Store, version: number, valueBytesMax: number | undefined): ChangeEvent {
-  const { versions, keys } = store;
-  const sub = versions.sub(version);
-  if (!versions.isTombstone(version)) return { type: "put", row: store.row(version, false, valueBytesMax), sub };
-  const row = {
-    key: keys.read(versions.key(version)),
-    value: EMPTY,
-    createRevision: 0,
-    modRevision: versions.modRevision(version),
-    version: 0,
-    lease: 0n,
-  };
-  return { type: "delete", row, sub };
+  const { versions } = store;
+  const type = versions.isTombstone(version) ? "delete" : "put";
+  return { type, row: store.row(version, false, valueBytesMax), sub: versions.sub(version) };
 }
 
 /** Compaction keeps what each key was at its revision, so the row before is there for every later change. */

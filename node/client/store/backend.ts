@@ -71,7 +71,8 @@ export async function* changesOf<T>(
   if (signal?.aborted === true) cancel();
   try {
     for (let batch = await watch.next(); batch !== undefined; batch = await watch.next()) {
-      for (const [at, change] of batch.entries()) {
+      for (let at = 0; at < batch.length; at += 1) {
+        const change = batch[at] as WireChange;
         const next = batch[at + 1]?.row.modRevision;
         yield shape(change, next === undefined ? !watch.isPartial : next !== change.row.modRevision);
       }

@@ -63,10 +63,11 @@ export class Row {
 /** The decoder first moves a short array out of the heap, which takes longer than all else that a change costs. */
 export function keyText(bytes: Uint8Array): string {
   if (bytes.length > SHORT_KEY_BYTES) return decoder.decode(bytes);
-  const codes = [];
-  for (const byte of bytes) {
+  const codes = new Array<number>(bytes.length);
+  for (let i = 0; i < bytes.length; i += 1) {
+    const byte = bytes[i] as number;
     if (byte > ASCII_MAX) return decoder.decode(bytes);
-    codes.push(byte);
+    codes[i] = byte;
   }
   return String.fromCharCode(...codes);
 }

@@ -9,15 +9,15 @@ export class ByteArena {
   #bytes = new Uint8Array(0);
   #used = 0;
 
-  /** @param bufferBytes - an array longer than half of this gets its own buffer, so with 0 every array does */
+  /** @param bufferBytes - an array of at least half this size gets its own buffer, so with 0 every array does */
   constructor(bufferBytes = 8192) {
     this.#bufferBytes = bufferBytes;
   }
 
   /** `length` zeroes that nobody else has. They start at a multiple of 8, so copies move whole words. */
   allocate(length: number): Uint8Array {
-    if (length === 0 || 2 * length > this.#bufferBytes) return new Uint8Array(length);
-    if (this.#used + length > this.#bytes.length) {
+    if (2 * length >= this.#bufferBytes) return new Uint8Array(length);
+    if (this.#used + length >= this.#bytes.length) {
       this.#buffer = new ArrayBuffer(this.#bufferBytes);
       this.#bytes = new Uint8Array(this.#buffer);
       this.#used = 0;
