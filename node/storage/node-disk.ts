@@ -107,8 +107,8 @@ class NodeDiskFile implements DiskFile {
   readonly #descriptor: number;
   /** A write to this descriptor returns when it is durable, which takes one trip to the thread pool instead of two. */
   #syncingDescriptor: number | undefined;
-  /** Bytes of `writeSync` are waiting for a sync, and the syncing descriptor would not cover them. */
-  #isDirty = false;
+  /** Bytes of `writeSync` or of an earlier process may be unsynced, and the syncing descriptor would not cover them. */
+  #isDirty = true;
 
   constructor(path: string) {
     this.path = path;
