@@ -224,6 +224,7 @@ export class Connection {
       this.#socket.resume();
       return;
     }
+    this.#writer.isReading = chunk !== undefined;
     try {
       this.#reader.read(chunk);
     } catch (error) {
@@ -233,6 +234,8 @@ export class Connection {
       this.#socket.destroySoon();
       this.#end();
       return;
+    } finally {
+      this.#writer.isReading = false;
     }
     if (!this.share.isUsedUp) {
       this.#lastEarlierStream = this.#lastStream;

@@ -10,6 +10,11 @@ const NOTHING = Buffer.alloc(0);
 
 /** Sends frames. Those of one turn of the event loop leave together: a system call costs more than all else about them. */
 export class FrameWriter {
+  /**
+   * Set while the connection processes a read. What is sent then leaves after all other connections were read too, because
+   * writes in a row are cheaper than writes between reads.
+   */
+  isReading = false;
   readonly #socket: Socket;
   /** Frames of this turn, one behind the other. A connection that sends nothing has none. */
   #block: Buffer = NOTHING;
@@ -63,7 +68,10 @@ export class FrameWriter {
 
   /** @param payload - nobody changes it any more */
   frame(type: number, flags: number, stream: number, payload: Uint8Array = NOTHING): void {
-    if (this.#waitingBytes === 0) process.nextTick(this.#flush);
+    if (this.#waitingBytes === 0) {
+      if (this.isReading) setImmediate(this.#flush);
+      else process.nextTick(this.#flush);
+    }
     const { length } = payload;
     const copied = length <= COPY_BYTES_MAX;
     const needed = FRAME_HEADER_BYTES + (copied ? length : 0);
