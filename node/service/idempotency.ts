@@ -1,8 +1,8 @@
 import { hash } from "node:crypto";
 import { ConcordError } from "../contract/errors.ts";
 import type { SessionWrite } from "../contract/wire/types.ts";
-import { CodecError } from "../codec/bytes.ts";
-import { encodeCommand } from "../codec/command.ts";
+import { ByteWriter, CodecError } from "../codec/bytes.ts";
+import { writeCommand } from "../codec/command.ts";
 import type { Command } from "../machine/commands.ts";
 import type { Idempotency } from "../machine/machine-types.ts";
 import { KEY_DIGEST_BYTES, REQUEST_DIGEST_BYTES } from "../machine/tables/write-records.ts";
@@ -17,6 +17,8 @@ export const IDEMPOTENCY_KEY_BYTES_MAX = 255;
 const SESSION_ID_BYTES = 16;
 /** A length in decimal, and a colon. */
 const PREFIX_BYTES_MAX = 17;
+/** The buffer of a longer command is not kept for the next one. */
+const REUSED_BYTES_MAX = 64 * 1024;
 
 export interface WriteOptions extends RequestOptions {
   /**
@@ -41,6 +43,7 @@ export interface IdempotencyLimits {
 /** Gives writes their actor and their idempotency. */
 export class IdempotencyKeys {
   readonly #options: { readonly idempotency: IdempotencyLimits };
+  #writer = new ByteWriter();
 
   constructor(options: { readonly idempotency: IdempotencyLimits }) {
     this.#options = options;
@@ -64,12 +67,26 @@ export class IdempotencyKeys {
     const request = digest(
       REQUEST_DIGEST_BYTES,
       writerOf(principal, user?.name),
-      encoded(command),
+      this.#encode(command),
       ...more.map((each) => Buffer.from(each)),
     );
     const { ttlMs, budgetBytes } = this.#options.idempotency;
     const idempotency = { key: name.key, inSession: name.inSession, request, ttlMs, budgetBytes };
     return { memory, signal, timeoutMs, compress, actor, idempotency };
+  }
+
+  /** The result is valid until the next call. Nothing has validated the command yet. */
+  #encode(command: Command): Uint8Array {
+    const writer = this.#writer.reset();
+    try {
+      writeCommand(writer, command);
+      return writer.view();
+    } catch (error) {
+      if (!(error instanceof CodecError)) throw error;
+      throw new ConcordError("CONCORD_INVALID_ARGUMENT", error.message, { cause: error });
+    } finally {
+      if (writer.length > REUSED_BYTES_MAX) this.#writer = new ByteWriter();
+    }
   }
 }
 
@@ -100,16 +117,6 @@ export function keyDigest(key: Uint8Array): Uint8Array {
 
 function invalid(message: string): ConcordError {
   return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
-}
-
-/** Nothing has judged the command yet. */
-function encoded(command: Command): Uint8Array {
-  try {
-    return encodeCommand(command);
-  } catch (error) {
-    if (!(error instanceof CodecError)) throw error;
-    throw new ConcordError("CONCORD_INVALID_ARGUMENT", error.message, { cause: error });
-  }
 }
 
 /** Without a token it is what older releases compute, so that their members recognise a retry during an upgrade. */

@@ -25,6 +25,8 @@ export class Outbox {
   readonly #socket: WebSocket;
   readonly #options: OutboxOptions;
   #writer: WireWriter | undefined;
+  /** A frame is likely to be about as long as the previous one, and growing a buffer means allocating another. */
+  #nextCapacity: number | undefined;
   /** Belongs to the messages in `#writer`. */
   readonly #onSent: (() => void)[] = [];
   #scheduled = false;
@@ -74,7 +76,7 @@ export class Outbox {
 
   #add(write: (writer: WireWriter) => void): void {
     if (this.#closed) return;
-    this.#writer ??= new WireWriter();
+    this.#writer ??= new WireWriter(this.#nextCapacity);
     try {
       write(this.#writer);
     } catch (error) {
@@ -96,6 +98,7 @@ export class Outbox {
     const writer = this.#writer;
     if (writer === undefined || this.#closed) return;
     this.#writer = undefined;
+    this.#nextCapacity = Math.min(2 * writer.length, FRAME_BYTES);
     this.#send(writer.finish(), this.#onSent.splice(0));
   }
 

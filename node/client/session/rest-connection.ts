@@ -1,4 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
+import { InFlight } from "../../contract/in-flight.ts";
 import { connectionFailure } from "../client-tls.ts";
 import { isRefusal, problemError } from "../refusals.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
@@ -33,7 +34,7 @@ export class RestConnection implements MemberConnection {
   readonly #http: HttpConnection;
   /** For what takes long: watches, and waits for a lock or a lead, have a connection of their own. */
   #long: HttpConnection | undefined;
-  readonly #running = new Map<number, AbortController>();
+  readonly #running = new InFlight<number, AbortController>();
   readonly #listeners = new Map<number, WatchListener>();
   /** Watches that have not begun; no later request overtakes them. */
   readonly #beginnings = new Set<Promise<void>>();
