@@ -29,6 +29,8 @@ const { values } = parseArgs({
     minutes: { type: "string", default: "30" },
     keys: { type: "string", default: "1000000" },
     "backup-every-seconds": { type: "string", default: "180" },
+    /** Real backups go to another device. On the members' disk, the sync of a backup would stall their logs. */
+    "backup-directory": { type: "string", default: "/dev/shm" },
     /** The SVG file for the plot. */
     plot: { type: "string", default: join(tmpdir(), "steady.svg") },
     /** Prints the figures of every second as well. */
@@ -41,8 +43,8 @@ const [measureMs, keys, backupEveryMs] = [
   1000 * positive("backup-every-seconds"),
 ];
 
+const directory = mkdtempSync(join(values["backup-directory"], "concord-steady-"));
 const subject = await startConcord(MEMBERS);
-const directory = mkdtempSync(join(tmpdir(), "concord-steady-"));
 /** The mean memory and disk use of the members, in MiB, for each second. */
 const samples: { readonly memory: number; readonly disk: number }[] = [];
 const backupSeconds: number[] = [];

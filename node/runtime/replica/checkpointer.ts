@@ -227,12 +227,15 @@ export class Checkpointer {
     const { totalBytes } = options.room?.() ?? { totalBytes: Infinity };
     const freeQuotaBytes = options.machineOptions.quotaBytes - machine.stats().bytes;
     const spanMax = Math.min(checkpointSpanMax(totalBytes), SPAN_FREE_QUOTA_SHARE * freeQuotaBytes);
-    const intervals = Math.max(1, Math.min(this.#logBytes + SPAN_COST_SHARE * costBytes, spanMax) / this.#logBytes);
+    const span = Math.max(this.#logBytes, Math.min(this.#logBytes + SPAN_COST_SHARE * costBytes, spanMax));
+    // The cost is an estimate. If it is too low, the checkpoint keeps its pace for a while instead of hurrying.
+    const spanLimit = Math.max(span, Math.min(2 * span, spanMax));
     const [bytes, entries] = [this.#bytes, this.#entries];
     // A checkpoint keeps compacted versions in memory, and they count towards the quota.
     const isUrgent = (): boolean => this.#isAwaited || this.#log.full || !machine.hasRoom || this.#isOutdated(machine);
     const isAhead = (doneBytes: number): boolean =>
-      this.#intervalsOf(this.#entries - entries, this.#bytes - bytes) < intervals * Math.min(1, doneBytes / costBytes);
+      this.#logBytes * this.#intervalsOf(this.#entries - entries, this.#bytes - bytes) <
+      Math.min(spanLimit, (span * doneBytes) / costBytes);
     return paced(environment, this.load, (done) => !isUrgent() && this.load.idleMs < QUIET_MS && isAhead(done));
   }
 
