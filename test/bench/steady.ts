@@ -76,7 +76,7 @@ function positive(name: "minutes" | "keys" | "backup-every-seconds"): number {
 
 async function repeat(periodMs: number, signal: AbortSignal, work: () => unknown): Promise<void> {
   try {
-    for await (const _ of setInterval(periodMs, undefined, { signal })) await work();
+    for await (const run of setInterval(periodMs, work, { signal })) await run();
   } catch (error) {
     if ((error as Error).name !== "AbortError") throw error;
   }

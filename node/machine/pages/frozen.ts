@@ -138,9 +138,11 @@ export class FrozenStore implements FrozenState {
   estimate(): ReturnType<FrozenState["estimate"]> {
     const { keys, changes, versions } = this.#store;
     let [included, total] = [0, 0];
-    for (const cursor = new LeafCursor(this.#root, keys); cursor.leaf !== undefined; cursor.advance()) {
-      total += cursor.leaf.weight;
-      if (this.#includes(cursor.leaf)) included += cursor.leaf.weight;
+    const cursor = new LeafCursor(this.#root, keys);
+    for (let { leaf } = cursor; leaf !== undefined; leaf = cursor.leaf) {
+      total += leaf.weight;
+      if (this.#includes(leaf)) included += leaf.weight;
+      cursor.advance();
     }
     // Weights still count the versions that wait for the sweep, about one for each compacted change.
     const share = Math.max(keys.count, versions.count - (changes.compacted - changes.swept)) / (versions.count || 1);

@@ -29,7 +29,7 @@ test("a member that restarts with a long log writes one checkpoint, after it has
     if (step === "written") written.push(index);
   };
   CHANNELS.checkpoint.subscribe(listen);
-  onTestFinished(() => void CHANNELS.checkpoint.unsubscribe(listen));
+  onTestFinished(() => CHANNELS.checkpoint.unsubscribe(listen));
   runUntil(() => member.isRunning && member.leads);
   for (let count = 0; count < 33; count += 1) {
     let isDone = false;
