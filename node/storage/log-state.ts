@@ -83,8 +83,9 @@ export function entriesFault(entries: readonly Entry[], lastIndex: Index, termMa
   if (first === undefined) return undefined;
   if (first.index > lastIndex + 1) return `Entry ${first.index} would leave a gap behind entry ${lastIndex}`;
   let previous = first;
-  for (const [at, entry] of entries.entries()) {
-    if (entry.index !== first.index + at) return `Entry ${entry.index} follows entry ${previous.index}`;
+  let expected = first.index;
+  for (const entry of entries) {
+    if (entry.index !== expected++) return `Entry ${entry.index} follows entry ${previous.index}`;
     if (entry.term < previous.term) return `Entry ${entry.index} has term ${entry.term}, less than the one before it`;
     previous = entry;
   }

@@ -17,7 +17,10 @@ function setUp() {
     },
   );
   const hold = (to: string, message: Message) => outbox.post({ to, message, canWait: true });
-  const expire = () => [...clock.timers].forEach((callback) => callback());
+  const expire = (afterMs = 4) => {
+    clock.now += afterMs;
+    for (const callback of [...clock.timers]) if (clock.timers.delete(callback)) callback();
+  };
   return { outbox, sent, clock, hold, expire };
 }
 
@@ -44,6 +47,17 @@ test("merges held messages for each member, and sends them when the timer expire
     ["b", heartbeat(2)],
   ]);
   expect(clock.timers.size).toBe(0);
+});
+
+test("a message is held for its own time, and merging does not extend that", () => {
+  const { sent, clock, hold, expire } = setUp();
+  hold("a", heartbeat(1));
+  clock.now += 3;
+  for (const to of ["a", "b"]) hold(to, heartbeat(2));
+  expire(1);
+  expect(sent).toEqual([["a", heartbeat(2)]]);
+  expire(3);
+  expect(sent.map(([to]) => to)).toEqual(["a", "b"]);
 });
 
 test("an append that cannot wait replaces a held commit", () => {

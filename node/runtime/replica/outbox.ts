@@ -6,11 +6,17 @@ import { GROUP_ID } from "../constants.ts";
 import type { Environment } from "../environment.ts";
 
 /** The longest that a message is held back. */
-export const HOLD_MS = 4;
+const HOLD_MS = 4;
 /** A larger message is sent at once, because merging it would save little. */
 const HELD_BYTES_MAX = 256 << 10;
 /** After a request from one of its clients, a member receives every message at once for this long. */
 const PROMPT_MS = 1_000;
+
+interface Held {
+  readonly message: Message;
+  /** Monotonic time at which its oldest part must be sent, ms. */
+  readonly dueAt: number;
+}
 
 /**
  * Sends a replica's messages. One that no request is waiting for is held back briefly, and merged with the next one to
@@ -19,7 +25,7 @@ const PROMPT_MS = 1_000;
 export class Outbox {
   readonly #transport: Pick<Transport, "send">;
   readonly #environment: Pick<Environment, "now" | "timer">;
-  readonly #held = new Map<MemberId, Message | undefined>();
+  readonly #held = new Map<MemberId, Held | undefined>();
   readonly #promptUntil = new Map<MemberId, number>();
   #cancelTimer: (() => void) | undefined;
 
@@ -31,7 +37,7 @@ export class Outbox {
   /** Takes a message of the Raft core. */
   post({ to, message, canWait }: Outgoing): void {
     const held = this.#held.get(to);
-    const merged = held === undefined ? undefined : merge(held, message);
+    const merged = held === undefined ? undefined : merge(held.message, message);
     if (merged !== undefined) this.#held.set(to, undefined);
     const next = merged ?? message;
     if (canWait !== true || entryBytesOf(next) > HELD_BYTES_MAX || this.#isPrompt(to)) {
@@ -39,8 +45,9 @@ export class Outbox {
       return;
     }
     this.#release(to);
-    this.#held.set(to, next);
-    this.#cancelTimer ??= this.#environment.timer(HOLD_MS, () => this.flush());
+    const dueAt = held !== undefined && merged !== undefined ? held.dueAt : this.#environment.now() + HOLD_MS;
+    this.#held.set(to, { message: next, dueAt });
+    this.#cancelTimer ??= this.#environment.timer(HOLD_MS, () => this.#releaseDue());
   }
 
   /** Sends a message at once, after the one that is held for the member. Returns false if it was dropped. */
@@ -61,6 +68,19 @@ export class Outbox {
     for (const to of this.#held.keys()) this.#release(to);
   }
 
+  /** One timer serves all members, so it also sends messages that are nearly due instead of expiring again for them. */
+  #releaseDue(): void {
+    const now = this.#environment.now();
+    let nextAt = Infinity;
+    for (const [to, held] of this.#held) {
+      if (held === undefined) continue;
+      if (held.dueAt - now <= HOLD_MS / 2) this.#release(to);
+      else nextAt = Math.min(nextAt, held.dueAt);
+    }
+    this.#cancelTimer =
+      nextAt === Infinity ? undefined : this.#environment.timer(Math.floor(nextAt - now), () => this.#releaseDue());
+  }
+
   #isPrompt(member: MemberId): boolean {
     const until = this.#promptUntil.get(member);
     return until !== undefined && this.#environment.now() < until;
@@ -70,7 +90,7 @@ export class Outbox {
     const held = this.#held.get(to);
     if (held === undefined) return;
     this.#held.set(to, undefined);
-    this.#transport.send(to, encodeMessage(GROUP_ID, held));
+    this.#transport.send(to, encodeMessage(GROUP_ID, held.message));
   }
 }
 

@@ -361,7 +361,7 @@ export class Replica {
       this.#options.log.append({ hardState: ready.hardState, entries: ready.entries }, (error) => {
         if (error !== undefined) this.fatal(error);
         else durable();
-        this.schedule();
+        if (this.#core.hasReady()) this.schedule();
       });
       this.checkpointer.logged(ready.entries);
     }
