@@ -63,7 +63,7 @@ export const MUTANTS: readonly Mutant[] = [
     find: `if (segment.end.type === "damaged") throw new DamageFound(segment.name, segment.end.offset, segment.end.reason);`,
     replace: "",
     why: "A damaged log is cut and the member goes on under its old id",
-    seed: 429,
+    seed: 454,
   },
   {
     name: "vote-not-durable",
@@ -79,7 +79,7 @@ export const MUTANTS: readonly Mutant[] = [
     find: "mayVoteFor(state, from, message) && state.log.isUpToDate(message.lastIndex, message.lastTerm);",
     replace: "mayVoteFor(state, from, message);",
     why: "A candidate whose log lacks committed entries can win (paper, 5.4.1)",
-    seed: 19,
+    seed: 32,
   },
   {
     name: "commits-older-terms",
@@ -116,7 +116,7 @@ export const MUTANTS: readonly Mutant[] = [
 `,
     replace: "",
     why: "A change of the membership begins while it is undecided whether there is another one (Ongaro, 2015)",
-    seed: 10,
+    seed: 11,
     scenario: "change-before-commit",
   },
   {
@@ -149,7 +149,7 @@ export const MUTANTS: readonly Mutant[] = [
     find: "if (confirmed.index > index) rest.push(confirmed);",
     replace: "if (confirmed.index > index + 1) rest.push(confirmed);",
     why: "A confirmed read is answered one entry too early",
-    seed: 61,
+    seed: 85,
   },
   {
     name: "outcome-of-another-entry",
@@ -157,7 +157,7 @@ export const MUTANTS: readonly Mutant[] = [
     find: "if (waiting.term !== term || outcome === undefined)",
     replace: "if (outcome === undefined)",
     why: "A write is answered with what became of the entry that took its place",
-    seed: 32,
+    seed: 34,
   },
   {
     name: "request-numbers-restart",
@@ -267,7 +267,7 @@ export const MUTANTS: readonly Mutant[] = [
     replace: ";",
     why: "A checkpoint keeps parts of a page that has become shorter, and cannot be loaded",
     settings: SPLIT_PAGES,
-    seed: 6,
+    seed: 8,
   },
   {
     name: "delete-without-compare",
@@ -276,7 +276,7 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "({ ...ifUnchanged(modRevision, operation), compares: [] })",
     why: "A row that has changed since it was tested is deleted",
     settings: CONDITIONAL_WRITES,
-    seed: 4,
+    seed: 6,
   },
   {
     name: "merge-without-compare",
