@@ -1,5 +1,4 @@
-import type { Socket } from "node:net";
-import { Writable } from "node:stream";
+import { Socket } from "node:net";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { FrameWriter } from "./frame-writer.ts";
@@ -7,13 +6,9 @@ import { FRAME_BYTES_MAX } from "./frames.ts";
 
 function open() {
   const written: Buffer[] = [];
-  const socket = new Writable({
-    write(piece: Buffer, _encoding, done) {
-      written.push(piece);
-      done();
-    },
-  });
-  return { written, writer: new FrameWriter(socket as Socket) };
+  const socket = new Socket();
+  socket.write = (piece) => written.push(piece as Buffer) > 0;
+  return { written, writer: new FrameWriter(socket) };
 }
 
 test("frames of any length reach the socket unchanged and in order", () => {

@@ -129,11 +129,11 @@ describe("a watch", () => {
     put("a", "2");
     put("a", "3");
     turns.passAll();
-    expect([woken, turns.timers.map(({ delayMs }) => delayMs)]).toEqual([100, [3]]);
+    expect([woken, turns.timers.map(({ delayMs }) => delayMs)]).toEqual([100, [5]]);
     turns.timers.pop()?.callback();
     expect(takeAll()).toEqual(cursors.map(() => 2));
 
-    turns.nowMs += 3;
+    turns.nowMs += 5;
     put("a", "4");
     turns.passAll();
     expect([woken, turns.timers]).toEqual([300, []]);

@@ -19,7 +19,7 @@ const CALL_CHANGES = 2_000;
  * A message costs both sides a system call, however few changes it has. So after a round of calls the next one waits this
  * long for each watch that was called, which leaves the processor to writes and puts more changes into each message.
  */
-const REST_MS_PER_CALL = 0.03;
+const REST_MS_PER_CALL = 0.05;
 const REST_MS_MAX = 5;
 /** Timers are no more precise than this, so a few watches never wait. */
 const REST_MS_MIN = 1;
