@@ -1,3 +1,4 @@
+import { invariant } from "./assert.ts";
 import type { Budget } from "./budget.ts";
 import type { Bytes, KeyValue } from "./commands.ts";
 import { plainLength } from "./compressed-value.ts";
@@ -91,6 +92,7 @@ export class Rows {
   /** The change at a position of the change log, if its key is in the span. */
   changeAt(position: number, span: Span): RowChange | undefined {
     const { changes, versions } = this.#store;
+    invariant(position >= changes.start, "A change was read after it was swept");
     const version = changes.at(position);
     const slot = versions.key(version);
     if (!this.isIn(span, slot)) return undefined;
