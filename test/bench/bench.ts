@@ -23,7 +23,7 @@ const { values } = parseArgs({
     /** Compares clusters with auth, TLS, audit and all three to a plain one, instead of to etcd. */
     security: { type: "boolean", default: false },
     rounds: { type: "string", default: "3" },
-    seconds: { type: "string", default: "3" },
+    seconds: { type: "string", default: "2" },
     /** The groups of rows and the curves to run, such as put,get. */
     kinds: { type: "string" },
     /** Runs only the rows whose label matches this regular expression, such as "put 64$". */
@@ -41,8 +41,9 @@ const rows = (name: string, kind: Operation, inFlight: readonly number[], api: A
     const connections = { grpc: Math.min(count, 16), gateway: count, rest: count, client: 1, etcd3: 1 }[api];
     return { label: `${name} ${count}`, kind, api, connections, inFlight: count };
   });
+/** The gets come first, because the checkpoint after the puts would slow them down. */
 const putsAndGets = (api: Api, inFlight: readonly number[]): Row[] =>
-  (["put", "get"] as const).flatMap((kind) => rows(`${api} ${kind}`, kind, inFlight, api));
+  (["get", "put"] as const).flatMap((kind) => rows(`${api} ${kind}`, kind, inFlight, api));
 
 /** Each group runs on new clusters, so that the history of earlier puts does not fill their quota. */
 const GROUPS: Record<string, readonly Row[]> = {
@@ -55,7 +56,7 @@ const GROUPS: Record<string, readonly Row[]> = {
   watch: rows("watch", "put", [1, 16, 64]).map((row) => ({ ...row, watchers: 100 })),
 };
 
-const timing = { rounds: Number(values.rounds), warmUpMs: 1000, measureMs: 1000 * Number(values.seconds) };
+const timing = { rounds: Number(values.rounds), warmUpMs: 500, measureMs: 1000 * Number(values.seconds) };
 assert(Number.isInteger(timing.rounds) && timing.rounds > 0, `--rounds is ${values.rounds}, expected a count`);
 assert(timing.measureMs > 0, `--seconds is ${values.seconds}, expected a positive number`);
 const known = ["embedded", ...Object.keys(GROUPS), ...Object.keys(CURVES)];

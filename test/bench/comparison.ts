@@ -41,13 +41,15 @@ export async function withClusters<T>(
 export async function compare(subjects: readonly Subject[], row: Row, timing: Timing): Promise<Map<string, Median>> {
   const own = subjects.flatMap(({ pids }) => pids);
   const measured = new Map<string, Measurement[]>(subjects.map(({ name }) => [name, []]));
-  for (let round = 0; round < timing.rounds; round += 1)
+  // Round 0 does not count. V8 compiles the code of an API during the first 30,000 or so requests.
+  for (let round = 0; round <= timing.rounds; round += 1)
     for (const subject of subjects) {
       const { api = "grpc", watchers } = row;
       const load = { ...DATA, ...timing, ...row, api: subject.name === "etcd" ? ETCD_API[api] : api };
-      const result =
-        watchers === undefined ? measure(subject, load, own) : measureWatches(subject, { ...load, watchers }, own);
-      measured.get(subject.name)?.push(await result);
+      const result = await (watchers === undefined
+        ? measure(subject, load, own)
+        : measureWatches(subject, { ...load, watchers }, own));
+      if (round > 0) measured.get(subject.name)?.push(result);
     }
   const medians = new Map([...measured].map(([name, rounds]) => [name, median(rounds)]));
   print(row.label, medians);

@@ -29,7 +29,7 @@ interface Program {
   readonly put: (endpoint: string) => readonly string[];
 }
 
-const NODE = [process.execPath, "--max-semi-space-size=16", packagePath("node/cli/concord.js")];
+const NODE = [process.execPath, packagePath("node/cli/concord.js")];
 const etcd = etcdBinary(values.etcd);
 const programs: readonly Program[] = [
   {
