@@ -13,7 +13,7 @@ import { print, table } from "../output.ts";
 
 interface BenchFlags extends ClientOptions {
   readonly clients: string;
-  readonly connections: string;
+  readonly connections?: string;
   readonly total: string;
   readonly size: string;
   readonly keys: string;
@@ -44,7 +44,10 @@ export function registerBench(program: Command, io: CommandIo, setStatus: (statu
         operation === "put" ? "write values, and leave them in the store" : "read keys that bench put has written",
       )
       .option("--clients <number>", "requests in progress at the same time", "16")
-      .option("--connections <number>", "connections to each endpoint, which the requests share", "1")
+      .option(
+        "--connections <number>",
+        "connections that the clients share for each endpoint; by default, each client has its own",
+      )
       .option("--total <number>", "number of requests", "10000")
       .option("--size <bytes>", "length of a value", "256")
       .option("--keys <number>", "number of keys", "1000")
@@ -60,7 +63,7 @@ export function registerBench(program: Command, io: CommandIo, setStatus: (statu
 /** Clients are spread over the connections. Each sends its next request when it has the response to the previous one. */
 async function measure(operation: "put" | "get", options: BenchFlags, io: CommandIo): Promise<Measured> {
   const clients = bounded("--clients", options.clients, CLIENTS_MAX);
-  const perEndpoint = bounded("--connections", options.connections, CLIENTS_MAX);
+  const perEndpoint = bounded("--connections", options.connections ?? options.clients, CLIENTS_MAX);
   const requests = bounded("--total", options.total, TOTAL_MAX);
   const size = wholeNumber("--size", options.size, 0);
   const keys = wholeNumber("--keys", options.keys, 1);
