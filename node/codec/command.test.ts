@@ -1,16 +1,10 @@
 import { describe, expect, it } from "vitest";
 import fc from "fast-check";
+import { decodeCommand, encodeCommand } from "../../test/support/command-bytes.ts";
 import { type AccessObject, CAPABILITIES, VERBS } from "../machine/access/objects.ts";
 import type { Command, Compare, Operation, Outcome, Reply } from "../machine/commands.ts";
 import { ByteWriter, CodecError } from "./bytes.ts";
-import {
-  decodeCommand,
-  decodeAddition,
-  decodeOutcome,
-  encodeAddition,
-  encodeCommand,
-  encodeOutcome,
-} from "./command.ts";
+import { decodeAddition, decodeOutcome, encodeAddition, encodeOutcome } from "./command.ts";
 import { TXN_DEPTH_MAX } from "./command-fields.ts";
 
 const bytes = fc.uint8Array({ maxLength: 40 });

@@ -56,20 +56,6 @@ const COMPARE_TARGETS = ["version", "create", "mod", "lease", "value", "count"] 
 const ALARM_ACTIONS = ["set", "clear"] as const;
 const ALARMS = ["noSpace"] as const;
 
-export function encodeCommand(command: Command): Uint8Array {
-  const writer = new ByteWriter(128);
-  writeCommand(writer, command);
-  return writer.finish();
-}
-
-/** Byte fields are views into `bytes`. @throws CodecError */
-export function decodeCommand(bytes: Uint8Array): Command {
-  const reader = new ByteReader(bytes);
-  const command = readCommand(reader);
-  reader.end();
-  return command;
-}
-
 export function writeCommand(writer: ByteWriter, command: Command): void {
   switch (command.type) {
     case "put":

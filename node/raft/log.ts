@@ -5,7 +5,7 @@ import type { Entry, Index, SnapshotMeta, Term } from "./types.ts";
 /** What an entry costs besides its data, in bytes: header of the record and of the message. */
 export const ENTRY_OVERHEAD_BYTES = 32;
 
-// Slots in front of the log that packing leaves behind before the array is rebuilt.
+// The array is rebuilt once packing has left this many unused slots at its start.
 const GARBAGE_SLOTS_MAX = 1024;
 
 /** Entries handed to the log store in one `ready()` and not reported durable. */

@@ -7,7 +7,7 @@ import type { Done } from "./settled.ts";
  */
 export type Eventually<T> = T | Promise<T>;
 
-/** Continues with a result: at once if it is there. Each layer of async functions would cost a read as much as its lookup. */
+/** Continues synchronously if the result is available, because each async layer would cost a read as much as its lookup. */
 export function after<T, R>(result: Eventually<T>, next: (value: T) => Eventually<R>): Eventually<R> {
   return result instanceof Promise ? result.then(next) : next(result);
 }

@@ -1,6 +1,7 @@
 import { zstdCompressSync } from "node:zlib";
 import { ByteReader, ByteWriter } from "../../node/codec/bytes.ts";
-import { decodeAddition, decodeCommand, encodeAddition, encodeCommand } from "../../node/codec/command.ts";
+import { decodeAddition, encodeAddition } from "../../node/codec/command.ts";
+import { decodeCommand, encodeCommand } from "../support/command-bytes.ts";
 import { decodeEntry, encodeEntry } from "../../node/codec/entry-data.ts";
 import { readEntry, writeEntry } from "../../node/codec/entry.ts";
 import { decodeHello, decodeHelloAnswer, encodeHello, encodeHelloAnswer } from "../../node/codec/handshake.ts";

@@ -28,7 +28,7 @@ import { MessageReader, frameMessage } from "../../node/api/grpc/framing.ts";
 import { parseTimeout } from "../../node/api/grpc/headers.ts";
 import { decodeServerMessages, encodeServerMessages } from "../../node/contract/wire/answers.ts";
 import { decodeClientMessages, encodeClientMessages } from "../../node/contract/wire/requests.ts";
-import { decodeCommand, encodeCommand } from "../../node/codec/command.ts";
+import { decodeCommand, encodeCommand } from "../support/command-bytes.ts";
 import { isReadOnly } from "../../node/machine/command-kind.ts";
 import type { Command, Operation, ReadOperation } from "../../node/machine/commands.ts";
 import { Fixture, FOUND_NEWEST, OPTIONS, put, range, remove, txn } from "../model/machine-fixture.ts";

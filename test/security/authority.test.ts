@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { encodeCommand } from "../../node/codec/command.ts";
+import { encodeCommand } from "../support/command-bytes.ts";
 import type { AccessObject, AuthMode, Role, Token, Verb } from "../../node/machine/access/objects.ts";
 import { putOf, rangeOf } from "../../node/machine/operations.ts";
 import { LoginSigner } from "../../node/security/login-token.ts";

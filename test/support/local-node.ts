@@ -8,7 +8,7 @@ import type {
   QueryReply,
   QueryRequest,
 } from "../../node/contract/wire/query-types.ts";
-import { decodeCommand, encodeCommand } from "../../node/codec/command.ts";
+import { decodeCommand, encodeCommand } from "./command-bytes.ts";
 import { decompressValue } from "../../node/codec/value.ts";
 import type { Command, Member, Outcome, RangeOperation, TxnOperation } from "../../node/machine/commands.ts";
 import { MEMBER } from "../../node/machine/access/objects.ts";

@@ -104,7 +104,7 @@ abstract class Call implements CallFacts, Receiver {
   }
 
   received(bytes: Buffer): void {
-    // What comes behind the end of a call is dropped, so that it holds nothing up.
+    // Data after the end of a call is dropped, so that it does not block the connection.
     if (this.#over) return;
     this.#reader.push(bytes);
     if (this.#reader.isLarge) this.#count(bytes.length);

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { expect, it } from "vitest";
 import { AccessFixture, allow, AUTH_ON, role, token, user } from "../../../test/model/access/fixture.ts";
 import { Fixture, FOUND, load, memberOf, named, OPTIONS, pagesOf, put } from "../../../test/model/machine-fixture.ts";
-import { encodeCommand } from "../../codec/command.ts";
+import { encodeCommand } from "../../../test/support/command-bytes.ts";
 import { MEMBER } from "../access/objects.ts";
 import { CorruptPageError } from "../machine.ts";
 import { isAccessPage } from "./access-pages.ts";

@@ -14,7 +14,7 @@ export class ByteArena {
     this.#bufferBytes = bufferBytes;
   }
 
-  /** `length` zeroes that nobody else has. They start at a multiple of 8, so copies move whole words. */
+  /** Returns `length` unshared zero bytes. They start at a multiple of 8, so copies move whole words. */
   allocate(length: number): Uint8Array {
     if (2 * length >= this.#bufferBytes) return new Uint8Array(length);
     if (this.#used + length >= this.#bytes.length) {
