@@ -80,6 +80,8 @@ export class Administrator {
         return this.#request(view, { type: "remove", id: known.id });
       node.lostData = false;
     }
+    // A request from a stale view can add a node by name after another has added its address.
+    if (expected !== undefined && expected !== known) return this.#request(view, { type: "remove", id: expected.id });
     const isNew = known === undefined && view.machine.founding.complete;
     if (isNew && this.#random.chance(this.#simulation.settings.addedFirstProbability))
       return this.#request(view, { type: "addVoter", peerUrls: [node.address] });
