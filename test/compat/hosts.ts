@@ -66,9 +66,10 @@ export class Host {
     return out.trim();
   }
 
-  async wouldDeny(): Promise<number> {
+  /** Returns the sum of all series of a metric. */
+  async metric(name: string): Promise<number> {
     const metrics = await (await fetch(`${this.url}/metrics`)).text();
-    return sum([...metrics.matchAll(/^concord_auth_would_deny_total\S* (\d+)/gm)].map((match) => Number(match[1])));
+    return sum([...metrics.matchAll(new RegExp(`^${name}\\S* (\\d+)`, "gm"))].map((match) => Number(match[1])));
   }
 
   /** Everything but the lock and who held it last. */

@@ -149,7 +149,8 @@ async function expectOldClientsRefused({ url }: Host): Promise<void> {
 test("no write fails or is lost on the way from 088451d to auth", { timeout: TIMEOUT_MS }, async () => {
   const all = await found(old, old, old);
   const [a] = all;
-  const wouldDeny = async (): Promise<number> => sum(await Promise.all(all.map((host) => host.wouldDeny())));
+  const wouldDeny = async (): Promise<number> =>
+    sum(await Promise.all(all.map((host) => host.metric("concord_auth_would_deny_total"))));
   const writers = new Writers();
   await using anonymous = await applications(writers, oldClient.connect);
   await writers.endPhase("old release");
@@ -261,7 +262,12 @@ test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeo
   if (release === old) return;
 
   await b.succeeds(`compact ${revision}`);
-  await outrun();
+  // The first checkpoint may have begun before the compaction.
+  for (const count of [1, 2]) {
+    const before = await c.metric("concord_checkpoint_commit_seconds_count");
+    await store.put(`other/${count}`, randomBytes(1_200_000));
+    await until(async () => (await c.metric("concord_checkpoint_commit_seconds_count")) > before);
+  }
   await c.run(previous);
 });
 
