@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
 import { generate } from "./generator.ts";
 import type { Load, LoadResult } from "./load.ts";
@@ -70,31 +71,36 @@ export async function measureWatches(
   const host = await subject.leader();
   const watchers = await Watchers.start(host, load.watchers, subject.credentials);
   try {
-    const counts: Promise<number>[] = [];
+    // Thousands of watchers keep their process busy, so a count can arrive seconds after it was requested.
+    const counts: Promise<{ readonly events: number; readonly atMs: number }>[] = [];
     const puts = await measure(subject, { ...load, kind: "put" }, [...own, watchers.pid], () => {
-      counts.push(watchers.take().then((each) => each.reduce((sum, events) => sum + events, 0)));
+      counts.push(watchers.take().then(({ total }) => ({ events: total, atMs: performance.now() })));
     });
-    const [before = 0, after = 0] = await Promise.all(counts);
-    await sameCount(watchers);
-    const perPut = (after - before) / (puts.perSecond * puts.seconds);
-    return { ...puts, perSecond: (after - before) / puts.seconds, serverUs: puts.serverUs / perPut };
+    const [before = assert.fail(), after = assert.fail()] = await Promise.all(counts);
+    // A member disconnects a client that is too far behind to respond to its pings.
+    const disconnected = load.watchers - (await sameCount(watchers));
+    if (disconnected > 0) console.log(`${subject.name} disconnected ${disconnected} of ${load.watchers} watchers`);
+    const perSecond = (1000 * (after.events - before.events)) / (after.atMs - before.atMs);
+    return { ...puts, perSecond, serverUs: (puts.serverUs * puts.perSecond) / perSecond };
   } finally {
     await watchers.stop();
   }
 }
 
-/** A watch that lacks a change counts for nothing. */
-async function sameCount(watchers: Watchers): Promise<void> {
-  for (const deadline = performance.now() + CATCH_UP_MS; ;) {
-    const counts = await watchers.take();
-    if (counts.every((count) => count === counts[0])) return;
-    if (performance.now() > deadline)
+/** Waits until all connected watchers have received the same number of changes, and returns their number. */
+async function sameCount(watchers: Watchers): Promise<number> {
+  for (let previous = 0, progressMs = performance.now(); ;) {
+    const { total, counts } = await watchers.take();
+    if (counts.every((count) => count === counts[0])) return counts.length;
+    if (total > previous) [previous, progressMs] = [total, performance.now()];
+    else if (performance.now() - progressMs > STALLED_MS)
       throw new Error(`Watchers of the same keys saw ${Math.min(...counts)} to ${Math.max(...counts)} changes`);
     await delay(LOOK_MS);
   }
 }
 
-const CATCH_UP_MS = 30_000;
+/** Thousands of loopback sockets can exhaust the kernel's TCP memory, and a retransmission then waits up to 120 seconds. */
+const STALLED_MS = 150_000;
 const LOOK_MS = 50;
 
 /** Of several rounds, with the least and the most that one of them had a second. */

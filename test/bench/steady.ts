@@ -7,6 +7,7 @@ import { setInterval } from "node:timers/promises";
 import { parseArgs, promisify } from "node:util";
 import { packagePath } from "../../node/package.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
+import { sum } from "../support/quantile.ts";
 import { DATA, MEMBERS } from "./comparison.ts";
 import { generate } from "./generator.ts";
 import { fill } from "./measurement.ts";
@@ -121,10 +122,6 @@ function bytesIn(path: string): number {
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     return 0;
   }
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, number) => total + number, 0);
 }
 
 function report(perSecond: readonly number[], p99Ms: number): void {

@@ -1,13 +1,23 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
+import { sum } from "../support/quantile.ts";
+import { responseOf } from "./child.ts";
 import type { Credentials } from "./grpc-connection.ts";
 import { openMany } from "./load.ts";
 import { WatchConnection } from "./watch-connection.ts";
 
+export interface Received {
+  /** The events that all watchers together have received. */
+  readonly total: number;
+  /** The events of each watcher that is still connected. */
+  readonly counts: readonly number[];
+}
+
 /** Clients that each watch all keys of the load over a connection of their own, in one process beside the writers'. */
 export class Watchers {
   readonly #child: ChildProcess;
+  #taken: Promise<unknown> = Promise.resolve();
 
   private constructor(child: ChildProcess) {
     this.#child = child;
@@ -27,11 +37,14 @@ export class Watchers {
     return watchers;
   }
 
-  /** Events that came to each of them since it began. */
-  async take(): Promise<readonly number[]> {
-    this.#child.send("take");
-    const [events] = (await once(this.#child, "message")) as [readonly number[]];
-    return events;
+  /** Calls are queued, so that each gets its own response. */
+  async take(): Promise<Received> {
+    const taken = this.#taken.then(async () => {
+      this.#child.send("take");
+      return responseOf<Received>(this.#child);
+    });
+    this.#taken = taken;
+    return taken;
   }
 
   async stop(): Promise<void> {
@@ -46,6 +59,10 @@ if (import.meta.main) {
   const connections = await openMany(Number(count), async () =>
     WatchConnection.open(host, "bench/", "bench0", JSON.parse(credentials) as Credentials),
   );
-  process.on("message", () => process.send?.(connections.map(({ events }) => events)));
+  process.on("message", () => {
+    const total = sum(connections.map(({ events }) => events));
+    const counts = connections.filter(({ isOpen }) => isOpen).map(({ events }) => events);
+    process.send?.({ total, counts } satisfies Received);
+  });
   process.on("disconnect", () => process.exit());
 }

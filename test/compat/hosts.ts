@@ -9,6 +9,7 @@ import { AdminClient } from "../../node/client/admin-client.ts";
 import type { MemberStatus } from "../../node/contract/admin.ts";
 import { filesWith } from "../support/data-files.ts";
 import { freePort } from "../support/free-port.ts";
+import { sum } from "../support/quantile.ts";
 import { ROOT } from "./released/checkout.ts";
 import { ReleasedProgram, type Result, stopped, until } from "./released/program.ts";
 
@@ -79,7 +80,6 @@ export class Host {
   }
 }
 
-export const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);
 export const newHost = async (name: string): Promise<Host> => new Host(name, await freePort(), await freePort());
 export const listOf = (...all: Host[]): string =>
   `--initial-cluster=${all.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()}`;
