@@ -11,9 +11,7 @@ type Sweep<Result> = Map<number, ReadonlyMap<string, Result>>;
 const CLIENTS = [1, 10, 100, 1000, 10_000];
 const DISPLAY_NAMES: Record<string, string> = {
   concord: "Concord",
-  "concord pooled": "Concord, pooled",
   lmdb: "lmdb-js",
-  "lmdb pooled": "lmdb-js, pooled",
 };
 
 /** Each function measures one figure of the manual, and returns its panels. */
@@ -68,7 +66,8 @@ export const CURVES: Record<string, (starts: Starts, timing: Timing) => Promise<
   async keys(_, { rounds, measureMs }) {
     const loads = new Map<string, Sweep<number>>();
     for (const keys of [1e4, 1e5, 1e6, 1e7]) {
-      const options = { keys, rounds, seconds: measureMs / 1000, only: /^get$|^put, 256/ };
+      // The pooled variants are left out, because a second Concord takes another 6 GB at ten million keys.
+      const options = { keys, rounds, seconds: measureMs / 1000, only: /^get$|^put, 256/, stores: /^(?!.*pooled)/ };
       for (const [label, rates] of await compareEmbedded(options))
         loads.set(label, (loads.get(label) ?? (new Map() as Sweep<number>)).set(keys, rates));
     }
