@@ -3,7 +3,8 @@ import { type Command, Option } from "commander";
 import type { CommandIo } from "../../node/cli/context.ts";
 import { ServiceManager } from "../../node/cli/service-manager.ts";
 import { surviveSignals } from "../../node/cli/signals.ts";
-import { durationWithDaysMs, listenAddress } from "../../node/config/values.ts";
+import { listenAddress } from "../../node/config/values.ts";
+import { durationMs } from "../../node/text/units.ts";
 import { ConcordError, exitStatus } from "../../node/contract/errors.ts";
 import { jsonLogger, type LogLevel } from "../../node/observability/log.ts";
 import type { HubSettings, RunningHub } from "../server.ts";
@@ -31,7 +32,7 @@ const ADDRESS: Parser = {
 };
 const DURATION: Parser = {
   expected: "a positive duration, such as 30s, 5m, 12h or 730d",
-  parse: (text) => durationWithDaysMs(text) || undefined,
+  parse: (text) => durationMs(text) || undefined,
 };
 const LIST: Parser = { expected: "a list", parse: (text) => text.split(/[\s,]+/).filter((entry) => entry !== "") };
 const PATHS: Parser = { expected: "a list", parse: (text) => text.split(/\s*,\s*/).filter((path) => path !== "") };

@@ -7,7 +7,7 @@ import { atAnyEndpoint, type ClientOptions, type CommandIo } from "./context.ts"
 
 const UPDATE_ATTEMPTS = 10;
 
-const ENDED = "This change has ended the credential that it was made with";
+const ENDED = "This change revoked the credential that you are using";
 const LOCKED_OUT: Readonly<Partial<Record<ErrorCode, string>>> = {
   CONCORD_TOKEN_INVALID: ENDED,
   CONCORD_LOGIN_FAILED: ENDED,

@@ -6,6 +6,8 @@ import { decodeText, variable } from "../text/file-text.ts";
 import { parseJson } from "../text/json-text.ts";
 import { addCredentialOptions, credentialsOf } from "./credential-options.ts";
 import { etcdctlFiles } from "./etcdctl-variables.ts";
+import { millisecondsOf } from "./flag-units.ts";
+import { CONNECTION_OPTIONS } from "./help.ts";
 import { addOutputOption } from "./output.ts";
 import { StoredLogins } from "./stored-logins.ts";
 import type { Credentials } from "../client/credentials.ts";
@@ -47,7 +49,6 @@ export interface ClientOptions {
 }
 
 export const ENDPOINT_DEFAULT = "http://127.0.0.1:2379";
-const TIMEOUT_DEFAULT_MS = 5000;
 
 /**
  * The flags of etcdctl where it has them. `CONCORD_ENDPOINTS`, `CONCORD_CACERT`, `CONCORD_CERT`, `CONCORD_KEY` set them too, and
@@ -57,7 +58,7 @@ export function addEndpointOptions(command: Command, io: CommandIo): Command {
   const { env } = io;
   const endpoints = variable(env, "CONCORD_ENDPOINTS", "ETCDCTL_ENDPOINTS") ?? ENDPOINT_DEFAULT;
   const option = (flags: string, description: string, fallback: string | undefined): Option => {
-    const made = new Option(flags, description);
+    const made = new Option(flags, description).helpGroup(CONNECTION_OPTIONS);
     return fallback === undefined ? made : made.default(fallback);
   };
   command
@@ -65,7 +66,7 @@ export function addEndpointOptions(command: Command, io: CommandIo): Command {
     .addOption(option("--cacert <path>", "CA certificates of the servers (PEM)", variable(env, "CONCORD_CACERT")))
     .addOption(option("--cert <path>", "client certificate (PEM)", variable(env, "CONCORD_CERT")))
     .addOption(option("--key <path>", "private key of the client certificate (PEM)", variable(env, "CONCORD_KEY")))
-    .addOption(option("--timeout <ms>", "milliseconds a request may take", String(TIMEOUT_DEFAULT_MS)))
+    .addOption(option("--timeout <duration>", "how long a request may take; a plain number is milliseconds", "5s"))
     .hook("preAction", () => {
       const files = etcdctlFiles(command.opts(), env, (message) => io.stderr(`Warning: ${message}\n`));
       for (const [name, path] of Object.entries(files)) command.setOptionValue(name, path);
@@ -82,9 +83,21 @@ export function addClientOptions(command: Command, io: CommandIo): Command {
     throw new ConcordError("CONCORD_USAGE", message);
   };
   return addCredentialOptions(addEndpointOptions(command, io)).hook("preAction", async () => {
-    command.setOptionValue("credentials", await credentialsOf(command.opts(), io.env, ask));
     command.setOptionValue("logins", StoredLogins.of(io.env));
+    const credentials = await credentialsOf(command.opts(), io.env, ask);
+    command.setOptionValue("credentials", credentials ?? tokenOfVariable(command.opts(), io));
   });
+}
+
+/** Earlier releases ignored `CONCORD_TOKEN`, so it must not replace an identity that a script already has. */
+function tokenOfVariable(options: ClientOptions, io: CommandIo): Credentials | undefined {
+  const token = variable(io.env, "CONCORD_TOKEN");
+  if (token === undefined) return undefined;
+  const stored = options.logins?.tokenFor(endpointsOf(options));
+  if (stored === undefined ? tlsFiles(options).cert === undefined : stored === token) return { token };
+  const identity = stored === undefined ? "the client certificate" : "the stored login";
+  io.stderr(`Warning: CONCORD_TOKEN is ignored in favor of ${identity}. To use the token, pass it with --token-file\n`);
+  return undefined;
 }
 
 /** A script gives what it has not as empty. */
@@ -112,7 +125,7 @@ export function connectionOptions(
   return {
     tls: isPlain ? {} : clientTlsFromFiles(files),
     credentials,
-    timeoutMs: wholeNumber("--timeout", options.timeout, 1),
+    timeoutMs: millisecondsOf("--timeout", options.timeout, 1),
   };
 }
 
@@ -202,7 +215,7 @@ export async function atAnyEndpoint<C extends Client, T>(
 export function wholeNumber(flag: string, text: string, minimum: number): number {
   const value = /^\d{1,15}$/.test(text) ? Number(text) : NaN;
   if (value >= minimum) return value;
-  throw new ConcordError("CONCORD_USAGE", `${flag} is "${text}", expected a whole number from ${minimum} on`);
+  throw new ConcordError("CONCORD_USAGE", `${flag} is "${text}", expected an integer of at least ${minimum}`);
 }
 
 export function optionalNumber(flag: string, text: string | undefined, minimum: number): number | undefined {
@@ -222,6 +235,12 @@ export function leaseId(flag: string, text: string): bigint {
   throw new ConcordError("CONCORD_USAGE", `${flag} is "${text}", expected a lease id of up to 16 hex digits`);
 }
 
+const READ_FAILURES: Readonly<Record<string, string>> = {
+  ENOENT: "it does not exist",
+  EISDIR: "it is a directory",
+  EACCES: "permission denied",
+};
+
 /** What a command reads: a file, or standard input when none is named. */
 export async function readInput(io: CommandIo, file: string | undefined): Promise<Uint8Array> {
   if (file === undefined || file === "-") return io.readStdin();
@@ -229,7 +248,9 @@ export async function readInput(io: CommandIo, file: string | undefined): Promis
   try {
     return await readFile(file);
   } catch (cause) {
-    throw new ConcordError("CONCORD_FILE_FAILED", `Cannot read the file "${file}"`, { cause });
+    const { code = "", message } = cause as NodeJS.ErrnoException;
+    const reason = READ_FAILURES[code] ?? message;
+    throw new ConcordError("CONCORD_FILE_FAILED", `Cannot read the file "${file}": ${reason}`, { cause });
   }
 }
 

@@ -1,7 +1,8 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { type Credentials, FALLBACK_LOGIN, type PasswordCredentials } from "../client/credentials.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { variable } from "../text/file-text.ts";
+import { CONNECTION_OPTIONS } from "./help.ts";
 
 export interface CredentialFlags {
   readonly user?: string | undefined;
@@ -12,9 +13,9 @@ type Env = Readonly<Record<string, string | undefined>>;
 
 /** Their variables are not the defaults of the flags, because `--help` would show the password. */
 export function addCredentialOptions(command: Command): Command {
-  return command
-    .option("--user <name[:password]>", "user to log in as (CONCORD_USER, CONCORD_PASSWORD)")
-    .option("--token-file <path>", "file that contains a token (CONCORD_TOKEN_FILE)");
+  const user = new Option("--user <name[:password]>", "user to log in as (CONCORD_USER, CONCORD_PASSWORD)");
+  const tokenFile = new Option("--token-file <path>", "file that contains a token (CONCORD_TOKEN_FILE, CONCORD_TOKEN)");
+  return command.addOption(user.helpGroup(CONNECTION_OPTIONS)).addOption(tokenFile.helpGroup(CONNECTION_OPTIONS));
 }
 
 /**

@@ -15,8 +15,8 @@ export interface LocalMember {
   readonly peerUrl: string;
 }
 
-/** Distance between the ports of two members: 2379, 12379, 22379, … */
-const PORT_STEP = 10_000;
+/** The default distance between the client ports of two members: 2379, 12379, 22379. */
+export const PORT_STEP = 10_000;
 const MEMBERS_MAX = 6;
 
 /** Where the members of a local cluster listen and keep their data. */
@@ -24,21 +24,22 @@ export function localMembers(options: {
   readonly directory: string;
   readonly members: number;
   readonly port: number;
+  readonly portStep?: number;
 }): LocalMember[] {
-  const { directory, members, port } = options;
+  const { directory, members, port, portStep = PORT_STEP } = options;
   if (!Number.isInteger(members) || members < 1 || members > MEMBERS_MAX)
     throw new ConcordError(
       "CONCORD_USAGE",
       `--members is ${members}, expected a whole number from 1 to ${MEMBERS_MAX}`,
     );
-  if (!Number.isInteger(port) || port < 1 || port + 1 + (members - 1) * PORT_STEP > 65_535)
+  if (!Number.isInteger(port) || port < 1 || port + 1 + (members - 1) * portStep > 65_535)
     throw new ConcordError(
       "CONCORD_USAGE",
-      `--port is ${port}, expected a port that leaves room for ${members} members`,
+      `--port is ${port}, expected a port that leaves room for ${members} members. Use a lower one, or --port-step 2`,
     );
   return Array.from({ length: members }, (_, position) => {
     const name = `n${position + 1}`;
-    const client = port + position * PORT_STEP;
+    const client = port + position * portStep;
     return {
       name,
       dataDir: join(directory, name),

@@ -1,10 +1,11 @@
 import { isUtf8 } from "node:buffer";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
-import { Command, CommanderError } from "commander";
+import { Command, CommanderError, type Help } from "commander";
 import { adviceFor } from "../contract/advice.ts";
 import { ConcordError, exitStatus } from "../contract/errors.ts";
 import type { CommandIo } from "./context.ts";
+import { ALIASES, organizeCommands, TopicHelp } from "./help.ts";
 import { warnOfRepeatedFlags } from "./repeated-flags.ts";
 import { stopSignals } from "./signals.ts";
 
@@ -47,7 +48,7 @@ const CLIENT_GROUPS: readonly CommandGroup[] = [
   { names: ["lease"], load: async () => (await import("./commands/lease.ts")).registerLease },
   { names: ["lock"], load: async () => (await import("./commands/lock.ts")).registerLock },
   { names: ["elect"], load: async () => (await import("./commands/elect.ts")).registerElect },
-  { names: ["login", "logout"], load: async () => (await import("./commands/login.ts")).registerLogin },
+  { names: ["login", "logout", "whoami"], load: async () => (await import("./commands/login.ts")).registerLogin },
   { names: ["status"], load: async () => (await import("./commands/status.ts")).registerStatus },
   { names: ["console"], load: async () => (await import("./commands/console.ts")).registerConsole },
   { names: ["members"], load: async () => (await import("./commands/cluster.ts")).registerCluster },
@@ -77,6 +78,10 @@ class ProgramCommand extends Command {
     return new ProgramCommand(name);
   }
 
+  override createHelp(): Help {
+    return new TopicHelp();
+  }
+
   override parseOptions(argv: string[]): ReturnType<Command["parseOptions"]> {
     const parsed = super.parseOptions(argv);
     const [first = ""] = parsed.unknown;
@@ -100,9 +105,10 @@ export async function buildProgram(
     .exitOverride();
   if (first === "--version" || first === "-V") return program;
   const all = [...options.groups, ...CLIENT_GROUPS];
-  const asked = all.filter(({ names }) => first !== undefined && names.includes(first));
+  const asked = all.filter(({ names }) => first !== undefined && names.includes(ALIASES.get(first) ?? first));
   const registrations = await Promise.all((asked.length > 0 ? asked : all).map(({ load }) => load()));
   for (const register of registrations) register(program, io, setStatus);
+  organizeCommands(program);
   warnOfRepeatedFlags(program, io);
   return program;
 }
@@ -157,7 +163,7 @@ function leadingOptions(argv: readonly string[]): readonly string[] {
 
 /** `put` is one word, `members list` are two: behind them the options of a command are known. */
 function wordsOfCommand(program: Command, [first, second]: readonly string[]): number {
-  const command = program.commands.find((each) => each.name() === first);
+  const command = program.commands.find((each) => [each.name(), ...each.aliases()].includes(first ?? ""));
   return command?.commands.some((each) => each.name() === second) === true ? 2 : 1;
 }
 

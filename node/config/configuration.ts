@@ -1,4 +1,5 @@
 import { ConcordError } from "../contract/errors.ts";
+import { durationMs } from "../text/units.ts";
 import { otlpEndpoint } from "../observability/otlp-endpoint.ts";
 import {
   advertisedToClients,
@@ -11,7 +12,7 @@ import {
 import { foundingAuth } from "./auth-defaults.ts";
 import { flagName, KEY_BYTES_MAX, type Settings, type SettingName } from "./schema.ts";
 import { type TlsSettings, tlsSettings } from "./tls-settings.ts";
-import { durationMs, listenAddress } from "./values.ts";
+import { listenAddress } from "./values.ts";
 
 /** How much history stays. */
 export type AutoCompaction =
@@ -190,7 +191,7 @@ function deriveAll(settings: Settings, circumstances: Circumstances): Configurat
     ),
     clientTls,
     peerTls,
-    autoCompaction: autoCompaction(settings, startedLikeEtcd(given)),
+    autoCompaction: autoCompaction(settings, startedLikeEtcd(given), warnings),
     watchProgressNotifyIntervalMs: progressInterval(watchProgressNotifyInterval),
     slowRequestMs: slowRequest(warningUnaryRequestDuration),
     shutdown: shutdown(shutdownDelayDuration, shutdownTimeout),
@@ -265,13 +266,18 @@ function initialMembers(
   return members;
 }
 
-function autoCompaction(settings: Settings, likeEtcd: boolean): AutoCompaction {
+function autoCompaction(settings: Settings, likeEtcd: boolean, warnings: string[]): AutoCompaction {
   const { autoCompactionMode: mode, autoCompactionRetention: retention } = settings;
   if (retention === "") {
     if (mode === "revision") {
       throw invalid("--auto-compaction-retention is not given, expected a number of revisions");
     }
-    return likeEtcd ? { mode: "off" } : { mode: "periodic", retentionMs: RETENTION_DEFAULT_MS };
+    if (!likeEtcd) return { mode: "periodic", retentionMs: RETENTION_DEFAULT_MS };
+    warnings.push(
+      "Automatic compaction is off, as in etcd, because an --initial-cluster flag is given, so history grows until the quota is full. " +
+        "Set --auto-compaction-retention to 1h, or to 0 if a client compacts",
+    );
+    return { mode: "off" };
   }
   const count = /^\d{1,12}$/.test(retention) ? Number(retention) : undefined;
   if (count === 0) return { mode: "off" };

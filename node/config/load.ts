@@ -196,7 +196,7 @@ function parse(name: SettingName, { value, label }: Given): unknown {
 
 /** Variables that belong to Concord without being settings of a node. */
 const OTHER_VARIABLES =
-  /^CONCORD_(CONFIG_FILE|VERIFY|SLOW|ENDPOINTS|CACERT|CERT|KEY|USER|PASSWORD|TOKEN_FILE|CLUSTER_ID|SHIPPED_BY|OVERWRITE|LOCK_KEY|LEASE_ID|FENCING_TOKEN|IMAGE|SEEDS?|(E2E|HUB|MODEL|OPERATOR|TEST)(_.*)?)$/;
+  /^CONCORD_(CONFIG_FILE|VERIFY|SLOW|ENDPOINTS|CACERT|CERT|KEY|USER|PASSWORD|TOKEN(_FILE)?|CLUSTER_ID|SHIPPED_BY|OVERWRITE|LOCK_KEY|LEASE_ID|FENCING_TOKEN|IMAGE|SEEDS?|(E2E|HUB|MODEL|OPERATOR|TEST)(_.*)?)$/;
 
 /** A misspelt variable would otherwise be a setting that silently keeps its default. */
 function refuseUnknownVariables(env: Readonly<Record<string, string | undefined>>): void {

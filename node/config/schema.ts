@@ -201,11 +201,11 @@ const CONSENSUS = {
 const STORAGE = {
   quotaBackendBytes: whole(
     "Most data, including history; beyond it writes are refused (NOSPACE). 0: the smallest of 8 GiB, 60 % of the memory this process may use, and 30 % of what the disk has beyond 32 MiB. -1: the same without the 8 GiB",
-    { minimum: -1, maximum: Number.MAX_SAFE_INTEGER, default: 0, placeholder: "bytes" },
+    { minimum: -1, maximum: Number.MAX_SAFE_INTEGER, default: 0, placeholder: "size" },
   ),
   compressValuesOver: whole(
     "Values longer than this are stored and replicated compressed (zstd); clients see no difference. 0: only when a write asks for it",
-    { minimum: 0, maximum: 64 * 1024 * 1024, default: 32_768, placeholder: "bytes" },
+    { minimum: 0, maximum: 64 * 1024 * 1024, default: 32_768, placeholder: "size" },
   ),
   autoCompactionMode: choice(
     "Whether --auto-compaction-retention is a duration (periodic) or a number of revisions",
@@ -224,7 +224,7 @@ const LIMITS = {
     minimum: 1024,
     maximum: 64 * 1024 * 1024,
     default: 1_572_864,
-    placeholder: "bytes",
+    placeholder: "size",
   }),
   maxKeyBytes: whole(
     "Longest key of an etcd client; other clients may use 1024 bytes at most. 0: --max-request-bytes",
@@ -232,7 +232,7 @@ const LIMITS = {
       minimum: 0,
       maximum: KEY_BYTES_MAX,
       default: 0,
-      placeholder: "bytes",
+      placeholder: "size",
     },
   ),
   maxTxnOps: whole("Most operations in one branch of a txn of an etcd client; other clients may use 500", {
@@ -255,7 +255,7 @@ const LIMITS = {
   }),
   maxSessionFrameBytes: whole(
     "Largest frame of a session, which may hold many requests. 0: 512 KiB more than --max-request-bytes",
-    { minimum: 0, maximum: 128 * 1024 * 1024, default: 0, placeholder: "bytes" },
+    { minimum: 0, maximum: 128 * 1024 * 1024, default: 0, placeholder: "size" },
   ),
   maxSessionRequests: whole("Most unanswered requests of a session; further ones are refused", {
     minimum: 1,
@@ -271,7 +271,7 @@ const LIMITS = {
   }),
   maxSessionBufferBytes: whole(
     "Most data that waits for the client of a session to read it. Beyond it requests and watches pause, and watches end after 10 seconds",
-    { minimum: 65_536, maximum: 1024 * 1024 * 1024, default: 4_194_304, placeholder: "bytes" },
+    { minimum: 65_536, maximum: 1024 * 1024 * 1024, default: 4_194_304, placeholder: "size" },
   ),
   idempotencyTtl: text(
     "How long the result of a write with an idempotency key is remembered, and the write session of a client",
@@ -280,7 +280,7 @@ const LIMITS = {
   ),
   idempotencyBytesMax: whole(
     "Most memory for idempotency keys and write sessions; beyond it writes with new ones are refused. 0: half of the quota",
-    { minimum: 0, maximum: Number.MAX_SAFE_INTEGER, default: 0, placeholder: "bytes" },
+    { minimum: 0, maximum: Number.MAX_SAFE_INTEGER, default: 0, placeholder: "size" },
   ),
   watchProgressNotifyInterval: text(
     "How often an idle watch gets the current revision, if it asked for progress",

@@ -1,3 +1,4 @@
+import { durationMs, sizeBytes } from "../text/units.ts";
 import { flagName, settingSchema, type SettingName } from "./schema.ts";
 
 /** What a value should have been. The loader adds where the value came from. */
@@ -15,7 +16,7 @@ export function parseSetting(name: SettingName, given: unknown): unknown {
   const schema = settingSchema(name);
   switch (schema.type) {
     case "integer":
-      return integer(given, schema.minimum ?? 0, schema.maximum ?? Number.MAX_SAFE_INTEGER);
+      return integer(name, given);
     case "boolean":
       return boolean(given);
     case "array":
@@ -32,20 +33,32 @@ const LOWERED: readonly SettingName[] = ["maxTxnOps", "maxRequestBytes", "selfSi
 export function mostAllowed(name: SettingName, given: unknown): number | undefined {
   const { maximum = Number.MAX_SAFE_INTEGER } = settingSchema(name);
   if (!LOWERED.includes(name)) return undefined;
-  return (typeof given === "string" ? wholeNumber(given) : Number(given)) > maximum ? maximum : undefined;
+  return numberOf(name, given) > maximum ? maximum : undefined;
 }
 
 /** Decimal, or with one of Go's prefixes. `010` is 10, as in version 0.1.0, although Go reads it as 8. */
 const WHOLE_NUMBER = /^(\d+|0x[\da-f]+|0o[0-7]+|0b[01]+)$/;
 
-function integer(given: unknown, minimum: number, maximum: number): number {
-  const value = typeof given === "string" ? wholeNumber(given) : typeof given === "number" ? given : NaN;
+/** Integer settings with these placeholders also accept a number with a unit. */
+const UNITS: Readonly<Record<string, { readonly parse: typeof sizeBytes; readonly hint: string }>> = {
+  ms: { parse: durationMs, hint: " (milliseconds, or a duration such as 2s)" },
+  size: { parse: sizeBytes, hint: " (bytes, or a size such as 64MiB)" },
+};
+
+function numberOf(name: SettingName, given: unknown): number {
+  if (typeof given !== "string") return typeof given === "number" ? given : NaN;
+  return UNITS[settingSchema(name).placeholder]?.parse(given) ?? wholeNumber(given);
+}
+
+function integer(name: SettingName, given: unknown): number {
+  const { minimum = 0, maximum = Number.MAX_SAFE_INTEGER, placeholder } = settingSchema(name);
+  const value = numberOf(name, given);
   if (Number.isInteger(value) && value >= minimum) {
     if (value <= maximum) return value;
     // Go counts further than a number is exact here: there is nothing to tell such limits apart by.
     if (maximum === Number.MAX_SAFE_INTEGER && value <= GO_NUMBER_MAX) return maximum;
   }
-  throw new BadValue(`a whole number ${rangeText(minimum, maximum)}`);
+  throw new BadValue(`a whole number ${rangeText(minimum, maximum)}${UNITS[placeholder]?.hint ?? ""}`);
 }
 
 const GO_NUMBER_MAX = 2 ** 64;
@@ -205,31 +218,4 @@ export function linkOf(text: string): { readonly name: string; readonly url: str
 function link(given: unknown): string {
   if (typeof given === "string" && linkOf(given.trim()) !== undefined) return given.trim();
   throw new BadValue("links like Grafana=https://grafana.example.org, with http or https and without a password");
-}
-
-const UNIT_MS: Readonly<Record<string, number>> = {
-  ns: 1e-6,
-  us: 1e-3,
-  "\u00b5s": 1e-3,
-  "\u03bcs": 1e-3,
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-};
-const PART = String.raw`(\d{1,18}(?:\.\d*)?|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h)`;
-const DURATION = new RegExp(`^\\+?(${PART})+$`);
-
-/** `90s`, `1h30m`, `1.5h`, `250ms` as Go reads them, in whole milliseconds; undefined when it is not a duration. */
-export function durationMs(value: string): number | undefined {
-  if (!DURATION.test(value)) return undefined;
-  let total = 0;
-  for (const [, amount, unit] of value.matchAll(new RegExp(PART, "g")))
-    total += Number(amount) * (UNIT_MS[unit ?? ""] ?? 0);
-  return Math.round(total);
-}
-
-/** The same, for durations that may begin with days, as in `90d` or `1d12h`. */
-export function durationWithDaysMs(value: string): number | undefined {
-  return durationMs(value.replace(/^(\d+)d/, (_all, days: string) => `${24 * Number(days)}h`));
 }

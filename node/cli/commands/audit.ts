@@ -3,7 +3,7 @@ import type { Found } from "../../audit/copies.ts";
 import { Coverage, memberOf, type Warnings } from "../../audit/coverage.ts";
 import { asciiJson, type AuditLine, EVENTS, OUTCOMES, shownKey } from "../../audit/line.ts";
 import { type Verification, verify } from "../../audit/verify.ts";
-import { durationMs } from "../../config/values.ts";
+import { durationMs } from "../../text/units.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { addClientOptions, type ClientOptions, completeTimeMs, wholeNumber } from "../context.ts";
 import { print, table } from "../output.ts";

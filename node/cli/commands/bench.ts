@@ -9,6 +9,7 @@ import {
   endpointsOf,
   wholeNumber,
 } from "../context.ts";
+import { byteCountOf } from "../flag-units.ts";
 import { print, table } from "../output.ts";
 
 interface BenchFlags extends ClientOptions {
@@ -49,7 +50,7 @@ export function registerBench(program: Command, io: CommandIo, setStatus: (statu
         "connections that the clients share for each endpoint; by default, each client has its own",
       )
       .option("--total <number>", "number of requests", "10000")
-      .option("--size <bytes>", "length of a value", "256")
+      .option("--size <size>", "length of a value", "256")
       .option("--keys <number>", "number of keys", "1000")
       .option("--prefix <key>", "prefix of the keys", "concord-bench/")
       .action(async (options: BenchFlags) => {
@@ -65,7 +66,7 @@ async function measure(operation: "put" | "get", options: BenchFlags, io: Comman
   const clients = bounded("--clients", options.clients, CLIENTS_MAX);
   const perEndpoint = bounded("--connections", options.connections ?? options.clients, CLIENTS_MAX);
   const requests = bounded("--total", options.total, TOTAL_MAX);
-  const size = wholeNumber("--size", options.size, 0);
+  const size = byteCountOf("--size", options.size);
   const keys = wholeNumber("--keys", options.keys, 1);
   const endpoints = endpointsOf(options);
   const connection = connectionOptions(options, endpoints);

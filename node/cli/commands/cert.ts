@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import type { Command } from "commander";
 import type { CertificateUsage } from "../../certificates/certificate.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import { durationMs } from "../../text/units.ts";
 import { type CertificateRole, memberUri, roleUri } from "../../security/identity.ts";
 import {
   authorityUri,
@@ -26,6 +27,7 @@ interface CertOptions {
 }
 
 const AUTHORITY_DAYS = "3650";
+const DAY_MS = 86_400_000;
 const LEAF_DAYS = "365";
 /** Names of members in URIs, which are those of files here too. */
 const NAME = /^[A-Za-z0-9_~][A-Za-z0-9._~-]{0,63}$/;
@@ -170,9 +172,9 @@ const wrote = ({ certificate, key, notAfter }: SavedPair): string =>
 const lines = (...each: readonly string[]): string => each.map((line) => `${line}\n`).join("");
 
 function daysOf({ days }: CertOptions): number {
-  const value = /^\d{1,5}$/.test(days) ? Number(days) : 0;
+  const value = /^\d{1,5}$/.test(days) ? Number(days) : Math.ceil((durationMs(days) ?? 0) / DAY_MS);
   if (value >= 1 && value <= 36_500) return value;
-  throw usage(`--days is "${days}", expected a whole number from 1 to 36500`);
+  throw usage(`--days is "${days}", expected a number of days from 1 to 36500, or a duration such as 90d`);
 }
 
 function checkedUid(uid: string): string {

@@ -3,13 +3,20 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { ConcordError } from "../../contract/errors.ts";
 import { HttpConnection } from "../../client/http-connection.ts";
-import type { CommandIo } from "../context.ts";
-import { type LocalMember, localMembers, requireFreePorts, requireSameMembers } from "../local-cluster.ts";
+import { type CommandIo, wholeNumber } from "../context.ts";
+import { type LocalMember, localMembers, PORT_STEP, requireFreePorts, requireSameMembers } from "../local-cluster.ts";
 import { LocalSupervisor } from "../local-supervisor.ts";
 import { ServiceManager } from "../service-manager.ts";
 
 const READY_TIMEOUT_MS = 60_000;
 const LOOK_PERIOD_MS = 100;
+
+interface DevOptions {
+  readonly directory: string;
+  readonly members: string;
+  readonly port: string;
+  readonly portStep: string;
+}
 
 /** `concord dev`: a cluster of processes on this machine, with its data on disk. */
 export function registerDev(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
@@ -18,15 +25,17 @@ export function registerDev(program: Command, io: CommandIo, setStatus: (status:
     .description("run a cluster of three members on this machine, with its data on disk, until Ctrl-C")
     .option("--directory <path>", "directory for data and logs of the members", ".concord")
     .option("--members <number>", "number of members", "3")
-    .option("--port <port>", "client port of the first member; each further one is 10000 higher", "2379")
-    .action(async (options: { directory: string; members: string; port: string }) => {
+    .option("--port <port>", "client port of the first member; its peer port is one higher", "2379")
+    .option("--port-step <number>", "distance between the client ports of two members", String(PORT_STEP))
+    .action(async (options: DevOptions) => {
       setStatus(await runDev(options, io));
     });
 }
 
-async function runDev(options: { directory: string; members: string; port: string }, io: CommandIo): Promise<number> {
+async function runDev(options: DevOptions, io: CommandIo): Promise<number> {
   const directory = resolve(options.directory);
-  const members = localMembers({ directory, members: Number(options.members), port: Number(options.port) });
+  const portStep = wholeNumber("--port-step", options.portStep, 2);
+  const members = localMembers({ directory, members: Number(options.members), port: Number(options.port), portStep });
   requireSameMembers(directory, members);
   await requireFreePorts(members);
   mkdirSync(directory, { recursive: true });

@@ -4,7 +4,8 @@ import { type IssuerInfo, JwtAlgorithm, REFRESH_SECONDS_MAX } from "../../contra
 import { downloadKeys, keysIn } from "../../security/jwks-download.ts";
 import { areSameKeys, keysToStore } from "../../security/jwt-keys.ts";
 import { changeAccess, commaList, listCell, oneOf, withAdmin } from "../access.ts";
-import { addClientOptions, type ClientOptions, type CommandIo, readJson, wholeNumber } from "../context.ts";
+import { addClientOptions, type ClientOptions, type CommandIo, readJson } from "../context.ts";
+import { millisecondsOf, secondsOf } from "../flag-units.ts";
 import { print, table } from "../output.ts";
 
 interface KeyOptions extends ClientOptions {
@@ -77,7 +78,7 @@ async function set(io: CommandIo, options: SetOptions, name: string): Promise<vo
     ...(audienceClaim !== undefined && { audienceClaim }),
     ...(allowBoundTokens && { allowBoundTokens }),
     ...(keysUrl !== undefined && { keysUrl }),
-    ...(refreshEvery !== undefined && { refreshSeconds: await refreshSecondsOf(refreshEvery) }),
+    ...(refreshEvery !== undefined && { refreshSeconds: refreshSecondsOf(refreshEvery) }),
   };
   const offered = await currentKeys(io, options, rules);
   // The keys are checked here too, so that a private key never leaves this machine.
@@ -91,10 +92,9 @@ async function set(io: CommandIo, options: SetOptions, name: string): Promise<vo
   });
 }
 
-async function refreshSecondsOf(text: string): Promise<number> {
-  const { durationMs } = await import("../../config/values.ts");
-  const seconds = Math.round((durationMs(text) ?? 0) / 1000);
-  if (seconds >= 1 && seconds <= REFRESH_SECONDS_MAX) return seconds;
+function refreshSecondsOf(text: string): number {
+  const seconds = secondsOf("--refresh-every", text, 1);
+  if (seconds <= REFRESH_SECONDS_MAX) return seconds;
   throw new ConcordError("CONCORD_USAGE", `--refresh-every is "${text}", expected a duration from 1s to 24h, like 15m`);
 }
 
@@ -115,7 +115,7 @@ async function currentKeys(
   source: Pick<IssuerInfo, "url" | "keysUrl">,
 ): Promise<readonly unknown[]> {
   if (keysFile !== undefined) return keysIn(await readJson(io, keysFile), "--keys-file");
-  return downloadKeys(source, { env: io.env, timeoutMs: wholeNumber("--timeout", timeout, 1) });
+  return downloadKeys(source, { env: io.env, timeoutMs: millisecondsOf("--timeout", timeout, 1) });
 }
 
 function issuersText(issuers: readonly IssuerInfo[]): string {

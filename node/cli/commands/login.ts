@@ -4,13 +4,16 @@ import { HttpConnection } from "../../client/http-connection.ts";
 import { restCall } from "../../client/rest-call.ts";
 import type { Caller, LoginAnswer } from "../../contract/access.ts";
 import { ConcordError } from "../../contract/errors.ts";
-import { addEndpointOptions, atAnyEndpoint, type ClientOptions, type CommandIo, endpointsOf } from "../context.ts";
+import { variable } from "../../text/file-text.ts";
+import { listCell, withAdmin } from "../access.ts";
+import { addClientOptions, addEndpointOptions, atAnyEndpoint, type ClientOptions, type CommandIo, endpointsOf } from "../context.ts";
 import { addCredentialOptions, type CredentialFlags, credentialsOf } from "../credential-options.ts";
 import { print } from "../output.ts";
 import { readPassword } from "../password-input.ts";
+import { permissionsText } from "../permissions-text.ts";
 import { StoredLogins } from "../stored-logins.ts";
 
-/** `concord login`, `logout`. */
+/** `concord login`, `logout` and `whoami`. */
 export function registerLogin(program: Command, io: CommandIo): void {
   addCredentialOptions(addEndpointOptions(program.command("login"), io))
     .description("check a password or a token, and store a token for later commands to the same endpoints")
@@ -25,6 +28,21 @@ export function registerLogin(program: Command, io: CommandIo): void {
         endpoints.length > 0 ? `Logged out of ${endpoints.join(", ")}\n` : `Not logged in at ${named.join(", ")}\n`,
       );
     });
+
+  addClientOptions(program.command("whoami"), io)
+    .description("show the user that commands run as, and its roles and permissions")
+    .action(async (options: ClientOptions) => {
+      const caller = await withAdmin(options, ({ access }) => access.me());
+      print(io, options.output, caller, () => callerText(caller));
+    });
+}
+
+function callerText(caller: Caller): string {
+  const { auth, user, tokenId, roles } = caller;
+  const note = auth === "on" ? "" : "Auth is not on, so permissions are not enforced\n";
+  if (user === undefined && auth !== "on") return `No user\n${note}`;
+  const identity = `${user ?? "No user"}${tokenId === undefined ? "" : ` (token ${tokenId})`}`;
+  return `${identity}\nRoles: ${listCell(roles)}\nAllowed${permissionsText(caller)}${note}`;
 }
 
 async function logIn(options: ClientOptions & CredentialFlags, io: CommandIo): Promise<void> {
@@ -32,8 +50,12 @@ async function logIn(options: ClientOptions & CredentialFlags, io: CommandIo): P
   const logins = StoredLogins.of(io.env);
   if (logins === undefined)
     throw new ConcordError("CONCORD_USAGE", "There is no place for the token: set HOME or XDG_CONFIG_HOME");
-  const credentials = await credentialsOf(options, io.env, (prompt) => readPassword(io, prompt));
-  if (credentials === undefined) throw new ConcordError("CONCORD_USAGE", "login needs --user or --token-file");
+  const ofVariable = variable(io.env, "CONCORD_TOKEN");
+  const credentials =
+    (await credentialsOf(options, io.env, (prompt) => readPassword(io, prompt))) ??
+    (ofVariable === undefined ? undefined : { token: ofVariable });
+  if (credentials === undefined)
+    throw new ConcordError("CONCORD_USAGE", "login needs --user or --token-file, or a token in CONCORD_TOKEN");
   // Read once for all endpoints: the file may be a pipe.
   const given = "tokenFile" in credentials ? { token: readTokenFile(credentials.tokenFile) } : credentials;
   const { token, user, expiresAt } = await atAnyEndpoint(

@@ -7,6 +7,7 @@ import { changeAccess, commaList, creating, listCell, oneOf, updating, withAdmin
 import { addClientOptions, type ClientOptions, type CommandIo } from "../context.ts";
 import { addKeyFlags, type KeyFlags, rangeOfArguments } from "../key-arguments.ts";
 import { print, table } from "../output.ts";
+import { permissionsText } from "../permissions-text.ts";
 
 type KeyOptions = ClientOptions & KeyFlags;
 
@@ -59,6 +60,8 @@ function registerPermissions(role: Command, io: CommandIo): void {
     )
     .action((...[name, verbs, key, end, options]: [string, string, string, string | undefined, KeyOptions]) => {
       const granted = { verbs: verbsOf(verbs), ...permittedKeys(rangeOfArguments(key, end, options)) };
+      if (granted.keyText?.endsWith("/") === true && end === undefined && !options.prefix && !options.fromKey)
+        io.stderr("Warning: This permission covers one key. To cover all keys under it, add --prefix\n");
       return update(io, options, name, ({ permissions }) => ({
         permissions: [...without(permissions, granted), granted],
       }));
@@ -126,22 +129,6 @@ function without(permissions: readonly Permission[], keys: PermittedKeys): Permi
   return permissions.filter((permission) => KEY_FIELDS.some((field) => permission[field] !== keys[field]));
 }
 
-function roleText({ name, permissions, capabilities }: RoleInfo): string {
-  const rows = [
-    ...permissions.map((permission) => ["", listCell(permission.verbs), keysText(permission)]),
-    ...capabilities.map((capability) => ["", capability]),
-  ];
-  return `The role ${name} allows${rows.length === 0 ? " nothing" : ":"}\n${table(rows)}`;
-}
-
-function keysText({ key, keyText, rangeEnd, rangeEndText, prefix }: PermittedKeys): string {
-  const first = bytesText(keyText, key);
-  if (prefix === true) return keyText === "" ? "all keys" : `prefix ${first}`;
-  if (rangeEnd === undefined && rangeEndText === undefined) return `key ${first}`;
-  return rangeEndText === "\0" ? `from ${first} on` : `from ${first} to before ${bytesText(rangeEndText, rangeEnd)}`;
-}
-
-/** No key may look like a further line of the role. */
-function bytesText(text: string | undefined, base64 = Buffer.from(text ?? "").toString("base64")): string {
-  return text === undefined || /\p{C}/u.test(text) ? `base64:${base64}` : JSON.stringify(text);
+function roleText(role: RoleInfo): string {
+  return `The role ${role.name} allows${permissionsText(role)}`;
 }

@@ -86,7 +86,7 @@ async function serveMetrics(address: string | undefined, shipper: Ship): Promise
 }
 
 async function duration(flag: string, text: string): Promise<number> {
-  const { durationMs } = await import("../../config/values.ts");
+  const { durationMs } = await import("../../text/units.ts");
   const ms = durationMs(text);
   if (ms !== undefined && ms > 0) return ms;
   throw new ConcordError("CONCORD_USAGE", `${flag} is "${text}", expected a duration like 30m or 168h`);

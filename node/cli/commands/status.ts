@@ -6,6 +6,7 @@ import { assess } from "../../contract/health/assess.ts";
 import type { Finding, Health, MemberHealth } from "../../contract/health/health.ts";
 import { mergeViews, type View } from "../../contract/health/merge.ts";
 import { percent, shareText } from "../../contract/health/space.ts";
+import { listText } from "../../contract/text.ts";
 import {
   addClientOptions,
   type ClientOptions,
@@ -154,7 +155,15 @@ function healthText({ summary, findings, members }: Health): string {
   const isFirst = first?.message === summary;
   const head = isFirst ? `${summary}\n${nextText(first)}` : `${summary}\n`;
   const others = (isFirst ? rest : findings).map((finding) => `\n${finding.message}\n${nextText(finding)}`);
-  return [head, members.length === 0 ? "" : `\n${memberTable(members)}`, ...others].join("");
+  return [head, members.length === 0 ? "" : `\n${memberTable(members)}`, ...others, compactionText(members)].join("");
+}
+
+/** This is not a finding, because programs rely on the closed set of finding codes. */
+function compactionText(members: readonly MemberHealth[]): string {
+  const names = members.filter(({ autoCompaction }) => autoCompaction === false).map(({ name }) => name);
+  if (names.length === 0) return "";
+  const next = "Unless a client compacts it, start the members with --auto-compaction-retention=1h";
+  return `\nHistory grows until the quota is full: automatic compaction is off at ${listText(names)}\n  Next: ${next}\n`;
 }
 
 function nextText({ next, command }: Finding): string {

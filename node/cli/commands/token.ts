@@ -1,16 +1,17 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { AccessClient, TokenClient } from "../../client/access-client.ts";
 import type { CreatedToken, TokenInfo } from "../../contract/access.ts";
-import { ConcordError } from "../../contract/errors.ts";
 import { changeAccess, commaList, isOrdinaryUser, listCell, withAdmin } from "../access.ts";
 import { addClientOptions, type ClientOptions, type CommandIo } from "../context.ts";
-import { print, table } from "../output.ts";
+import { secondsOf } from "../flag-units.ts";
+import { examples, print, table } from "../output.ts";
+import { ensurePrefixUser, type PrefixFlags } from "../prefix-user.ts";
 
 interface ExpiryOptions extends ClientOptions {
   readonly expires?: string;
 }
 
-interface CreateOptions extends ExpiryOptions {
+interface CreateOptions extends ExpiryOptions, PrefixFlags {
   readonly roles?: string;
   readonly description?: string;
 }
@@ -24,16 +25,20 @@ export function registerToken(program: Command, io: CommandIo): void {
     .option("--expires <duration>", "how long it is valid, like 90d or 12h; default: for ever")
     .option("--roles <role,...>", "only these of the user's roles count; default: all")
     .option("--description <text>", "what it is for")
+    .addOption(prefixOption("--read <prefix>", "read"))
+    .addOption(prefixOption("--write <prefix>", "read, write and delete"))
+    .addHelpText("after", examples("token create web --expires 90d", "token create ci --read flags/ --expires 90d"))
     .action(async (user: string | undefined, options: CreateOptions) => {
       const { roles, description = "" } = options;
       const request = {
         description,
         ...(user === undefined ? {} : { user }),
         ...(roles === undefined ? {} : { roles: commaList(roles) }),
-        ...(await lifetime(options)),
+        ...lifetime(options),
       };
       await changeAccess(io, options, async (access) => {
-        printCreated(io, options, await (await tokensOf(access)).create(request));
+        const scope = await ensurePrefixUser(access, user, options);
+        printCreated(io, options, await (await tokensOf(access)).create({ ...request, ...scope }));
       });
     });
 
@@ -54,31 +59,30 @@ export function registerToken(program: Command, io: CommandIo): void {
     );
 
   addClientOptions(token.command("rotate <id>"), io)
+    .usage("--overlap <duration> [options] <id>")
     .description("create a successor of a token, print it once, and end the old token after the overlap")
-    .requiredOption("--overlap <duration>", "how long the old token stays valid at most, like 1d; 0 ends it now")
+    .requiredOption("--overlap <duration>", "how long the old token stays valid at most, such as 1d; 0 revokes it now")
     .option("--expires <duration>", "how long the new token is valid; default: as long as the old one was")
     .action(async (id: string, options: ExpiryOptions & { readonly overlap: string }) => {
-      const request = { overlapSeconds: await seconds("--overlap", options.overlap, 0), ...(await lifetime(options)) };
+      const request = { overlapSeconds: secondsOf("--overlap", options.overlap, 0), ...lifetime(options) };
       await changeAccess(io, options, async (access) => {
         printCreated(io, options, await (await tokensOf(access)).rotate(id, request));
       });
     });
 }
 
+function prefixOption(flags: string, verbs: string): Option {
+  return new Option(flags, `add the user, with a role of its name that may ${verbs} keys under this prefix; repeatable`)
+    .argParser((prefix, earlier: readonly string[] | undefined) => [...(earlier ?? []), prefix])
+    .conflicts("roles");
+}
+
 async function tokensOf(access: AccessClient): Promise<TokenClient> {
   return isOrdinaryUser(await access.me()) ? access.ownTokens : access.tokens;
 }
 
-async function lifetime({ expires }: ExpiryOptions): Promise<{ readonly ttlSeconds?: number }> {
-  return expires === undefined ? {} : { ttlSeconds: await seconds("--expires", expires, 1) };
-}
-
-/** A duration as in every other flag, which may begin with days here. */
-async function seconds(flag: string, text: string, minimum: number): Promise<number> {
-  const { durationWithDaysMs } = await import("../../config/values.ts");
-  const ms = text === "0" ? 0 : durationWithDaysMs(text);
-  if (ms !== undefined && ms >= 1000 * minimum) return Math.ceil(ms / 1000);
-  throw new ConcordError("CONCORD_USAGE", `${flag} is "${text}", expected a duration like 90d, 12h or 30m`);
+function lifetime({ expires }: ExpiryOptions): { readonly ttlSeconds?: number } {
+  return expires === undefined ? {} : { ttlSeconds: secondsOf("--expires", expires, 1) };
 }
 
 /** Standard output gets the token alone, so that it can go straight into a file. */
@@ -94,7 +98,7 @@ function tokensText(tokens: readonly TokenInfo[]): string {
     id,
     user,
     roles === undefined ? "(all)" : listCell(roles),
-    expiresAt,
+    Date.parse(expiresAt) <= Date.now() ? `${expiresAt} (expired)` : expiresAt,
     lastUsedOn,
     description,
   ]);

@@ -17,6 +17,8 @@ interface AddOptions extends PasswordOptions {
   readonly requestsPerSecond: string;
 }
 
+const ADVISED_PASSWORD_LENGTH = 12;
+
 /** `concord user`. */
 export function registerUser(program: Command, io: CommandIo): void {
   const user = program.command("user").description("manage users");
@@ -155,8 +157,11 @@ async function setPassword(io: CommandIo, options: PasswordOptions, name: string
 /** A person cannot see what they type, so they type it twice. */
 async function newPassword(io: CommandIo, name: string): Promise<string> {
   const password = await readPassword(io, `New password of ${name}: `);
-  if (io.terminal?.() === undefined || (await readPassword(io, "Type it again: ")) === password) return password;
-  throw new ConcordError("CONCORD_USAGE", "The two passwords differ; nothing was changed");
+  if (io.terminal?.() !== undefined && (await readPassword(io, "Type it again: ")) !== password)
+    throw new ConcordError("CONCORD_USAGE", "The two passwords differ; nothing was changed");
+  if (password.length < ADVISED_PASSWORD_LENGTH)
+    io.stderr(`Warning: This password is easy to guess. Use at least ${ADVISED_PASSWORD_LENGTH} characters\n`);
+  return password;
 }
 
 function update(

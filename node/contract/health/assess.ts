@@ -6,6 +6,8 @@ import { majorityOf, noLeaderSentence } from "./no-leader.ts";
 /** With them the cluster takes no requests. */
 const UNAVAILABLE: readonly Finding["code"][] = ["unreachable", "waiting", "founding", "noLeader"];
 const SEVERITIES: readonly Finding["severity"][] = ["critical", "warning", "info"];
+/** The package has no copy of the manual. */
+const MAJORITY_LOST_URL = "https://github.com/concord-kv/concord/blob/main/docs/troubleshooting.md#majority-lost";
 
 /** From what is known of a cluster to what is wrong with it, the most urgent first, and what to do. */
 export function assess(facts: ClusterFacts): Health {
@@ -89,7 +91,7 @@ function leadership(
         code: "noLeader",
         message: noLeaderSentence(voters.map((voter) => ({ name: labelOf(voter), answers: voter.answers }))),
         next: isLost
-          ? "Start the missing members again with their data; when it is lost, see docs/troubleshooting.md, Majority lost"
+          ? `Start the missing members again with their data. If it is lost, see ${MAJORITY_LOST_URL}`
           : "Wait for the election; when it does not end, the members do not reach each other's peer URLs",
         members: namesOf(isLost ? missing : voters),
       },

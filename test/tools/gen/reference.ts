@@ -1,5 +1,6 @@
 import { Command, type Option } from "commander";
 import { addClientOptions } from "../../../node/cli/context.ts";
+import { COMMAND_TOPICS } from "../../../node/cli/help.ts";
 import { buildProgram, processIo } from "../../../node/cli/program.ts";
 import {
   flagName,
@@ -48,14 +49,14 @@ function joined(facts: readonly string[]): string {
 function defaultOf({ default: value, placeholder }: SettingSchema): string {
   const text = Array.isArray(value) ? value.join(",") : String(value);
   if (text === "" || text === "false") return "";
-  const readable = placeholder === "bytes" && typeof value === "number" && value > 0 ? ` (${bytesText(value)})` : "";
+  const readable = placeholder === "size" && typeof value === "number" && value > 0 ? ` (${bytesText(value)})` : "";
   return `default ${code(text)}${readable}`;
 }
 
 function rangeOf({ type, placeholder, minimum = 0, maximum, maxItems }: SettingSchema): string {
   if (type === "array") return `at most ${maxItems ?? 8}`;
   if (type !== "integer" || maximum === undefined || maximum === Number.MAX_SAFE_INTEGER) return "";
-  const shown = (value: number): string => (placeholder === "bytes" ? bytesText(value) : String(value));
+  const shown = (value: number): string => (placeholder === "size" ? bytesText(value) : String(value));
   return minimum === 0 ? `at most ${shown(maximum)}` : `from ${shown(minimum)} to ${shown(maximum)}`;
 }
 
@@ -102,24 +103,12 @@ function flagItem(option: Option, description: string, depth = 0): string {
   const isAbsent = defaultValue === undefined || defaultValue === false;
   const given = defaultValueDescription ?? (isAbsent ? "" : String(defaultValue));
   const facts = [
+    option.mandatory ? "required" : "",
     argChoices === undefined ? "" : `one of ${argChoices.map(code).join(", ")}`,
     given === "" ? "" : `default ${code(given)}`,
   ];
   return item([`${code(flags)}: ${[sentence(description, argChoices), joined(facts)].join(" ").trim()}`], depth);
 }
-
-/** The order of the commands, by their first word. */
-const COMMAND_GROUPS: readonly (readonly [title: string, words: readonly string[]])[] = [
-  ["Keys", ["get", "list", "put", "merge", "add", "touch", "del", "txn", "watch", "history", "diff", "revert"]],
-  ["Indexes", ["index"]],
-  ["Leases, locks and elections", ["lease", "lock", "elect"]],
-  ["The cluster", ["status", "console", "members", "alarm", "compact", "hash", "raise-version"]],
-  ["Users and their rights", ["login", "logout", "user", "role", "token", "tenant", "issuer", "auth", "audit"]],
-  ["Backups and moving from etcd", ["snapshot", "migrate"]],
-  ["Running members", ["dev", "config", "cert"]],
-  ["The hub", ["hub"]],
-  ["Tools", ["report", "bench", "completion"]],
-];
 
 /** Programs of their own, with pages of their own. */
 const ELSEWHERE = ["node", "operator", "hub"];
@@ -128,10 +117,10 @@ const ELSEWHERE = ["node", "operator", "hub"];
 export function commands(): string {
   const all = allCommands().filter(({ path }) => !ELSEWHERE.includes(path));
   const wordOf = ({ path }: NamedCommand): string => path.split(" ")[0] ?? "";
-  const known = COMMAND_GROUPS.flatMap(([, words]) => words);
+  const known = COMMAND_TOPICS.flatMap(([, words]) => words);
   const missing = all.filter((each) => !known.includes(wordOf(each)));
   if (missing.length > 0) throw new Error(`Commands in no group: ${missing.map(({ path }) => path).join(", ")}`);
-  return COMMAND_GROUPS.map(([title, words]) => {
+  return COMMAND_TOPICS.map(([title, words]) => {
     const described = new Set<string>();
     const ofGroup = words.flatMap((word) => all.filter((each) => wordOf(each) === word));
     return section(3, title, ofGroup.map((each) => commandItem(each, described)).join(""));
@@ -158,8 +147,9 @@ function commandItem({ path, command }: NamedCommand, described: Set<string>): s
       : known.length > 0
         ? `Also takes ${known.map(({ long }) => code(long ?? "")).join(", ")}, as above.`
         : "";
+  const aliases = command.aliases().length === 0 ? "" : ` (also ${command.aliases().map(code).join(", ")})`;
   return [
-    item([`${code(["concord", path, ...parameters].join(" "))}: ${sentence(command.description())}`, more]),
+    item([`${code(["concord", path, ...parameters].join(" "))}${aliases}: ${sentence(command.description())}`, more]),
     ...fresh.map((option) => flagItem(option, option.description, 1)),
   ].join("");
 }
@@ -257,7 +247,7 @@ function limitItem({ what, bound, beyond, metrics }: LimitReference): string {
 function boundingSetting(name: SettingName): string {
   const { default: value, placeholder } = settingSchema(name);
   // An empty text and 0 are defaults that follow from something else.
-  const shown = placeholder === "bytes" && typeof value === "number" ? bytesText(value) : String(value);
+  const shown = placeholder === "size" && typeof value === "number" ? bytesText(value) : String(value);
   return `${code(`--${flagName(name)}`)}${value === "" || value === 0 ? "" : ` (default ${shown})`}`;
 }
 
