@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { durationMs, sizeBytes } from "./units.ts";
 
-test.each([
+test.each<readonly [string, number | undefined]>([
   ["250ms", 250],
   ["1.5h", 5_400_000],
   ["1h30m", 5_400_000],
@@ -12,7 +12,7 @@ test.each([
   expect(durationMs(text)).toBe(ms);
 });
 
-test.each([
+test.each<readonly [string, number | undefined]>([
   ["512B", 512],
   ["1GiB", 2 ** 30],
   ["1gib", 2 ** 30],

@@ -22,7 +22,9 @@ async function ok(...command: Parameters<typeof concord>): Promise<string> {
   return out;
 }
 
-const tokenOf = async (line: string): Promise<{ CONCORD_TOKEN: string }> => ({ CONCORD_TOKEN: (await ok(line)).trim() });
+const tokenOf = async (line: string): Promise<{ CONCORD_TOKEN: string }> => ({
+  CONCORD_TOKEN: (await ok(line)).trim(),
+});
 
 beforeAll(async () => {
   cluster = await ServerCluster.start(SILENT_LOGGER, [], ["a"]);
@@ -52,7 +54,9 @@ test("one command creates a token for some prefixes, and can be repeated", async
 
 test("--read and --write never change an existing user or role", async () => {
   await ok("token create reports --read reports/");
-  expect((await concord("token create reports --write reports/")).err).toContain("already exists with other permissions");
+  expect((await concord("token create reports --write reports/")).err).toContain(
+    "already exists with other permissions",
+  );
   await ok("user add ann --no-password");
   expect((await concord("token create ann --read flags/")).err).toContain("already exists with other roles");
   expect(await ok("role list")).not.toContain("ann");

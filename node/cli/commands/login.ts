@@ -6,7 +6,14 @@ import type { Caller, LoginAnswer } from "../../contract/access.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { variable } from "../../text/file-text.ts";
 import { listCell, withAdmin } from "../access.ts";
-import { addClientOptions, addEndpointOptions, atAnyEndpoint, type ClientOptions, type CommandIo, endpointsOf } from "../context.ts";
+import {
+  addClientOptions,
+  addEndpointOptions,
+  atAnyEndpoint,
+  type ClientOptions,
+  type CommandIo,
+  endpointsOf,
+} from "../context.ts";
 import { addCredentialOptions, type CredentialFlags, credentialsOf } from "../credential-options.ts";
 import { print } from "../output.ts";
 import { readPassword } from "../password-input.ts";
