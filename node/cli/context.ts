@@ -28,6 +28,8 @@ export interface CommandIo {
   readStdin(): Promise<Uint8Array>;
   /** Standard input, if a person types there. */
   terminal?(): NodeJS.ReadableStream | undefined;
+  /** Whether a person typed this command in a shell. A script is never prompted, even if it has a terminal. */
+  wasTyped?(): Promise<boolean>;
   /** Aborted when somebody asks this process to end; asking for it takes the signals over from Node.js. */
   interrupted(): AbortSignal;
 }

@@ -217,6 +217,8 @@ export function processIo(env: CommandIo["env"]): StreamingIo {
       return Buffer.concat(chunks, length);
     },
     terminal: () => (process.stdin.isTTY ? process.stdin : undefined),
+    wasTyped: async () =>
+      process.stdin.isTTY && process.stderr.isTTY && (await import("./typed-command.ts")).wasTyped(env),
     interrupted: stopSignals(),
   };
 }

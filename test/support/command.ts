@@ -38,6 +38,7 @@ export async function runCommand(argv: readonly string[], options: CommandOption
       stderr: (text) => void (err += text),
       progress: () => undefined,
       terminal: () => (options.typed === undefined ? undefined : Readable.from([options.typed])),
+      wasTyped: () => Promise.resolve(options.typed !== undefined),
       stdin: () => Readable.from([stdin]),
       readStdin: () => Promise.resolve(stdin),
       interrupted: () => interrupted,
