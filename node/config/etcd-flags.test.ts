@@ -29,10 +29,10 @@ const FORMS = {
     taken: ["1", "t", "T", "TRUE", "true", "True", "0", "f", "F", "FALSE", "false", "False"],
     refused: ["yes", "2"],
   },
-  uint: { taken: ["10", "0x10", "0b1100", "0o17", "1_0"], refused: ["ten", "-1", "1.5", "10ms"] },
+  uint: { taken: ["10", "0x10", "0b1100", "0o17", "1_0"], refused: ["ten", "-1", "1.5", "10x"] },
   duration: {
     taken: ["300ms", "1h30m", "1.5s", "90s", "1000000us", "+2m", ".5s"],
-    refused: ["soon", "5", "1d", "-1s"],
+    refused: ["soon", "5", "1w", "-1s"],
   },
   urls: {
     taken: ["http://127.0.0.1:2381", "http://localhost:1,http://[::1]:2", " http://10.0.0.1:80 "],

@@ -249,7 +249,7 @@ describe("etcd's own flags and variables", () => {
       name: "control-plane",
       clientCertAuth: true,
       watchProgressNotifyIntervalMs: 5000,
-      warnings: ["--feature-gates has no effect"],
+      warnings: ["--feature-gates has no effect", expect.stringContaining("Automatic compaction is off")],
     });
   });
 

@@ -18,7 +18,8 @@ test.each([
 });
 
 test("a member that may have run with quotation marks keeps its name and token", () => {
-  expect(loadConfiguration([], { ETCD_NAME: '"a"', ETCD_INITIAL_CLUSTER_TOKEN: '"t"' })).toMatchObject({
+  const env = { ETCD_NAME: '"a"', ETCD_INITIAL_CLUSTER_TOKEN: '"t"', ETCD_AUTO_COMPACTION_RETENTION: "1h" };
+  expect(loadConfiguration([], env)).toMatchObject({
     name: '"a"',
     initialClusterToken: '"t"',
     warnings: [expect.stringContaining("ETCD_NAME, ETCD_INITIAL_CLUSTER_TOKEN count as part of the value")],

@@ -245,7 +245,7 @@ describe("the command line", () => {
     expect(await ok("token list", { token })).toMatch(/^ID .*\n\w{12} +web .*\n$/);
     expect(await failure(`token revoke ${token}`)).not.toContain(token.trim());
     expect(await ok(`token rotate ${token.split("_")[1]!} --overlap 1d`)).toMatch(/^cnc_\w+\n$/);
-    expect((await concord(`token revoke ${token.split("_")[1]!}`, { token })).err).toContain("ended the credential");
+    expect((await concord(`token revoke ${token.split("_")[1]!}`, { token })).err).toContain("revoked the credential");
   });
 
   test("loses none of several changes that are made at once", async () => {
@@ -286,7 +286,7 @@ describe("the command line", () => {
   test("takes passwords from standard input", async () => {
     await ok("user passwd web", { stdin: "first\n" });
     const changed = await concord("user passwd web --user web:first", { stdin: "first\nsecond\n" });
-    expect(changed.err).toContain("ended the credential");
+    expect(changed.err).toContain("revoked the credential");
     await ok("user get web --user web:second");
     await ok("user logout web");
   });

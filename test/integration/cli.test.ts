@@ -273,7 +273,7 @@ test.each<[string, readonly string[], number, RegExp]>([
   ["unknown command", ["frobnicate"], 64, /unknown command/],
   ["unknown flag", ["get", "k", "--frobnicate"], 64, /unknown option/],
   ["missing argument", ["get"], 64, /missing required argument/],
-  ["bad number", ["get", "k", "--revision", "x"], 64, /--revision is "x", expected a whole number/],
+  ["bad number", ["get", "k", "--revision", "x"], 64, /--revision is "x", expected an integer of at least 1/],
   ["bad level", ["get", "k", "--consistency", "leaderish"], 64, /Allowed choices are strong, leader, eventual/],
   ["bad lease", ["put", "k", "v", "--lease", "xyz"], 64, /--lease is "xyz", expected a lease id/],
   ["two values", ["put", "k", "v", "--file", "f"], 64, /exclude each other/],
