@@ -114,7 +114,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   });
 
   test.each(["CONCORD_PERMISSION_DENIED", "CONCORD_TOKEN_INVALID"])(
-    "a watch ends with %s, and shows no later change",
+    "a watch and a live map end with %s, and show no later change",
     async (code) => {
       await allow("guest");
       const { id, token } = await newToken("guest");
@@ -122,9 +122,14 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       await using writer = await open(WEB);
       const watch = client.watch({ key: "app/secret" });
       await watch.started;
+      const map = await client.live("app/secret");
+      const updates = map.changes();
+      const before = map.revision;
       await (code === "CONCORD_TOKEN_INVALID" ? root.access.tokens.revoke(id) : root.access.putRole("guest", {}));
       await writer.put("app/secret", "later");
       await expect(watch[Symbol.asyncIterator]().next()).rejects.toMatchObject({ code });
+      await expect(updates.next()).rejects.toMatchObject({ code });
+      expect(map).toMatchObject({ status: "failed", error: { code }, revision: before });
       await expect(client.put("app/secret", "mine")).rejects.toMatchObject({ code, outcome: "failed" });
     },
   );

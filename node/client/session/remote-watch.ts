@@ -22,6 +22,7 @@ export class RemoteWatch implements BackendWatch {
   readonly started: Promise<number>;
   /** Parts of a revision are put together here. */
   readonly isPartial = false;
+  onConnection?: (isConnected: boolean) => void;
   readonly #link: SessionLink;
   readonly #request: Omit<WatchRequest, "fragment">;
   readonly #stop = new AbortController();
@@ -121,6 +122,7 @@ export class RemoteWatch implements BackendWatch {
   }
 
   #take(connection: MemberConnection, message: WatchMessage | undefined): void {
+    if (message === undefined || message.type === "ended" || message.type === "error") this.onConnection?.(false);
     switch (message?.type) {
       case undefined:
         this.#resume(RESUME_MS);
@@ -129,6 +131,7 @@ export class RemoteWatch implements BackendWatch {
         if (this.#next === 0) this.#next = message.revision + 1;
         this.#hasStarted = true;
         this.#begun(this.#next);
+        this.onConnection?.(true);
         return;
       case "progress":
         this.#warnOfUnread(message.unread);

@@ -41,6 +41,8 @@ export interface BackendWatch {
    * elsewhere, whenever that member reports how far the watch has come.
    */
   progress(): Promise<number>;
+  /** A remote watch calls this when a member accepts it, and when it loses that member or is rejected. */
+  onConnection?: (isConnected: boolean) => void;
   cancel(): void;
 }
 
@@ -82,6 +84,16 @@ export async function* changesOf<T>(
     signal?.removeEventListener("abort", cancel);
     watch.cancel();
   }
+}
+
+/** Returns the next changes, up to the end of a revision. Returns none when the watch is over. */
+export async function wholeRevisions(watch: BackendWatch): Promise<WireChange[]> {
+  const parts = [];
+  for (let part = await watch.next(); part !== undefined; part = await watch.next()) {
+    parts.push(part);
+    if (!watch.isPartial && part.length > 0) return parts.flat();
+  }
+  return [];
 }
 
 /**

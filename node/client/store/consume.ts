@@ -1,7 +1,7 @@
 import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
 import { RESERVED_PREFIX, WATCH_LOCK_PREFIX } from "../../contract/reserved-keys.ts";
-import type { Change as WireChange, WatchRequest } from "../../contract/wire/types.ts";
-import type { BackendWatch, StoreBackend } from "./backend.ts";
+import type { WatchRequest } from "../../contract/wire/types.ts";
+import { type BackendWatch, type StoreBackend, wholeRevisions } from "./backend.ts";
 import { type Names, optionsOf, signalOf, wholeNumber } from "./checks.ts";
 import type { Lock, LockOptions } from "./contest.ts";
 import { keyRange, type Selection } from "./operations.ts";
@@ -133,16 +133,6 @@ async function* follow(watch: BackendWatch, position: SavedPosition, signal: Abo
     if (changes.length === 0) await position.pass(revision);
     else yield { resync: false, revision, changes, done: position.give(revision) };
   }
-}
-
-/** A position is a revision, so a batch cannot end within one. Empty: the watch is over. */
-async function wholeRevisions(watch: BackendWatch): Promise<WireChange[]> {
-  const parts = [];
-  for (let part = await watch.next(); part !== undefined; part = await watch.next()) {
-    parts.push(part);
-    if (!watch.isPartial && part.length > 0) return parts.flat();
-  }
-  return [];
 }
 
 function settlesWithin(work: Promise<unknown>, ms: number): Promise<boolean> {

@@ -2,6 +2,7 @@
 export type { RequestOptions } from "./backend.ts";
 export { type CampaignOptions, type ContestOptions, Leader, Leadership, Lock, type LockOptions } from "./contest.ts";
 export { Lease, type LeaseTime } from "./lease.ts";
+export { type LiveChange, LiveMap, type LiveOptions, type LiveStatus, type LiveUpdate } from "./live-map.ts";
 export type { Bytes } from "./checks.ts";
 export { op, when, type PutOptions, type RangeOptions, type Selection } from "./operations.ts";
 export { Row, type Change, type WatchedChange } from "./row.ts";

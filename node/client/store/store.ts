@@ -19,6 +19,7 @@ import { deleteIndexOf, type IndexDefinition, putIndexOf } from "./indexes.ts";
 import { consume, type ConsumedBatch, type ConsumeOptions } from "./consume.ts";
 import { assumedTtl, grantLease, Lease } from "./lease.ts";
 import { bound, contestName, CONVERTERS, lenientOptions } from "./lenient.ts";
+import { LiveMap, type LiveOptions } from "./live-map.ts";
 import { op, PUT_OPTIONS, putOf, type PutOptions, RANGE_OPTIONS, type Selection } from "./operations.ts";
 import { Places } from "./places.ts";
 import {
@@ -252,6 +253,13 @@ export abstract class KeyValueStore implements AsyncDisposable {
    */
   watch(selection: Selection, options: WatchOptions = {}): Watching {
     return watching(this.#backend, selection, options);
+  }
+
+  /** Loads the keys of a prefix into a map that stays current through reconnects, compaction and a restore. */
+  live<T>(prefix: Bytes, options: LiveOptions<T> & { decode: (row: Row) => T | Promise<T> }): Promise<LiveMap<T>>;
+  live(prefix: Bytes, options?: LiveOptions): Promise<LiveMap>;
+  live<T>(prefix: Bytes, options: LiveOptions<T> = {}): Promise<LiveMap<T>> {
+    return LiveMap.open(this.#backend, prefix, options);
   }
 
   /** Returns the keys whose value or content type differs from what it was at `fromRevision`, with both rows. */

@@ -1,0 +1,161 @@
+import { ConcordError } from "../../contract/errors.ts";
+import { type StoreBackend, wholeRevisions } from "./backend.ts";
+import { keyRange } from "./operations.ts";
+import { type Page, type PageOptions, readPage } from "./reads.ts";
+import { Row } from "./row.ts";
+import { pause } from "./timers.ts";
+
+/** The first page is a plain range, whose size in bytes the member does not limit. It limits the later pages. */
+const FIRST_PAGE_ROWS = 50;
+const PAGE_ROWS = 1000;
+const RETRY_MS = 500;
+const HEARTBEAT_MS = 5000;
+
+/** A key with its new row. The row is undefined if the key was deleted or no longer matches. */
+export interface RowChange {
+  readonly keyBytes: Uint8Array;
+  readonly row: Row | undefined;
+}
+
+/** Receives the rows of a source. The source waits for each call, so a slow decoder holds back the watch. */
+export interface LiveSink {
+  /** Receives all rows at this revision. */
+  replace(revision: number, rows: readonly Row[]): Promise<void>;
+  /** Receives the changes of one or more complete revisions, in order. */
+  apply(revision: number, changes: readonly RowChange[]): Promise<void>;
+  setConnected(isConnected: boolean): void;
+}
+
+export interface LiveQuery {
+  readonly prefix: Uint8Array;
+  /** The JSON text of the filter, or empty for all rows. */
+  readonly where: string;
+  readonly timeoutMs: number | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** Lists a prefix, watches it from there, and lists it again whenever the history in between is gone. */
+export class LiveSource {
+  readonly #backend: StoreBackend;
+  readonly #query: LiveQuery;
+  readonly #sink: LiveSink;
+  readonly #health = { isWatching: true, hasQuorum: true, hasHistory: true };
+  #revision = 0;
+
+  constructor(backend: StoreBackend, query: LiveQuery, sink: LiveSink) {
+    this.#backend = backend;
+    this.#query = query;
+    this.#sink = sink;
+  }
+
+  async load(): Promise<void> {
+    let page = await this.#read({ limit: FIRST_PAGE_ROWS });
+    const { revision } = page;
+    const rows = [...page.rows];
+    while (page.cursor !== undefined) {
+      page = await this.#read({ limit: PAGE_ROWS, cursor: page.cursor });
+      rows.push(...page.rows);
+    }
+    await this.#sink.replace(revision, rows);
+    this.#revision = revision;
+  }
+
+  /** Resolves when the signal aborts or the store closes. Rejects with the first error that a retry cannot resolve. */
+  async follow(): Promise<void> {
+    const { signal } = this.#query;
+    void this.#heartbeat();
+    while (!signal.aborted) {
+      try {
+        await this.#watch();
+        return;
+      } catch (error) {
+        if (ConcordError.is(error) && error.code === "CONCORD_STOPPED") return;
+        if (isCompacted(error)) await this.#reload();
+        else await this.#pauseAfter(error);
+      }
+    }
+  }
+
+  /**
+   * A watch is silent about writes that do not concern it, so two counts prove that none did.
+   *
+   * @param size - the number of matching rows at `revision`
+   * @returns the current revision if the matching rows are the same as at `revision`, otherwise undefined.
+   */
+  async unchangedUntil(revision: number, size: number): Promise<number | undefined> {
+    const now = await this.#read({ countOnly: true });
+    if (now.count !== size) return undefined;
+    const isOld = JSON.stringify({ modRevision: { lte: revision } });
+    const where = this.#query.where === "" ? isOld : `{"and":[${this.#query.where},${isOld}]}`;
+    const old = await this.#read({ countOnly: true, where, revision: now.revision });
+    return old.count === size ? now.revision : undefined;
+  }
+
+  async #watch(): Promise<void> {
+    const { prefix, where, signal } = this.#query;
+    const request = { ...keyRange({ prefix }), startRevision: this.#revision + 1, ...(where !== "" && { where }) };
+    const watch = this.#backend.watch({ ...request, previous: false, filterPut: false, filterDelete: false });
+    watch.onConnection = (isWatching) => this.#report({ isWatching });
+    watch.started.catch(() => undefined);
+    const cancel = (): void => watch.cancel();
+    signal.addEventListener("abort", cancel);
+    try {
+      for (;;) {
+        const changes = await wholeRevisions(watch);
+        const revision = changes.at(-1)?.row.modRevision;
+        if (revision === undefined || signal.aborted) return;
+        const rows = changes.map(({ row, match }) => ({
+          keyBytes: row.key,
+          row: row.version === 0 || match === "leave" ? undefined : new Row(row),
+        }));
+        await this.#sink.apply(revision, rows);
+        this.#revision = revision;
+      }
+    } finally {
+      signal.removeEventListener("abort", cancel);
+      cancel();
+    }
+  }
+
+  /** If this fails, the next watch is compacted too and leads here again. */
+  async #reload(): Promise<void> {
+    this.#report({ hasHistory: false });
+    try {
+      await this.load();
+      this.#report({ hasHistory: true });
+    } catch (error) {
+      await this.#pauseAfter(error);
+    }
+  }
+
+  async #pauseAfter(error: unknown): Promise<void> {
+    if (!(ConcordError.is(error) && error.retryable) && !isCompacted(error)) throw error;
+    await pause(RETRY_MS, this.#query.signal);
+  }
+
+  /**
+   * A member that is cut off from its cluster keeps its watches open. A linearizable read fails there, which also makes
+   * a client move to another member.
+   */
+  async #heartbeat(): Promise<void> {
+    const { signal } = this.#query;
+    while (await pause(this.#health.hasQuorum ? HEARTBEAT_MS : RETRY_MS, signal, { background: true })) {
+      const [read] = await Promise.allSettled([this.#read({ limit: 1, keysOnly: true, where: undefined })]);
+      this.#report({ hasQuorum: read.status === "fulfilled" });
+    }
+  }
+
+  #report(change: { isWatching: boolean } | { hasQuorum: boolean } | { hasHistory: boolean }): void {
+    this.#sink.setConnected(Object.values(Object.assign(this.#health, change)).every(Boolean));
+  }
+
+  #read(options: PageOptions): Promise<Page> {
+    const { prefix, where, timeoutMs, signal } = this.#query;
+    const defaults = { where: where === "" ? undefined : where, timeoutMs, signal };
+    return readPage(this.#backend, { prefix }, { ...defaults, ...options });
+  }
+}
+
+function isCompacted(error: unknown): boolean {
+  return ConcordError.is(error) && error.code === "CONCORD_COMPACTED";
+}
