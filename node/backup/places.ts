@@ -30,6 +30,10 @@ export async function folderOf(name: string, env: Environment, seal?: Seal): Pro
   return { ...folder, place: (rest) => ({ ...folder.place(rest), seal }) };
 }
 
+export async function isFile(name: string): Promise<boolean> {
+  return !isInBucket(name) && (await stat(name).catch(() => undefined))?.isFile() === true;
+}
+
 /** Whether a name is that of a folder: it ends with a slash, or is that of a directory. */
 export async function isFolder(name: string): Promise<boolean> {
   if (name.endsWith("/") || isInBucket(name)) return name.endsWith("/");

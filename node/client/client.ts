@@ -71,6 +71,10 @@ class RemoteBackend implements StoreBackend {
     return this.#link.current?.transport;
   }
 
+  get restores(): number {
+    return this.#link.cluster.restores;
+  }
+
   async carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendAnswer> {
     let settings = checkedOptions(options);
     const minRevision = settings.level === "eventual" ? Math.max(this.#seen, settings.minRevision ?? 0) : undefined;

@@ -26,6 +26,8 @@ export const LOCK_WAIT_MAX_MS = 60_000;
 export const CONTEST_NAME_BYTES_MAX = KEY_BYTES_MAX - 17;
 /** 0 is no lease. */
 export const LEASE_ID_PATTERN = "^(?!0{16}$)[0-9a-f]{16}$";
+/** A member rejects a request with this header if it belongs to another cluster. */
+export const CLUSTER_ID_HEADER = "concord-cluster-id";
 
 /** Longest JSON with a value in it: in base64 that has four bytes for three. */
 export function jsonBytesMax(valueBytesMax: number): number {

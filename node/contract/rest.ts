@@ -402,5 +402,10 @@ export const StoreStatus = Type.Object({
   alarms: Type.Array(Type.String()),
   valueBytesMax: Type.Integer({ description: "Maximum value size that the member accepts, in bytes" }),
   health: Type.Optional(Health),
+  retiredIds: Type.Optional(
+    Type.Array(MemberId, {
+      description: "The last 100 ids of clusters that this one was restored from, and of removed members",
+    }),
+  ),
 });
 export type StoreStatus = Static<typeof StoreStatus>;

@@ -98,7 +98,6 @@ export class Machine {
     return this.#wallTimeMs;
   }
 
-  /** The version of the state machine in force. */
   get version(): number {
     return this.#version;
   }
@@ -165,7 +164,6 @@ export class Machine {
     if (change.type === "remove") this.#store.access.delete("loginKeys", change.member);
   }
 
-  /** Members in the order of their ids. */
   members(): readonly Member[] {
     return this.#members.state.members;
   }
@@ -175,9 +173,12 @@ export class Machine {
     return this.#members.isRemoved(id);
   }
 
-  /** Empty before the founding. */
   get clusterId(): string {
     return this.#members.state.clusterId;
+  }
+
+  get retiredIds(): readonly string[] {
+    return this.#members.state.removed;
   }
 
   get clusterUid(): string {

@@ -207,7 +207,10 @@ export type NodeHeader = Pick<
 };
 
 /** Who may do what, as far as this member has applied the log. */
-export type AccessState = Pick<Machine, "access" | "permits" | "version" | "leases" | "get" | "clusterUid">;
+export type AccessState = Pick<
+  Machine,
+  "access" | "permits" | "version" | "leases" | "get" | "clusterUid" | "retiredIds"
+>;
 
 /** All methods reject with ConcordError only. Values are plain here, whatever their form in the store. */
 export interface NodeApi {

@@ -1,3 +1,4 @@
+import type { Lineage } from "../contract/wire/types.ts";
 import type { NodeApi } from "../runtime/node-api.ts";
 import { Authority } from "./access/authority.ts";
 import { Guards } from "./access/guards.ts";
@@ -30,6 +31,9 @@ export interface ServiceOptions {
   readonly clientCertAuth?: boolean;
   readonly clientCertOptional?: boolean;
 }
+
+/** A client reconnects soon after a restore, so the newest ids are enough. */
+const RETIRED_IDS_MAX = 100;
 
 /** Everything the doors may ask for, with authorisation inside. */
 export class Services {
@@ -93,6 +97,13 @@ export class Services {
   /** For the headers of answers, which need no permission. */
   header(): ReturnType<NodeApi["header"]> {
     return this.#node.header();
+  }
+
+  /** Undefined if the cluster was never restored and has removed no member. */
+  lineage(): Lineage | undefined {
+    const retiredIds = this.#node.accessState()?.retiredIds.slice(-RETIRED_IDS_MAX) ?? [];
+    if (retiredIds.length === 0) return undefined;
+    return { retiredIds, compactRevision: Math.max(0, this.#node.info().compactRevision) };
   }
 
   /** For probes, which need no permission either. */

@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 import { NO_CHALLENGE_HEADER } from "../../contract/console.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { InFlight } from "../../contract/in-flight.ts";
+import { CLUSTER_ID_HEADER } from "../../contract/rest-limits.ts";
 import type { Logger } from "../../observability/log.ts";
 import type { Services } from "../../service/services.ts";
 import type { Gateway } from "../gateway/gateway.ts";
@@ -220,11 +221,14 @@ export class HttpDoor {
     });
   }
 
-  /** @throws ConcordError for a request that is malformed or beyond a limit, whatever its path */
+  /** @throws ConcordError for a request that is malformed, beyond a limit or for another cluster, whatever its path */
   #accept(exchange: Exchange): void {
     exchange.checkLimits();
     if (exchange.request instanceof Http2Request) checkSyntax(exchange.request);
     if (!exchange.request.complete && exchange.hasBody) this.#limitBody(exchange);
+    const clusterId = exchange.request.headers[CLUSTER_ID_HEADER];
+    if (clusterId !== undefined && clusterId !== this.#services.header().clusterId)
+      throw new ConcordError("CONCORD_CLUSTER_MISMATCH", "This member belongs to another cluster. Check the endpoints");
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {

@@ -20,7 +20,9 @@ const status = endpoint({
     const { revision } = services.header();
     const { maxRequestBytes: valueBytesMax } = configuration;
     const known = monitor.health(services.info());
-    exchange.send({ ...rest, alarms: [...alarms], revision, valueBytesMax, health: known } satisfies StoreStatus);
+    const lineage = services.lineage();
+    const details = { valueBytesMax, health: known, ...(lineage && { retiredIds: [...lineage.retiredIds] }) };
+    exchange.send({ ...rest, alarms: [...alarms], revision, ...details } satisfies StoreStatus);
   },
 });
 

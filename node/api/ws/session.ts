@@ -245,7 +245,8 @@ export class Session {
     });
     const { clusterId, memberId, revision } = this.#services.header();
     const { limits } = this.#options;
-    this.#outbox.push({ type: "welcome", id: 0, version: PROTOCOL_VERSION, clusterId, memberId, revision, limits });
+    const member = { clusterId, memberId, revision, lineage: this.#services.lineage() };
+    this.#outbox.push({ type: "welcome", id: 0, version: PROTOCOL_VERSION, ...member, limits });
   }
 
   /** @throws ConcordError if the session takes no further request. */

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import type { Shipped, Shipper as Ship } from "../../backup/shipper.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, connectionOptions } from "../context.ts";
+import { millisecondsOf } from "../flag-units.ts";
 import { followersFirst, loadAdminClient } from "../followers-first.ts";
 import { SEAL_OPTION, type SealFlags, sealOf } from "../seal-options.ts";
 import { ServiceManager } from "../service-manager.ts";
@@ -51,8 +52,8 @@ async function ship(prefix: string, flags: ShipFlags, io: CommandIo): Promise<vo
     keyFile: seal?.file,
     endpoints: () => followersFirst({ ...flags, timeout: LOOK_TIMEOUT_MS }),
     open: (url) => new AdminClient(url, connectionOptions(flags, [url])),
-    wholeEveryMs: await duration("--whole-every", flags.wholeEvery),
-    keepMs: flags.keep === undefined ? Infinity : await duration("--keep", flags.keep),
+    wholeEveryMs: duration("--whole-every", flags.wholeEvery),
+    keepMs: flags.keep === undefined ? Infinity : duration("--keep", flags.keep),
     logger,
   });
   const shipped = (): Shipped | undefined => shipper.shipped();
@@ -85,9 +86,8 @@ async function serveMetrics(address: string | undefined, shipper: Ship): Promise
   });
 }
 
-async function duration(flag: string, text: string): Promise<number> {
-  const { durationMs } = await import("../../text/units.ts");
-  const ms = durationMs(text);
-  if (ms !== undefined && ms > 0) return ms;
-  throw new ConcordError("CONCORD_USAGE", `${flag} is "${text}", expected a duration like 30m or 168h`);
+/** These flags never took a plain number, and `--keep 7` as milliseconds would delete almost all of the backup. */
+function duration(flag: string, text: string): number {
+  if (!/^\d+$/.test(text)) return millisecondsOf(flag, text, 1);
+  throw new ConcordError("CONCORD_USAGE", `${flag} is "${text}", expected a duration with a unit, such as 6h or 7d`);
 }

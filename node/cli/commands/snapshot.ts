@@ -9,15 +9,16 @@ import type { FolderFacts } from "../../backup/verify.ts";
 import type { AccessSummary, RestoreAnswer } from "../../contract/admin.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { SavedBackup } from "../../contract/saved-backup.ts";
+import { durationMs } from "../../text/units.ts";
 import {
   addClientOptions,
   atAnyEndpoint,
   type ClientOptions,
   type CommandIo,
-  completeTimeMs,
   connectionOptions,
   wholeNumber,
 } from "../context.ts";
+import { pastTimeMs } from "../flag-units.ts";
 import { followersFirst, loadAdminClient } from "../followers-first.ts";
 import { addOutputOption, print, table } from "../output.ts";
 import { OVERWRITE_OPTION, type OverwriteFlags, replacingOf } from "../overwrite-option.ts";
@@ -63,9 +64,12 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
       const seal = await sealOf(options);
       const endpoints = await followersFirst(options);
       const saved = await save(file, { ...options, endpoints: endpoints.join(",") }, io, seal);
-      if (options.verify === true) await verify(file, {}, io, seal);
+      const verified = options.verify && (await verify(file, {}, io, seal));
       if (options.report !== undefined) await writeReport(options.report, saved);
-      print(io, options.output, saved, () => `Saved ${saved.bytes} bytes, SHA-256 ${saved.sha256}\n`);
+      const result = { ...saved, ...(verified && { verified: true }) };
+      print(io, options.output, result, () => `Saved ${saved.bytes} bytes, SHA-256 ${saved.sha256}\n`);
+      if (verified && options.output !== "json")
+        io.stderr(`Verified the backup of cluster ${saved.clusterId} at revision ${verified.revision}\n`);
     });
 
   registerShip(snapshot, io);
@@ -98,12 +102,12 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
     .option(...NEW_CREDENTIALS_OPTION)
     .action(async (file: string, options: RestoreFlags) => {
       const restored = await restore(file, options, io);
-      print(io, options.output, restored, () => restoredText(restored, options.newCredentials));
+      print(io, options.output, restored, () => restoredText(restored, options));
     });
 
   addTargetOptions(addClientOptions(snapshot.command("found <file>"), io))
     .description(
-      "found a new cluster at a running member that waits (--start-mode=wait), from a backup or from the URL of a member whose cluster is lost",
+      "bootstrap a new cluster at a waiting member (--start-mode=wait), from a backup or from the URL of a member whose cluster is lost",
     )
     .option("--member-id <id>", "only at the member with this id; default: the first that answers")
     .option("--member-name <name>", "only at the member with this name; default: the first that answers")
@@ -167,8 +171,8 @@ function addTargetOptions(command: Command): Command {
   return command
     .option("--to-revision <number>", "of a continuous backup: restore the state at this revision")
     .option(
-      "--to-time <RFC 3339>",
-      "of a continuous backup: restore the last state before this time; default: the newest",
+      "--to-time <time>",
+      "of a continuous backup: restore the last state before this time, or this long ago (10m); default: the newest",
     )
     .option(
       "--shipped-by <uid>",
@@ -183,20 +187,23 @@ function targetOf({ toRevision, toTime }: TargetFlags): Target | undefined {
   if (toRevision !== undefined && toTime !== undefined)
     throw new ConcordError("CONCORD_USAGE", "--to-revision and --to-time are not given together");
   if (toRevision !== undefined) return { revision: wholeNumber("--to-revision", toRevision, 1) };
-  if (toTime === undefined) return undefined;
-  const timeMs = completeTimeMs(toTime);
-  if (timeMs !== undefined) return { timeMs };
-  throw new ConcordError("CONCORD_USAGE", `--to-time is "${toTime}", expected a time like 2026-12-17T09:30:00Z`);
+  return toTime === undefined ? undefined : { timeMs: pastTimeMs("--to-time", toTime) };
 }
 
 /** A directory or prefix that is shipped to. */
 async function folderAt(
   name: string,
-  { shippedBy }: TargetFlags,
+  { shippedBy, toTime }: TargetFlags,
   { env }: CommandIo,
   seal: Seal | undefined,
 ): Promise<Folder> {
-  const folder = await (await import("../../backup/places.ts")).folderOf(name, env, seal);
+  const { folderOf, isFile } = await import("../../backup/places.ts");
+  if (await isFile(name)) {
+    const flag = toTime === undefined ? "--to-revision" : "--to-time";
+    const advice = 'Omit it, or give the directory of "concord snapshot ship"';
+    throw new ConcordError("CONCORD_USAGE", `${flag} needs a continuous backup, but "${name}" is a file. ${advice}`);
+  }
+  const folder = await folderOf(name, env, seal);
   const clusterUid = shippedBy ?? env["CONCORD_SHIPPED_BY"] ?? "";
   return clusterUid === "" ? folder : (await import("../../backup/owner.ts")).shippedBy(folder, clusterUid);
 }
@@ -339,6 +346,12 @@ async function restore(file: string, flags: RestoreFlags, io: CommandIo): Promis
   const { name, dataDir, initialMembers, initialClusterToken, clusterUid } = configurationFrom(flags, io.env);
   if (initialMembers.length === 0)
     throw new ConcordError("CONCORD_USAGE", "A member that is restored does not wait: --start-mode is static for it");
+  const { toTime = "" } = flags;
+  if (initialMembers.length > 1 && durationMs(toTime) !== undefined) {
+    const time = new Date(pastTimeMs("--to-time", toTime)).toISOString();
+    const message = `--to-time ${toTime} would be a different time for each member. Give all of them --to-time=${time}`;
+    throw new ConcordError("CONCORD_USAGE", message);
+  }
   const from = await sourceOf(file, flags, io);
   if ("chain" in from && initialMembers.length > 1 && targetOf(flags) === undefined)
     throw new ConcordError(
@@ -387,7 +400,7 @@ function accessLines(access: AccessSummary | undefined, newCredentials: boolean)
   if (access === undefined || access.users === 0) return [];
   const lines = [
     `Access is restored (${accessText(access)}). All logins have ended`,
-    "Users, roles and issuers are as in the backup: take away again what was taken away after it",
+    "Users, roles and issuers are as in the backup: repeat any revocations made since",
   ];
   if (newCredentials) lines.push("All passwords and API tokens were dropped");
   else if (access.passwords + access.tokens > 0)
@@ -402,10 +415,10 @@ function foundedText({ name, clusterId, revision, access }: RestoreAnswer, newCr
   return `${lines.join("\n")}\n`;
 }
 
-function restoredText(restored: Restored, newCredentials = false): string {
+function restoredText(restored: Restored, { newCredentials, revisionBump }: RestoreFlags): string {
   const { dataDir, clusterId, revision, keys, leases, access, rootToken, memberId, members } = restored;
   const lines = [`Restored ${keys} keys and ${leases} leases at revision ${revision} to "${dataDir}"`];
-  lines.push(`Cluster ${clusterId}, this member is ${memberId}`, ...accessLines(access, newCredentials));
+  lines.push(`Cluster ${clusterId}, this member is ${memberId}`, ...accessLines(access, newCredentials ?? false));
   if (rootToken !== undefined) {
     const { member, file = `the file root-token in the data directory of "${member}"` } = rootToken;
     lines.push(`Once the cluster runs, a new token of root is in ${file}`);
@@ -414,5 +427,10 @@ function restoredText(restored: Restored, newCredentials = false): string {
     lines.push(
       `Restore the other ${members.length - 1} members from the same file with the same options, then start all`,
     );
+  lines.push(
+    Number(revisionBump) === 0
+      ? "Revisions were not raised, so restart all programs that used the old cluster"
+      : "Running clients of the old cluster continue at the same addresses. Their watches end as compacted, and they lose their locks",
+  );
   return `${lines.join("\n")}\n`;
 }

@@ -36,6 +36,8 @@ export class Attempts implements Disposable {
   /** Sent, and not answered. */
   #open = false;
   #uncertain: ConcordError | undefined;
+  /** The number of restores that the client had followed at the previous attempt. */
+  #restores = 0;
 
   constructor(request: SessionRequest, settings: RequestSettings, sessionOf: () => WriteSession) {
     this.#request = request;
@@ -49,10 +51,19 @@ export class Attempts implements Disposable {
     return this.#isNumbered || this.#settings.idempotencyKey !== undefined || !takesKey(this.#request);
   }
 
-  /** @throws ConcordError when nobody waits any more: then it is not sent. */
-  check(deadline: Deadline): void {
+  /**
+   * @param restores - the number of restores that the client has followed
+   * @throws ConcordError if the next attempt must not be sent.
+   */
+  check(deadline: Deadline, restores: number): void {
     const error = deadline.error;
     if (error !== undefined) throw this.failure(error);
+    // A restored cluster may have the effect of the write, but not its number or key, so it would apply it again.
+    if (this.#uncertain !== undefined && restores !== this.#restores && takesKey(this.#request)) {
+      const message = `The cluster was restored before it responded to a ${this.#request.type}. Read the key to see whether the write was applied`;
+      throw new ConcordError("CONCORD_OUTCOME_UNKNOWN", message, { cause: this.#uncertain });
+    }
+    this.#restores = restores;
   }
 
   /** Starts an attempt. @returns its settings */

@@ -8,6 +8,7 @@ import { WireWriter } from "../../contract/wire/fields.ts";
 import { PROTOCOL_VERSION, writeClientMessage } from "../../contract/wire/requests.ts";
 import type {
   ClientMessage,
+  Lineage,
   RequestSettings,
   ServerMessage,
   SessionRequest,
@@ -128,6 +129,10 @@ export class SessionConnection implements MemberConnection {
 
   get clusterId(): string {
     return this.#welcome.clusterId;
+  }
+
+  get lineage(): Lineage | undefined {
+    return this.#welcome.lineage;
   }
 
   request(

@@ -1,8 +1,10 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { isRefusal, provesNobody } from "../refusals.ts";
 import type { BackendOptions } from "../store/backend.ts";
+import { pause } from "../store/timers.ts";
 import type { AnswerMessage, SessionRequest } from "../../contract/wire/types.ts";
 import { AGAIN, Attempts, ELSEWHERE } from "./attempts.ts";
+import { ClusterIdentity } from "./cluster-identity.ts";
 import { Deadline } from "./deadline.ts";
 import { errorOf, type MemberConnection } from "./member-connection.ts";
 import { WriteSession } from "./write-session.ts";
@@ -22,6 +24,7 @@ export interface LinkOptions {
 }
 
 const BACKOFF_MS = 25;
+const CLUSTER_POLL_MS = 250;
 /** What a retry is given at least for its answer; of a short timeout, a fifth. */
 const ANSWER_MS = 250;
 /** Longest that a member works on a request. */
@@ -32,12 +35,12 @@ const REQUEST_TIMEOUT_MAX_MS = 60_000;
  * without harm is sent again until its time is over: reads, and writes that have a number or a key.
  */
 export class SessionLink {
+  readonly cluster = new ClusterIdentity();
   readonly #options: LinkOptions;
   #current: MemberConnection | undefined;
   #dialing: Promise<MemberConnection> | undefined;
   #waiting = 0;
   #next: number;
-  #clusterId = "";
   /** Usually one. A write that waits a long time does not block later ones: they use another session. */
   readonly #writeSessions: WriteSession[] = [];
   /** When something was last done that needs more than one member, and since when it is tried in vain. */
@@ -65,7 +68,7 @@ export class SessionLink {
       // A retry that the deadline cuts off would turn a write that has certainly failed into one of unknown outcome.
       while (last?.code === "CONCORD_NO_LEADER" && deadline.leftMs < Math.min(ANSWER_MS, timeoutMs / 5))
         await this.#pause(deadline, 0, attempts, last);
-      attempts.check(deadline);
+      attempts.check(deadline, this.cluster.restores);
       const sent = connection.request(request, () => {
         if (deadline.error !== undefined) return undefined;
         return attempts.next(Math.max(1, Math.min(deadline.leftMs, timeoutMs, REQUEST_TIMEOUT_MAX_MS)));
@@ -80,6 +83,7 @@ export class SessionLink {
         throw attempts.failure(reasonOf(error, last));
       }
       if (outcome?.type === "answer") {
+        this.cluster.saw(outcome.revision);
         if (options.level !== "eventual") {
           this.#doneAt = performance.now();
           this.#stuckSince = undefined;
@@ -185,6 +189,7 @@ export class SessionLink {
           this.#check(connection);
           this.#current = connection;
           this.#lastFailure = undefined;
+          if (connection.clusterId === "") void this.#awaitCluster(connection);
           return connection;
         } catch (error) {
           if (!ConcordError.is(error) || provesNobody(error.code)) throw error;
@@ -201,20 +206,25 @@ export class SessionLink {
     }
   }
 
-  /** Revisions of another cluster mean nothing here. */
   #check(connection: MemberConnection): void {
-    const { clusterId } = connection;
-    if (this.#closed !== undefined) {
-      connection.close(this.#closed);
-      throw this.#closed;
-    }
-    if (clusterId === "") return;
-    if (this.#clusterId === "") this.#clusterId = clusterId;
-    if (this.#clusterId === clusterId) return;
-    const message = `${connection.url} belongs to the cluster ${clusterId}, expected ${this.#clusterId}`;
-    const error = new ConcordError("CONCORD_CLUSTER_MISMATCH", message);
+    const error = this.#closed ?? this.cluster.admit(connection);
+    if (error === undefined) return;
     connection.close(error);
     throw error;
+  }
+
+  /** A member that is still bootstrapping has no cluster id yet. Without one, the client could not notice a restore. */
+  async #awaitCluster(connection: MemberConnection): Promise<void> {
+    while ((await pause(CLUSTER_POLL_MS, this.#stop.signal, { background: true })) && connection.open) {
+      const outcome = await connection.request({ type: "status" }, () => ({})).outcome;
+      const status = outcome?.type === "answer" && outcome.reply.type === "status" ? outcome.reply.status : undefined;
+      if (status === undefined || status.clusterId === "") continue;
+      this.cluster.admit({ url: connection.url, clusterId: status.clusterId });
+      // A connection over REST sends the id that it was opened with, so it has to be replaced.
+      if (connection.transport === "rest")
+        this.leave(connection, new ConcordError("CONCORD_UNREACHABLE", `${connection.url} has joined a cluster`));
+      return;
+    }
   }
 
   readonly #writeSession = (): WriteSession => {

@@ -2,6 +2,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import type {
   AnswerMessage,
   ErrorMessage,
+  Lineage,
   RequestSettings,
   ServerMessage,
   SessionRequest,
@@ -33,6 +34,7 @@ export interface MemberConnection {
   readonly transport: Transport;
   /** 16 hex digits; empty while the member belongs to none. */
   readonly clusterId: string;
+  readonly lineage?: Lineage | undefined;
   readonly open: boolean;
   /** @param settings - asked for when the request is sent, which may be later. Undefined: nobody waits for it any more. */
   request(

@@ -128,14 +128,14 @@ export class RemoteWatch implements BackendWatch {
         this.#resume(RESUME_MS);
         return;
       case "watching":
-        if (this.#next === 0) this.#next = message.revision + 1;
+        if (this.#next === 0) this.#advance(message.revision);
         this.#hasStarted = true;
         this.#begun(this.#next);
         this.onConnection?.(true);
         return;
       case "progress":
         this.#warnOfUnread(message.unread);
-        this.#next = Math.max(this.#next, message.revision + 1);
+        this.#advance(message.revision);
         return;
       case "changes":
         for (const change of message.changes) this.#partial.push(change);
@@ -160,10 +160,15 @@ export class RemoteWatch implements BackendWatch {
     }
   }
 
+  #advance(revision: number): void {
+    this.#next = Math.max(this.#next, revision + 1);
+    this.#link.cluster.saw(revision);
+  }
+
   #deliver(connection: MemberConnection, revision: number): void {
     const batch = this.#partial;
     this.#partial = [];
-    this.#next = revision + 1;
+    this.#advance(revision);
     if (batch.length === 0) return;
     this.#queue.push(batch);
     this.#queuedBytes += sizeOf(batch);

@@ -6,8 +6,14 @@ import type { ConnectionSettings } from "./connection-settings.ts";
 import { type Call, collect, HttpConnection, neverSent } from "../http-connection.ts";
 import { PatientTimeout } from "../patient-timeout.ts";
 import type { StoreStatus } from "../../contract/rest.ts";
-import { jsonBytesMax, requestTooLarge } from "../../contract/rest-limits.ts";
-import type { ErrorMessage, RequestSettings, SessionRequest, WatchRequest } from "../../contract/wire/types.ts";
+import { CLUSTER_ID_HEADER, jsonBytesMax, requestTooLarge } from "../../contract/rest-limits.ts";
+import type {
+  ErrorMessage,
+  Lineage,
+  RequestSettings,
+  SessionRequest,
+  WatchRequest,
+} from "../../contract/wire/types.ts";
 import { eventMessages } from "./event-messages.ts";
 import { type MemberConnection, type RequestOutcome, unreachable, type WatchListener } from "./member-connection.ts";
 import { freshnessOf, replyOf, replyOfNothing } from "./rest-answer.ts";
@@ -27,6 +33,7 @@ export class RestConnection implements MemberConnection {
   readonly url: string;
   readonly transport = "rest";
   readonly clusterId: string;
+  readonly lineage: Lineage | undefined;
   readonly #valueBytesMax: number;
   readonly #silenceMs: number;
   readonly #tls: ConnectionSettings["tls"];
@@ -44,6 +51,7 @@ export class RestConnection implements MemberConnection {
   private constructor(url: string, status: StoreStatus, http: HttpConnection, settings: ConnectionSettings) {
     this.url = url;
     this.clusterId = status.clusterId;
+    this.lineage = status.retiredIds && { retiredIds: status.retiredIds, compactRevision: status.compactRevision };
     this.#valueBytesMax = status.valueBytesMax;
     this.#silenceMs = settings.silenceMs;
     this.#http = http;
@@ -137,7 +145,7 @@ export class RestConnection implements MemberConnection {
     while (this.#beginnings.size > 0) await Promise.all(this.#beginnings);
     const current = signal.aborted ? undefined : settings();
     if (current === undefined) return undefined;
-    const call = callOf(request, current);
+    const call = this.#pinned(callOf(request, current));
     if (this.#isTooLarge(call)) return refusal(id, requestTooLarge("The request", this.#valueBytesMax));
     const waits = request.type === "lock" || request.type === "campaign";
     let status: number;
@@ -159,9 +167,18 @@ export class RestConnection implements MemberConnection {
     }
     const error = problemError(status, body, this.url);
     if (error === undefined) return this.#strange(id, status);
+    // The request was not executed. The next connection shows whether the client can follow this cluster.
+    if (error.code === "CONCORD_CLUSTER_MISMATCH") return refusal(id, unreachable(this.url, error));
     const reply = replyOfNothing(request, error.code);
     if (reply === undefined) return refusal(id, blameOlderMember(error, this.url));
     return { type: "answer", id, revision: 0, reply, replayed: false, freshness: undefined };
+  }
+
+  /** Each request may open a new socket, and another cluster may have taken over the address since the last one. */
+  #pinned(call: Call): Call {
+    return this.clusterId === ""
+      ? call
+      : { ...call, headers: { ...call.headers, [CLUSTER_ID_HEADER]: this.clusterId } };
   }
 
   /** The member would end the connection while the request is still being sent, and its answer might not be heard. */
@@ -197,11 +214,12 @@ export class RestConnection implements MemberConnection {
       this.#silenceMs,
     ).unref();
     try {
-      const answer = await this.#unlimited.send(watchCallOf(watch), signal);
+      const answer = await this.#unlimited.send(this.#pinned(watchCallOf(watch)), signal);
       if (answer.statusCode >= 400) {
         const body = (await collect(answer.body)).toString("utf8");
         const error = problemError(answer.statusCode, body, this.url);
         if (error === undefined) throw new Error(`HTTP status ${answer.statusCode} instead of a watch`);
+        if (error.code === "CONCORD_CLUSTER_MISMATCH") throw error;
         this.#tellEnd(id, refusal(id, blameOlderMember(error, this.url)));
         return;
       }

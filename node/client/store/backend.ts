@@ -50,6 +50,8 @@ export interface BackendWatch {
 export interface StoreBackend {
   /** `OWNED` if the caller may keep the bytes of the rows that a range or a query returns. */
   readonly rows?: typeof OWNED;
+  /** The number of restores of the cluster that a client has followed. */
+  readonly restores?: number;
   /** @throws ConcordError */
   carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendAnswer>;
   /** Begins before it returns, or before any request that is made later. */

@@ -2,7 +2,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import type { KeyRange } from "../../contract/wire/types.ts";
 import { ask, changesOf, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
 import { type LeaderSeen, leaders } from "./leaders.ts";
-import { grantLease, type Lease } from "./lease.ts";
+import { checkNotRestored, grantLease, type Lease } from "./lease.ts";
 import { type Bytes, bytesOf, isSignal, leaseIdOf, type Names, objectOf, textOf, unexpected } from "./checks.ts";
 import { type Converters, ignored, lenientOptions, numeric } from "./lenient.ts";
 import type { Places } from "./places.ts";
@@ -194,6 +194,7 @@ export async function contend(
   const endsAt = performance.now() + waitMs;
   // Granted without the signal: if the caller aborts meanwhile, the lease is revoked below.
   const lease = given ?? (await grantLease(backend, ttlSeconds));
+  const { restores } = backend;
   const over = new AbortController();
   // When this fails, so does the wait.
   if (given === undefined) lease.keepAlive(over.signal).catch(() => undefined);
@@ -206,6 +207,7 @@ export async function contend(
       const request = { ...wish, name, lease: lease.id, ttlSeconds: 0, waitMs: stepMs, keepPlace };
       try {
         const { reply } = await ask(backend, request.type, request, { signal, timeoutMs: stepMs + ANSWER_MS });
+        if (given === undefined) checkNotRestored(backend, restores);
         return { name, lease, ownLease: given === undefined, key: reply.key, fencingToken: reply.fencingToken };
       } catch (error) {
         if (!keepPlace || !passes(error)) throw error;

@@ -31,6 +31,18 @@ export function renewalPeriodMs(ttlSeconds: number): number {
   return Math.min((ttlSeconds * 1000) / RENEWALS_PER_TTL, RENEWAL_PERIOD_MS_MAX);
 }
 
+/**
+ * A restored cluster can have a lease without the keys that were attached after the backup, such as that of a lock.
+ * Keeping the lease would hide their loss.
+ *
+ * @param restores - `backend.restores` when the lease was granted
+ */
+export function checkNotRestored(backend: StoreBackend, restores: number | undefined): void {
+  if (backend.restores === restores) return;
+  const message = "The cluster was restored, so the lease may have lost its keys. Grant a new one and write them again";
+  throw new ConcordError("CONCORD_LEASE_NOT_FOUND", message);
+}
+
 /** A lease's remaining and granted TTL. */
 export interface LeaseTime {
   readonly ttlSeconds: number;
@@ -45,9 +57,11 @@ export class Lease implements AsyncDisposable {
   /** TTL in seconds; each renewal restarts it. */
   readonly ttlSeconds: number;
   readonly #backend: StoreBackend;
+  readonly #restores: number | undefined;
 
   constructor(backend: StoreBackend, id: bigint, ttlSeconds: number) {
     this.#backend = backend;
+    this.#restores = backend.restores;
     this.id = id;
     this.ttlSeconds = ttlSeconds;
   }
@@ -55,11 +69,13 @@ export class Lease implements AsyncDisposable {
   /**
    * Renews the lease, restarting its full TTL.
    *
-   * @throws ConcordError `CONCORD_LEASE_NOT_FOUND` when it has ended.
+   * @throws ConcordError `CONCORD_LEASE_NOT_FOUND` if it has ended, or if the cluster was restored since it was granted.
    */
   async renew(options: RequestOptions = {}): Promise<void> {
     const settings = lenientOptions("renew", options, REQUEST_OPTIONS);
+    checkNotRestored(this.#backend, this.#restores);
     const { reply } = await this.#backend.carryOut({ type: "leaseKeepAlive", id: this.id }, settings);
+    checkNotRestored(this.#backend, this.#restores);
     if (reply.type !== "leaseKeepAlive" || reply.ttlSeconds === 0) throw new ConcordError("CONCORD_LEASE_NOT_FOUND");
   }
 

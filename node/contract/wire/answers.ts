@@ -66,6 +66,8 @@ export function writeServerMessage(writer: WireWriter, message: ServerMessage): 
         fields.number(1, message.version).id(2, idOf(message.clusterId)).id(3, idOf(message.memberId));
         fields.number(4, message.revision).number(5, message.limits.frameBytesMax);
         fields.number(6, message.limits.requestsMax).number(7, message.limits.watchesMax);
+        for (const retired of message.lineage?.retiredIds ?? []) fields.id(8, idOf(retired));
+        fields.number(9, message.lineage?.compactRevision ?? 0);
         return;
       case "watching":
       case "progress":
@@ -217,8 +219,9 @@ export function decodeServerMessages(frame: Uint8Array): readonly ServerMessage[
 }
 
 function readWelcome(fields: WireReader, id: number): ServerMessage {
-  let [version, revision, frameBytesMax, requestsMax, watchesMax] = [0, 0, 0, 0, 0];
+  let [version, revision, frameBytesMax, requestsMax, watchesMax, compactRevision] = [0, 0, 0, 0, 0, 0];
   let [clusterId, memberId] = ["", ""];
+  const retiredIds: string[] = [];
   while (fields.next()) {
     if (fields.tag === 1) version = fields.number();
     else if (fields.tag === 2) clusterId = idText(fields.id());
@@ -227,10 +230,13 @@ function readWelcome(fields: WireReader, id: number): ServerMessage {
     else if (fields.tag === 5) frameBytesMax = fields.number();
     else if (fields.tag === 6) requestsMax = fields.number();
     else if (fields.tag === 7) watchesMax = fields.number();
+    else if (fields.tag === 8) retiredIds.push(idText(fields.eachId()));
+    else if (fields.tag === 9) compactRevision = fields.number();
     else fields.unknown();
   }
   const limits = { frameBytesMax, requestsMax, watchesMax };
-  return { type: "welcome", id, version, clusterId, memberId, revision, limits };
+  const lineage = retiredIds.length > 0 && { lineage: { retiredIds, compactRevision } };
+  return { type: "welcome", id, version, clusterId, memberId, revision, limits, ...lineage };
 }
 
 function readError(fields: WireReader, id: number): ServerMessage {

@@ -309,6 +309,13 @@ export interface Change {
 export const WATCH_ENDS = ["cancelled", "compacted", "slow", "stopped"] as const;
 export type WatchEnd = (typeof WATCH_ENDS)[number];
 
+/** Lets a client recognize a restore of its cluster. */
+export interface Lineage {
+  /** The ids of the clusters that this one was restored from, and of removed members. Never empty. */
+  readonly retiredIds: readonly string[];
+  readonly compactRevision: number;
+}
+
 /** What a server allows a session. */
 export interface SessionLimits {
   readonly frameBytesMax: number;
@@ -326,6 +333,7 @@ export type ServerMessage =
       readonly memberId: string;
       readonly revision: number;
       readonly limits: SessionLimits;
+      readonly lineage?: Lineage | undefined;
     }
   | {
       readonly type: "answer";

@@ -144,7 +144,8 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_TRANSFER_FAILED: "",
       CONCORD_BAD_LEADER_TRANSFEREE: "The member that should lead has no vote, or is not a member.",
       CONCORD_ALREADY_FOUNDED: "",
-      CONCORD_CLUSTER_MISMATCH: "The member belongs to another cluster.",
+      CONCORD_CLUSTER_MISMATCH:
+        "The member belongs to another cluster. See [Clients after a restore](backups.md#clients-after-a-restore).",
       CONCORD_DOWNGRADE_VERSION_FORMAT: "",
       CONCORD_DOWNGRADE_TARGET_INVALID: "There is no version of the data to go back to.",
     },

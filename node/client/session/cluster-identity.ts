@@ -1,0 +1,52 @@
+import { ConcordError } from "../../contract/errors.ts";
+import type { MemberConnection } from "./member-connection.ts";
+
+/** The revision of an empty store. */
+const FIRST_REVISION = 1;
+
+/** Keeps a client with its cluster, and moves it on to a cluster that was restored from that one (`adr/0048`). */
+export class ClusterIdentity {
+  /** The ids of the clusters that the client has used. The last one is current. */
+  readonly #used: string[] = [];
+  #revisionSeen = 0;
+
+  /** The number of restores that the client has followed. */
+  get restores(): number {
+    return Math.max(0, this.#used.length - 1);
+  }
+
+  /** Records a revision that the program may know. */
+  saw(revision: number): void {
+    if (revision > this.#revisionSeen) this.#revisionSeen = revision;
+  }
+
+  /** Returns the reason why the client must not use this member. Otherwise its cluster is the current one from now on. */
+  admit({
+    url,
+    clusterId,
+    lineage,
+  }: Pick<MemberConnection, "url" | "clusterId" | "lineage">): ConcordError | undefined {
+    const current = this.#used.at(-1) ?? "";
+    if (clusterId === current) return undefined;
+    // Any cluster could be bootstrapped at this member while the connection is open.
+    if (clusterId === "") return new ConcordError("CONCORD_WAITING", `${url} belongs to no cluster yet`);
+    const mismatch = `${url} belongs to the cluster ${clusterId}, expected ${current}`;
+    // This error is retryable, because the members of the restored cluster may only be down for a moment.
+    if (this.#used.includes(clusterId))
+      return new ConcordError("CONCORD_UNREACHABLE", `${mismatch}, which replaced it in a restore. Stop that member`);
+    if (current !== "") {
+      if (lineage?.retiredIds.some((id) => this.#used.includes(id)) !== true) {
+        const advice = "Check the endpoints. If the cluster was replaced on purpose, restart this program";
+        return new ConcordError("CONCORD_CLUSTER_MISMATCH", `${mismatch} or a restore of it. ${advice}`);
+      }
+      // Every watch must end as compacted, even one that resumes at the revision after the newest that was seen.
+      if (this.#revisionSeen > FIRST_REVISION && lineage.compactRevision <= this.#revisionSeen + 1) {
+        const cause = `It was restored with revisions that this client has already seen (up to ${this.#revisionSeen})`;
+        const advice = "Restart this program, or restore with a larger --revision-bump";
+        return new ConcordError("CONCORD_CLUSTER_MISMATCH", `${mismatch}. ${cause}. ${advice}`);
+      }
+    }
+    this.#used.push(clusterId);
+    return undefined;
+  }
+}
