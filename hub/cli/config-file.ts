@@ -1,6 +1,6 @@
 import { dirname, resolve } from "node:path";
 import { FAILSAFE_SCHEMA, loadAll, mergeTag, nullCoreTag, YAMLException } from "js-yaml";
-import { suggestion } from "../../node/config/suggestion.ts";
+import { suggestion } from "../../node/text/suggestion.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import type { HubConfig } from "../server.ts";
 import { readSecret, readText } from "./options.ts";

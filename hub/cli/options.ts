@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { CommandIo } from "../../node/cli/context.ts";
-import { suggestion } from "../../node/config/suggestion.ts";
+import { suggestion } from "../../node/text/suggestion.ts";
 import { SERVICE_VARIABLES } from "../../node/config/service-variables.ts";
 import { readBoolean } from "../../node/config/values.ts";
 import { ConcordError } from "../../node/contract/errors.ts";

@@ -14,7 +14,7 @@ import { ConcordError } from "../contract/errors.ts";
 import { decodeText } from "../text/file-text.ts";
 import { EXPERIMENTAL, type Given, OTHER_ETCD_FLAGS } from "./etcd-flags.ts";
 import { flagName, SETTING_NAMES, settingSchema, type SettingName } from "./schema.ts";
-import { suggestion } from "./suggestion.ts";
+import { suggestion } from "../text/suggestion.ts";
 
 /** What a configuration file says. A key without a value says nothing, as in etcd. */
 export interface SettingsFile {

@@ -20,7 +20,7 @@ import {
   type Settings,
 } from "./schema.ts";
 import { SERVICE_VARIABLES } from "./service-variables.ts";
-import { suggestion } from "./suggestion.ts";
+import { suggestion } from "../text/suggestion.ts";
 import { BadValue, mostAllowed, parseSetting } from "./values.ts";
 
 /** What the loader asks the machine for; tests give their own. */

@@ -82,12 +82,20 @@ const MISTAKES: readonly (readonly [call: string, run: (store: Loose) => unknown
   [
     "txn({ success: [put] })",
     (s) => s.txn({ success: [op.put("a", "1")] }),
-    'The txn has no "success" (an array), expected if, then, else',
+    'The txn does not accept "success" (an array). Expected if, then, else',
   ],
   ["txn([put])", (s) => s.txn([op.put("a", "1")]), "The txn is an array, expected { if, then, else }"],
-  ["a where in a selection", (s) => s.delete({ prefix: "", where: {} }), 'The selection has no "where" (an object)'],
-  ["a where for op.delete", () => (op as Loose).delete({ prefix: "" }, { where: {} }), 'op.delete has no "where"'],
-  ["merge with { ttl }", (s) => s.merge("a", {}, { ttl: 1 }), 'merge has no "ttl" (1)'],
+  [
+    "a where in a selection",
+    (s) => s.delete({ prefix: "", where: {} }),
+    'The selection does not accept "where" (an object)',
+  ],
+  [
+    "a where for op.delete",
+    () => (op as Loose).delete({ prefix: "" }, { where: {} }),
+    'op.delete does not accept "where"',
+  ],
+  ["merge with { ttl }", (s) => s.merge("a", {}, { ttl: 1 }), 'merge does not accept "ttl" (1); did you mean ttlMs?'],
   [
     "a lease id in hex",
     (s) => s.put("a", "1", { lease: "694d7f3c00000001" }),

@@ -99,7 +99,7 @@ describe.each(["embedded", "session", "rest"] as const)("%s", (transport) => {
     const options = { [`ttl_${transport}`]: "s3cret" };
     for (const value of ["1", "2"]) await store.put("w", value, options);
     expect(warnings.take()).toEqual([
-      `put has no "ttl_${transport}", so it was ignored. Expected ttlMs, contentType, lease, idempotencyKey, compress, signal, timeoutMs, where`,
+      `put does not accept "ttl_${transport}", so it was ignored. Expected ttlMs, contentType, lease, idempotencyKey, compress, signal, timeoutMs, where, ifRevision, ifAbsent`,
     ]);
   });
 

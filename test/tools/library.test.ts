@@ -57,7 +57,9 @@ test("every option is in the manual, by its name", async () => {
     const said = await Promise.resolve()
       .then(call)
       .then(String, (error: unknown) => (error as Error).message);
-    const options = /has no "\?".* expected (.*)$/i.exec(warnings.take()[0] ?? said)?.[1]?.split(", ") ?? [said];
+    const options = /does not accept "\?".* expected (.*)$/i.exec(warnings.take()[0] ?? said)?.[1]?.split(", ") ?? [
+      said,
+    ];
     expect(options.filter((name) => !NAMED.has(name))).toEqual([]);
   }
 });

@@ -26,6 +26,7 @@ import {
   type WatchRequest,
 } from "../../contract/wire/types.ts";
 import type { BackendOptions } from "./backend.ts";
+import { alternatives } from "./option-names.ts";
 import { convertedTo } from "./warnings.ts";
 import { utf8Of } from "./row.ts";
 
@@ -86,8 +87,8 @@ export function knownOf<T extends object>(what: string, given: T, names: Names<T
 }
 
 export function unknownName(what: string, name: string, value: unknown, names: object): ConcordError {
-  const known = Object.keys(names).join(", ");
-  return new ConcordError("CONCORD_INVALID_ARGUMENT", `${what} has no "${name}" (${shown(value)}), expected ${known}`);
+  const message = `${what} does not accept "${name}" (${shown(value)})${alternatives(name, names)}`;
+  return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
 }
 
 /** Those of another realm too, such as a test's. */

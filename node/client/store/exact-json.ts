@@ -11,10 +11,15 @@ const EXPECTED = "a string, a finite number, a bigint, a boolean, null, an array
  *
  * @param name - of the argument, for the message
  * @param options.safeNumbersOnly - rejects a number beyond ±(2^53 − 1), which JavaScript may already have rounded
+ * @param options.isDocument - for a value that `JSON.parse` will read back: leaves out undefined fields and calls `toJSON`,
+ * as `JSON.stringify` does, and rejects a bigint
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` with the place
  */
-export function exactJson(name: string, whole: unknown, { safeNumbersOnly = false } = {}): string {
-  const write = (value: unknown, place: string, depth: number): string => {
+export function exactJson(name: string, whole: unknown, { safeNumbersOnly = false, isDocument = false } = {}): string {
+  const write = (given: unknown, place: string, depth: number): string => {
+    const value = isDocument && hasToJson(given) ? given.toJSON() : given;
+    if (typeof value === "bigint" && isDocument)
+      throw unexpected(place, value, "a number or a string: JSON has no bigint");
     if (typeof value === "bigint") return String(value);
     if (safeNumbersOnly && Number.isFinite(value) && Math.abs(value as number) > Number.MAX_SAFE_INTEGER)
       throw unexpected(place, value, "a number within ±(2^53 − 1), or a bigint such as 9007199254740993n");
@@ -25,13 +30,18 @@ export function exactJson(name: string, whole: unknown, { safeNumbersOnly = fals
     // Unlike `map`, `from` visits the holes of an array.
     if (Array.isArray(value))
       return `[${Array.from(value, (each, at) => write(each, `${place}[${at}]`, depth + 1)).join(",")}]`;
-    const members = membersOf(value, place).map(([member, each]) => {
+    const members = membersOf(value, place).flatMap(([member, each]) => {
+      if (isDocument && each === undefined) return [];
       const quoted = JSON.stringify(member);
       return `${quoted}:${write(each, `${place}[${quoted}]`, depth + 1)}`;
     });
     return `{${members.join(",")}}`;
   };
   return write(whole, name, 0);
+}
+
+function hasToJson(value: unknown): value is { toJSON(): unknown } {
+  return typeof (value as { readonly toJSON?: unknown } | null | undefined)?.toJSON === "function";
 }
 
 function membersOf(value: object, place: string): readonly (readonly [string, unknown])[] {

@@ -4,6 +4,7 @@ export { type CampaignOptions, type ContestOptions, Leader, Leadership, Lock, ty
 export { Lease, type LeaseTime } from "./lease.ts";
 export { type LiveChange, LiveMap, type LiveOptions, type LiveStatus, type LiveUpdate } from "./live-map.ts";
 export type { Bytes } from "./checks.ts";
+export type { ConditionOptions } from "./conditions.ts";
 export { op, when, type PutOptions, type RangeOptions, type Selection } from "./operations.ts";
 export { Row, type Change, type WatchedChange } from "./row.ts";
 export { KeyValueStore, type History, type HistoryOptions } from "./store.ts";
@@ -12,6 +13,20 @@ export type { ConsumedBatch, ConsumeOptions } from "./consume.ts";
 export type { Diff, Difference, DiffOptions, Reverted, RevertOptions } from "./differences.ts";
 export type { Folder, FolderEntry, FolderOptions, SubFolder } from "./folder.ts";
 export type { IndexDefinition } from "./indexes.ts";
+export type {
+  JsonChange,
+  JsonEntry,
+  JsonListOptions,
+  JsonPutOptions,
+  JsonUpdated,
+  JsonView,
+  JsonWatching,
+  JsonWatchOptions,
+  MergePatch,
+} from "./json-view.ts";
+export type { AddOptions, FailedJob, Queue } from "./queue.ts";
+export type { Job, JobHandler, WorkOptions } from "./queue-worker.ts";
+export type { SchemaIssue, SchemaOption, StandardSchema, TypeBoxValidator } from "./schema.ts";
 export type { CountOptions, ListOptions, Page, PageOptions, QueryOptions } from "./reads.ts";
 export type { CutOption, ReadMode, WriteOptions } from "./settings.ts";
 export type { Updated, UpdateOptions, Updater } from "./update.ts";

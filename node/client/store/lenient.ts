@@ -4,6 +4,7 @@
  */
 import { READ_LEVELS, SORT_ORDERS, SORT_TARGETS } from "../../contract/wire/types.ts";
 import { isBytes, type Names, unknownName } from "./checks.ts";
+import { alternatives } from "./option-names.ts";
 import { convertedTo, warnOnce } from "./warnings.ts";
 
 /** Returns a valid value unchanged, and undefined for one that is ignored. It is never called with undefined. */
@@ -129,9 +130,9 @@ export function warnOfOthers(what: string, given: object, names: Readonly<Record
     hasOthers = true;
     const value = (given as Readonly<Record<string, unknown>>)[name];
     if (value === undefined) continue;
-    const known = Object.keys(names).join(", ");
     if (LIKE_WHERE.test(name)) throw unknownName(what, name, value, names);
-    warnOnce(`${what} has no "${name.slice(0, NAME_SHOWN_MAX)}", so it was ignored. Expected ${known}`);
+    const shortName = name.slice(0, NAME_SHOWN_MAX);
+    warnOnce(`${what} does not accept "${shortName}", so it was ignored${alternatives(shortName, names)}`);
   }
   return hasOthers;
 }

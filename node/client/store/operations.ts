@@ -129,9 +129,10 @@ export const op = {
   }),
   get: (selection: Selection, options: RangeOptions = {}): RangeOperation =>
     checkedRange(getOf(selection, lenientOptions("op.get", options, RANGE_OPTIONS))),
-  delete: (selection: Selection, options: PreviousOption = {}): DeleteOperation => {
+  /** Deletes one key, or all keys of a selection. */
+  delete: (what: Bytes | Selection, options: PreviousOption = {}): DeleteOperation => {
     const { previous = false } = lenientOptions("op.delete", options, PREVIOUS_OPTION);
-    return checkedDelete({ type: "delete", ...keyRange(selection), previous });
+    return checkedDelete({ type: "delete", ...keyRange(selectionOf(what)), previous });
   },
 } as const;
 
@@ -141,9 +142,10 @@ export const when = {
   missing: (key: Bytes): Compare => ({ ...one(key), target: "create", result: "equal", operand: 0 }),
   /** The key exists. */
   exists: (key: Bytes): Compare => ({ ...one(key), target: "create", result: "greater", operand: 0 }),
-  /** The key was last changed at this revision. */
+  /** The key was last changed at this revision. With 0, the key does not exist. */
   modRevision: (key: Bytes, revision: number): Compare =>
     checkedCompare({ ...one(key), target: "mod", result: "equal", operand: revision }),
+  /** The key exists, and its value has exactly these bytes. */
   value: (key: Bytes, value: Bytes): Compare => ({
     ...one(key),
     target: "value",
@@ -156,6 +158,11 @@ export const when = {
 } as const;
 
 const SELECTION = { key: true, prefix: true, from: true, to: true } as const;
+
+/** A delete also accepts a bare key. */
+export function selectionOf(what: Bytes | Selection): Selection {
+  return typeof what === "string" || isBytes(what) ? { key: what } : what;
+}
 
 export function keyRange(selection: Selection): KeyRange {
   if (typeof selection === "string" || isBytes(selection)) {

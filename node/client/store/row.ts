@@ -1,10 +1,14 @@
 import type { Match } from "../../contract/wire/query-types.ts";
-import type { KeyValue } from "../../contract/wire/types.ts";
+import type { Change as WireChange, KeyValue } from "../../contract/wire/types.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const SHORT_KEY_BYTES = 64;
 const ASCII_MAX = 0x7f;
+/** Node.js calls the method of this name for `console.log`. Importing it from `node:util` would not work in browsers. */
+const INSPECT: unique symbol = Symbol.for("nodejs.util.inspect.custom");
+
+type Inspect = (value: unknown, options: object) => string;
 
 export const OWNED = Symbol("owned");
 
@@ -53,11 +57,58 @@ export class Row {
   /**
    * The value parsed as JSON.
    *
-   * @throws SyntaxError when it is not JSON.
+   * @throws SyntaxError that names the key, if the value is not JSON.
    */
   json(): unknown {
-    return JSON.parse(this.text());
+    try {
+      return JSON.parse(this.text());
+    } catch (cause) {
+      const problem =
+        this.value.length < this.valueBytes ? "was truncated by keysOnly or valueBytesMax" : "is not valid JSON";
+      throw new SyntaxError(`The value of ${JSON.stringify(this.key)} ${problem}: ${(cause as Error).message}`, {
+        cause,
+      });
+    }
   }
+
+  /**
+   * Adds the key and the value as text. The byte arrays stay, because programs may parse them. The lease becomes a
+   * decimal string, since JSON has no bigint.
+   */
+  toJSON(): Record<string, unknown> {
+    const { keyBytes, value, ...metadata }: Record<string, unknown> = Object.fromEntries(Object.entries(this));
+    return {
+      key: this.key,
+      valueText: exactText(this.value),
+      ...metadata,
+      lease: this.lease?.toString(),
+      keyBytes,
+      value,
+    };
+  }
+
+  /** @internal */
+  [INSPECT](depth: number, options: object, inspect: Inspect): string {
+    const { keyBytes, value, valueBytes, createRevision, modRevision, version, lease, ttlMs, contentType } = this;
+    const text = { key: exactText(keyBytes) ?? keyBytes, value: exactText(value) ?? value };
+    const cut = { valueBytes: value.length < valueBytes ? valueBytes : undefined };
+    const fields = { ...text, ...cut, createRevision, modRevision, version, lease, ttlMs, contentType };
+    return printed(this.constructor.name, fields, { ...options, depth }, inspect);
+  }
+}
+
+/** Returns undefined for bytes that are not UTF-8. */
+function exactText(bytes: Uint8Array): string | undefined {
+  try {
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+function printed(name: string, fields: object, options: object, inspect: Inspect): string {
+  const present = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return `${name} ${inspect(Object.fromEntries(present), options)}`;
 }
 
 /** The decoder first moves a short array out of the heap, which takes longer than all else that a change costs. */
@@ -109,16 +160,49 @@ export interface WatchedChange extends Change {
   readonly resumeFrom: number;
 }
 
+/** This is a class only so that `console.log` can leave out the bytes of the key, at no cost for each change. */
+class KeyChange implements Change {
+  readonly type: "put" | "delete";
+  readonly key: string;
+  readonly keyBytes: Uint8Array;
+  readonly value: Row | undefined;
+  readonly previous: Row | undefined;
+  readonly revision: number;
+  declare readonly match?: Match;
+
+  constructor(changed: KeyValue, previous: KeyValue | undefined, match: Match | undefined) {
+    const value = changed.version === 0 ? undefined : new Row(changed);
+    const keyBytes = value?.keyBytes ?? new Uint8Array(changed.key);
+    this.type = value === undefined ? "delete" : "put";
+    this.key = keyText(keyBytes);
+    this.keyBytes = keyBytes;
+    this.value = value;
+    this.previous = previous === undefined ? undefined : new Row(previous);
+    this.revision = changed.modRevision;
+    if (match !== undefined) this.match = match;
+  }
+
+  [INSPECT](depth: number, options: object, inspect: Inspect): string {
+    const keyBytes = exactText(this.keyBytes) === undefined ? this.keyBytes : undefined;
+    return printed("Change", { ...Object.fromEntries(Object.entries(this)), keyBytes }, { ...options, depth }, inspect);
+  }
+}
+
+class WatchedKeyChange extends KeyChange implements WatchedChange {
+  readonly last: boolean;
+  readonly resumeFrom: number;
+
+  constructor({ row, previous, match }: WireChange, last: boolean) {
+    super(row, previous, match);
+    this.last = last;
+    this.resumeFrom = row.modRevision + (last ? 1 : 0);
+  }
+}
+
 export function changeOf(changed: KeyValue, previous?: KeyValue, match?: Match): Change {
-  const value = changed.version === 0 ? undefined : new Row(changed);
-  const keyBytes = value?.keyBytes ?? new Uint8Array(changed.key);
-  const change: Change = {
-    type: value === undefined ? "delete" : "put",
-    key: keyText(keyBytes),
-    keyBytes,
-    value,
-    previous: previous === undefined ? undefined : new Row(previous),
-    revision: changed.modRevision,
-  };
-  return match === undefined ? change : { ...change, match };
+  return new KeyChange(changed, previous, match);
+}
+
+export function watchedChange(change: WireChange, last: boolean): WatchedChange {
+  return new WatchedKeyChange(change, last);
 }

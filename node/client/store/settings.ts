@@ -39,6 +39,7 @@ export const READ_MODE: Names<ReadMode> = {
   maxStalenessMs: true,
   ...REQUEST_OPTIONS,
 };
+export const READ_OPTIONS: Names<ReadMode & CutOption> = { ...READ_MODE, valueBytesMax: true };
 
 export function readOptions(options: ReadMode & CutOption): BackendOptions {
   const { consistency, minRevision, maxStalenessMs, valueBytesMax, timeoutMs, signal } = options;

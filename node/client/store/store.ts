@@ -1,7 +1,8 @@
 import type { IndexStatus } from "../../contract/wire/query-types.ts";
 import type { OperationReply, SessionReply, SessionRequest } from "../../contract/wire/types.ts";
 import { ask, type BackendOptions, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
-import { type Bytes, bytesOf, isBytes, leaseIdOf, type Names, optionsOf, signalOf } from "./checks.ts";
+import { type Bytes, bytesOf, leaseIdOf, optionsOf, signalOf } from "./checks.ts";
+import { CONDITION_OPTIONS, conditionalWrite, type ConditionOptions, hasCondition } from "./conditions.ts";
 import {
   type CampaignOptions,
   contend,
@@ -15,13 +16,16 @@ import {
 } from "./contest.ts";
 import { diff, type Diff, type DiffOptions, revert, type Reverted, type RevertOptions } from "./differences.ts";
 import { folder, type Folder, type FolderOptions } from "./folder.ts";
+import { history, type History, type HistoryOptions } from "./history.ts";
 import { deleteIndexOf, type IndexDefinition, putIndexOf } from "./indexes.ts";
+import { JsonView } from "./json-view.ts";
 import { consume, type ConsumedBatch, type ConsumeOptions } from "./consume.ts";
 import { assumedTtl, grantLease, Lease } from "./lease.ts";
-import { bound, contestName, CONVERTERS, lenientOptions } from "./lenient.ts";
 import { LiveMap, type LiveOptions } from "./live-map.ts";
-import { op, PUT_OPTIONS, putOf, type PutOptions, RANGE_OPTIONS, type Selection } from "./operations.ts";
+import { contestName, lenientOptions } from "./lenient.ts";
+import { op, PUT_OPTIONS, putOf, type PutOptions, RANGE_OPTIONS, type Selection, selectionOf } from "./operations.ts";
 import { Places } from "./places.ts";
+import { Queue } from "./queue.ts";
 import {
   COUNT_OPTIONS,
   type CountOptions,
@@ -34,12 +38,12 @@ import {
   readAll,
   readPage,
 } from "./reads.ts";
-import { type Change, changeOf, type Row } from "./row.ts";
+import type { Row } from "./row.ts";
+import type { SchemaOption, StandardSchema } from "./schema.ts";
 import {
   type CutOption,
-  READ_MODE,
+  READ_OPTIONS,
   type ReadMode,
-  readOptions,
   WRITE_OPTIONS,
   type WriteOptions,
   writeOptions,
@@ -50,27 +54,9 @@ import { watching, type Watching, type WatchOptions } from "./watching.ts";
 import { type WhereOption, whereText } from "./where.ts";
 import { type Deleted, deleteRows, MERGE_OPTIONS, mergeOf, type MergeOptions } from "./writes.ts";
 
-export interface HistoryOptions extends ReadMode, CutOption {
-  /** Oldest revision to return. If omitted: all changes since the last compaction, and the row it retained. */
-  readonly fromRevision?: number;
-  /** Newest revision to return. If omitted: the current one. */
-  readonly toRevision?: number;
-  /** Maximum number of changes to return; 0 for all. @default 0 */
-  readonly limit?: number;
-}
+export type { History, HistoryOptions };
 
-/** The changes to a key, newest first. */
-export interface History {
-  readonly changes: readonly Change[];
-  /** Whether older changes exist. To get them, set `toRevision` below the revision of the last change returned. */
-  readonly more: boolean;
-  readonly revision: number;
-}
-
-const READ_OPTIONS: Names<ReadMode & CutOption> = { ...READ_MODE, valueBytesMax: true };
-const HISTORY_OPTIONS: Names<HistoryOptions> = { fromRevision: true, toRevision: true, limit: true, ...READ_OPTIONS };
-const HISTORY_CONVERTERS = { ...CONVERTERS, fromRevision: bound, toRevision: bound, limit: bound };
-const DELETE_OPTIONS = { ...WRITE_OPTIONS, where: true } as const;
+const DELETE_OPTIONS = { ...WRITE_OPTIONS, where: true, ...CONDITION_OPTIONS } as const;
 const PUT_CALL_OPTIONS = { ...PUT_OPTIONS, ...DELETE_OPTIONS };
 /** In version 0.1.0, `read` passed its options on to `list`. */
 const READ_ONE_OPTIONS = { ...READ_OPTIONS, ...RANGE_OPTIONS };
@@ -88,7 +74,10 @@ export abstract class KeyValueStore implements AsyncDisposable {
     this.#backend = backend;
   }
 
-  /** Reads one key from a member's memory, without a quorum. The result is committed data, but may be stale. */
+  /**
+   * Reads one key from a member's memory, without a quorum, so the result may be stale. It is synchronous in an embedded
+   * store and returns a promise in a client: `await` it in code that takes either. If in doubt, use `read`.
+   */
   abstract get(key: Bytes, options?: { readonly revision?: number }): Row | undefined | Promise<Row | undefined>;
 
   /** Reads one key. Linearizable by default: it sees every write acknowledged before this call. */
@@ -137,17 +126,13 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * ```
    */
   async history(key: Bytes, options: HistoryOptions = {}): Promise<History> {
-    const given = lenientOptions("history", options, HISTORY_OPTIONS, HISTORY_CONVERTERS);
-    const { fromRevision = 0, toRevision = 0, limit = 0, ...mode } = given;
-    const request = { type: "history", key: bytesOf(key), fromRevision, toRevision, limit } as const;
-    const { revision, reply } = await this.#ask("history", request, readOptions(mode));
-    return { changes: reply.rows.map((row) => changeOf(row)), more: reply.more, revision };
+    return history(this.#backend, key, options);
   }
 
   /**
    * Writes one key. Resolves when a majority has it on disk.
    *
-   * @throws ConcordError `CONCORD_CONDITION_FAILED` if there is a `where` and the row is missing or does not fit.
+   * @throws ConcordError `CONCORD_CONDITION_FAILED` if `ifRevision`, `ifAbsent` or `where` is not met.
    * @example
    * ```ts
    * import { Concord } from "concord-kv";
@@ -160,10 +145,11 @@ export abstract class KeyValueStore implements AsyncDisposable {
   async put(
     key: Bytes,
     value: Bytes,
-    options: WriteOptions & PutOptions & WhereOption = {},
+    options: WriteOptions & PutOptions & WhereOption & ConditionOptions = {},
   ): Promise<{ readonly revision: number }> {
     const given = lenientOptions("put", options, PUT_CALL_OPTIONS);
     const put = putOf(key, value, given);
+    if (hasCondition(given)) return { revision: (await conditionalWrite(this.#backend, put, given)).revision };
     const where = whereText(given.where);
     const request: SessionRequest = where === "" ? put : { type: "putWhere", put, where };
     const { revision } = await this.#ask("put", request, writeOptions(given));
@@ -222,9 +208,25 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * Deletes one key, or all keys of a selection, in one revision. With `where` it deletes the rows that fit, page by
    * page and in as many revisions as it takes; that is safe to repeat, and takes no idempotency key.
    */
-  async delete(what: Bytes | Selection, options: WriteOptions & WhereOption = {}): Promise<Deleted> {
-    const selection = typeof what === "string" || isBytes(what) ? { key: what } : what;
-    return deleteRows(this.#backend, selection, lenientOptions("delete", options, DELETE_OPTIONS));
+  async delete(what: Bytes | Selection, options: WriteOptions & WhereOption & ConditionOptions = {}): Promise<Deleted> {
+    return deleteRows(this.#backend, selectionOf(what), lenientOptions("delete", options, DELETE_OPTIONS));
+  }
+
+  /**
+   * Returns a typed view of the JSON values under a prefix. With a `schema` (zod, valibot, a compiled TypeBox type),
+   * the type is inferred, and every value that is written or read is validated.
+   */
+  json<T, Input>(prefix: string, options: { readonly schema: StandardSchema<T, Input> }): JsonView<T, Input>;
+  json<T = unknown>(prefix: string, options?: SchemaOption<T>): JsonView<T>;
+  json<T>(prefix: string, options?: SchemaOption<T>): JsonView<T> {
+    return new JsonView(this, prefix, options);
+  }
+
+  /** Returns the work queue that is stored under a prefix. Its jobs are JSON values, typed and validated as in `json`. */
+  queue<T, Input>(prefix: string, options: { readonly schema: StandardSchema<T, Input> }): Queue<T, Input>;
+  queue<T = unknown>(prefix: string, options?: SchemaOption<T>): Queue<T>;
+  queue<T>(prefix: string, options?: SchemaOption<T>): Queue<T> {
+    return new Queue(this, prefix, options);
   }
 
   /** Runs `then` if all conditions hold, otherwise `else`; see `op` and `when`. */

@@ -1,3 +1,5 @@
+import { warn } from "./warnings.ts";
+
 /**
  * Emits a process warning for a result that has no field for the number of rows that a `where` skipped.
  */
@@ -6,9 +8,7 @@ export function warnOfUnread(method: "list" | "count" | "watch", unread: number)
   const message =
     `${method} skipped ${unread === 1 ? "1 unread row" : `${unread} unread rows`}: a value or a string is too large for ` +
     "the filter, so the result may be incomplete. Read such rows without where";
-  // Browsers have no `process`.
-  const { process } = globalThis as { process?: { emitWarning(message: string, options: object): void } };
-  process?.emitWarning(message, { type: "ConcordWarning", code: "CONCORD_ROWS_UNREAD" });
+  warn("CONCORD_ROWS_UNREAD", message);
 }
 
 /** Returns a function that warns only once, because a watch may skip rows for as long as it runs. */

@@ -9,9 +9,14 @@ const emitted = new Set<string>();
 export function warnOnce(message: string): void {
   if (emitted.has(message) || emitted.size >= WARNINGS_MAX) return;
   emitted.add(message);
+  warn("CONCORD_INVALID_ARGUMENT", message);
+}
+
+/** Emits a process warning. */
+export function warn(code: string, message: string): void {
   // Browsers have no `process`.
   const { process } = globalThis as { process?: { emitWarning(message: string, options: object): void } };
-  process?.emitWarning(message, { type: "ConcordWarning", code: "CONCORD_INVALID_ARGUMENT" });
+  process?.emitWarning(message, { type: "ConcordWarning", code });
 }
 
 /** Returns `converted`, after a warning that the argument had another type or range than `expected`. */

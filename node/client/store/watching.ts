@@ -1,9 +1,8 @@
-import type { Change as WireChange } from "../../contract/wire/types.ts";
 import { changesOf, type StoreBackend } from "./backend.ts";
 import { type Names, signalOf } from "./checks.ts";
 import { choiceOf, lenientOptions } from "./lenient.ts";
 import { keyRange, type Selection } from "./operations.ts";
-import { changeOf, type WatchedChange } from "./row.ts";
+import { type WatchedChange, watchedChange } from "./row.ts";
 import type { CutOption } from "./settings.ts";
 import { type WhereOption, whereText } from "./where.ts";
 
@@ -51,19 +50,4 @@ export function watching(backend: StoreBackend, selection: Selection, options: W
   // Avoids an unhandled rejection if the caller never awaits `started`.
   watch.started.catch(() => undefined);
   return Object.assign(changesOf(watch, signal, watchedChange), { started: watch.started });
-}
-
-function watchedChange({ row, previous, match }: WireChange, last: boolean): WatchedChange {
-  const { type, key, keyBytes, value, previous: before, revision } = changeOf(row, previous);
-  const change = {
-    type,
-    key,
-    keyBytes,
-    value,
-    previous: before,
-    revision,
-    last,
-    resumeFrom: revision + (last ? 1 : 0),
-  };
-  return match === undefined ? change : { ...change, match };
 }

@@ -2,6 +2,7 @@ import { rejectJsonPatch } from "../../contract/json-patch.ts";
 import type { MergeRequest } from "../../contract/wire/query-types.ts";
 import { ask, type StoreBackend } from "./backend.ts";
 import { type Bytes, bytesOf, isBytes, type Names, wholeNumber } from "./checks.ts";
+import { conditionalWrite, type ConditionOptions, hasCondition } from "./conditions.ts";
 import { exactJson } from "./exact-json.ts";
 import { keyRange, op, type Selection } from "./operations.ts";
 import { interrupted, pages } from "./pages.ts";
@@ -39,8 +40,12 @@ export function mergeOf(key: Bytes, patch: object | string, { where, ttlMs }: Me
 export async function deleteRows(
   backend: StoreBackend,
   selection: Selection,
-  options: WriteOptions & WhereOption,
+  options: WriteOptions & WhereOption & ConditionOptions,
 ): Promise<Deleted> {
+  if (hasCondition(options)) {
+    const { revision, reply } = await conditionalWrite(backend, op.delete(selection), options);
+    return { revision, deleted: reply?.type === "delete" ? reply.deleted : 0 };
+  }
   if ("where" in options) return deleteWhere(backend, selection, options);
   const { revision, reply } = await ask(backend, "delete", op.delete(selection), writeOptions(options));
   return { revision, deleted: reply.deleted };

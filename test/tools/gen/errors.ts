@@ -47,6 +47,7 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
     {
       CONCORD_KEY_NOT_FOUND: "",
       CONCORD_CONDITION_FAILED: "The key has another revision than expected, or exists although it should not.",
+      CONCORD_VALUE_INVALID: "Raised by a [typed view](typed-json.md#invalid-values). Replace or delete the key.",
       CONCORD_COMPACTED: "That part of the history was discarded. Read the current keys, and watch from there.",
       CONCORD_FUTURE_REVISION: "",
       CONCORD_KEY_EMPTY: "",

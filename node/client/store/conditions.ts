@@ -1,0 +1,65 @@
+import { ConcordError } from "../../contract/errors.ts";
+import type { DeleteOperation, OperationReply, PutOperation } from "../../contract/wire/types.ts";
+import { ask, type StoreBackend } from "./backend.ts";
+import { type Names, unexpected, wholeNumber } from "./checks.ts";
+import { getOf, when } from "./operations.ts";
+import { keyText } from "./row.ts";
+import { type WriteOptions, writeOptions } from "./settings.ts";
+import type { WhereOption } from "./where.ts";
+
+/** Conditions for a write to one key. If one is not met, the write fails with `CONCORD_CONDITION_FAILED`. */
+export interface ConditionOptions {
+  /** Writes only if this is still the key's `modRevision`. 0 means that the key must not exist. */
+  readonly ifRevision?: number | undefined;
+  /** Writes only if the key does not exist. @default false */
+  readonly ifAbsent?: boolean | undefined;
+}
+
+export const CONDITION_OPTIONS: Names<ConditionOptions> = { ifRevision: true, ifAbsent: true };
+
+export function hasCondition({ ifRevision, ifAbsent }: ConditionOptions): boolean {
+  return ifRevision !== undefined || (ifAbsent !== undefined && ifAbsent !== false);
+}
+
+/**
+ * Applies the operation if the condition is met. The same txn otherwise reads the key, so the error describes exactly
+ * the state that failed the condition.
+ */
+export async function conditionalWrite(
+  backend: StoreBackend,
+  operation: PutOperation | DeleteOperation,
+  options: ConditionOptions & WriteOptions & WhereOption,
+): Promise<{ readonly revision: number; readonly reply: OperationReply | undefined }> {
+  const { key } = operation;
+  const expected = expectedRevision(options);
+  if (operation.type === "delete" && operation.rangeEnd.length > 0)
+    throw invalid("ifRevision and ifAbsent apply to one key, not to a prefix or range. Use where or a txn instead");
+  const compares = [when.modRevision(key, expected)];
+  const txn = { type: "txn", compares, success: [operation], failure: [getOf({ key }, { keysOnly: true })] } as const;
+  const { revision, reply } = await ask(backend, "txn", txn, writeOptions(options));
+  const [first] = reply.replies;
+  if (reply.succeeded) return { revision, reply: first };
+  throw conditionFailed(keyText(key), expected, first?.type === "range" ? (first.rows[0]?.modRevision ?? 0) : 0);
+}
+
+function expectedRevision({ ifRevision, ifAbsent = false, where }: ConditionOptions & WhereOption): number {
+  if (typeof ifAbsent !== "boolean") throw unexpected("ifAbsent", ifAbsent, "true or false");
+  if (where !== undefined || (ifAbsent && ifRevision !== undefined))
+    throw invalid("ifRevision, ifAbsent and where cannot be combined. Pass only one of them");
+  return ifRevision === undefined ? 0 : wholeNumber("ifRevision", ifRevision);
+}
+
+function conditionFailed(key: string, expected: number, modRevision: number): ConcordError {
+  const state =
+    expected === 0
+      ? `already exists, at revision ${modRevision}. To replace it, pass that as ifRevision`
+      : modRevision === 0
+        ? `does not exist, so it is not at revision ${expected}. To create it, use ifAbsent`
+        : `is at revision ${modRevision}, not ${expected}. Read it again, then retry`;
+  const details = { key, modRevision };
+  return new ConcordError("CONCORD_CONDITION_FAILED", `${JSON.stringify(key)} ${state}`, { details });
+}
+
+function invalid(message: string): ConcordError {
+  return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
+}

@@ -1,0 +1,264 @@
+import { ConcordError } from "../../contract/errors.ts";
+import type { Operation } from "../../contract/wire/types.ts";
+import { type Names, optionsOf, signalOf, unexpected, wholeNumber } from "./checks.ts";
+import type { Lease } from "./lease.ts";
+import { op, when } from "./operations.ts";
+import { type JobKeys, jobKeys, STATE } from "./queue-keys.ts";
+import { type ReadyJob, ReadyJobs } from "./ready-jobs.ts";
+import { Row } from "./row.ts";
+import type { JsonCodec } from "./schema.ts";
+import type { KeyValueStore } from "./store.ts";
+import { pause } from "./timers.ts";
+import { warn } from "./warnings.ts";
+
+/** One attempt at a job. */
+export interface Job<T> {
+  readonly id: string;
+  readonly value: T;
+  /** 1 for the first attempt. Attempts whose worker crashed count too. */
+  readonly attempt: number;
+  /** Greater than that of every earlier attempt. Other systems can use it to reject a stale worker. */
+  readonly fencingToken: number;
+  /** Aborts when the worker can no longer renew its claim, or the store is closed. */
+  readonly signal: AbortSignal;
+  /**
+   * Completes the job and applies these operations in the same txn, so they are applied at most once for each job.
+   *
+   * @throws ConcordError `CONCORD_CONDITION_FAILED` if this worker has lost its claim. Nothing is written then.
+   */
+  readonly complete: (operations?: readonly Operation[]) => Promise<void>;
+}
+
+export type JobHandler<T> = (job: Job<T>) => unknown;
+
+export interface WorkOptions {
+  /** Number of jobs that this call runs at the same time. @default 1 */
+  readonly concurrency?: number | undefined;
+  /** How long a job stays claimed after its worker is killed, paused or disconnected. @default 15 */
+  readonly ttlSeconds?: number | undefined;
+  /** After this many attempts, a job moves to the failed jobs. @default 5 */
+  readonly maxAttempts?: number | undefined;
+  /** Delay after the handler first throws. It doubles with each attempt, up to an hour. @default 1000 */
+  readonly retryDelayMs?: number | undefined;
+  /** Stops taking jobs. `work` resolves when the running ones have finished. */
+  readonly signal?: AbortSignal | undefined;
+  /** Receives each failed attempt, and each store error that the worker retries. @default a process warning */
+  readonly onError?: ((error: unknown, jobId: string | undefined) => void) | undefined;
+}
+
+/** Stored for a job that has used all its attempts. */
+export interface Failure {
+  readonly attempts: number;
+  /** The message of the last attempt's error. */
+  readonly error: string;
+}
+
+interface Claim {
+  readonly id: string;
+  readonly keys: JobKeys;
+  readonly attempt: number;
+  readonly revision: number;
+  /** Undefined if the key was deleted by hand. */
+  readonly value: Row | undefined;
+}
+
+const WORK_OPTIONS: Names<WorkOptions> = {
+  concurrency: true,
+  ttlSeconds: true,
+  maxAttempts: true,
+  retryDelayMs: true,
+  signal: true,
+  onError: true,
+};
+const CONCURRENCY_MAX = 1000;
+const RETRY_DELAY_MS_MAX = 60 * 60 * 1000;
+const STORE_RETRY_MS = 500;
+const ERROR_LENGTH_MAX = 1000;
+
+/** One call of `Queue.work`. */
+export class QueueWorker<T> {
+  readonly #store: KeyValueStore;
+  readonly #prefix: string;
+  readonly #codec: JsonCodec<T>;
+  readonly #handler: JobHandler<T>;
+  readonly #settings: ReturnType<typeof settingsOf>;
+  /** Aborts when the queue can no longer be watched, usually because the store was closed. */
+  readonly #closed = new AbortController();
+  readonly #failed = new AbortController();
+  /** Aborts when no further job should be taken. */
+  readonly #stopping: AbortSignal;
+
+  constructor(
+    store: KeyValueStore,
+    prefix: string,
+    codec: JsonCodec<T>,
+    handler: JobHandler<T>,
+    options?: WorkOptions,
+  ) {
+    if (typeof handler !== "function") throw unexpected("The first argument of work", handler, "a function");
+    this.#store = store;
+    this.#prefix = prefix;
+    this.#codec = codec;
+    this.#handler = handler;
+    this.#settings = settingsOf(prefix, options);
+    this.#stopping = AbortSignal.any([this.#settings.signal, this.#closed.signal, this.#failed.signal]);
+  }
+
+  async run(): Promise<void> {
+    const fail = (error: unknown): void => this.#failed.abort(error);
+    const state = await this.#store.live(this.#prefix + STATE, { relativeKeys: true });
+    const ready = new ReadyJobs(state);
+    const following = ready
+      .follow()
+      .catch(fail)
+      .finally(() => this.#closed.abort(new ConcordError("CONCORD_STOPPED")));
+    await Promise.all(Array.from({ length: this.#settings.concurrency }, () => this.#runSlot(ready).catch(fail)));
+    state.close();
+    await following;
+    this.#failed.signal.throwIfAborted();
+  }
+
+  /** Runs one job at a time, through outages. */
+  async #runSlot(ready: ReadyJobs): Promise<void> {
+    while (!this.#stopping.aborted) {
+      try {
+        await this.#runOnLease(ready, await this.#store.lease(this.#settings.ttlSeconds));
+      } catch (error) {
+        if (!isTransient(error)) throw error;
+        // A store that was closed also fails requests, and that is not worth reporting.
+        if (await pause(STORE_RETRY_MS, this.#stopping)) this.#settings.onError(error, undefined);
+      }
+    }
+  }
+
+  /** Any store error gives up the lease. That also releases a claim whose outcome is unknown. */
+  async #runOnLease(ready: ReadyJobs, lease: Lease): Promise<void> {
+    const ended = new AbortController();
+    lease.keepAlive(ended.signal).catch((error: unknown) => ended.abort(error));
+    const stop = AbortSignal.any([ended.signal, this.#stopping]);
+    try {
+      for (let job = await ready.take(stop); job !== undefined; job = await ready.take(stop)) {
+        const claim = await this.#claim(ready, job, lease);
+        if (claim !== undefined) await this.#attempt(claim, [ended.signal, this.#closed.signal]);
+      }
+    } finally {
+      ended.abort();
+      // If this fails, the lease expires by itself.
+      await lease.revoke().catch(() => undefined);
+    }
+  }
+
+  /** The claim counts the attempt, so that a job that crashes its workers is not retried forever. */
+  async #claim(ready: ReadyJobs, { id, attempts, modRevision }: ReadyJob, lease: Lease): Promise<Claim | undefined> {
+    const keys = jobKeys(this.#prefix, id);
+    const ifUnclaimed = async (then: readonly Operation[]): ReturnType<KeyValueStore["txn"]> => {
+      const txn = this.#store.txn({ if: [when.modRevision(keys.job, modRevision), when.missing(keys.claim)], then });
+      ready.recheck(id, (await txn.catch(() => undefined))?.revision ?? 0);
+      return txn;
+    };
+    if (attempts >= this.#settings.maxAttempts) {
+      const error = new Error("The worker of the last attempt crashed, was paused or lost its connection");
+      if ((await ifUnclaimed(giveUp(keys, attempts, error))).succeeded) this.#settings.onError(error, id);
+      return undefined;
+    }
+    const attempt = attempts + 1;
+    const { succeeded, revision, replies } = await ifUnclaimed([
+      op.get({ key: keys.value }),
+      op.put(keys.job, String(attempt)),
+      op.put(keys.claim, "running", { lease: lease.id }),
+    ]);
+    const [row] = replies[0]?.type === "range" ? replies[0].rows : [];
+    return succeeded ? { id, keys, attempt, revision, value: row && new Row(row) } : undefined;
+  }
+
+  async #attempt(claim: Claim, lost: readonly AbortSignal[]): Promise<void> {
+    const { id, keys, attempt, revision } = claim;
+    // Each job has its own signal, which must not abort after the job has finished.
+    const running = new AbortController();
+    const abort = (): void => running.abort(lost.find(({ aborted }) => aborted)?.reason);
+    for (const each of lost) each.addEventListener("abort", abort);
+    if (lost.some(({ aborted }) => aborted)) abort();
+    let completion: Promise<void> | undefined;
+    const complete = (operations: readonly Operation[] = []): Promise<void> => {
+      if (completion !== undefined)
+        throw new ConcordError(
+          "CONCORD_INVALID_ARGUMENT",
+          "complete was called twice. Pass all operations in one call",
+        );
+      completion = this.#complete(claim, operations);
+      return completion;
+    };
+    try {
+      if (claim.value === undefined)
+        throw new ConcordError("CONCORD_KEY_NOT_FOUND", `${JSON.stringify(keys.value)} is missing. Delete the job`);
+      const value = await this.#codec.decode(claim.value);
+      await this.#handler({ id, value, attempt, fencingToken: revision, signal: running.signal, complete });
+      await (completion ?? complete());
+    } catch (error) {
+      this.#settings.onError(error, id);
+      await this.#ifClaimed(claim, this.#afterFailure(claim, error));
+    } finally {
+      for (const each of lost) each.removeEventListener("abort", abort);
+    }
+  }
+
+  async #complete(claim: Claim, operations: readonly Operation[]): Promise<void> {
+    const { keys } = claim;
+    if (!Array.isArray(operations as unknown))
+      throw unexpected("operations", operations, "an array such as [op.put(…)]");
+    const removal = [keys.job, keys.claim, keys.value].map((key) => op.delete(key));
+    if (await this.#ifClaimed(claim, [...removal, ...operations])) return;
+    const message = `Job ${JSON.stringify(claim.id)} was not completed: its claim expired, or the job was deleted. If the worker was only slow, raise ttlSeconds`;
+    throw new ConcordError("CONCORD_CONDITION_FAILED", message);
+  }
+
+  #afterFailure({ keys, attempt }: Claim, error: unknown): Operation[] {
+    const { maxAttempts, retryDelayMs } = this.#settings;
+    if (attempt >= maxAttempts) return giveUp(keys, attempt, error);
+    if (retryDelayMs === 0) return [op.delete(keys.claim)];
+    const ttlMs = Math.min(retryDelayMs * 2 ** (attempt - 1), Math.max(retryDelayMs, RETRY_DELAY_MS_MAX));
+    return [op.put(keys.claim, "delayed", { ttlMs })];
+  }
+
+  /** This condition fences a stale worker: once its claim has expired, none of its writes to the job succeed. */
+  async #ifClaimed({ keys, revision }: Claim, then: readonly Operation[]): Promise<boolean> {
+    return (await this.#store.txn({ if: [when.modRevision(keys.claim, revision)], then })).succeeded;
+  }
+}
+
+function settingsOf(
+  prefix: string,
+  options: WorkOptions | undefined,
+): { readonly [Name in keyof WorkOptions]-?: NonNullable<WorkOptions[Name]> } {
+  const warnOf = (error: unknown, id: string | undefined): void => {
+    const subject = id === undefined ? "A worker" : `Job ${JSON.stringify(id)}`;
+    warn("CONCORD_JOB_FAILED", `${subject} of the queue ${JSON.stringify(prefix)} failed: ${messageOf(error)}`);
+  };
+  const given = optionsOf("work", options, WORK_OPTIONS);
+  const { concurrency = 1, ttlSeconds = 15, maxAttempts = 5, retryDelayMs = 1000, onError = warnOf } = given;
+  if (typeof onError !== "function") throw unexpected("onError", onError, "a function");
+  if (concurrency > CONCURRENCY_MAX) throw unexpected("concurrency", concurrency, `at most ${CONCURRENCY_MAX}`);
+  return {
+    concurrency: wholeNumber("concurrency", concurrency, 1),
+    ttlSeconds: wholeNumber("ttlSeconds", ttlSeconds, 1),
+    maxAttempts: wholeNumber("maxAttempts", maxAttempts, 1),
+    retryDelayMs: wholeNumber("retryDelayMs", retryDelayMs),
+    signal: signalOf(given.signal) ?? new AbortController().signal,
+    onError,
+  };
+}
+
+function giveUp(keys: JobKeys, attempts: number, error: unknown): Operation[] {
+  const failure: Failure = { attempts, error: messageOf(error).slice(0, ERROR_LENGTH_MAX) };
+  const record = op.put(keys.failed, JSON.stringify(failure), { contentType: "application/json" });
+  return [op.delete(keys.job), op.delete(keys.claim), record];
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+function isTransient(error: unknown): boolean {
+  if (!ConcordError.is(error)) return false;
+  return error.retryable || error.outcome === "unknown" || error.code === "CONCORD_LEASE_NOT_FOUND";
+}

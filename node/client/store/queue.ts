@@ -1,0 +1,94 @@
+import type { Operation } from "../../contract/wire/types.ts";
+import type { RequestOptions } from "./backend.ts";
+import { type Names, optionsOf, textOf, unexpected, wholeNumber } from "./checks.ts";
+import { op, when } from "./operations.ts";
+import { FAILED, type JobKeys, jobKeys, JOBS, STATE } from "./queue-keys.ts";
+import { type Failure, type JobHandler, QueueWorker, type WorkOptions } from "./queue-worker.ts";
+import { JsonCodec, type SchemaOption } from "./schema.ts";
+import type { KeyValueStore } from "./store.ts";
+
+export interface AddOptions extends RequestOptions {
+  /** The job is not added while an unfinished or failed job has this id. @default a random UUID */
+  readonly id?: string | undefined;
+  /** No worker gets the job for this many milliseconds. @default 0 */
+  readonly delayMs?: number | undefined;
+}
+
+/** A job that has used all its attempts. */
+export interface FailedJob extends Failure {
+  readonly id: string;
+}
+
+const ADD_OPTIONS: Names<AddOptions> = { id: true, delayMs: true, signal: true, timeoutMs: true };
+
+/** A work queue that loses no job when a worker crashes. See `KeyValueStore.queue`. */
+export class Queue<T, Input = T> {
+  /** All keys of the queue begin with this. It ends with a slash. */
+  readonly prefix: string;
+  readonly #store: KeyValueStore;
+  readonly #codec: JsonCodec<T>;
+
+  /** @internal */
+  constructor(store: KeyValueStore, prefix: string, options: SchemaOption<T> | undefined) {
+    if (textOf("prefix", prefix) === "") throw unexpected("prefix", prefix, 'a prefix such as "emails/"');
+    this.prefix = prefix.endsWith("/") ? prefix : `${prefix}/`;
+    this.#store = store;
+    this.#codec = new JsonCodec("queue", options);
+  }
+
+  /** Validates a value and adds it as a job. `added` is false if a job with this id already exists. */
+  async add(value: Input, options?: AddOptions): Promise<{ readonly id: string; readonly added: boolean }> {
+    const { id = crypto.randomUUID(), delayMs, ...request } = optionsOf("add", options, ADD_OPTIONS);
+    const keys = jobKeys(this.prefix, id);
+    const then = await this.#operations(keys, value, delayMs);
+    const { succeeded } = await this.#store.txn({ if: [when.missing(keys.value)], then }, request);
+    return { id, added: succeeded };
+  }
+
+  /** Returns the operations that add a job, for a txn or `job.complete`: the job is added only if the other writes are. */
+  async prepare(value: Input, options?: Pick<AddOptions, "delayMs">): Promise<Operation[]> {
+    const { delayMs } = optionsOf("prepare", options, { delayMs: true });
+    return this.#operations(jobKeys(this.prefix, crypto.randomUUID()), value, delayMs);
+  }
+
+  /**
+   * Runs `handler` for each job until `signal` aborts or the store is closed. A job is complete when the handler
+   * resolves, and is retried if the handler throws or its process dies.
+   *
+   * @throws ConcordError for a failure that retrying cannot fix, such as `CONCORD_PERMISSION_DENIED`.
+   */
+  async work(handler: JobHandler<T>, options?: WorkOptions): Promise<void> {
+    await new QueueWorker(this.#store, this.prefix, this.#codec, handler, options).run();
+  }
+
+  /** Counts the jobs that are waiting, delayed or running. */
+  async count(options?: RequestOptions): Promise<number> {
+    return this.#store.count({ prefix: this.prefix + STATE + JOBS }, options);
+  }
+
+  /** Lists the jobs that have used all their attempts. They stay until you retry or delete them. */
+  async failed(options?: RequestOptions & { readonly limit?: number }): Promise<FailedJob[]> {
+    const entries = await this.#store.json<Failure>(this.prefix + FAILED).list(options);
+    return entries.map(({ key, value }) => ({ id: key, ...value }));
+  }
+
+  /** Queues a failed job again, with a full set of attempts. @returns false if no failed job has this id. */
+  async retry(id: string, options?: RequestOptions): Promise<boolean> {
+    const { failed, job } = jobKeys(this.prefix, id);
+    const then = [op.delete(failed), op.put(job, "0")];
+    return (await this.#store.txn({ if: [when.exists(failed)], then }, options)).succeeded;
+  }
+
+  /** Deletes a job in any state. A worker that is running it can no longer complete it. @returns false if there is none. */
+  async delete(id: string, options?: RequestOptions): Promise<boolean> {
+    const { job, claim, value, failed } = jobKeys(this.prefix, id);
+    const then = [job, claim, value, failed].map((key) => op.delete(key));
+    return (await this.#store.txn({ if: [when.exists(value)], then }, options)).succeeded;
+  }
+
+  async #operations(keys: JobKeys, value: Input, delayMs = 0): Promise<Operation[]> {
+    const delay = wholeNumber("delayMs", delayMs) === 0 ? [] : [op.put(keys.claim, "delayed", { ttlMs: delayMs })];
+    const { text } = await this.#codec.encode(keys.value, value);
+    return [op.put(keys.value, text, { contentType: "application/json" }), op.put(keys.job, "0"), ...delay];
+  }
+}
