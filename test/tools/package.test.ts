@@ -51,8 +51,11 @@ await store.close();
 
 /** Compiles only if the types are complete without this repository's development dependencies. */
 const TYPED_PROGRAM = `
+import { Concord } from "concord-kv";
+import type { JsonView } from "concord-kv/client";
 import type { Connector } from "concord-kv/connector";
 import { History, type Message } from "concord-kv/history";
+const ports: JsonView<number> = (await Concord.open({ memory: true })).json<number>("ports/");
 // @ts-expect-error A connector needs more than a name.
 const connector: Connector = { name: "sms" };
 const history = await History.open({ memory: true });

@@ -1,8 +1,8 @@
 import type { Registry } from "prom-client";
 import { NodeMetrics, type NodeSnapshot } from "../../observability/metrics.ts";
-import type { PeerSnapshot } from "../../observability/peer-metrics.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
 import { memberNumbers } from "../member-numbers.ts";
+import type { MetricsRegistry, StoreParts } from "./store.ts";
 
 /** What only members with doors have, and what is of the process: the program's own metrics have that. */
 const OTHERS = /^concord_(auth_|sessions?_|connections_|certificate_|config_|process_|event_loop_)/;
@@ -24,23 +24,13 @@ const NO_DOORS = {
   certificateNotAfter: 0,
 } as const satisfies Partial<NodeSnapshot>;
 
-/** A registry of prom-client, whichever copy of it the program has. */
-export interface MetricsRegistry {
-  registerMetric(metric: never): void;
-  removeSingleMetric(name: string): void;
-}
-
 /** Metrics of a member in a program, under names that nothing else in it has. */
 export class EmbeddedMetrics {
   readonly #metrics: NodeMetrics;
   readonly #own: Registry;
   readonly #others = new Set<MetricsRegistry>();
 
-  constructor(
-    node: NodeApi,
-    limits: Pick<NodeSnapshot, "quotaBytes" | "idempotencyBytesMax">,
-    peers: () => readonly PeerSnapshot[],
-  ) {
+  constructor(node: NodeApi, { limits, peers }: StoreParts) {
     const snapshot = (): NodeSnapshot => ({
       ...NO_DOORS,
       ...memberNumbers(node.info()),

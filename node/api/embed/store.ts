@@ -29,11 +29,12 @@ import type { NodeApi, NodeInfo } from "../../runtime/node-api.ts";
 import type { Principal } from "../../service/principal.ts";
 import { answerOf } from "../../service/refusals.ts";
 import type { Services } from "../../service/services.ts";
+import type { PeerStatistics } from "../../transport/tcp/statistics.ts";
 import { VERSION } from "../../package.ts";
 import { carryOut } from "../calls.ts";
 import { type Administration, administration } from "./administration.ts";
 import { GOOD, LocalWatch, refusedWatch } from "./local-watch.ts";
-import type { EmbeddedMetrics, MetricsRegistry } from "./metrics.ts";
+import type { EmbeddedMetrics } from "./metrics.ts";
 import { problemOf } from "../http/problem.ts";
 import { RequestEvents } from "../request-events.ts";
 
@@ -52,11 +53,17 @@ export interface BackupOptions {
   readonly overwrite?: boolean | undefined;
 }
 
+/** A registry of prom-client. It is declared here because the published types must not need that package. */
+export interface MetricsRegistry {
+  registerMetric(metric: never): void;
+  removeSingleMetric(name: string): void;
+}
+
 /** A store's dependencies other than its member. */
 export interface StoreParts {
   readonly services: Services;
-  readonly limits: ConstructorParameters<typeof EmbeddedMetrics>[1];
-  readonly peers: ConstructorParameters<typeof EmbeddedMetrics>[2];
+  readonly limits: { readonly quotaBytes: number; readonly idempotencyBytesMax: number };
+  readonly peers: () => readonly PeerStatistics[];
   /** Allocates the rows that the program reads. The machine's own arena also holds responses for other clients. */
   readonly arena: ByteArena;
   readonly close: () => Promise<void>;
@@ -169,8 +176,7 @@ export class Store extends KeyValueStore {
   }
 
   #measured(): Promise<EmbeddedMetrics> {
-    const { limits, peers } = this.#parts;
-    this.#metrics ??= import("./metrics.ts").then((module) => new module.EmbeddedMetrics(this.#node, limits, peers));
+    this.#metrics ??= import("./metrics.ts").then((module) => new module.EmbeddedMetrics(this.#node, this.#parts));
     return this.#metrics;
   }
 
