@@ -44,6 +44,7 @@ const CLIENT_GROUPS: readonly CommandGroup[] = [
   { names: ["watch"], load: async () => (await import("./commands/watch.ts")).registerWatch },
   { names: ["history"], load: async () => (await import("./commands/history.ts")).registerHistory },
   { names: ["diff", "revert"], load: async () => (await import("./commands/diff.ts")).registerDiff },
+  { names: ["import", "export"], load: async () => (await import("./commands/transfer.ts")).registerTransfer },
   { names: ["index"], load: async () => (await import("./commands/indexes.ts")).registerIndexes },
   { names: ["lease"], load: async () => (await import("./commands/lease.ts")).registerLease },
   { names: ["lock"], load: async () => (await import("./commands/lock.ts")).registerLock },

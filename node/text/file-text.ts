@@ -67,7 +67,7 @@ function firstWrongByte(bytes: Uint8Array): number {
   const complete = (length: number): number | undefined => {
     try {
       const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-      return Buffer.byteLength(decoder.decode(bytes.subarray(0, length), { stream: true }));
+      return new TextEncoder().encode(decoder.decode(bytes.subarray(0, length), { stream: true })).length;
     } catch {
       return undefined;
     }

@@ -8,14 +8,15 @@ const SEARCHED_LENGTH_MAX = 256 * 1024;
  * What a text that a person wrote says in JSON.
  *
  * @param name - what the text is, for the message: `The file "txn.json"`
+ * @param searchedMax - the length of the longest text in which the position of an error is looked for
  * @throws ConcordError with `code`: it names line, column and what stands there.
  */
-export function parseJson(text: string, name: string, code: ErrorCode): unknown {
+export function parseJson(text: string, name: string, code: ErrorCode, searchedMax = SEARCHED_LENGTH_MAX): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
     if (text.trim() === "") throw new ConcordError(code, `${name} is empty, expected JSON`, { cause });
-    if (text.length > SEARCHED_LENGTH_MAX) throw new ConcordError(code, `${name} is not JSON`, { cause });
+    if (text.length > searchedMax) throw new ConcordError(code, `${name} is not JSON`, { cause });
     const at = wrongAt(text);
     const before = text.slice(0, at).split(/\r\n|\n|\r/);
     const place = `line ${before.length}, column ${(before.at(-1)?.length ?? 0) + 1}`;

@@ -137,7 +137,7 @@ test("a flag without effect gets a warning, and a cut result says so", async () 
 
 test("txn recognizes a dump from etcdctl", async () => {
   const { status, err } = await run("txn", '{"header":{"revision":2},"kvs":[{"key":"YS9i","value":"MQ=="}],"count":1}');
-  expect([status, err]).toEqual([64, expect.stringContaining("like the output of etcdctl get")]);
+  expect([status, err]).toEqual([64, expect.stringContaining("use concord import")]);
 });
 
 test("put, merge and del change only rows that fit", async () => {

@@ -96,6 +96,12 @@ export const ROOMS: readonly Room[] = [
     packages: ["node:", "ws", "typebox"],
   },
   {
+    folder: "node/transfer/",
+    what: "Import and export: the file formats, the checks of an input, and the batches that write it.",
+    imports: ["node/client/store/", "node/contract/", "node/text/"],
+    packages: ["node:", "js-yaml"],
+  },
+  {
     folder: "node/observability/",
     what: "Diagnostics channels, metrics, logs and traces.",
     imports: [],
@@ -234,7 +240,7 @@ export const ROOMS: readonly Room[] = [
     what:
       "The web console, which runs in browsers: `frame/` is around every page, `pages/` has a folder for each, and " +
       "`shared/` the parts that know the cluster.",
-    imports: ["node/client/", "node/contract/", "node/text/json-text.ts"],
+    imports: ["node/client/", "node/contract/", "node/text/json-text.ts", "node/text/file-text.ts", "node/transfer/"],
     packages: ["preact", "@preact/signals"],
   },
   { folder: "node/cli/", what: "The executable `concord` and its commands.", imports: ["node/"], packages: [ANY] },

@@ -4,6 +4,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import { HttpConnection } from "../../client/http-connection.ts";
 import { idempotencyHeader, restCall } from "../../client/rest-call.ts";
 import type { TxnAnswer, TxnRequest, TxnResult } from "../../contract/rest.ts";
+import { TXN_OPERATIONS_MAX } from "../../contract/rest-limits.ts";
 import { bytesOf } from "../../client/store/checks.ts";
 import { op, type Selection, when } from "../../client/store/operations.ts";
 import type { Compare, Operation, OperationReply } from "../../contract/wire/types.ts";
@@ -196,14 +197,19 @@ async function txn(file: string | undefined, options: WriteFlags, io: CommandIo)
   });
 }
 
-/** `txn` is the only command that reads many keys from a file, so people try it with a dump from etcdctl. */
-function rejectKeyDump(json: unknown): void {
-  if (!Object.hasOwn(json ?? {}, "kvs")) return;
-  throw new ConcordError(
-    "CONCORD_INVALID_ARGUMENT",
-    'The input has "kvs", like the output of etcdctl get, but txn takes a transaction. Write each key as ' +
-      '{"success": [{"put": {"key": …, "value": …}}]}, or copy a running etcd with concord migrate',
-  );
+/** People try `txn` with dumps of keys. These fields belong to the dumps of etcdctl, `get` and `export`. */
+const DUMP_FIELDS = ["kvs", "header", "items", "concordExport"];
+
+function rejectKeyDump(json: TxnRequest | null): void {
+  const operations = Array.isArray(json?.success) ? json.success.length : 0;
+  const reason =
+    Array.isArray(json) || DUMP_FIELDS.some((name) => Object.hasOwn(json ?? {}, name))
+      ? "The input is a list of keys, not a transaction"
+      : operations > TXN_OPERATIONS_MAX
+        ? `The transaction has ${operations} operations, and the limit is ${TXN_OPERATIONS_MAX}`
+        : undefined;
+  if (reason !== undefined)
+    throw new ConcordError("CONCORD_INVALID_ARGUMENT", `${reason}. To load keys from a file, use concord import`);
 }
 
 /** One line for what each operation did, with the rows that it gave. */

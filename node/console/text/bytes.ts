@@ -1,8 +1,10 @@
 /** Keys and values are bytes that other people chose. Here they become text that shows what is there. */
 import { fromBase64, toBase64 } from "../../client/store/base64.ts";
+import { compareBytes, joinBytes, startsWith, textOf } from "../../client/store/bytes.ts";
+
+export { compareBytes, joinBytes, startsWith, textOf };
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const BASE64 = "base64:";
 /** What would be invisible, or would reorder the text around it. */
 const HIDDEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
@@ -12,15 +14,6 @@ const HIDDEN_IN_LINES = /(?![\t\n\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 export const utf8 = (text: string): Uint8Array => encoder.encode(text);
-
-/** Undefined for bytes that are not UTF-8. */
-export function textOf(bytes: Uint8Array): string | undefined {
-  try {
-    return decoder.decode(bytes);
-  } catch {
-    return undefined;
-  }
-}
 
 const escaped = (text: string): string =>
   text.replace(/[^]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
@@ -60,22 +53,6 @@ export function percentEncoded(bytes: Uint8Array): string {
 export function percentDecoded(text: string): Uint8Array {
   const parts = text.split(/%([\da-f]{2})/i);
   return Uint8Array.from(parts.flatMap((part, at) => (at % 2 === 1 ? parseInt(part, 16) : [...utf8(part)])));
-}
-
-export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  const differs = a.findIndex((byte, at) => at < b.length && byte !== b[at]);
-  return differs < 0 ? a.length - b.length : (a[differs] ?? 0) - (b[differs] ?? 0);
-}
-
-export function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
-  return prefix.every((byte, at) => bytes[at] === byte);
-}
-
-export function joinBytes(first: Uint8Array, second: Uint8Array): Uint8Array {
-  const both = new Uint8Array(first.length + second.length);
-  both.set(first);
-  both.set(second, first.length);
-  return both;
 }
 
 /** The first key that follows this one. */

@@ -143,10 +143,9 @@ test("7. export and delete a folder; refused after a key in it changed; undo", a
   await page.getByLabel("Show values").check();
   await sees(table, "secret");
   expect(JSON.parse(String(await downloaded(page, "Export")))).toEqual({
-    success: [
-      { put: { keyText: `${prefix}a`, valueText: "secret" } },
-      { put: { key: binary.toString("base64"), value: "/g==" } },
-    ],
+    concordExport: 1,
+    prefix,
+    keys: { [`${prefix}a`]: "secret", [`base64:${binary.toString("base64")}`]: { base64: "/g==" } },
   });
 
   await button(page, "Delete all …").click();
@@ -186,8 +185,25 @@ test("create a key that expires, export it, delete it, and import the export wit
   expect(await textAt(key)).toBeUndefined();
 
   const options = { endpoints: cluster.url, stdin: exported, env: { CONCORD_PASSWORD: PASSWORD } };
-  expect(await runCommand(["txn", "--user=mara", "--timeout=60000"], options)).toMatchObject({ status: 0 });
+  expect(await runCommand(["import", "-", "--user=mara", "--timeout=60000"], options)).toMatchObject({ status: 0 });
   expect(await textAt(key)).toBe("on");
+});
+
+test("import a file: a mistake is named with its line, and nothing is written before the review", async () => {
+  await mara.txn({ then: [op.put("config/shop/same", "1"), op.put("config/shop/port", "80")] });
+  const page = await open("#/keys/config/shop/", "mara");
+  const choose = async (text: string) => {
+    const [chooser] = await Promise.all([page.waitForEvent("filechooser"), button(page, "Import …").click()]);
+    await chooser.setFiles({ name: "shop.json", mimeType: "application/json", buffer: Buffer.from(text) });
+  };
+  await choose('{"a": 1,\n"a": 2}');
+  await sees(page.getByRole("main"), /Not imported.*line 2/);
+  await choose('{"same": 1, "port": 8080, "db": {"pin": "007"}}');
+  await sees(page.getByRole("dialog"), /creates 1 key, overwrites 1 and leaves 1 unchanged[^]*config\/shop\/db\/pin/);
+  expect(await textAt("config/shop/port")).toBe("80");
+  await button(page, "Import 2 keys").click();
+  await sees(notice(page), "Imported 2 keys");
+  expect([await textAt("config/shop/port"), await textAt("config/shop/db/pin")]).toEqual(["8080", "007"]);
 });
 
 test("8. the answer to a save is lost: unknown, then saved, and applied once", async () => {

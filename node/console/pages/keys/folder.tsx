@@ -7,10 +7,8 @@ import { LOCAL, useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
 import { store } from "../../cluster/session.ts";
 import { Command } from "../../parts/command.tsx";
-import { download } from "../../parts/download.ts";
 import { Checkbox } from "../../parts/form.tsx";
 import { Empty } from "../../parts/layout.tsx";
-import { notify } from "../../parts/notices.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { linkWith, parameter, parameterBytes, setParameters } from "../../route.ts";
 import { Loading } from "../../shared/loading.tsx";
@@ -20,11 +18,11 @@ import { counted, size, whole } from "../../text/numbers.ts";
 import { shellWord } from "../../text/shell.ts";
 import { hexLines, readableText } from "./content.ts";
 import { DeleteFolder } from "./delete.tsx";
-import { exportOf } from "./export.ts";
 import { authorOf, Expiry, useOrigins, When } from "./origins.tsx";
 import { useAnnouncedChange } from "./own-changes.ts";
-import { Detail, lastName, nameIn } from "./path.tsx";
+import { Detail, nameIn } from "./path.tsx";
 import { useTask } from "./task.tsx";
+import { ExportButton, ImportButton } from "./transfer.tsx";
 
 const ROWS_A_PAGE = 50;
 const PREVIEW_BYTES = 60;
@@ -39,22 +37,13 @@ export function FolderView({ prefix }: { prefix: Uint8Array }): VNode {
   );
   useAnnouncedChange(loaded.reload);
   const [doomed, setDoomed] = useState<Folder>();
-  const [exported, setExported] = useState(0);
-  const task = useTask();
-  const save = (): void =>
-    task.run("Not exported.", async (signal) => {
-      setExported(0);
-      const { parts, keys, revision } = await exportOf(prefix, signal, setExported);
-      download(`${lastName(prefix).slice(0, -1) || "keys"}-${revision}.json`, parts);
-      notify({ text: `Exported ${counted(keys, "key")} as of revision ${whole(revision)}, without leases and TTLs.` });
-    });
+  const [exporting, importing] = [useTask(), useTask()];
   const folder = loaded.data;
-  const actions = folder !== undefined && folder.keys > 0 && (
+  const actions = folder !== undefined && (
     <>
-      <button aria-disabled={task.isBusy} onClick={save}>
-        {task.isBusy ? `Exporting: ${whole(exported)} …` : "Export"}
-      </button>
-      {prefix.length > 0 && may("read", { prefix }) && may("delete", { prefix }) && (
+      {may("write", { prefix }) && <ImportButton prefix={prefix} task={importing} />}
+      {folder.keys > 0 && <ExportButton prefix={prefix} task={exporting} />}
+      {folder.keys > 0 && prefix.length > 0 && may("read", { prefix }) && may("delete", { prefix }) && (
         <button class="danger" onClick={() => setDoomed(folder)}>
           Delete all …
         </button>
@@ -69,7 +58,8 @@ export function FolderView({ prefix }: { prefix: Uint8Array }): VNode {
       actions={actions}
       mode={String(folder?.keys === 0)}
     >
-      {task.note}
+      {exporting.note}
+      {importing.note}
       <Loading loaded={loaded} what="the folder">
         {(data) =>
           data.keys > 0 ? (

@@ -1,0 +1,147 @@
+/** Export and import of a folder, in the JSON format of `concord export`. */
+import type { VNode } from "preact";
+import { useRef, useState } from "preact/hooks";
+import type { StoreStatus } from "../../../contract/rest.ts";
+import { decodeText } from "../../../text/file-text.ts";
+import { checkInput } from "../../../transfer/check.ts";
+import { readDocument } from "../../../transfer/document.ts";
+import { inputError, lineLocator, quote } from "../../../transfer/entry.ts";
+import { writeJson } from "../../../transfer/export-file.ts";
+import { readExported } from "../../../transfer/read-keys.ts";
+import { type ImportPlan, planImport, runImport } from "../../../transfer/steps.ts";
+import { parseJsonFile } from "../../../transfer/tree.ts";
+import { me } from "../../cluster/account.ts";
+import { call } from "../../cluster/api.ts";
+import { LOCAL } from "../../cluster/load.ts";
+import { readableRanges } from "../../cluster/readable.ts";
+import { useSave } from "../../cluster/save.ts";
+import { store } from "../../cluster/session.ts";
+import { download } from "../../parts/download.ts";
+import { notify } from "../../parts/notices.tsx";
+import { Note } from "../../parts/state.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { ChangeDialog } from "../../shared/saving.tsx";
+import { percentEncoded, shownKey, visible } from "../../text/bytes.ts";
+import { counted, size, whole } from "../../text/numbers.ts";
+import { announceChange } from "./own-changes.ts";
+import { lastName } from "./path.tsx";
+import type { Task } from "./task.tsx";
+
+/** A tab has less memory than the command line. */
+const FILE_BYTES_MAX = 64 * 1024 * 1024;
+const LISTED_MAX = 100;
+
+const COLUMNS: Column<ImportPlan["steps"][number]>[] = [
+  { name: "Key", cell: ({ key }) => <span class="mono">{shownKey(key)}</span> },
+  { name: "Action", cell: ({ action }) => action },
+];
+
+interface Props {
+  prefix: Uint8Array;
+  /** The folder shows its failure. */
+  task: Task;
+}
+
+/** Downloads all keys under the prefix that the user may read. */
+export function ExportButton({ prefix, task }: Props): VNode {
+  const [read, setRead] = useState(0);
+  const save = (): void =>
+    task.run("Not exported.", async (signal) => {
+      setRead(0);
+      const ranges = readableRanges(me.peek(), prefix);
+      const options = { ...LOCAL, signal, onProgress: setRead };
+      const { entries, revision, warnings } = await readExported(store(), prefix, ranges, options);
+      download(`${lastName(prefix).slice(0, -1) || "keys"}-${revision}.json`, [...writeJson(entries, prefix)]);
+      const done = `Exported ${counted(entries.length, "key")} as of revision ${revision}`;
+      notify({ text: visible(`${[done, ...warnings].join(". ")}.`) });
+    });
+  return (
+    <button aria-disabled={task.isBusy} onClick={save}>
+      {task.isBusy ? `Exporting: ${whole(read)} …` : "Export"}
+    </button>
+  );
+}
+
+export function ImportButton({ prefix, task }: Props): VNode {
+  const chooser = useRef<HTMLInputElement>(null);
+  const [plan, setPlan] = useState<ImportPlan>();
+  const choose = (input: HTMLInputElement): void => {
+    const [file] = input.files ?? [];
+    if (file !== undefined) task.run("Not imported.", async (signal) => setPlan(await planOf(file, prefix, signal)));
+    input.value = "";
+  };
+  return (
+    <>
+      <button aria-disabled={task.isBusy} onClick={() => task.isBusy || chooser.current?.click()}>
+        {task.isBusy ? "Reading …" : "Import …"}
+      </button>
+      <input ref={chooser} type="file" accept=".json" hidden onChange={(event) => choose(event.currentTarget)} />
+      {plan !== undefined && <ImportDialog plan={plan} onClose={() => setPlan(undefined)} />}
+    </>
+  );
+}
+
+/** An export or a dump keeps its keys. The keys of plain configuration go into the folder. */
+async function planOf(file: File, folder: Uint8Array, signal: AbortSignal): Promise<ImportPlan> {
+  const name = quote(file.name);
+  if (file.size > FILE_BYTES_MAX)
+    throw inputError(name, `it is larger than ${size(FILE_BYTES_MAX)}. Use concord import in a terminal`);
+  const text = decodeText(new Uint8Array(await file.arrayBuffer()), `The file ${name}`);
+  const locate = lineLocator(name, text);
+  const input = readDocument(parseJsonFile(text, name, locate), locate);
+  const { valueBytesMax } = await call<StoreStatus>("GET", "api/v1/status", { signal });
+  const checked = checkInput(input, { prefix: input.kind === "config" ? folder : undefined, valueBytesMax });
+  return { ...(await planImport(store(), checked)), warnings: checked.warnings };
+}
+
+function ImportDialog({ plan, onClose }: { plan: ImportPlan; onClose: () => void }): VNode {
+  const { steps, unchanged, warnings } = plan;
+  const saving = useSave();
+  const [written, setWritten] = useState(0);
+  const onSubmit = async (): Promise<void> => {
+    setWritten(0);
+    const write = (): Promise<unknown> => runImport(store(), steps, { onProgress: (done) => setWritten(done.written) });
+    const outcome = await saving.run(write, { once: true });
+    announceChange();
+    if (outcome.state !== "saved") return;
+    notify({ text: `Imported ${counted(steps.length, "key")}.` });
+    onClose();
+  };
+  const changed = steps.filter(({ action }) => action === "change").length;
+  return (
+    <ChangeDialog
+      title="Review the import"
+      action={`Import ${counted(steps.length, "key")}`}
+      done="imported"
+      saving={saving}
+      disabled={steps.length === 0}
+      onSubmit={onSubmit}
+      onClose={onClose}
+    >
+      <p>
+        This creates {counted(steps.length - changed, "key")}, overwrites {whole(changed)} and leaves {whole(unchanged)}{" "}
+        unchanged. Nothing is deleted.
+      </p>
+      {warnings.map((warning) => (
+        <Note key={warning} tone="warn">
+          {visible(warning)}.
+        </Note>
+      ))}
+      {steps.length > 0 && (
+        <Table
+          label="Keys to import"
+          columns={COLUMNS}
+          rows={steps.slice(0, LISTED_MAX)}
+          idOf={({ key }) => percentEncoded(key)}
+        />
+      )}
+      {steps.length > LISTED_MAX && <p class="quiet">And {whole(steps.length - LISTED_MAX)} more.</p>}
+      {written > 0 && (
+        <p role="status">
+          {whole(written)} of {counted(steps.length, "key")} written.
+          {!saving.isBusy && ` ${visible(saving.error?.message ?? "")}`}
+        </p>
+      )}
+    </ChangeDialog>
+  );
+}

@@ -1,0 +1,103 @@
+import { fromBase64, toBase64 } from "../client/store/base64.ts";
+import { textOf } from "../client/store/bytes.ts";
+import { utf8Of } from "../client/store/row.ts";
+import { ConcordError } from "../contract/errors.ts";
+
+/** The part of a row that an export holds. */
+export interface Entry {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly contentType?: string | undefined;
+}
+
+export interface InputEntry extends Entry {
+  /** The position that `Input.locate` turns into a line or a file name. */
+  readonly at: number;
+}
+
+/** Names a position for an error message: `"app.yaml", line 3`. */
+export type Locate = (at: number) => string;
+
+/** The contents of a file or a folder, in any format. */
+export interface Input {
+  readonly entries: readonly InputEntry[];
+  readonly locate: Locate;
+  /**
+   * An `export` records its prefix and all content types. A `dump` has the complete keys of some store. In a `config`,
+   * keys are relative.
+   */
+  readonly kind: "export" | "dump" | "config";
+  /** The prefix that an export was made of. */
+  readonly prefix?: Uint8Array;
+  readonly warnings?: readonly string[];
+}
+
+export const NO_BYTES: Uint8Array = new Uint8Array(0);
+const BASE64_KEY = "base64:";
+const CONTROL = /\p{Cc}/u;
+const CONTROL_EXCEPT_LAYOUT = /[^\P{Cc}\t\n\r]/u;
+const QUOTED_MAX = 200;
+
+export function inputError(location: string, reason: string): ConcordError {
+  return new ConcordError("CONCORD_INVALID_ARGUMENT", `Cannot import ${location}: ${reason}`);
+}
+
+/** Returns a `Locate` for offsets into `text`. */
+export function lineLocator(name: string, text: string): Locate {
+  return (at) => {
+    const lineEnds = /\r\n?|\n/g;
+    let line = 1;
+    while ((lineEnds.exec(text)?.index ?? Infinity) < at) line += 1;
+    return `${name}, line ${line}`;
+  };
+}
+
+/** Returns the value as text, or undefined if it is binary or could drive a terminal. */
+export function valueText(value: Uint8Array): string | undefined {
+  const text = textOf(value);
+  return text === undefined || CONTROL_EXCEPT_LAYOUT.test(text) ? undefined : text;
+}
+
+/** Spells a key as text, or as `base64:…` where text would not do. `parseKey` reverses it. */
+export function formatKey(key: Uint8Array): string {
+  const text = textOf(key);
+  return text === undefined || CONTROL.test(text) || text.startsWith(BASE64_KEY) ? BASE64_KEY + toBase64(key) : text;
+}
+
+export function parseKey(text: string, at: number, locate: Locate): Uint8Array {
+  return text.startsWith(BASE64_KEY)
+    ? decodeBase64(text.slice(BASE64_KEY.length), at, locate)
+    : encodeText(text, at, locate);
+}
+
+export function decodeBase64(text: string, at: number, locate: Locate): Uint8Array {
+  const bytes = fromBase64(text);
+  if (bytes === undefined) throw inputError(locate(at), `${quote(text)} is not base64. Encode it, or export again`);
+  return bytes;
+}
+
+export function encodeText(text: string, at: number, locate: Locate): Uint8Array {
+  if (text.isWellFormed()) return utf8Of(text);
+  throw inputError(locate(at), `${quote(text)} has half of a surrogate pair. Complete or remove that \\u escape`);
+}
+
+/** Quotes a key or a piece of input for a message. */
+export function quote(what: string | Uint8Array): string {
+  const text = typeof what === "string" ? what : formatKey(what);
+  const quoted = JSON.stringify(text.length > QUOTED_MAX ? `${text.slice(0, QUOTED_MAX)}…` : text);
+  return quoted.replace(/\p{Cc}/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+
+export const countKeys = (count: number): string => `${count} ${count === 1 ? "key" : "keys"}`;
+
+/** Returns one warning for all of these keys, or none if there are none. */
+export function warningFor(keys: readonly Uint8Array[], sentence: (keys: string) => string): string[] {
+  const [first] = keys;
+  if (first === undefined) return [];
+  return [sentence(`${countKeys(keys.length)} (${quote(first)}${keys.length > 1 ? ", …" : ""})`)];
+}
+
+export function sizeError(location: string, key: Uint8Array, bytes: number, bytesMax: number): ConcordError {
+  const reason = `the value of ${quote(key)} has ${bytes} bytes, and the cluster accepts ${bytesMax}`;
+  return inputError(location, `${reason}. Remove it, or raise --max-request-bytes of the members`);
+}

@@ -1,0 +1,209 @@
+import { parseEnv } from "node:util";
+import fc from "fast-check";
+import { load } from "js-yaml";
+import { describe, expect, test } from "vitest";
+import { checkInput } from "./check.ts";
+import type { Entry } from "./entry.ts";
+import { pathsOf } from "./file-names.ts";
+import { type FileFormat, readFile, type ReadOptions, WRITERS } from "./formats.ts";
+
+const bytes = (text: string | Uint8Array) => Buffer.from(text);
+const checked = (text: string | Uint8Array, path?: string, options?: ReadOptions) =>
+  checkInput(readFile(bytes(text), path, options), { valueBytesMax: 1000 });
+const read = (...input: Parameters<typeof checked>) =>
+  Object.fromEntries(checked(...input).entries.map(({ key, value }) => [String(bytes(key)), String(bytes(value))]));
+const write = (format: FileFormat, entries: readonly Entry[], prefix = "") =>
+  [...WRITERS[format](entries, bytes(prefix))].join("");
+const entriesOf = (values: Record<string, string>) =>
+  Object.entries(values).map(([key, value]) => ({ key: bytes(key), value: bytes(value) }));
+
+const PIECES = [
+  ...Array.from("aA/ \n\r\t'\"`\\#$=:-.~é\ufeff\u2028\u00a0😀{}*&|>"),
+  ...["\\n", "${", "base64:", "007", "no", "null", "<<", "...", "---", "\n\n", "__proto__", "# concord: {", "export "],
+];
+const awkwardText = fc.array(fc.constantFrom(...PIECES), { maxLength: 6 }).map((pieces) => pieces.join(""));
+const jsonText = fc
+  .tuple(fc.jsonValue({ maxDepth: 2 }), fc.constantFrom(0, 2, 3, 4, "\t"), fc.constantFrom("", "\n"))
+  .map(([value, indent, end]) => JSON.stringify(value, undefined, indent) + end);
+const anyKey = fc.oneof(awkwardText, fc.uint8Array({ maxLength: 6 })).map(bytes);
+const anyEntries = fc.uniqueArray(
+  fc.record({
+    key: anyKey.map((key) => Buffer.concat([bytes("p/"), key])),
+    value: fc.oneof(awkwardText, jsonText, fc.uint8Array()).map(bytes),
+    contentType: fc.constantFrom(undefined, 'text/plain; x="#"'),
+  }),
+  { selector: ({ key }) => key.toString("hex") },
+);
+
+test.each(Object.keys(WRITERS) as FileFormat[])(
+  "%s is recognized and returns any keys and values exactly",
+  (format) => {
+    const property = fc.property(anyEntries, (entries) => {
+      entries.sort((a, b) => Buffer.compare(a.key, b.key));
+      const input = readFile(bytes(write(format, entries, "p/")), undefined);
+      const returned = checkInput(input, { valueBytesMax: Infinity }).entries;
+      expect(
+        returned.map(({ key, value, contentType }) => ({ key: bytes(key), value: bytes(value), contentType })),
+      ).toEqual(entries);
+    });
+    fc.assert(property, { seed: 41, numRuns: 100 });
+  },
+);
+
+describe("an export", () => {
+  const values = { a: '{"id":12345678901234567890,"v":1.10}', b: '{"on": true}\n', c: "x\ny\n", d: "007", e: "{ }" };
+
+  test("in JSON has inline JSON and lines, where that is exact", () => {
+    expect(write("json", entriesOf(values))).toBe(`{
+  "concordExport": 1,
+  "prefix": "",
+  "keys": {
+    "a": {
+      "json": {
+        "id": 12345678901234567890,
+        "v": 1.10
+      }
+    },
+    "b": {
+      "layout": "spaced",
+      "finalNewline": true,
+      "json": {
+        "on": true
+      }
+    },
+    "c": {
+      "finalNewline": true,
+      "lines": [
+        "x",
+        "y"
+      ]
+    },
+    "d": "007",
+    "e": "{ }"
+  }
+}
+`);
+  });
+
+  test("in YAML and .env means the same to other programs", () => {
+    expect(load(write("yaml", entriesOf(values)))).toEqual({ concordExport: 1, prefix: "", keys: values });
+    expect(parseEnv(write("env", entriesOf(values)))).toEqual(values);
+  });
+
+  test("keeps a value with a repeated name or deep nesting as text", () => {
+    const odd = { a: '{"x":1,"x":2}', b: "[".repeat(200) + "]".repeat(200) };
+    expect(read(write("json", entriesOf(odd)))).toEqual(odd);
+  });
+});
+
+describe("plain files", () => {
+  const expected = { "db/pin": "007", "db/tls": "no", big: "12345678901234567890", n: "1e3", v: "1.10", é: "a b" };
+  const SAMPLES = {
+    "a.json": `// app\n{\n"db": {"pin": "007", "tls": "no"}, /* , */\n"big": ${expected.big},\n"n": 1e3, "v": 1.10, "é": "a b",\n}\n`,
+    "a.yaml": `# app\n---\ndb:\n  pin: 007 # x\n  tls: no\nbig: ${expected.big}\nn: 1e3\nv: 1.10\né: 'a b'\n`,
+    "a.env": `# app\ndb/pin=007 # x\nexport db/tls = no\n\n  big=${expected.big}\nn="1e3"\nv='1.10'\né=a b  \n`,
+  };
+
+  test.each(Object.entries(SAMPLES))("%s is not retyped, in any encoding and with any line end", (path, text) => {
+    const crlf = text.replaceAll("\n", "\r\n");
+    const utf16 = Buffer.from(`\ufeff${crlf}`, "utf16le");
+    for (const file of [text, text.trimEnd(), crlf, `\ufeff${text}`, utf16, bytes(utf16).swap16()]) {
+      expect(read(file, path)).toEqual(expected);
+      expect(read(file)).toEqual(expected);
+    }
+  });
+
+  test("lists, and levels below the depth, become JSON", () => {
+    const text = "base: &b {on: true, pin: 007, v: 1.10, none: ~}\nflag:\n  <<: *b\n  on: no\nlist: [1, '2']\nempty:\n";
+    expect(read(text, "a.yml", { depth: 1 })).toEqual({
+      base: '{"on":true,"pin":"007","v":1.10,"none":null}',
+      flag: '{"on":"no","pin":"007","v":1.10,"none":null}',
+      list: '[1,"2"]',
+      empty: "",
+    });
+  });
+
+  test("quotes in .env hold line ends and special characters", () => {
+    const text = `A="x\\ny"\nB='\${x} # "\n\\n'\nC= # none\nD=\nE=a=b$c\n`;
+    expect(read(text, ".env")).toEqual({ A: "x\ny", B: '${x} # "\n\\n', C: "", D: "", E: "a=b$c" });
+  });
+
+  test("the format config overrides the detection", () => {
+    expect(read('{"items": [1], "revision": 2}', "a.json", { format: "config" })).toEqual({
+      items: "[1]",
+      revision: "2",
+    });
+  });
+});
+
+test("dumps report what Concord does not keep", () => {
+  const consul = '[{"key": "a/", "flags": 18446744073709551615, "value": "", "namespace": "team"}]';
+  expect(read(consul)).toEqual({ "a/": "" });
+  expect(checked(consul).warnings).toEqual([expect.stringContaining("flags"), expect.stringContaining("namespace")]);
+  const etcd = '{"header":{"cluster_id":1},"kvs":[{"key":"YQ=="},{"key":"Yg==","value":"MQ==","lease":7}],"count":2}';
+  expect(read(etcd)).toEqual({ a: "" });
+  expect(checked(etcd).warnings).toEqual([expect.stringContaining('Skipped 1 key ("b") with a lease')]);
+  expect(read('{"header":{"cluster_id":1,"revision":1}}')).toEqual({});
+});
+
+const BOMB = Array.from({ length: 30 }, (_, n) => `a${n + 1}: &a${n + 1} [*a${n}, *a${n}]\n`).join("");
+const CHAIN = Array.from({ length: 200 }, (_, n) => `a${n + 1}: &a${n + 1} [*a${n}]\n`).join("");
+
+test.each([
+  ["a.json", " \n", "it is empty"],
+  ["a.json", '{"a": 1,\n"a": 2}', 'line 2: "a" is already defined in "a.json", line 1'],
+  ["a.json", '{"a/b": 1,\n"a": {"b": 2}}', 'line 2: "a/b" is already defined'],
+  ["a.json", `{"a": "${"x".repeat(300_000)}",\n"b": tru}`, "line 2, column"],
+  ["a.json", '{"a": 1} /* open', "is a comment"],
+  ["a.json", '{\n"a": "\\ud800"}', "line 2.*surrogate"],
+  ["a.json", '{"": 1}', "the key is empty"],
+  ["a.json", `{"${"é".repeat(600)}": 1}`, "longer than 1024 bytes"],
+  ["a.json", `{"a": "${"x".repeat(1001)}"}`, "has 1001 bytes, and the cluster accepts 1000"],
+  ["a.json", '{"a":'.repeat(200) + "1" + "}".repeat(200), "nested deeper"],
+  ["a.json", "[1]", "expected names with values"],
+  ["a.json", '{"concordExport": 2, "other": 1}', "Upgrade Concord"],
+  ["a.json", '{"concordExport": 1, "keys": {"a":\n{"on": true}}}', 'line 2: the field "on" is unknown'],
+  ["a.json", '{"concordExport": 1, "keys": {"a": {"text": "", "base64": ""}}}', "exactly one"],
+  ["a.json", '{"concordExport": 1, "keys": {"a": {"text": "", "contentType": "é"}}}', "content type"],
+  ["a.json", '[\n{"key": "a", "value": "hello, world"}]', "line 2.*not base64"],
+  ["a.json", '{"kvs": [{"key": "YQ==", "value": "MQ=="}], "more": true}', "only some of the keys"],
+  ["a.json", '{"header": {"cluster_id": 1}, "count": 3}', "only some of the keys"],
+  ["a.json", '{"kvs": [{"key": "YQ=="}], "count": 1}', "--keys-only"],
+  ["a.json", '{"items": [{"key": "YQ=="}], "revision": 1}', "value is missing"],
+  ["a.json", '{"items": [{"key": "YQ==", "value": "MQ==", "valueText": "2"}], "revision": 1}', "differ"],
+  ["a.json", '{"success": [{"put": {"keyText": "a"}}, {"delete": {}}]}', "concord txn"],
+  ["a.yaml", "a: 1\nb: 2\na: 3\n", 'line 3: "a" is already defined'],
+  ["a.yaml", "a: 1\n\tb: 2\n", "line 2.*not YAML"],
+  ["a.yaml", "a: 1\n---\nb: 2\n", "line 3: a second document"],
+  ["a.yaml", "a: 1\ncolor: #fff\n", "line 2: # begins a comment"],
+  ["a.yaml", "a: 1\nb: !secret x\n", "line 2: the tag"],
+  ["a.yaml", "a: {{ x }}\n", "Quote a value"],
+  ["a.yaml", "a: &a [*a]\n", "not defined"],
+  ["a.yaml", "# nothing\n", "no keys"],
+  ["a.yaml", `a0: &a0 []\n${BOMB}`, "aliases expand"],
+  ["a.yaml", `a0: &a0 []\n${CHAIN}`, "nested deeper"],
+  [".env", "A=1\nB\nC=3\n", "line 2: expected NAME=value"],
+  [".env", "A=1\r\nA=2\r\n", 'line 2: "A" is already defined'],
+  [".env", 'A="x\nB=2\n', "line 1.*no closing quote"],
+  [".env", 'A="x\nB="2"\n', "line 1.*after its closing quote"],
+  [".env", 'A="say \\"x\\""\n', "line 1"],
+  [".env", 'A="x\\ty"\n', "an escape"],
+  [".env", "A=pass#word\n", "has a #"],
+  [".env", "A=${HOME}/x\n", "not expanded"],
+  [".env", "A=x \\\n  B=y\n", "backslash"],
+  [".env", 'A=1 # concord: {"key\n', "not JSON"],
+])("bad input %# in %s is rejected with its cause", (path, text, message) => {
+  expect(() => read(text, path)).toThrow(new RegExp(message));
+});
+
+test("file names are distinct on every file system, visible, and inside the folder", () => {
+  const property = fc.property(fc.uniqueArray(anyKey, { selector: (key) => key.toString("hex") }), (keys) => {
+    const paths = pathsOf(keys).map((path) => path.toLowerCase());
+    expect(new Set(paths).size).toBe(keys.length);
+    expect(paths.filter((path) => /(^|\/)([./]|$)|[\\:\p{Cc}]/u.test(path))).toEqual([]);
+    expect(paths.filter((path) => paths.some((other) => other.startsWith(`${path}/`)))).toEqual([]);
+  });
+  fc.assert(property, { seed: 41 });
+  const paths = pathsOf(["A/x", "a", "a/x", "b", "b/c.json", "nul.txt"].map(bytes));
+  expect(paths.map((path) => path.replace(/~\w+/, "~"))).toEqual(["A/x", "a~", "a~/x", "b~", "b/c.json", "nul_txt~"]);
+});

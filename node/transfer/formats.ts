@@ -1,0 +1,62 @@
+/** The file formats of the command line, and how they are recognized. */
+import { basename } from "node:path";
+import { decodeText } from "../text/file-text.ts";
+import { readConfig, readDocument } from "./document.ts";
+import { readConsul, readEtcd, writeConsul, writeEtcd } from "./dumps.ts";
+import { type Entry, type Input, inputError, lineLocator, quote } from "./entry.ts";
+import { readEnv, writeEnv } from "./env.ts";
+import { writeJson } from "./export-file.ts";
+import { parseJsonFile } from "./tree.ts";
+import { parseYamlFile, writeYaml } from "./yaml.ts";
+
+type Writer = (entries: readonly Entry[], prefix: Uint8Array) => Iterable<string>;
+
+export const WRITERS = {
+  json: writeJson,
+  yaml: writeYaml,
+  env: writeEnv,
+  consul: writeConsul,
+  etcd: writeEtcd,
+} as const satisfies Record<string, Writer>;
+
+export type FileFormat = keyof typeof WRITERS;
+export const FORMATS = ["folder", ...Object.keys(WRITERS)];
+
+/** A file is parsed as one string, and V8 has none longer than 512 MiB. */
+export const FILE_BYTES_MAX = 500 * 1024 * 1024;
+
+export interface ReadOptions {
+  /** `config` reads JSON or YAML as plain configuration, even if it resembles another format. */
+  readonly format?: FileFormat | "config" | undefined;
+  readonly depth?: number | undefined;
+}
+
+export function formatOfName(path: string): "json" | "yaml" | "env" | undefined {
+  const name = basename(path).toLowerCase();
+  if (/\.jsonc?$/.test(name)) return "json";
+  if (/\.ya?ml$/.test(name)) return "yaml";
+  return /\.env$|^\.env\./.test(name) ? "env" : undefined;
+}
+
+/** Looks at the first line that is not a comment. */
+function formatOfText(text: string): "json" | "yaml" | "env" {
+  const line = /^[ \t]*([^\s#].{0,2000})/m.exec(text)?.[1];
+  if (line === undefined) return text.startsWith("# concord:") ? "env" : "yaml";
+  if (/^(?:[[{]|\/[/*])/.test(line)) return "json";
+  return /^(?:export\s+)?[^\s:=]+\s*=/.test(line) ? "env" : "yaml";
+}
+
+/** @param path - undefined for standard input */
+export function readFile(bytes: Uint8Array, path: string | undefined, { format, depth }: ReadOptions = {}): Input {
+  const name = path === undefined ? "standard input" : quote(path);
+  const text = decodeText(bytes, `Cannot import ${name}: it`, "CONCORD_INVALID_ARGUMENT");
+  if (text.trim() === "") throw inputError(name, "it is empty. Check the command that wrote it");
+  const isSyntax = format === "json" || format === "yaml" || format === "env";
+  const syntax = isSyntax ? format : (formatOfName(path ?? "") ?? formatOfText(text));
+  if (syntax === "env" && (format ?? "env") === "env") return readEnv(text, name);
+  const locate = lineLocator(name, text);
+  const tree = syntax === "json" ? parseJsonFile(text, name, locate) : parseYamlFile(text, locate);
+  if (format === "consul") return readConsul(tree, locate);
+  if (format === "etcd") return readEtcd(tree, locate);
+  return (format === "config" ? readConfig : readDocument)(tree, locate, depth);
+}

@@ -1,0 +1,84 @@
+/** Reads the keys of an export from a store. */
+import { startsWith } from "../client/store/bytes.ts";
+import type { Selection } from "../client/store/operations.ts";
+import type { PageOptions } from "../client/store/reads.ts";
+import { type Row, utf8Of } from "../client/store/row.ts";
+import type { KeyValueStore } from "../client/store/store.ts";
+import { RESERVED_PREFIX } from "../contract/reserved-keys.ts";
+import { KEY_BYTES_MAX } from "../contract/rest-limits.ts";
+import { type Entry, warningFor } from "./entry.ts";
+
+const PAGE_ROWS = 1000;
+const RESERVED = utf8Of(RESERVED_PREFIX);
+
+export interface Exported {
+  /** In key order. */
+  readonly entries: readonly Entry[];
+  readonly revision: number;
+  readonly warnings: readonly string[];
+}
+
+export interface ScanOptions extends Pick<PageOptions, "consistency" | "revision" | "keysOnly" | "signal"> {
+  readonly onProgress?: (keys: number) => void;
+}
+
+/** Concord's own keys, such as the positions of durable watches, are transferred only if the prefix names them. */
+export function isReserved(key: Uint8Array, prefix: Uint8Array): boolean {
+  return startsWith(key, RESERVED) && !startsWith(prefix, RESERVED);
+}
+
+export const reservedWarning = (keys: readonly Uint8Array[]): string[] =>
+  warningFor(keys, (some) => `Skipped ${some} of Concord itself. To transfer them, use the prefix ${RESERVED_PREFIX}`);
+
+/** Without its lease, a lock or a registration would never be released. */
+export const leaseWarning = (keys: readonly Uint8Array[]): string[] =>
+  warningFor(keys, (some) => `Skipped ${some} with a lease, because such a key belongs to a running program`);
+
+export const ttlWarning = (keys: readonly Uint8Array[]): string[] =>
+  warningFor(keys, (some) => `The TTL of ${some} is not transferred, so an import creates permanent keys`);
+
+/** @param ranges - the parts of `prefix` to read, in order */
+export async function readExported(
+  store: KeyValueStore,
+  prefix: Uint8Array,
+  ranges: readonly Selection[],
+  options: ScanOptions,
+): Promise<Exported> {
+  const { rows, revision } = await scan(store, ranges, options);
+  const keysOf = (all: readonly Row[], test: (row: Row) => boolean): Uint8Array[] =>
+    all.filter(test).map((row) => row.keyBytes);
+  const own = rows.filter((row) => !isReserved(row.keyBytes, prefix));
+  const kept = own.filter((row) => row.lease === undefined);
+  const warnings = [
+    ...reservedWarning(keysOf(rows, (row) => isReserved(row.keyBytes, prefix))),
+    ...leaseWarning(keysOf(own, (row) => row.lease !== undefined)),
+    ...ttlWarning(keysOf(kept, (row) => row.ttlMs !== undefined)),
+    ...warningFor(
+      keysOf(kept, (row) => row.keyBytes.length > KEY_BYTES_MAX),
+      (some) => `An import will reject ${some} of more than ${KEY_BYTES_MAX} bytes. A snapshot can restore them`,
+    ),
+  ];
+  const entries = kept.map(({ keyBytes: key, value, contentType }) => ({ key, value, contentType }));
+  return { entries, revision, warnings };
+}
+
+/** Reads all rows of the ranges at one revision. */
+export async function scan(
+  store: KeyValueStore,
+  ranges: readonly Selection[],
+  { onProgress, ...options }: ScanOptions,
+): Promise<{ readonly rows: readonly Row[]; readonly revision: number }> {
+  const rows: Row[] = [];
+  let { revision = 0 } = options;
+  for (const range of ranges) {
+    let cursor: string | undefined;
+    do {
+      // With a filter, even an empty one, a member also ends a page that has too many bytes.
+      const page = await store.page(range, { ...options, where: {}, limit: PAGE_ROWS, revision, cursor });
+      rows.push(...page.rows);
+      ({ cursor, revision } = page);
+      onProgress?.(rows.length);
+    } while (cursor !== undefined);
+  }
+  return { rows, revision };
+}

@@ -1,0 +1,141 @@
+/** Compares an input with the store, and writes the differences. */
+import { toBase64 } from "../client/store/base64.ts";
+import { compareBytes } from "../client/store/bytes.ts";
+import { op, when } from "../client/store/operations.ts";
+import type { KeyValueStore } from "../client/store/store.ts";
+import { ConcordError } from "../contract/errors.ts";
+import { TXN_OPERATIONS_MAX } from "../contract/rest-limits.ts";
+import type { Operation } from "../contract/wire/types.ts";
+import type { Checked } from "./check.ts";
+import { type Entry, quote } from "./entry.ts";
+import { isReserved, leaseWarning, scan } from "./read-keys.ts";
+
+/** A third of the default request limit, so that other clients' writes do not wait long behind a batch. */
+const BATCH_BYTES = 512 * 1024;
+
+export type Step =
+  | (Entry & { readonly action: "create" | "change" })
+  | { readonly action: "delete"; readonly key: Uint8Array; readonly modRevision: number };
+
+export interface ImportPlan {
+  /** Deletes come last, so that an interrupted import has not removed a key before its replacement exists. */
+  readonly steps: readonly Step[];
+  readonly unchanged: number;
+  readonly warnings: readonly string[];
+}
+
+export interface Progress {
+  /** The number of steps that are known to be applied. */
+  readonly written: number;
+  /** The first and the last revision that the import wrote. */
+  readonly revisions?: readonly [first: number, last: number];
+}
+
+export interface RunOptions {
+  /** Stops after the current batch, so that its outcome is known. */
+  readonly signal?: AbortSignal;
+  readonly onProgress?: (progress: Progress) => void;
+}
+
+/**
+ * Looks up only the keys of the input, so that it needs neither time nor permissions for the others.
+ *
+ * @param prunedPrefix - keys under it that are not in the input are deleted
+ */
+export async function planImport(
+  store: KeyValueStore,
+  { entries, hasAllContentTypes }: Checked,
+  prunedPrefix?: Uint8Array,
+): Promise<ImportPlan> {
+  const steps: Step[] = [];
+  await inBatches(entries, async (batch) => {
+    const { replies } = await store.txn({ then: batch.map(({ key }) => op.get({ key })) });
+    for (const [index, { key, value, contentType: given }] of batch.entries()) {
+      const reply = replies[index];
+      const stored = reply?.type === "range" ? reply.rows[0] : undefined;
+      const contentType = hasAllContentTypes ? given : (given ?? stored?.contentType);
+      if (stored === undefined || stored.contentType !== contentType || compareBytes(stored.value, value) !== 0)
+        steps.push({ action: stored === undefined ? "create" : "change", key, value, contentType });
+    }
+  });
+  const unchanged = entries.length - steps.length;
+  if (prunedPrefix === undefined) return { steps, unchanged, warnings: [] };
+  const imported = new Set(entries.map(({ key }) => toBase64(key)));
+  const { rows } = await scan(store, [{ prefix: prunedPrefix }], { keysOnly: true });
+  const leased: Uint8Array[] = [];
+  for (const { keyBytes: key, lease, modRevision } of rows) {
+    if (imported.has(toBase64(key)) || isReserved(key, prunedPrefix)) continue;
+    if (lease === undefined) steps.push({ action: "delete", key, modRevision });
+    else leased.push(key);
+  }
+  return { steps, unchanged, warnings: leaseWarning(leased) };
+}
+
+/** @throws ConcordError that says what was written. Its outcome is `failed` only if that is nothing. */
+export async function runImport(
+  store: KeyValueStore,
+  steps: readonly Step[],
+  { signal, onProgress }: RunOptions = {},
+): Promise<Progress> {
+  let progress: Progress = { written: 0 };
+  let sent = 0;
+  try {
+    await inBatches(steps, async (batch) => {
+      if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED", "The import was interrupted");
+      sent = batch.length;
+      const unmodified = batch.flatMap((step) =>
+        step.action === "delete" ? [when.modRevision(step.key, step.modRevision)] : [],
+      );
+      const { succeeded, revision } = await store.txn({ if: unmodified, then: batch.map(operationOf) });
+      if (!succeeded) throw new ConcordError("CONCORD_CONDITION_FAILED", "Another client changed a key to be pruned");
+      progress = {
+        written: progress.written + batch.length,
+        revisions: [progress.revisions?.[0] ?? revision, revision],
+      };
+      onProgress?.(progress);
+    });
+  } catch (error) {
+    throw ConcordError.is(error) ? stoppedError(error, steps, progress, sent) : error;
+  }
+  return progress;
+}
+
+function operationOf(step: Step): Operation {
+  if (step.action === "delete") return op.delete({ key: step.key });
+  return op.put(step.key, step.value, step.contentType === undefined ? {} : { contentType: step.contentType });
+}
+
+function stoppedError(cause: ConcordError, steps: readonly Step[], progress: Progress, sent: number): ConcordError {
+  const { written, revisions } = progress;
+  const last = steps[written - 1];
+  if (last === undefined && cause.outcome === "failed")
+    return new ConcordError(cause.code, `${cause.message}. Nothing was written`, { cause });
+  const upTo = last === undefined ? "" : `, up to ${quote(last.key)}, in revisions ${revisions?.join(" to ") ?? ""}`;
+  const unknown = cause.outcome === "unknown" ? `, and possibly the next ${sent}` : "";
+  const message = `${written} of ${steps.length} changes were written${upTo}${unknown}. Repeat the import to finish it`;
+  return new ConcordError("CONCORD_OUTCOME_UNKNOWN", `${cause.message}. ${message}`, { cause });
+}
+
+/** Calls `send` with consecutive batches. If a request or its response is too large, the batches become smaller. */
+async function inBatches<T extends Step | Entry>(
+  items: readonly T[],
+  send: (batch: readonly T[]) => Promise<void>,
+): Promise<void> {
+  let countMax = TXN_OPERATIONS_MAX;
+  for (let start = 0; start < items.length;) {
+    const batch: T[] = [];
+    let bytes = 0;
+    for (const item of items.slice(start, start + countMax)) {
+      bytes += item.key.length + ("value" in item ? item.value.length : 0);
+      if (bytes > BATCH_BYTES && batch.length > 0) break;
+      batch.push(item);
+    }
+    try {
+      await send(batch);
+      start += batch.length;
+    } catch (error) {
+      if (!ConcordError.is(error) || error.code !== "CONCORD_REQUEST_TOO_LARGE" || batch.length === 1) throw error;
+      countMax = Math.ceil(batch.length / 2);
+    }
+  }
+}
