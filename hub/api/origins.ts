@@ -1,4 +1,5 @@
 import type { Request, Response } from "express";
+import { setCorsHeaders } from "../../node/api/http/cors.ts";
 import { printable } from "../../node/api/http/exchange.ts";
 import { OwnPages } from "../../node/api/http/own-page.ts";
 import { originOf } from "../../node/config/values.ts";
@@ -25,21 +26,14 @@ export class Origins {
   }
 
   /** Rejects other pages, and sets the CORS headers for an allowed one. */
-  check({ method, headers }: Request, response: Response): void {
-    const { origin, host = "" } = headers;
+  check(request: Request, response: Response): void {
+    const { origin, host = "" } = request.headers;
     // A page that embeds a URL sends no Origin. Neither does one whose DNS name was changed to point at this hub.
     if (this.#isOpen) response.setHeader("Cross-Origin-Resource-Policy", "same-origin");
     if (this.#pages.refusal({ host, origin, local: this.#isOpen }) !== undefined) {
       const who = origin === undefined ? `The host name "${printable(host)}"` : `The origin "${printable(origin)}"`;
       throw new ConcordError("CONCORD_PERMISSION_DENIED", `${who} is not allowed. Add it to --allow-origins`);
     }
-    if (origin === undefined) return;
-    response.set({ "Access-Control-Allow-Origin": origin, "Access-Control-Expose-Headers": EXPOSED_HEADERS });
-    if (method !== "OPTIONS") return;
-    response.set({
-      "Access-Control-Allow-Methods": "GET, POST, PUT, PATCH, DELETE",
-      "Access-Control-Allow-Headers": headers["access-control-request-headers"] ?? "",
-      "Access-Control-Max-Age": "600",
-    });
+    if (origin !== undefined) setCorsHeaders(request, response, EXPOSED_HEADERS);
   }
 }

@@ -91,6 +91,7 @@ const INSTEAD: Readonly<Record<string, string>> = {
   "auth-token": ": login tokens are signed with keys that the members make themselves",
   "auth-token-ttl": ": a login is valid for 12 hours",
   "bcrypt-cost": ": passwords are hashed with Argon2id",
+  cors: "; list the web pages that may use the REST API in --console-origins",
   debug: "; --log-level=debug logs more",
   "client-cert-file": ": a member does not connect to itself",
   "client-key-file": ": a member does not connect to itself",

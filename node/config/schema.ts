@@ -169,7 +169,7 @@ const CONSOLE = {
   }),
   consoleOrigins: Type.Array(Type.String({ format: "origin" }), {
     description:
-      "Web pages that may send requests, besides this member's own, such as https://ops.example.org. Needed when a proxy changes the host name, or the machine has a name that the member does not know",
+      "Origins of other web pages that may use the REST API (CORS), such as https://app.example.org. The console needs its address here if a proxy changes the host name, or the member does not know the machine's name",
     default: [],
     maxItems: 32,
     placeholder: "origin,...",

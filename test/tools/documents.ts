@@ -29,9 +29,11 @@ export interface Example {
 }
 
 /** The fenced `ts` blocks of a document. */
-export function fencedExamples(path: string): readonly Example[] {
+export const fencedExamples = (path: string): readonly Example[] => fencedBlocks(path, "ts");
+
+export function fencedBlocks(path: string, language: string): readonly Example[] {
   const text = textOf(path);
-  return [...text.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map((match) => ({
+  return [...text.matchAll(new RegExp(`^\`\`\`${language}\\n([^]*?)^\`\`\`$`, "gm"))].map((match) => ({
     path,
     line: lineAt(text, match.index) + 1,
     code: match[1] ?? "",

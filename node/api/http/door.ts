@@ -16,6 +16,7 @@ import { placeOf } from "../places.ts";
 import type { RequestEvents } from "../request-events.ts";
 import { isSessionPath, type SessionDoor } from "../ws/door.ts";
 import type { Upgrade } from "../ws/handshake.ts";
+import { allowListedOrigin, servePreflight } from "./cross-origin.ts";
 import { EventStream } from "./event-stream.ts";
 import { Exchange } from "./exchange.ts";
 import { PROBES } from "./health.ts";
@@ -210,10 +211,14 @@ export class HttpDoor {
     });
     void open.run(async () => {
       try {
+        const { pages } = this.#options;
+        allowListedOrigin(exchange, pages);
         this.#accept(exchange);
-        if (route === undefined) throw exchange.noSuchRoute();
-        if (route.place.group.isPublic !== true) this.#options.pages.check(request);
-        await carryOut(route, exchange, this.#context);
+        if (!servePreflight(exchange, pages)) {
+          if (route === undefined) throw exchange.noSuchRoute();
+          if (route.place.group.isPublic !== true) pages.check(request);
+          await carryOut(route, exchange, this.#context);
+        }
       } catch (error) {
         this.#fail(exchange, name, error);
       }

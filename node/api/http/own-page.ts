@@ -54,6 +54,12 @@ export class OwnPages {
     if (refusal !== undefined) throw new ConcordError("CONCORD_PERMISSION_DENIED", refusal);
   }
 
+  /** Whether the operator has allowed this origin by name. */
+  isListed(origin: string): boolean {
+    const page = originOf(origin);
+    return page !== undefined && this.#origins.has(originText(page));
+  }
+
   /** Why a request is rejected; undefined if it is allowed. */
   refusal({ host, origin, local }: PageFacts): string | undefined {
     if (origin === undefined) {
@@ -64,7 +70,7 @@ export class OwnPages {
     }
     const page = originOf(origin);
     if (page === undefined) return "A web page without an address of its own may not use this member";
-    if (this.#origins.has(originText(page))) return undefined;
+    if (this.isListed(origin)) return undefined;
     // A port that is left out is that of the page: between it and this member may be a proxy that ends TLS.
     const asked = originOf(`${page.secure ? "https" : "http"}://${host}`);
     const isOwn = asked !== undefined && originText(asked) === originText(page);
