@@ -27,15 +27,23 @@ const Base64 = Type.String({ contentEncoding: "base64" });
 const Text = Type.String({ description: "The same bytes as text; absent if they are not valid UTF-8" });
 const KeyFields = {
   key: Type.Optional(
-    Type.String({ contentEncoding: "base64", description: "The key as base64; give this or keyText" }),
+    Type.String({
+      contentEncoding: "base64",
+      description: "The key as base64, not as plain text: use keyText for that",
+    }),
   ),
-  keyText: Type.Optional(Type.String({ description: "The key as text; give this or key" })),
+  keyText: Type.Optional(Type.String({ description: "The key as plain text. Use this unless the key is binary" })),
 };
 const ValueFields = {
   value: Type.Optional(
-    Type.String({ contentEncoding: "base64", description: "The value as base64; give this or valueText" }),
+    Type.String({
+      contentEncoding: "base64",
+      description: "The value as base64, not as plain text: use valueText for that",
+    }),
   ),
-  valueText: Type.Optional(Type.String({ description: "The value as text; give this or value" })),
+  valueText: Type.Optional(
+    Type.String({ description: "The value as plain text. Use this unless the value is binary" }),
+  ),
 };
 const RangeFields = {
   ...KeyFields,

@@ -1,4 +1,5 @@
 import { ConcordError, type ErrorCode } from "../contract/errors.ts";
+import { BULK_ITEMS_MAX } from "../contract/rest-limits.ts";
 import type { Outcome, ReadReply, RefusedReason } from "../machine/commands.ts";
 import type { ReadResult } from "../machine/machine.ts";
 import type { Freshness, ReadAnswer } from "../runtime/node-api.ts";
@@ -53,6 +54,10 @@ const CODE_OF_REASON: Readonly<Record<RefusedReason, ErrorCode>> = {
 
 /** Where the text of the code would not tell the cause. */
 const MESSAGE_OF_REASON: Readonly<Partial<Record<RefusedReason, string>>> = {
+  tooManyOperations:
+    `The request has too many operations: the limit is ${BULK_ITEMS_MAX} in a transaction, including nested ones, ` +
+    "unless --max-txn-ops is higher. Split it",
+  nestedTooDeep: "The transaction is nested too deeply. Split it, or combine its conditions",
   ttlProvided: "The put has both keepTtl and a time to live, expected one of them",
   notCounter: "Cannot add to a value that is not a 64-bit decimal integer such as 42 or -7; put one, or delete the row",
   counterOverflow: "The sum would not fit in a signed 64-bit integer; add a smaller amount, or reset the counter",

@@ -48,3 +48,14 @@ def map_headers(context, headers):
     if context.operation.definition.raw.get("operationId") == "revokeLease" and headers:
         return {name: value for name, value in headers.items() if name.lower() != "idempotency-key"}
     return headers
+
+
+@schemathesis.check
+def documented_error_code(context, response, case):
+    """The code of an error must be in the `x-error-codes` of its response."""
+    reference = case.operation.definition.raw["responses"].get(str(response.status_code), {}).get("$ref")
+    if reference is None or case.method.upper() != case.operation.method.upper() or not response.content:
+        return
+    codes = case.operation.schema.raw_schema["components"]["responses"][reference.split("/")[-1]]["x-error-codes"]
+    code = response.json()["code"]
+    assert code in codes, f"{code} is not among the documented codes {codes}"

@@ -1,18 +1,10 @@
-import { execFile } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
-import { delimiter, join } from "node:path";
-import { promisify } from "node:util";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openApiDocument } from "../../hub/api/openapi.ts";
 import { ROUTES } from "../../hub/api/routes.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { startTestHub } from "../support/hub.ts";
-
-const run = promisify(execFile);
-const GENERATOR = (process.env["PATH"] ?? "")
-  .split(delimiter)
-  .map((folder) => join(folder, "openapi-python-client"))
-  .find((path) => existsSync(path));
+import { hasPython, PythonClient } from "../support/python.ts";
 
 interface Schema {
   readonly properties?: object;
@@ -42,16 +34,11 @@ test("every body has a media type that client generators know, and every model h
     }
 });
 
-test.runIf(IS_DEEP && GENERATOR !== undefined)("openapi-python-client generates a working client", async () => {
+test.runIf(IS_DEEP && hasPython())("openapi-python-client generates a working client", async () => {
   await using hub = await startTestHub();
-  const folder = join(hub.dataDir, "client");
-  const flags = ["--url", `${hub.url}/openapi.json`, "--output-path", folder, "--fail-on-warning"];
-  expect((await run(GENERATOR!, ["generate", ...flags])).stderr).toBe("");
-  // The generator's own Python has the packages that its clients need.
-  const python = /^#!(\S+)/.exec(readFileSync(GENERATOR!, "utf8"))![1]!;
-  const script = join(import.meta.dirname, "openapi-client.py");
-  const { stdout } = await run(python, [script, hub.url, hub.token], { env: { PYTHONPATH: folder } });
-  expect(stdout.trim().split("\n")).toEqual([
+  using client = new PythonClient();
+  await client.generate(`${hub.url}/openapi.json`);
+  expect(await client.python([join(import.meta.dirname, "openapi-client.py"), hub.url, hub.token])).toEqual([
     "account shop active 50",
     "accounts ['sandbox', 'shop']",
     "endpoint active whsec_ 204",

@@ -70,6 +70,13 @@ test.each<[string, string, Call["headers"], string | undefined]>([
   ["GET /kv/a", "", { "if-match": '"9"' }, "If-Match header was ignored"],
   ["GET /kv/a", "", { "if-none-match": '"2"' }, undefined],
   ["DELETE /kv?prefix=b", "", { "if-match": "*" }, "If-Match header was ignored"],
+  ["GET /kv?prefix=a+b", "", {}, "The + in prefix was read as a plus sign"],
+  ["GET /kv?prefix=a%2Bb%20c", "", {}, undefined],
+  ["POST /bulk/put", '{"items":[{"key":"user","value":"test"}]}', {}, "To send text, use keyText"],
+  ["POST /bulk/get", '{"keys":[{"keyText":"a"},{"key":"Users/17"}]}', {}, "To send text, use keyText"],
+  ["POST /txn", '{"success":[{"put":{"keyText":"c","value":"true"}}]}', {}, "To send text, use valueText"],
+  ["POST /bulk/put", '{"items":[{"keyText":"user","valueText":"test"}]}', {}, undefined],
+  ["POST /bulk/put", '{"items":[{"key":"dXNlcg==","value":"AP+A"},{"key":"Ymlu","value":"iVBO"}]}', {}, undefined],
   ["PUT /kv/c", "x", { "content-range": "bytes 0-0/1" }, undefined],
   ["PUT /kv/c", "{}", { "content-type": "application/merge-patch+json" }, "stores the patch as the value"],
 ])("%s with %s and %j succeeds, with the warning: %s", async (line, body, headers, warning) => {

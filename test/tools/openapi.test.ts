@@ -1,5 +1,7 @@
 import { Validator } from "@seriousme/openapi-schema-validator";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
+import { openApiDocument as hubDocument } from "../../hub/api/openapi.ts";
+import { ROUTES } from "../../hub/api/routes.ts";
 import { ERROR_TABLE } from "../../node/contract/errors.ts";
 import { openApiDocument } from "../../node/api/http/openapi.ts";
 import { ENDPOINT_GROUPS } from "../../node/api/http/endpoints.ts";
@@ -54,15 +56,52 @@ test("a path leads to its own endpoints, whatever stands before them", () => {
 
 test("failures are problems with codes of the table, each at its status", () => {
   const { components } = document as unknown as {
-    components: { responses: Record<string, { content: Record<string, { schema: { allOf: object[] } }> }> };
+    components: { responses: Record<string, { content: object; "x-error-codes": (keyof typeof ERROR_TABLE)[] }> };
   };
-  for (const { content } of Object.values(components.responses)) {
+  const responses = Object.values(document.paths)
+    .flatMap((methods) => Object.values(methods))
+    .flatMap(({ responses = {} }) => Object.entries(responses as Record<string, { $ref?: string }>));
+  const failures = responses.flatMap(([status, { $ref }]) => ($ref === undefined ? [] : { status, $ref }));
+  expect(failures.length).toBeGreaterThan(100);
+  for (const { status, $ref } of failures) {
+    const { content, "x-error-codes": codes } = components.responses[$ref.split("/").at(-1)!]!;
     expect(Object.keys(content)).toEqual(["application/problem+json"]);
-    const { properties } = content["application/problem+json"]!.schema.allOf[1] as {
-      properties: { status: { const: number }; code: { enum: (keyof typeof ERROR_TABLE)[] } };
-    };
-    expect(properties.code.enum.map((code) => ERROR_TABLE[code].http)).toEqual(
-      properties.code.enum.map(() => properties.status.const),
-    );
+    expect(new Set(codes.map((code) => ERROR_TABLE[code].http))).toEqual(new Set([Number(status)]));
   }
+});
+
+describe.each([
+  ["a member", document],
+  ["the hub", hubDocument(ROUTES)],
+])("client generators can use the document of %s", (_, whole) => {
+  type Part = Readonly<Record<string, Readonly<Record<string, unknown>> | undefined>>;
+  const partsOf = (value: unknown): Part[] =>
+    typeof value === "object" && value !== null ? [value as Part, ...Object.values(value).flatMap(partsOf)] : [];
+  const parts = partsOf(whole);
+  const schemasOf = (mediaType: string) => parts.flatMap((part) => part[mediaType]?.["schema"] ?? []);
+
+  test("no parameter is a constant, for which openapi-python-client drops the operation", () => {
+    const parameters = parts.filter((part) => "in" in part && "schema" in part);
+    expect(parameters.length).toBeGreaterThan(20);
+    expect(parameters.filter(({ schema }) => "const" in schema!)).toEqual([]);
+  });
+
+  test("no schema has a default, which clients would require or always send", () => {
+    expect(parts.filter((part) => "type" in part && "default" in part)).toEqual([]);
+  });
+
+  test("every error has the one type Problem", () => {
+    const schemas = schemasOf("application/problem+json").map((schema) => JSON.stringify(schema));
+    expect([...new Set(schemas)]).toEqual(['{"$ref":"#/components/schemas/Problem"}']);
+  });
+
+  test("no security scheme is mutualTLS, for which OpenAPI Generator logs an error at every operation", () => {
+    expect(JSON.stringify(whole)).not.toContain('"mutualTLS"');
+  });
+
+  test("bytes are binary strings, which clients send and return unchanged", () => {
+    const schemas = schemasOf("application/octet-stream");
+    expect(schemas.length).toBeGreaterThan(1);
+    for (const schema of schemas) expect(schema).toMatchObject({ type: "string", format: "binary" });
+  });
 });

@@ -7,6 +7,7 @@ import type { ConsoleContext } from "./console.ts";
 import type { ClusterMonitor } from "../cluster/monitor.ts";
 import type { Exchange } from "./exchange.ts";
 import { readJson, readSecretJson } from "./json-body.ts";
+import { mistakenBase64 } from "./mistaken-base64.ts";
 
 /**
  * One thing that can be done over HTTP: where it is, what it takes and gives, and who does it. The router knows endpoints
@@ -165,7 +166,10 @@ export function jsonBody<S extends TSchema>(schema: S, size: "small" | "value" =
       const tooLarge = (): ConcordError => requestTooLarge("What the request holds", maxRequestBytes);
       const body =
         size === "small" ? exchange.jsonBytes() : exchange.jsonBytes(jsonBytesMax(maxRequestBytes), tooLarge);
-      return readJson(schema, await body);
+      const parsed = readJson(schema, await body);
+      const warning = mistakenBase64(parsed);
+      if (warning !== undefined) exchange.warn(warning);
+      return parsed;
     },
   };
 }
@@ -175,7 +179,7 @@ export function secretBody<S extends TSchema>(schema: S): BodyForm<Static<S>> {
   return { ...jsonBody(schema), read: async (exchange) => readSecretJson(schema, await exchange.jsonBytes()) };
 }
 
-export const BYTES: TSchema = Type.Unsafe<Uint8Array>({ description: "Raw bytes" });
+export const BYTES: TSchema = Type.String({ format: "binary", description: "Raw bytes" });
 
 /** Of a value, byte for byte. */
 export const VALUE_BODY: BodyForm<Buffer> = {
@@ -214,7 +218,8 @@ export const REQUEST_HEADERS: Readonly<Record<RequestHeader, HeaderDescription>>
   },
   "If-None-Match": {
     description: "`*`: applies the write only if the key or object does not exist",
-    schema: Type.Literal("*"),
+    // openapi-python-client drops an operation that has a `const` header.
+    schema: Type.String({ pattern: "^\\*$" }),
   },
   "Last-Event-ID": {
     description: "Revision of the last message received; the watch resumes after it. Overrides `revision`",

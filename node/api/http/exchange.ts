@@ -181,10 +181,12 @@ export class Exchange {
       }
       if (found.has(name)) throw badRequest(`The query parameter "${name}" is given twice`);
       const text = equalsAt < 0 ? "" : pair.slice(equalsAt + 1);
-      if (known[name]?.rejectsPlus === true && text.includes("+"))
-        throw badRequest(
-          `${name} is "${printable(text)}", in which "+" is ambiguous. Write a plus sign as %2B and a space as %20`,
-        );
+      if (known[name]?.plusIsSpace !== true && text.includes("+")) {
+        const advice = "Write a plus sign as %2B and a space as %20";
+        if (known[name]?.rejectsPlus === true)
+          throw badRequest(`${name} is "${printable(text)}", in which "+" is ambiguous. ${advice}`);
+        this.warn(`The + in ${name} was read as a plus sign. ${advice}`);
+      }
       found.set(name, percentDecode(known[name]?.plusIsSpace === true ? text.replaceAll("+", " ") : text, "query"));
     }
     return Object.fromEntries(found);

@@ -27,7 +27,8 @@ describe("a large body is checked", () => {
     ["a right one", { success: wide }, undefined],
     ["wrong at its end", { success: wrong }, "/success/10/get/keyText is 1, expected string"],
     ["wrong at its end, far down", deep, `${"/success/0/txn".repeat(15)}/success/10/get/keyText is 1, expected string`],
-    ["too long a list", { success: times(5000, GET) }, "/success is an array, which must not have more than 500 items"],
+    ["too long a list", { success: times(5000, GET) }, "/success has 5000 items; the limit is 500. Split the request"],
+    ["an unknown field", { header: {} }, "/header is not a known field; expected compare, success, failure"],
   ])("%s", (_, value, mismatch) => {
     expect(refusal(JSON.stringify(value))).toBe(mismatch && `The body is not as expected: ${mismatch}`);
   });

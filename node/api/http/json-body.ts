@@ -79,7 +79,9 @@ function sentenceOf(error: Mismatch, body: unknown, show: typeof shown): string 
   const is = `${path === "" ? "it" : path} is ${show(value)}`;
   switch (error.keyword) {
     case "boolean":
-      return `${path} is not a known field; remove it or check its spelling`;
+      return `${path} is not a known field; expected ${error.fields.join(", ") || "none"}`;
+    case "maxItems":
+      return `${path} has ${(value as readonly unknown[]).length} items; the limit is ${error.params.limit}. Split the request`;
     case "enum":
       return `${is}, expected one of ${error.params.allowedValues.join(", ")}`;
     case "type":

@@ -89,7 +89,8 @@ const put = endpoint({
   summary: "Writes a key; the body is the value, byte for byte",
   description:
     "The Content-Type is stored with the value, except for two generic types: `application/octet-stream`, and " +
-    "`application/x-www-form-urlencoded`, which curl sends by default.",
+    "`application/x-www-form-urlencoded`, which curl sends by default. Generated clients send every value as bytes: " +
+    "to store JSON, serialize it and set `contentType` to `application/json`.",
   query: {
     lease: LEASE_QUERY,
     ttlSeconds: seconds("The row is deleted this many seconds after the write; default: never", { minimum: 0.001 }),
@@ -146,7 +147,11 @@ const touch = endpoint({
   problems: ["CONCORD_KEY_NOT_FOUND", ...PROBLEMS_OF_KEY_WRITES],
   async handle(exchange, { path, query }) {
     const key = pathKey(path.key);
-    if (query.ttlSeconds === undefined) throw badRequest("Expected ttlSeconds, 0 for a row without end");
+    if (query.ttlSeconds === undefined)
+      throw badRequest(
+        "PATCH sets the TTL of a key and needs ?ttlSeconds=… (0 means no expiry). To change fields of the value, use " +
+          "POST /api/v1/merge/{key}",
+      );
     const command: Operation = { type: "touch", key, ttlMs: query.ttlSeconds };
     const { revision, reply } = await write(exchange, command, condition(exchange, key));
     if (reply.type !== "touch" || !reply.touched) throw new ConcordError("CONCORD_KEY_NOT_FOUND");

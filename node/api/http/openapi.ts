@@ -22,13 +22,17 @@ import { Problem } from "./problem.ts";
 type Json = Readonly<Record<string, unknown>>;
 
 const DESCRIPTION = [
-  "Keys and values are bytes. In JSON they are base64, and also text (`keyText`, `valueText`) if they are valid",
-  "UTF-8. In a request, give one of the two. Revisions are JSON numbers. A lease id is 16 hex digits, as in `etcdctl`.",
+  "Keys and values are bytes. **In JSON, `key` and `value` are base64; plain text goes in `keyText` and `valueText`.**",
+  "A request has one of the two, and a response has both if the bytes are valid UTF-8.",
+  "",
+  "Revisions are JSON numbers. A lease id is 16 hex digits, as in `etcdctl`.",
   "Unknown query parameters and unknown body fields are rejected. Every GET endpoint also accepts HEAD.",
   "A body or a header that is ignored gets a `Warning` header in the response.",
   "",
   "Proxies and browsers rewrite paths, which can turn one key or name into another. To be safe, write `-` in the path",
   "and send the key or name in the query: `/api/v1/kv/-?key=%2Fconfig%2Fa`, `/api/v1/locks/-?name=jobs%2Fnightly`.",
+  "",
+  "While auth is on, send a token, or connect with a certificate that the client certificate authority has signed.",
   "",
   "Errors are `application/problem+json` with a `code`: branch on it, never on the text. With `outcome: unknown`, a",
   "write may have been applied; retry it with the same Idempotency-Key.",
@@ -54,8 +58,8 @@ export function openApiDocument(groups: readonly EndpointGroup[], version: strin
       license: { name: "Apache-2.0", identifier: "Apache-2.0" },
     },
     servers: [{ url: "/", description: "The member that serves this request" }],
-    // The empty one: while auth is not on.
-    security: [{ bearer: [] }, { apiKey: [] }, { certificate: [] }, {}],
+    // The empty one applies with auth off or with a client certificate. OpenAPI Generator does not support `mutualTLS`.
+    security: [{ bearer: [] }, { apiKey: [] }, {}],
     tags: groups.map(({ name, description }) => ({ name, description })),
     paths,
     components: {
@@ -65,7 +69,6 @@ export function openApiDocument(groups: readonly EndpointGroup[], version: strin
       securitySchemes: {
         bearer: { type: "http", scheme: "bearer", description: "An API token, or the token of a login" },
         apiKey: { type: "apiKey", in: "header", name: "X-API-Key", description: "The same tokens as with bearer" },
-        certificate: { type: "mutualTLS", description: "A certificate signed by the client certificate authority" },
       },
     },
   };
@@ -99,7 +102,7 @@ function operationObject(endpoint: Endpoint, group: EndpointGroup, components: C
     tags: [group.name],
     summary: endpoint.summary,
     ...(endpoint.description === undefined ? {} : { description: endpoint.description }),
-    ...(needsCredentials ? {} : { security: [{ certificate: [] }, {}] }),
+    ...(needsCredentials ? {} : { security: [{}] }),
     ...(query.length + headers.length === 0 ? {} : { parameters: [...query, ...headers] }),
     ...(body === undefined
       ? {}
@@ -200,16 +203,9 @@ class Components {
     const title = STATUS_CODES[status] ?? String(status);
     const response = {
       description: `${title}: ${[...new Set(codes.map((code) => ERROR_TABLE[code].message))].join("; ")}`,
-      content: {
-        "application/problem+json": {
-          schema: {
-            allOf: [
-              this.refer(Problem),
-              { properties: { status: { const: status }, code: { enum: codes.map(generalCode) } } },
-            ],
-          },
-        },
-      },
+      // If the schema listed the codes, generated clients would have a separate type for every error response.
+      "x-error-codes": [...new Set(codes.map(generalCode))],
+      content: { "application/problem+json": { schema: this.refer(Problem) } },
     };
     const base = title.replace(/[^A-Za-z0-9]/g, "");
     for (let number = 1; ; number += 1) {
@@ -249,9 +245,18 @@ class Components {
 
   #parts(schema: Json): Json {
     // Here a name is where a schema stands, so it needs none of its own.
-    const parts = Object.entries(schema).filter(([key]) => key !== "$id");
+    const parts = Object.entries(withDescribedDefault(schema)).filter(([key]) => key !== "$id");
     return Object.fromEntries(parts.map(([key, part]) => [key, this.#refer(part)]));
   }
+}
+
+/** Generators misread `default`: openapi-typescript makes the field required, and openapi-python-client always sends it. */
+function withDescribedDefault(schema: Json): Json {
+  const { default: value, ...others } = schema;
+  // An object is the schema of a field that is named `default`.
+  if (value === undefined || typeof value === "object") return schema;
+  const sentences = [others["description"] as string | undefined, `Default: ${JSON.stringify(value)}`];
+  return { ...others, description: sentences.filter((each) => each !== undefined).join(". ") };
 }
 
 const reference = (name: string): Json => ({ $ref: `#/components/schemas/${name}` });

@@ -44,7 +44,7 @@ export function msOf(seconds: number): number {
 export function flag(description: string): QueryParameter<boolean> {
   return {
     description,
-    schema: Type.Boolean({ default: false }),
+    schema: Type.Boolean(),
     read(name, bytes) {
       const text = bytes.toString("latin1");
       if (text === "true" || text === "false") return text === "true";
@@ -124,10 +124,7 @@ export const REVISION_QUERY = wholeNumber("Revision to read at; 0: the newest");
 
 /** Parameter of everything that writes values. */
 export const WRITE_QUERY = {
-  compress: {
-    ...flag("Whether to store the values compressed; default: if longer than the member's configured threshold"),
-    schema: Type.Boolean(),
-  },
+  compress: flag("Whether to store the values compressed; default: if longer than the member's configured threshold"),
 };
 
 /** How a read is to be made. */

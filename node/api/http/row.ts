@@ -26,7 +26,8 @@ export function bytesOf<N extends BytesName>(where: string, name: N, fields: Byt
   if (base64 === undefined) return undefined;
   const bytes = Buffer.from(base64, "base64");
   // What Node decodes forgivingly would be another value than the one that was meant.
-  if (bytes.toString("base64") !== base64) throw badRequest(`${where}: ${name} is not base64 with padding`);
+  if (bytes.toString("base64") !== base64)
+    throw badRequest(`${where}: ${name} is not base64 with padding. To send text, use ${name}Text`);
   return bytes;
 }
 

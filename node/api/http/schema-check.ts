@@ -5,8 +5,8 @@
 import type { Static, TSchema } from "typebox";
 import { Compile, type Validator } from "typebox/schema";
 
-/** `instancePath` leads from the whole value to the place. */
-export type Mismatch = ReturnType<Validator["Errors"]>[1][number];
+/** `instancePath` leads from the whole value to the place. `fields` are those that the enclosing object may have. */
+export type Mismatch = ReturnType<Validator["Errors"]>[1][number] & { readonly fields: readonly string[] };
 
 /** The keywords with which our schemas lead to the parts of a value. */
 interface Parts {
@@ -35,7 +35,10 @@ function visit(schema: Parts, value: unknown, known: Named): Mismatch | undefine
   const named = schema.$ref === undefined ? undefined : definitions[schema.$ref];
   if (named !== undefined) return visit(named, value, definitions);
   const surface = surfaceCheck(schema);
-  if (!surface.Check(value)) return surface.Errors(value)[1][0];
+  if (!surface.Check(value)) {
+    const [first] = surface.Errors(value)[1];
+    return first && { ...first, fields: Object.keys(schema.properties ?? {}) };
+  }
   if (typeof value !== "object" || value === null) return undefined;
   for (const [name, part] of Object.entries(value)) {
     const expected = Array.isArray(value) ? schema.items : propertyOf(schema, name);
