@@ -105,7 +105,7 @@ function AccountDialog(props: { about: About; old: AccountInfo | undefined; onCl
     setTyped({});
   };
   const types = Object.keys(about.accountTypes).map((each) => [each, each] as const);
-  const title = old ? `Change the account ${visible(name)}` : "Add an account";
+  const title = old ? `Edit account ${visible(name)}` : "Add an account";
   return (
     <ChangeDialog title={title} action="Save account" saving={saving} onSubmit={submit} onClose={onClose}>
       {!old && <Field label="Name" hint="Your code uses it to send." value={name} onInput={setName} required />}

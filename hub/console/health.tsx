@@ -29,7 +29,7 @@ export function healthColumns<Row extends AccountInfo | EndpointInfo>(own: {
 }): Column<Row>[] {
   const actions = (row: Row): VNode => (
     <>
-      {own.edit && <button aria-label={`Change ${row.name}`} onClick={() => own.edit?.(row)} children="Change …" />}
+      {own.edit && <button aria-label={`Edit ${row.name}`} onClick={() => own.edit?.(row)} children="Edit …" />}
       <button aria-label={`Remove ${row.name}`} onClick={() => own.remove(row.name)} children="Remove …" />
     </>
   );

@@ -9,7 +9,6 @@ import { Dialog } from "../../node/console/parts/dialog.tsx";
 import { Icon } from "../../node/console/parts/icon.tsx";
 import { Notices } from "../../node/console/parts/notices.tsx";
 import { State } from "../../node/console/parts/state.tsx";
-import { zone } from "../../node/console/preferences.ts";
 import { route } from "../../node/console/route.ts";
 import { Loading } from "../../node/console/shared/loading.tsx";
 import type { About } from "./about.ts";
@@ -61,8 +60,8 @@ function Frame({ about }: { about: About }): VNode {
         <span class="connection" role="status" aria-label="Connection">
           {lostAt.value === undefined ? <State tone="good">Live</State> : <State tone="warn">Reconnecting</State>}
         </span>
+        <chrome.TimeZone />
         <button class="plain" aria-haspopup="dialog" onClick={() => setOpen(true)}>
-          <span class="quiet small">{zone.value}</span>
           <Icon name="user" />
           <span class="unseen">Preferences</span>
         </button>

@@ -240,7 +240,14 @@ export const ROOMS: readonly Room[] = [
     what:
       "The web console, which runs in browsers: `frame/` is around every page, `pages/` has a folder for each, and " +
       "`shared/` the parts that know the cluster.",
-    imports: ["node/client/", "node/contract/", "node/text/json-text.ts", "node/text/file-text.ts", "node/transfer/"],
+    imports: [
+      "node/client/",
+      "node/contract/",
+      "node/text/json-text.ts",
+      "node/text/json-fields.ts",
+      "node/text/file-text.ts",
+      "node/transfer/",
+    ],
     packages: ["preact", "@preact/signals"],
   },
   { folder: "node/cli/", what: "The executable `concord` and its commands.", imports: ["node/"], packages: [ANY] },

@@ -11,7 +11,7 @@ import { AsOf } from "../shared/loading.tsx";
 import { link } from "../text/address.ts";
 
 const THEMES = [
-  ["system", "As the system"],
+  ["system", "System"],
   ["light", "Light"],
   ["dark", "Dark"],
 ] as const;
@@ -63,6 +63,10 @@ export function LostConnection(): VNode | null {
       </span>
     </Note>
   );
+}
+
+export function TimeZone(): VNode {
+  return <span class="time-zone">Times in {zone.value}</span>;
 }
 
 export function PreferenceFields(): VNode {

@@ -5,13 +5,12 @@ import { lostAt } from "../cluster/connection.ts";
 import { status } from "../cluster/session.ts";
 import { Icon } from "../parts/icon.tsx";
 import { State, type Tone } from "../parts/state.tsx";
-import { zone } from "../preferences.ts";
 import { go } from "../route.ts";
 import { link } from "../text/address.ts";
 import { typedKey, visible } from "../text/bytes.ts";
-import { whole } from "../text/numbers.ts";
 import { AccountDialog } from "./account-dialog.tsx";
 import { ClusterName, Logo } from "./brand.tsx";
+import { TimeZone } from "./chrome.tsx";
 
 export function TopBar(): VNode {
   const [isOpen, setOpen] = useState(false);
@@ -22,13 +21,14 @@ export function TopBar(): VNode {
         <Logo />
         <span>Concord</span>
       </a>
+      <span class="quiet cluster-caption">Cluster</span>
       <ClusterName about={about.value} />
       {offers("folders") && <GoToKey />}
       <Connection />
+      <TimeZone />
       <button class="plain account" aria-haspopup="dialog" onClick={() => setOpen(true)}>
-        <span class="quiet small">{zone.value}</span>
         <Icon name="user" />
-        <span class="user">{user !== undefined && visible(user)}</span>
+        <span class="user">{user === undefined ? "Preferences" : visible(user)}</span>
         <span class="unseen">Account and preferences</span>
       </button>
       {isOpen && <AccountDialog onClose={() => setOpen(false)} />}
@@ -84,7 +84,7 @@ function Connection(): VNode {
       </span>
       {member !== undefined && (
         <span class="connection-detail">
-          at member {visible(member.memberName)} · revision {whole(member.revision)}
+          at member {visible(member.memberName)} · revision {member.revision}
         </span>
       )}
     </div>

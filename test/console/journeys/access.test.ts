@@ -61,7 +61,7 @@ test("a role, a user and a token are made, checked and revoked, and the audit lo
   await field(dialog, "Name").fill("orders");
   await field(dialog, "Prefix").fill("orders/");
   await press(dialog, "Create role");
-  await press(page, "Change orders");
+  await press(page, "Edit orders");
   await field(dialog, "write").check();
   const changes = dialog.getByRole("region", { name: "What changes" });
   await sees(changes, /Added\s+write keys that begin with orders\/$/);
@@ -136,7 +136,7 @@ test("a role, a user and a token are made, checked and revoked, and the audit lo
   await main.getByRole("link", { name: "Show its permissions" }).first().click();
   await sees(main, /The role orders allows\s+read, write keys that begin with orders\//);
 
-  await press(page, "Change web");
+  await press(page, "Edit web");
   await field(dialog, "root").check();
   await dialog.getByLabel("Disabled").check();
   await press(dialog, "Save user");
@@ -171,13 +171,13 @@ test("an administrator gets no buttons for users, roles and tokens that have mor
     ["users", "Delete"],
   ]) {
     await goTo(page, `#/access/${list}`);
-    await sees(page.getByRole("main"), new RegExp(`Listed \\d+ ${list}`));
+    await sees(page.getByRole("main"), new RegExp(`Showing \\d+ ${list}`));
     await sees(row("lesser"), action!);
     await sees(row("greater"), "has rights that you lack");
     expect(await row("greater").getByRole("button").count()).toBe(0);
   }
   await sees(row("root"), "has rights that you lack");
-  await press(page, "Change lesser");
+  await press(page, "Edit lesser");
   await field(page.getByRole("dialog"), "warden").waitFor();
   expect(await field(page.getByRole("dialog"), "greater").count()).toBe(0);
 
@@ -198,7 +198,7 @@ test("the administrator of a tenant stays inside it, and a plain user changes it
   await sees(main, /1 of 1\s+full/);
   expect(await main.getByRole("button").count()).toBe(0);
   await goTo(page, "#/access/users");
-  await sees(main, /shop\/ann[^]*Listed 1 user\./);
+  await sees(main, /shop\/ann[^]*Showing 1 user\./);
 
   await access.putUser("shop/ann", { roles: ["shop"] });
   await goTo(page, "#/access/roles");

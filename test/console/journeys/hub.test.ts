@@ -57,7 +57,7 @@ test("hub: a new user signs in behind a path prefix, chats with the keyboard, an
 
   const second = await profile.context.newPage();
   await second.goto(`${url}/console`);
-  await button(second, "UTC Preferences").click();
+  await button(second, "Preferences").click();
   await button(second, "Sign out").click();
   await field(page, "Token").waitFor();
   expect(urls.filter((each) => each.includes(hub.root) || !each.startsWith(`${url}/`))).toEqual([]);
@@ -174,7 +174,7 @@ test("hub: an account is added, repaired and removed, and an endpoint's failed e
   hub.service.statusFor = (path) => (path === "/wrong" ? 401 : 200);
   await hub.call("POST", "/v1/messages", { account: "sms", to: "1", text: "Your code" });
   await sees(main(page), /Needs attention.*status 401/s);
-  await button(page, "Change sms").click();
+  await button(page, "Edit sms").click();
   await field(page, "url").fill(`${hub.serviceUrl}/sms`);
   await page.keyboard.press("Enter");
   await expect.poll(() => hub.service.received).toMatchObject([{ text: "Your code" }]);

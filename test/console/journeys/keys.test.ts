@@ -86,12 +86,45 @@ test("5. edit, reload, review and save; somebody else saved first", async () => 
   await button(page, "Show").click();
   await sees(group(page, "Value"), "later");
 
-  await page.getByRole("link", { name: "Create key" }).click();
+  await page.getByRole("link", { name: "New key" }).click();
   await page.getByLabel("Key", { exact: true }).fill(key);
   await button(page, "Review").click();
   await button(page, "Save").click();
   await sees(page.getByRole("alert"), "This key exists already");
   expect(await textAt(key)).toBe("later");
+});
+
+test("my change to a one-line JSON flag keeps the kill switch that someone else set meanwhile", async () => {
+  const key = "flags/dark-mode";
+  await mara.put(key, '{"enabled":true,"rollout":25,"id":12345678901234567890,"price":1.10}');
+  const page = await open(`#/keys/${key}`);
+  const editRollout = async (from: number, to: number): Promise<void> => {
+    await sees(group(page, "Value"), `"rollout": ${from},`);
+    await button(page, "Edit").click();
+    await editor(page).fill((await editor(page).inputValue()).replace(`"rollout": ${from}`, `"rollout": ${to}`));
+    await button(page, "Review change").click();
+  };
+  await editRollout(25, 50);
+  await mara.merge(key, { enabled: false });
+  const theirs = (await mara.read(key))!;
+  await button(page, "Save").click();
+  await sees(page.getByRole("alert"), `changed by mara in revision ${theirs.modRevision}`);
+  await sees(page.getByRole("region", { name: "The chosen key" }), new RegExp(`Revision\\s+${theirs.modRevision}`));
+  await sees(group(page, "Their change"), '"enabled": false');
+  await sees(group(page, "Your change"), '"rollout": 50');
+  await button(page, "Apply mine to theirs").click();
+  await sees(page.getByRole("main"), "Their change is kept");
+  await button(page, "Save").click();
+  await sees(group(page, "Value"), '"rollout": 50');
+  expect(await textAt(key)).toBe('{"enabled":false,"rollout":50,"id":12345678901234567890,"price":1.10}');
+
+  await editRollout(50, 75);
+  await mara.merge(key, { rollout: 0, owner: "web" });
+  await button(page, "Save").click();
+  await sees(page.getByRole("table", { name: "Conflicts" }), /\/rollout\s+0\s+75/);
+  await button(page, "Theirs").click();
+  await button(page, "Apply mine to theirs").click();
+  await page.getByRole("heading", { name: "Nothing has changed" }).waitFor();
 });
 
 test("6. history, restore of a deleted key, a binary value and a long one", async () => {
@@ -106,9 +139,11 @@ test("6. history, restore of a deleted key, a binary value and a long one", asyn
   await page.getByRole("link", { name: "Its history" }).click();
   await sees(page.getByRole("table", { name: "History" }), /mara\s+deleted[^]*share 10 → 25[^]*created/);
   await button(page, `Diff of revision ${revision}`).click();
-  await sees(group(page, "What changed"), /":10}[^]*":25}/);
+  await sees(group(page, "What changed"), /"share": 10[^]*"share": 25/);
   await button(page, `Restore revision ${revision}`).click();
   await button(page, "Save").click();
+  await sees(group(page, "Value"), '"share": 25');
+  await page.getByLabel("Show formatted").uncheck();
   await sees(group(page, "Value"), '{"share":25}');
   expect(await textAt(key)).toBe('{"share":25}');
 
@@ -151,6 +186,8 @@ test("7. export and delete a folder; refused after a key in it changed; undo", a
   await button(page, "Delete all …").click();
   await page.getByLabel("to confirm").fill(prefix);
   await mara.put(`${prefix}b`, "new");
+  await sees(page.getByRole("list", { name: "Keys to delete" }), /^config\/old\/a\s+base64:\S+$/);
+  await sees(page.getByRole("dialog"), /revert config\/old\/ \d+/);
   await button(page, "Delete 2 keys").click();
   await sees(page.getByRole("dialog"), /Not deleted.*has 3 keys now/);
   expect(await mara.count({ prefix })).toBe(3);
@@ -165,7 +202,7 @@ test("7. export and delete a folder; refused after a key in it changed; undo", a
 test("create a key that expires, export it, delete it, and import the export with the command line", async () => {
   const key = "flags/sale/banner";
   const page = await open("#/keys/flags/", "mara");
-  await page.getByRole("link", { name: "Create key" }).click();
+  await page.getByRole("link", { name: "New key" }).click();
   await page.getByLabel("Key", { exact: true }).fill(key);
   await editor(page).fill("on");
   await page.getByLabel("Expires").selectOption("ttl");

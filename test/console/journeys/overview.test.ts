@@ -66,6 +66,7 @@ test("1. and 15. The first minutes, with the keyboard alone: the command of the 
   await page.keyboard.press("Enter");
   await page.getByRole("img", { name: /^Writes since \d\d:\d\d: / }).waitFor();
   await sees(region(page, "Members"), /Leader/);
+  await sees(region(page, "History retention"), /History older than|Automatic compaction is off/);
 });
 
 test("2. and 3. A member stops and comes back; then the majority is lost, and at last the member of the page", async () => {
@@ -91,17 +92,16 @@ test("2. and 3. A member stops and comes back; then the majority is lost, and at
   await sees(region(page, "Recent events"), "c stopped responding");
   await cluster.members.restart(2);
   await isWell(page);
-  await sees(region(page, "Recent events"), "c responds again");
+  await sees(region(page, "Recent events"), /c restarted \(unavailable for \d+ (s|min)/);
+  expect(await region(page, "Recent events").innerText()).not.toContain("c stopped responding");
 
   await Promise.all([servers[1]!.stop(), servers[2]!.stop()]);
   const lost = /Writes fail: a cannot reach the other 2 members\s+Since \d\d:\d\d:\d\d/;
   await sees(verdict(page), lost);
   await sees(member(page, "b"), /Not responding\s+since \d\d:\d\d:\d\d/);
-  await page.getByRole("button", { name: "Remove: b" }).click();
-  await page.getByLabel("to confirm").fill("b");
-  await sees(page.getByRole("dialog"), "Saving is off while the cluster has no leader");
-  expect(await page.getByRole("button", { name: "Remove member" }).isDisabled()).toBe(true);
-  await page.keyboard.press("Escape");
+  await sees(verdict(page), "Default reads fail too");
+  await sees(region(page, "Members"), /b\s+Not responding[^]*Client address http:\S+\s+Peer address \S+\s+c\s/);
+  await expect.poll(() => page.getByRole("button", { name: /^Remove/ }).count(), { timeout: WAIT_MS }).toBe(0);
   await page.getByRole("link", { name: "Read first what would be lost" }).click();
   await sees(region(page, "What would be lost"), /a has revision \d/);
   await sees(region(page, "How to recover"), /concord snapshot restore \/\S+\/a --data-dir=\S+\/a-new --name=a/);
@@ -131,7 +131,7 @@ test("An operator compares settings, takes a backup, moves the leadership and re
   await page.getByRole("heading", { name: "No setting fits" }).waitFor();
 
   await goTo(page, "#/safety");
-  await sees(page.getByRole("main"), /No backup is known.*The members use no TLS/s);
+  await sees(page.getByRole("main"), /No backup recorded.*The members use no TLS/s);
   await (await fetch(`${cluster.url}/admin/v1/snapshot`)).arrayBuffer();
   await sees(region(page, "Backups"), /Backups are up to date.*read all data/s);
 

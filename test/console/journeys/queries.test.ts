@@ -49,7 +49,7 @@ test("a query runs from a link, goes on page by page, and says what it has searc
   await sees(rows, /Searched all of 1,200 keys[^]*No row fits/);
 
   await fill(page, "Sort by", "/total");
-  await page.getByLabel("Greatest first").check();
+  await page.getByLabel("Descending").check();
   await run('{"/status": "paid"}');
   await sees(rows, /1,188 rows fit.*The first 100 are shown[^]*orders\/11199[^]*orders\/11198/);
   await page.getByLabel("Show values").click();

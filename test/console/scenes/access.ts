@@ -49,7 +49,7 @@ export const scene: Scene = {
       name: "access-role-dialog",
       address: "#/access/roles",
       async reach(page) {
-        await page.getByRole("button", { name: "Change on-call" }).click();
+        await page.getByRole("button", { name: "Edit on-call" }).click();
         await page.getByRole("group", { name: "Permission 2" }).getByLabel("delete").check();
         await page.getByRole("checkbox", { name: /^audit/ }).uncheck();
       },

@@ -5,12 +5,14 @@ import type { Scene } from "./scene.ts";
 const FOLDER = "config/checkout/";
 const LIMITS = `${FOLDER}limits.json`;
 
-const limits = (holdStockSeconds: number, guestCheckout: boolean): string =>
-  JSON.stringify(
-    { maxItems: 50, maxTotal: 5000, currency: "EUR", guestCheckout, holdStockSeconds, notify: ["checkout-team"] },
+const limits = (holdStockSeconds: number, guestCheckout: boolean, indent = 0): string => {
+  const note = "Raise these limits only after the payment provider has confirmed the new totals";
+  return JSON.stringify(
+    { maxItems: 50, note, guestCheckout, holdStockSeconds, notify: ["checkout-team"] },
     null,
-    2,
+    indent,
   );
+};
 const click = (page: Page, name: string | RegExp): Promise<void> => page.getByRole("button", { name }).first().click();
 
 export const scene: Scene = {
@@ -49,17 +51,26 @@ export const scene: Scene = {
       address: `#/keys/${LIMITS}`,
       async reach(page) {
         await click(page, "Edit");
-        await page.getByRole("textbox", { name: "Value" }).fill(limits(300, true));
+        await page.getByRole("textbox", { name: "Value" }).fill(limits(300, true, 2));
       },
     },
     { name: "keys-review", address: `#/keys/${LIMITS}`, reach: (page) => click(page, "Review change") },
+    {
+      name: "keys-conflict",
+      address: `#/keys/${LIMITS}`,
+      async reach(page, { client }) {
+        await client.put(LIMITS, limits(1200, false));
+        await click(page, "Save");
+        await page.getByRole("table", { name: "Conflicts" }).waitFor();
+      },
+    },
     { name: "keys-search", address: "#/keys?find=*limits*", reach: (page) => page.getByText("Searched all").waitFor() },
     {
       name: "keys-delete",
       address: `#/keys/${FOLDER}`,
       async reach(page) {
         await click(page, "Delete all");
-        await page.getByRole("dialog").waitFor();
+        await page.getByRole("list", { name: "Keys to delete" }).waitFor();
       },
     },
   ],

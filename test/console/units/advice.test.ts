@@ -3,9 +3,11 @@ import { joinHistory } from "../../../node/console/cluster/history.ts";
 import { ofOlderMember } from "../../../node/console/cluster/older-member.ts";
 import { advise } from "../../../node/console/pages/overview/advice.ts";
 import { passedChecks } from "../../../node/console/pages/overview/checks.ts";
+import { eventLines } from "../../../node/console/pages/overview/event-lines.ts";
 import type { Tools } from "../../../node/console/pages/overview/steps.ts";
-import { pathsOf } from "../../../node/console/text/series.ts";
-import type { ClusterStatus, ClusterStep } from "../../../node/contract/cluster/status.ts";
+import { barsOf, pathsOf } from "../../../node/console/text/series.ts";
+import type { ClusterEvent } from "../../../node/contract/cluster/events.ts";
+import type { ClusterStatus, ClusterStep, MemberDetails } from "../../../node/contract/cluster/status.ts";
 import { assess } from "../../../node/contract/health/assess.ts";
 import type { MemberHealth } from "../../../node/contract/health/health.ts";
 import type { StoreStatus } from "../../../node/contract/rest.ts";
@@ -111,7 +113,38 @@ test("the worst is the verdict, and no note behind it says that writes work", ()
   const advice = advise(status, BY_HAND);
   expect(advice.map(({ code }) => code)).toEqual(["noSpace", "memberMissing", "configurationRejected", "versions"]);
   expect(advice[1]).toMatchObject({ sinceMs: NOW - 9000, text: "" });
-  expect(passedChecks(status.health)).toEqual(["A leader is elected"]);
+  expect(passedChecks(status)).toEqual(["A leader is elected"]);
+});
+
+test.each([
+  [4, true],
+  [109, false],
+])("with a disk sync of %d ms, the check that the disks are fast passes: %s", (syncP99Ms, passes) => {
+  const details = { load: { syncP99Ms } } as MemberDetails;
+  const status = statusOf([{ slowestSyncMs: 120 }], { members: [{ id: "0", name: "m1", details }] });
+  expect(passedChecks(status).includes("The disks are fast")).toBe(passes);
+});
+
+test("a restart is one plain line, and only a problem that has not ended stands out", () => {
+  const event = (seconds: number, type: ClusterEvent["type"], member: string): ClusterEvent => ({
+    ...{ atMs: seconds * 1000, type, member, seenBy: "m1" },
+  });
+  const lines = eventLines([
+    event(0, "memberStarted", "m3"),
+    event(10, "stoppedResponding", "m2"),
+    event(11, "stoppedResponding", "m3"),
+    event(13, "memberStarted", "m2"),
+    event(14, "beganResponding", "m2"),
+    event(15, "beganResponding", "m3"),
+    event(30, "stoppedResponding", "m2"),
+  ]);
+  expect(lines.map(({ text, isOngoing }) => [text, isOngoing])).toEqual([
+    ["m3 started", false],
+    ["m2 restarted (unavailable for 4 s)", false],
+    ["m3 stopped responding", false],
+    ["m3 is responding again", false],
+    ["m2 stopped responding", true],
+  ]);
 });
 
 test("the name of a member can neither hide text nor end a command", () => {
@@ -124,6 +157,13 @@ test("a chart has gaps where nothing was measured, and a dot for a single point"
   const points = [[-10, 9], [0, 0], [10, 5], [20, undefined], [30, 10], [90, 5], [100, 5]] as const; // prettier-ignore
   expect(pathsOf(points, { fromMs: 0, toMs: 100, top: 10, gapMs: 15 }).line).toBe(
     "M0.00 100.0L10.00 50.0h0M30.00 0.0h0M90.00 50.0L100.00 50.0h0",
+  );
+});
+
+test("a bar chart has a bar for each step with a value", () => {
+  const points = [[0, 9], [10, 5], [20, undefined], [100, 10]] as const; // prettier-ignore
+  expect(barsOf(points, { fromMs: 0, toMs: 100, top: 10, gapMs: 15 }, 10)).toBe(
+    "M2.00 100V50.0H10.00V100ZM92.00 100V0.0H100.00V100Z",
   );
 });
 

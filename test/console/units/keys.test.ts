@@ -1,12 +1,13 @@
 import { expect, test } from "vitest";
-import { summary } from "../../../node/console/pages/keys/comparison.ts";
+import { compared, summary } from "../../../node/console/pages/keys/comparison.ts";
 import { bytesOf, contentOf, formatOf } from "../../../node/console/pages/keys/content.ts";
-import { ttlMsOf } from "../../../node/console/pages/keys/edit.ts";
-import { formatted } from "../../../node/console/pages/keys/json.ts";
+import { editOf, rebased, ttlMsOf } from "../../../node/console/pages/keys/edit.ts";
+import { formatted, tokensOf } from "../../../node/console/pages/keys/json.ts";
 import { readableRanges } from "../../../node/console/cluster/readable.ts";
 import { type OpenFolder, rowsOf, withPage } from "../../../node/console/pages/keys/tree-rows.ts";
 import { textOf, utf8 } from "../../../node/console/text/bytes.ts";
 import type { Caller } from "../../../node/contract/access.ts";
+import type { Row } from "../../../node/client/store/row.ts";
 import { Prng } from "../../support/prng.ts";
 
 test("a value that nobody has touched comes back byte for byte", () => {
@@ -25,6 +26,41 @@ test.each([
   ["a\r\nb", "a\nb\nc", "a\r\nb\r\nc"],
 ])("%j, edited to %j, keeps its line ends", (original, text, saved) => {
   expect(textOf(bytesOf({ ...contentOf(utf8(original)), text })!)).toBe(saved);
+});
+
+test.each([
+  ['{"a":1.10,"b":[1,{}]}', '{"a":2,"c":3,"b":[1,{}]}'],
+  ['\ufeff{"a": 1.10, "b": "x, y"}\r\n', '\ufeff{"a": 2, "c": 3, "b": "x, y"}\r\n'],
+  ['{ "a": 1.10 }', '{ "a": 2, "c": 3 }'],
+])("%j is edited formatted, and saved on one line in its own style", (stored, saved) => {
+  const content = contentOf(utf8(stored));
+  expect(content.text).toMatch(/^{\n {2}"a": 1\.10/);
+  expect(textOf(bytesOf(content)!)).toBe(stored);
+  expect(textOf(bytesOf({ ...content, text: content.text.replace("1.10", '2,\n"c":3') })!)).toBe(saved);
+  expect(textOf(bytesOf({ ...content, savesOneLine: false })!)).toContain('\n  "a": 1.10');
+});
+
+test("a multi-line edit does not spread their one-line value over lines", () => {
+  const row = (text: string) => ({ modRevision: 2, value: utf8(text) }) as Row;
+  const edit = editOf(row('{\n  "on": true\n}'));
+  const content = { ...edit.content, text: '{\n  "on": true,\n  "to": [\n    1\n  ]\n}' };
+  const result = rebased({ ...edit, content }, row('{"on":false}'));
+  expect(textOf(bytesOf(result.edit.content)!)).toBe('{"on":false,"to":[1]}');
+});
+
+test("one-line JSON is compared formatted, unless only its layout differs", () => {
+  expect(compared(utf8('{"a":1,"b":1}'), utf8('{"a":1,"b":2}')).edits).toEqual([
+    { from: 2, to: 3, lines: ['  "b": 2'] },
+  ]);
+  expect(compared(utf8('{"a":1}'), utf8('{"a": 1}')).edits).toEqual([{ from: 0, to: 1, lines: ['{"a": 1}'] }]);
+});
+
+test("colouring keeps every character of a line that is still being typed", () => {
+  const prng = new Prng("colours");
+  for (let round = 0; round < 500; round += 1) {
+    const line = Array.from({ length: prng.below(10) }, () => prng.pick([...'"\\{:, a1\u2028'])).join("");
+    expect(tokensOf(line).reduce((all, [, text]) => all + text, "")).toBe(line);
+  }
 });
 
 test("values are JSON, text, hex or files", () => {
@@ -49,6 +85,7 @@ test("formatting changes only the space between tokens", () => {
 
 test.each([
   ['{"a":1,"b":true}', '{"a":2,"b":false}', "a 1 → 2, b true → false"],
+  ['{"o":{"a":1},"b":1}', '{"o":{"a":2},"c":1}', "o/a 1 → 2, b removed, c added"],
   ['{"a":1}', '{ "a": 1 }', "Only the layout changed"],
   ["on", "off", "on → off"],
   ["a\nb", "a\nb\nc\nd", "2 lines added"],

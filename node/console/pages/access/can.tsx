@@ -34,7 +34,7 @@ export function Can(): VNode {
   const key = parameter("key");
   const isVerb = VERBS.some((verb) => verb === action);
   return (
-    <Panel title="Can X write Y?" detail="The member answers as it would decide with auth on">
+    <Panel title="Check permissions" detail="Evaluated as if auth were on">
       <div class="stack pad">
         <div class="access-fields">
           {may("access") && (

@@ -102,7 +102,7 @@ export function EditDialog<T extends Named, Form>(props: EditProps<T, Form>): VN
     saving.state === "unknown" || (base !== undefined && saving.error?.code === "CONCORD_CONDITION_FAILED");
   return (
     <ChangeDialog
-      title={base === undefined ? `New ${kind}` : `Change the ${kind} ${visible(name)}`}
+      title={base === undefined ? `New ${kind}` : `Edit ${kind} ${visible(name)}`}
       action={`${base === undefined ? "Create" : "Save"} ${kind}`}
       saving={saving}
       wide={props.wide === true}

@@ -82,11 +82,11 @@ export function Listing<T>(props: ListingProps<T>): VNode {
         {!isOne && (
           <footer class="row wrap">
             <span class="quiet small" role="status">
-              {find === "" ? `Listed ${read}.` : `Found ${whole(rows.length)} in ${read}.`}
+              {find === "" ? `Showing ${read}.` : `Showing ${whole(rows.length)} of ${read}.`}
               {pages > 1 && ` Page ${page} of ${pages}.`}
             </span>
             <span class="row wrap end">
-              {cursor !== undefined && <button onClick={readMore}>Read more</button>}
+              {cursor !== undefined && <button onClick={readMore}>Load more</button>}
               {pages > 1 && [turn("Previous", page - 1), turn("Next", page + 1)]}
             </span>
           </footer>

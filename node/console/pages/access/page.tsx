@@ -34,7 +34,7 @@ export default function AccessPage(): VNode {
     { id: "tokens", name: "Tokens", content: <Tokens /> },
     { id: "tenants", name: "Tenants", content: <Tenants /> },
     { id: "audit", name: "Audit", content: <Audit />, needs: "audit" },
-    { id: "can", name: "Can X write Y?", content: <Can /> },
+    { id: "can", name: "Check permissions", content: <Can /> },
   ];
   const user = caller?.user;
   if (caller !== undefined && user !== undefined)

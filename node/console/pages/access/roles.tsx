@@ -50,7 +50,7 @@ export function Roles(): VNode {
     const consequence = "Every user that has this role loses it at once. This cannot be undone.";
     return (
       <>
-        <RowButton name="Change" of={role.name} onClick={() => edited.open(role)} />
+        <RowButton name="Edit" of={role.name} onClick={() => edited.open(role)} />
         <RowButton name="Delete" of={role.name} onClick={() => ask(deletion("role", role, consequence))} />
       </>
     );

@@ -64,7 +64,7 @@ export function Users(): VNode {
     },
     { name: "Password", cell: ({ hasPassword }) => (hasPassword ? "set" : <span class="quiet">none</span>) },
     {
-      name: "Requests a second",
+      name: "Requests per second",
       kind: "number",
       cell: ({ requestsPerSecond: rate }) =>
         rate === 0 ? <span class="quiet">no limit</span> : `up to ${whole(rate)}`,
@@ -76,7 +76,7 @@ export function Users(): VNode {
         if (reaches(user) !== true) return reaches(user) === false && <OutOfReach />;
         return (
           <>
-            <RowButton name="Change" of={user.name} onClick={() => edited.open(user)} />
+            <RowButton name="Edit" of={user.name} onClick={() => edited.open(user)} />
             {(user.name !== "root" || me.value?.auth !== "on") && (
               <RowButton name="Delete" of={user.name} onClick={() => ask(deletion("user", user, consequence))} />
             )}
@@ -178,7 +178,7 @@ function UserDialog({ base, form }: Editing<UserInfo, UserForm>): VNode {
         />
       )}
       <LimitField
-        label="Requests a second"
+        label="Requests per second"
         hint="At each member."
         value={form.rate}
         onInput={(rate) => edited.edit({ rate })}

@@ -4,7 +4,7 @@ import { Tag } from "../../parts/state.tsx";
 import { timeText } from "../../shared/time.tsx";
 import { keyLink } from "../../text/address.ts";
 import { shownKey } from "../../text/bytes.ts";
-import { size, whole } from "../../text/numbers.ts";
+import { size } from "../../text/numbers.ts";
 import { type ChangeEntry, type Entry, type Gap, valueText } from "./feed.ts";
 
 /** The tallest list shows 30 rows. The others let the keyboard reach the next link, which then scrolls. */
@@ -21,9 +21,7 @@ export interface ListProps {
 }
 
 export const gapText = ({ from, to }: Gap): string =>
-  from === to
-    ? `Revision ${whole(from)} was not followed`
-    : `Revisions ${whole(from)} to ${whole(to)} were not followed`;
+  from === to ? `Revision ${from} was not followed` : `Revisions ${from} to ${to} were not followed`;
 
 /**
  * Only the rows in sight are elements. Their key is their place, so a paint changes texts and makes no elements.

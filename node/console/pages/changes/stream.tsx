@@ -76,7 +76,7 @@ export function Stream({ prefix, only, showsValues }: StreamProps): VNode {
           {counted(painted.count, "change")}
         </b>
         <span class="quiet changes-number">
-          since <Time ms={beganMs} />, now {measured(feed.perSecond)} a second
+          since <Time ms={beganMs} />, now {measured(feed.perSecond)} per second
         </span>
         <div class="row end changes-tools">
           <Field

@@ -89,7 +89,10 @@ export function DeleteDialog({ index: { name, row }, reload, onClose }: Props): 
       onSubmit={remove}
       onClose={onClose}
     >
-      <p>No row is deleted. Queries that used it will scan: they find the same rows, more slowly.</p>
+      <p>
+        No key is deleted. Queries that used the index will scan: they find the same keys, more slowly. To get it back,
+        create it again with the same prefix and path.
+      </p>
     </ConfirmDialog>
   );
 }

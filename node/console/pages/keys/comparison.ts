@@ -1,23 +1,33 @@
 /** How two values differ: as lines, and in a few words. */
+import { type FieldChange, fieldChanges } from "../../../text/json-fields.ts";
 import { type Edit, editsBetween } from "../../parts/line-diff.ts";
 import { compareBytes, visible } from "../../text/bytes.ts";
 import { counted, size } from "../../text/numbers.ts";
 import { formatOf, hexLines, plainText, readableText } from "./content.ts";
-import { formatted } from "./json.ts";
+import { formatted, isOneLine } from "./json.ts";
 
 /** A page of history has a summary in every row. */
 const SUMMED_BYTES_MAX = 32 * 1024;
 const NAMED_MAX = 3;
 const WORD_MAX = 40;
-const MEMBER = /^\s*"([^"]*)": (.*?),?$/;
 
 export interface Comparison {
   readonly before: readonly string[];
   readonly edits: readonly Edit[];
 }
 
+/** One-line JSON is compared formatted, so that each field has its own line, unless only its layout differs. */
+function comparedTexts(values: readonly Uint8Array[]): (string | undefined)[] {
+  const texts = values.map(readableText);
+  const isCompact = (bytes: Uint8Array, at: number): boolean =>
+    bytes.length === 0 || (formatOf(bytes) === "json" && isOneLine(texts[at] ?? ""));
+  if (!values.every(isCompact)) return texts;
+  const [old, now] = texts.map((text = "") => formatted(text));
+  return old === now ? texts : [old, now];
+}
+
 export function compared(before: Uint8Array, after: Uint8Array): Comparison {
-  const texts = [readableText(before), readableText(after)];
+  const texts = comparedTexts([before, after]);
   // Where all lines end with CRLF, that is layout. Anywhere else a CR may be the very difference.
   const end = texts.some((text) => /(?<!\r)\n/.test(text ?? "")) ? "\n" : "\r\n";
   const [old = [], now = []] = texts.includes(undefined)
@@ -43,10 +53,8 @@ export function summary(before: Uint8Array, after: Uint8Array): string {
   const edits = editsBetween(old, now);
   if (edits.length === 0) return "Only the layout changed";
   if (old.length === 1 && now.length === 1) return fromTo(old[0], now[0]);
-  const named = edits.flatMap(({ from, to, lines }) =>
-    to - from === lines.length ? lines.map((line, at) => memberChange(old[from + at] ?? "", line)) : undefined,
-  );
-  return named.length > NAMED_MAX || named.includes(undefined) ? linesChanged(edits) : named.join(", ");
+  const fields = fieldChanges(old.join("\n"), now.join("\n")) ?? [];
+  return fields.length === 0 || fields.length > NAMED_MAX ? linesChanged(edits) : fields.map(fieldChange).join(", ");
 }
 
 function summedLines(bytes: Uint8Array): string[] | undefined {
@@ -55,10 +63,9 @@ function summedLines(bytes: Uint8Array): string[] | undefined {
   return (formatOf(bytes) === "json" ? formatted(plainText(text)) : plainText(text)).split("\n");
 }
 
-function memberChange(before: string, after: string): string | undefined {
-  const [old, now] = [MEMBER.exec(before), MEMBER.exec(after)];
-  if (old === null || now === null || old[1] !== now[1] || old[2] === now[2]) return undefined;
-  return `${short(old[1])} ${fromTo(old[2], now[2])}`;
+function fieldChange({ path, before, after }: FieldChange): string {
+  const change = before === undefined ? "added" : after === undefined ? "removed" : fromTo(before, after);
+  return `${short(path.slice(1))} ${change}`;
 }
 
 const short = (text = ""): string => visible(text.length > WORD_MAX ? `${text.slice(0, WORD_MAX)}…` : text || '""');

@@ -2,7 +2,7 @@
 import { fromBase64, toBase64 } from "../../../client/store/base64.ts";
 import { applied, editsBetween } from "../../parts/line-diff.ts";
 import { NO_BYTES, textOf, utf8 } from "../../text/bytes.ts";
-import { jsonMistake } from "./json.ts";
+import { formatted, isOneLine, jsonMistake, onOneLine } from "./json.ts";
 
 /** Longer values travel as files. */
 export const SHOWN_BYTES_MAX = 256 * 1024;
@@ -21,6 +21,8 @@ export interface Content {
   readonly text: string;
   /** The bytes that the text was made from, in base64. They tell its line ends and its byte order mark. */
   readonly source: string;
+  /** The JSON is saved on one line, however the editor lays it out. */
+  readonly savesOneLine?: boolean;
 }
 
 /** Undefined for bytes that are better shown in hex. */
@@ -31,12 +33,14 @@ export function readableText(bytes: Uint8Array): string | undefined {
 
 export const plainText = (text: string): string => text.replace(/^\ufeff/, "").replace(LINE_END, "\n");
 
+const isJson = (text: string): boolean => jsonMistake(plainText(text)) === undefined;
+
 export function formatOf(bytes: Uint8Array): Format {
   if (bytes.length > SHOWN_BYTES_MAX) return "file";
   const text = readableText(bytes);
   if (text === undefined) return "hex";
   // A bare number or word is JSON only by chance, and may well become something else.
-  return /^\s*[{[]/.test(text) && jsonMistake(plainText(text)) === undefined ? "json" : "text";
+  return /^\s*[{[]/.test(text) && isJson(text) ? "json" : "text";
 }
 
 export function hexLines(bytes: Uint8Array): string[] {
@@ -51,12 +55,17 @@ export function contentOf(bytes: Uint8Array, format = formatOf(bytes)): Content 
   const source = toBase64(bytes);
   const file = { format: "file", source, text: "" } as const;
   if (format === "file") return file;
-  const lines = format === "hex" ? hexLines(bytes) : plainText(textOf(bytes) ?? "").split("\n");
+  const text = plainText(textOf(bytes) ?? "");
+  if (format === "json" && isOneLine(text) && isJson(text)) {
+    const pretty = formatted(text);
+    if (pretty.split("\n").length <= EDITED_LINES_MAX) return { format, source, text: pretty, savesOneLine: true };
+  }
+  const lines = format === "hex" ? hexLines(bytes) : text.split("\n");
   return lines.length > EDITED_LINES_MAX ? file : { format, source, text: lines.join("\n") };
 }
 
 /** Undefined for text that is not hex. */
-export function bytesOf({ format, text, source }: Content): Uint8Array | undefined {
+export function bytesOf({ format, text, source, savesOneLine }: Content): Uint8Array | undefined {
   if (format === "hex") {
     const digits = text.replace(/\s/g, "");
     if (digits.length % 2 === 1 || /[^\da-f]/i.test(digits)) return undefined;
@@ -65,6 +74,7 @@ export function bytesOf({ format, text, source }: Content): Uint8Array | undefin
   const bytes = fromBase64(source) ?? NO_BYTES;
   if (format === "file") return bytes;
   const original = textOf(bytes) ?? "";
+  if (savesOneLine === true && isJson(text)) return utf8(onOneLine(text, isJson(original) ? original : ""));
   return utf8((original.startsWith(BOM) ? BOM : "") + withEndsOf(original, text));
 }
 

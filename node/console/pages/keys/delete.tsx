@@ -5,20 +5,25 @@ import type { Folder } from "../../../client/store/folder.ts";
 import { keyRange, op, type Selection, when } from "../../../client/store/operations.ts";
 import type { Row } from "../../../client/store/row.ts";
 import type { Compare } from "../../../contract/wire/types.ts";
+import { concord } from "../../cluster/commands.ts";
+import { LOCAL, useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
 import { type Saving, useSave } from "../../cluster/save.ts";
 import { store } from "../../cluster/session.ts";
+import { Command } from "../../parts/command.tsx";
 import { notify } from "../../parts/notices.tsx";
 import { Note } from "../../parts/state.tsx";
+import { Loading } from "../../shared/loading.tsx";
 import { ConfirmDialog } from "../../shared/saving.tsx";
-import { shownKey } from "../../text/bytes.ts";
+import { percentEncoded, shownKey } from "../../text/bytes.ts";
 import { explained } from "../../text/failures.ts";
 import { counted, size, whole } from "../../text/numbers.ts";
+import { shellWord } from "../../text/shell.ts";
 import { announceChange } from "./own-changes.ts";
 import { lastName } from "./path.tsx";
 import { useTask } from "./task.tsx";
 
-const UNDO = "You can undo it while the history is kept. Keys with a lease stay deleted, and TTLs do not come back.";
+const KEYS_NAMED = 8;
 
 export function DeleteFolder(props: { prefix: Uint8Array; shown: Folder; onClose: () => void }): VNode {
   const { prefix, onClose } = props;
@@ -51,18 +56,46 @@ export function DeleteFolder(props: { prefix: Uint8Array; shown: Folder; onClose
     >
       <p>
         This deletes every key that begins with <code>{shownKey(prefix)}</code>, {size(shown.bytes)} in all, for all
-        clients. If one of them has changed since revision {whole(shown.revision)}, or one is new, nothing is deleted.
+        clients. If one of them has changed since revision {shown.revision}, or one is new, nothing is deleted.
       </p>
-      {may("write", { prefix }) && <p class="quiet">{UNDO}</p>}
+      <DeletedKeys key={shown.revision} prefix={prefix} folder={shown} />
+      {may("write", { prefix }) && (
+        <div class="stack tight">
+          <p class="quiet">
+            To get them back, choose Undo afterwards, or run this while the history is kept. The command also undoes
+            later changes in the folder. Keys with a lease and TTLs are not restored.
+          </p>
+          <Command text={concord(`revert ${shellWord(prefix)} ${shown.revision}`)} />
+        </div>
+      )}
       {counting.note}
       {shown !== props.shown && (
-        <Note key={shown.revision} tone="warn">
+        <Note key={`changed ${shown.revision}`} tone="warn">
           <span>
             <b>Not deleted.</b> The folder has changed in the meantime, and has {keys} now.
           </span>
         </Note>
       )}
     </ConfirmDialog>
+  );
+}
+
+function DeletedKeys({ prefix, folder }: { prefix: Uint8Array; folder: Folder }): VNode {
+  const options = { ...LOCAL, revision: folder.revision, limit: KEYS_NAMED, valueBytesMax: 0 };
+  const loaded = useLoad((signal) => store().page({ prefix }, { ...options, signal }), []);
+  return (
+    <Loading loaded={loaded} what="the keys">
+      {({ rows }) => (
+        <ul class="keys-deleted" aria-label="Keys to delete">
+          {rows.map(({ keyBytes }) => (
+            <li key={percentEncoded(keyBytes)} class="mono">
+              {shownKey(keyBytes)}
+            </li>
+          ))}
+          {folder.keys > rows.length && <li class="quiet">and {whole(folder.keys - rows.length)} more</li>}
+        </ul>
+      )}
+    </Loading>
   );
 }
 
@@ -88,7 +121,12 @@ export function DeleteKey({ row, onClose }: { row: Row; onClose: () => void }): 
       <p>
         This deletes <code>{shownKey(key)}</code> for all clients.
       </p>
-      {may("write", { key }) && row.lease === undefined && <p class="quiet">{UNDO}</p>}
+      {may("write", { key }) && row.lease === undefined && (
+        <p class="quiet">
+          To get it back, choose Undo afterwards, or restore revision {row.modRevision} from its History tab while the
+          history is kept. A TTL is not restored.
+        </p>
+      )}
       {hasChanged && (
         <Note tone="warn">
           <span>
@@ -135,9 +173,9 @@ async function undo(saving: Saving, selection: Selection, revision: number): Pro
   }
   const { reverted, skippedChanged, skippedAlive } = outcome.result;
   const sentences = [
-    `Brought back ${counted(reverted, "key")}.`,
-    skippedChanged > 0 ? `Written again since, and left alone: ${whole(skippedChanged)}.` : "",
-    skippedAlive > 0 ? `Not brought back because of a lease or a TTL: ${whole(skippedAlive)}.` : "",
+    `Restored ${counted(reverted, "key")}.`,
+    skippedChanged > 0 ? `Skipped because they were written again: ${whole(skippedChanged)}.` : "",
+    skippedAlive > 0 ? `Not restored because of a lease or a TTL: ${whole(skippedAlive)}.` : "",
   ];
   notify({ text: sentences.join(" ").trim() });
 }

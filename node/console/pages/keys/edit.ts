@@ -4,9 +4,12 @@ import { op } from "../../../client/store/operations.ts";
 import type { Row } from "../../../client/store/row.ts";
 import { CONTENT_TYPE_MAX, TTL_SECONDS_MAX } from "../../../contract/rest-limits.ts";
 import type { PutOperation } from "../../../contract/wire/types.ts";
+import { type FieldConflict, mergeFields, type Side } from "../../../text/json-fields.ts";
 import { merged } from "../../parts/line-diff.ts";
-import { NO_BYTES, utf8 } from "../../text/bytes.ts";
-import { bytesOf, type Content, contentOf, readableText, SHOWN_BYTES_MAX } from "./content.ts";
+import { NO_BYTES, textOf, utf8 } from "../../text/bytes.ts";
+import { counted, whole } from "../../text/numbers.ts";
+import { bytesOf, type Content, contentOf, plainText, readableText, SHOWN_BYTES_MAX } from "./content.ts";
+import { isOneLine, jsonMistake, onOneLine } from "./json.ts";
 
 const SECONDS: Readonly<Record<string, number>> = { "": 1, s: 1, m: 60, min: 60, h: 3600, d: 86_400 };
 
@@ -49,22 +52,57 @@ export function editOf(row: Row | undefined): KeyEdit {
   return { base, content, contentType: base.contentType, expiry: "keep", ttl: "", lease: "", step: "edit" };
 }
 
-/** The same changes, on top of what somebody else has saved. */
-export function rebased(edit: KeyEdit, theirs: Row | undefined): KeyEdit {
+export interface Rebased {
+  readonly edit: KeyEdit;
+  /** The JSON fields that both sides changed. */
+  readonly conflicts: readonly FieldConflict[];
+}
+
+const BOTH_KEPT = { tone: "idle", text: "Their change is kept. Your change adds the following to it." } as const;
+
+/**
+ * Applies an edit to the row that someone else has saved: JSON by field, other text by line.
+ *
+ * @param choices - the side to keep, by the path of a conflict
+ */
+export function rebased(edit: KeyEdit, theirs: Row | undefined, choices?: ReadonlyMap<string, Side>): Rebased {
   const base = baseOf(theirs);
   const next = { ...edit, base, step: "review", remark: undefined } as const;
-  if (theirs === undefined) return next;
+  if (theirs === undefined) return { edit: next, conflicts: [] };
   const contentType = edit.contentType === edit.base.contentType ? base.contentType : edit.contentType;
-  const [old, mine, their] = [baseBytes(edit), bytesOf(edit.content) ?? NO_BYTES, theirs.value].map((bytes) =>
+  const values = [baseBytes(edit), bytesOf(edit.content) ?? NO_BYTES, theirs.value];
+  const { conflicts = [], ...value } = mergedByField(values, choices) ?? mergedByLine(values, edit.content);
+  return { edit: { ...next, contentType, ...value }, conflicts };
+}
+
+type MergedValue = Pick<KeyEdit, "content" | "remark"> & Partial<Pick<Rebased, "conflicts">>;
+
+function mergedByField(values: readonly Uint8Array[], choices?: ReadonlyMap<string, Side>): MergedValue | undefined {
+  const [base = "", own = "", theirs = ""] = values.map(textOf);
+  if ([own, theirs].some((text) => jsonMistake(plainText(text)) !== undefined)) return undefined;
+  const both = mergeFields({ base, mine: isOneLine(theirs) ? onOneLine(own, theirs) : own, theirs }, choices);
+  if (both === undefined) return undefined;
+  const { conflicts } = both;
+  const replaced = conflicts.filter(({ kept }) => kept === "mine").length;
+  const text =
+    replaced === 0
+      ? `Their change is kept in full. Your edits to ${counted(conflicts.length, "conflicting field")} are dropped.`
+      : `Your value replaces theirs in ${whole(replaced)} of ${counted(conflicts.length, "conflicting field")}. ` +
+        "Their other changes are kept.";
+  const remark = conflicts.length === 0 ? BOTH_KEPT : ({ tone: "warn", text } as const);
+  return { content: contentOf(utf8(both.text)), remark, conflicts };
+}
+
+function mergedByLine(values: readonly Uint8Array[], content: Content): MergedValue {
+  const [base, mine, theirs] = values.map((bytes) =>
     bytes.length > SHOWN_BYTES_MAX ? undefined : readableText(bytes)?.split("\n"),
   );
-  const both = old && mine && their && merged(old, mine, their);
-  const remark =
-    both?.isClean === true
-      ? ({ tone: "idle", text: "Their change is kept. This is what yours adds to it." } as const)
-      : ({ tone: "warn", text: "Both of you changed the same place. There, yours replaces theirs." } as const);
-  if (both === undefined) return { ...next, contentType, remark };
-  return { ...next, contentType, remark, content: contentOf(utf8(both.lines.join("\n")), edit.content.format) };
+  if (base === undefined || mine === undefined || theirs === undefined)
+    return { content, remark: { tone: "warn", text: "These values cannot be merged. Yours replaces all of theirs." } };
+  const { lines, isClean } = merged(base, mine, theirs);
+  const text = "You both changed the same lines. On those lines, yours replaces theirs entirely.";
+  const remark = isClean ? BOTH_KEPT : ({ tone: "warn", text } as const);
+  return { content: contentOf(utf8(lines.join("\n")), content.format), remark };
 }
 
 /** `90`, `15 min`, `1.5h`. Undefined for anything else. */

@@ -3,7 +3,7 @@ import { useEffect, useId, useMemo, useRef } from "preact/hooks";
 import { ConcordError } from "../../../contract/errors.ts";
 import { may } from "../../cluster/may.ts";
 import { type Draft, draft } from "../../drafts.ts";
-import { Field, Form, Segments, Select } from "../../parts/form.tsx";
+import { Checkbox, Field, Form, Segments, Select } from "../../parts/form.tsx";
 import { State } from "../../parts/state.tsx";
 import { go } from "../../route.ts";
 import { NotAllowed } from "../../shared/loading.tsx";
@@ -11,6 +11,7 @@ import { keyLink, link } from "../../text/address.ts";
 import { editableKey, NO_BYTES, percentEncoded, typedKey, visible } from "../../text/bytes.ts";
 import { size } from "../../text/numbers.ts";
 import { ChangedNote } from "./changed-note.tsx";
+import { CodeField } from "./code-field.tsx";
 import { bytesOf, type Content, contentOf, type Format, mistakeIn, readableText } from "./content.ts";
 import { editOf, isContentType, type KeyEdit, leaseOf, putOf, ttlMsOf } from "./edit.ts";
 import { formatted } from "./json.ts";
@@ -102,7 +103,7 @@ function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { i
           {expiry === "lease" && (
             <Field
               mono
-              label="Id of the lease"
+              label="Lease ID"
               value={edit.lease}
               error={wrong(edit.lease, leaseOf(edit.lease), "An id has up to 16 hex digits.")}
               onInput={(lease) => set({ lease })}
@@ -189,20 +190,25 @@ function ValueField({ content, mistake, onChange }: ValueFieldProps): VNode {
             Type a new value
           </button>
         )}
+        {format === "json" && (
+          <div class="end">
+            <Checkbox
+              label="Save on one line"
+              checked={content.savesOneLine === true}
+              onChange={(savesOneLine) => onChange({ ...content, savesOneLine })}
+            />
+          </div>
+        )}
         <input ref={chooser} type="file" hidden onChange={(event) => upload(event.currentTarget)} />
       </div>
       {reading.note}
       {format !== "file" && (
-        <textarea
-          class="keys-text"
-          aria-label="Value"
-          aria-invalid={mistake !== undefined}
-          aria-describedby={id}
-          autocapitalize="off"
-          autocorrect="off"
-          spellcheck={false}
-          value={text}
-          onInput={(event) => onChange({ ...content, text: event.currentTarget.value })}
+        <CodeField
+          text={text}
+          isJson={format === "json"}
+          isInvalid={mistake !== undefined}
+          describedBy={id}
+          onInput={(typed) => onChange({ ...content, text: typed })}
         />
       )}
       <small id={id}>

@@ -50,7 +50,7 @@ export function KeyHistory({ path }: { path: Uint8Array }): VNode {
       <footer class="row wrap">
         <span class="quiet small">
           {compacted > 0
-            ? `What was overwritten before revision ${whole(compacted)} is gone. `
+            ? `What was overwritten before revision ${compacted} is gone. `
             : "All changes are still kept. "}
           <a href={link("settings", "", { find: "compact" })}>How long history is kept</a>
         </span>
@@ -91,7 +91,7 @@ function Changes({ path, history, toRevision }: { path: Uint8Array; history: His
         content: contentOf(old.value.value),
         contentType: old.value.contentType ?? "",
         step: "review",
-        remark: { tone: "idle", text: `This restores the value of revision ${whole(revision)}, as a new change.` },
+        remark: { tone: "idle", text: `This restores the value of revision ${revision}, as a new change.` },
       });
       setParameters({ tab: "", revision: "", until: "" });
     });
@@ -101,7 +101,7 @@ function Changes({ path, history, toRevision }: { path: Uint8Array; history: His
     cell: (change) => cell(change, shown.indexOf(change)),
   });
   const buttons = (change: Change, at: number): VNode => {
-    const [id, named] = [String(change.revision), `revision ${whole(change.revision)}`];
+    const [id, named] = [String(change.revision), `revision ${change.revision}`];
     const isRestorable = mayRestore && change.value !== undefined && (at > 0 || toRevision > 0);
     return (
       <>
@@ -131,7 +131,7 @@ function Changes({ path, history, toRevision }: { path: Uint8Array; history: His
     return <ValueDiff label="What changed" before={before?.value ?? NO_BYTES} after={after?.value ?? NO_BYTES} />;
   };
   const columns: Column<Change>[] = [
-    column("Revision", ({ revision }) => <b>{whole(revision)}</b>),
+    column("Revision", ({ revision }) => <b>{revision}</b>),
     column("When", (_, at) => <When origin={origins[at]} />),
     column("By", (_, at) => authorOf(origins[at]) ?? "–"),
     column("Change", (_, at) => summaries[at]),

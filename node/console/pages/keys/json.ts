@@ -1,7 +1,9 @@
 /** JSON as text. It never goes through numbers or objects, which would round long integers and drop names that occur twice. */
+import { jsonTokens } from "../../../text/json-fields.ts";
 import { parseJson } from "../../../text/json-text.ts";
 
-const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+|\s+/g;
+/** Matches every character of any text, including white space and a string that is still being typed. */
+const PART = /"[^"\\]*(?:\\.?[^"\\]*)*"?|[{}[\],:]|[^\s"{}[\],:]+|\s+/g;
 /** Without a limit, the spaces would grow with the square of the text. */
 const INDENTS_MAX = 32;
 
@@ -17,7 +19,7 @@ export function jsonMistake(text: string): string | undefined {
 
 /** Changes nothing but the space between tokens. @param json - valid */
 export function formatted(json: string): string {
-  const tokens = (json.match(TOKEN) ?? []).filter((token) => token.trim() !== "");
+  const tokens = jsonTokens(json);
   let depth = 0;
   const parts = tokens.map((token, at) => {
     const last = tokens[at - 1];
@@ -29,11 +31,36 @@ export function formatted(json: string): string {
   return parts.join("") + (json.endsWith("\n") ? "\n" : "");
 }
 
+export const isOneLine = (text: string): boolean => !/[\r\n]/.test(text.trim());
+
+/**
+ * Writes valid JSON on one line, spaced like `model`. If only the layout differs from a one-line model, the result is the model.
+ *
+ * @param model - valid JSON, or empty for no spaces
+ */
+export function onOneLine(json: string, model: string): string {
+  const tokens = jsonTokens(json);
+  const parts: readonly string[] = isOneLine(model) ? (model.match(PART) ?? []) : [];
+  if (parts.length > 0 && jsonTokens(model).join("") === tokens.join("")) return model;
+  const spaceAfter = (sign: string): string | undefined =>
+    parts.includes(sign) ? (/^\s+/.exec(parts[parts.indexOf(sign) + 1] ?? "")?.[0] ?? "") : undefined;
+  const [colon, comma, brace = ""] = [":", ",", "{"].map(spaceAfter);
+  const spaced = tokens.map((token, at) => {
+    if (token === ":") return token + (colon ?? comma ?? "");
+    if (token === ",") return token + (comma ?? colon ?? "");
+    if (token === "{" && tokens[at + 1] !== "}") return token + brace;
+    return token === "}" && tokens[at - 1] !== "{" ? brace + token : token;
+  });
+  // To `trim`, a byte order mark is white space, so it stays along with a final line end.
+  const [head, tail] = [model.slice(0, model.length - model.trimStart().length), model.slice(model.trimEnd().length)];
+  return head + spaced.join("") + tail;
+}
+
 export type TokenKind = "name" | "string" | "literal" | "plain";
 
-/** @param line - of valid JSON, where no token goes on in the next line */
+/** Splits a line of JSON for colouring. The line need not be valid, and the parts add up to all of it. */
 export function tokensOf(line: string): [kind: TokenKind, text: string][] {
-  return (line.match(TOKEN) ?? []).map((token, at, all) => {
+  return (line.match(PART) ?? []).map((token, at, all) => {
     if (!token.startsWith('"')) return [/^[\w-]/.test(token) ? "literal" : "plain", token];
     return [all.slice(at + 1, at + 3).find((next) => next.trim() !== "") === ":" ? "name" : "string", token];
   });

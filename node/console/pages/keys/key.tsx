@@ -20,6 +20,7 @@ import { DeleteKey } from "./delete.tsx";
 import { editOf } from "./edit.ts";
 import { editDraft, Editor } from "./editor.tsx";
 import { KeyHistory } from "./history.tsx";
+import { isOneLine } from "./json.ts";
 import { NoSuchKey, Similar } from "./no-such-key.tsx";
 import { authorOf, Expiry, useOrigins, When } from "./origins.tsx";
 import { announceChange, useAnnouncedChange } from "./own-changes.ts";
@@ -32,7 +33,7 @@ const LABEL = "The chosen key";
 const TABS = [
   ["", "Value"],
   ["history", "History"],
-  ["use", "Use it"],
+  ["use", "Code samples"],
 ] as const;
 const TYPES: Readonly<Record<Format, string | undefined>> = {
   json: "JSON",
@@ -118,12 +119,12 @@ function ReadableKey({ path }: { path: Uint8Array }): VNode {
 function KeyFacts({ row, format, readAt }: { row: Row; format: Format; readAt: number }): VNode {
   const [origin] = useOrigins([{ keyBytes: row.keyBytes, revision: row.modRevision }]);
   return (
-    <div class="pad">
+    <div class="pad keys-facts">
       <Facts
         facts={[
           ["Changed", <When key="when" origin={origin} />, origin?.timeMs && timeText(origin.timeMs)],
           ["By", authorOf(origin) ?? "–"],
-          ["Revision", whole(row.modRevision), `created in ${whole(row.createRevision)}`],
+          ["Revision", row.modRevision, `created in ${row.createRevision}`],
           ["Version", whole(row.version)],
           ["Expires", <Expiry key="expiry" row={row} readAt={readAt} />],
           ["Size", size(row.valueBytes), row.contentType === undefined ? TYPES[format] : visible(row.contentType)],
@@ -135,7 +136,8 @@ function KeyFacts({ row, format, readAt }: { row: Row; format: Format; readAt: n
 
 function ValueTab({ row, format }: { row: Row; format: Format }): VNode {
   const task = useTask();
-  const isFormatted = format === "json" && parameter("formatted") !== "";
+  const choice = parameter("formatted");
+  const isFormatted = format === "json" && (choice === "" ? isOneLine(textOf(row.value) ?? "") : choice !== "no");
   const save = (): void =>
     task.run("Not downloaded.", async (signal) => {
       const all = format === "file" ? await store().read(row.keyBytes, { ...LOCAL, signal }) : row;
@@ -159,7 +161,7 @@ function ValueTab({ row, format }: { row: Row; format: Format }): VNode {
           <Checkbox
             label="Show formatted"
             checked={isFormatted}
-            onChange={(on) => setParameters({ formatted: on ? "yes" : "" })}
+            onChange={(on) => setParameters({ formatted: on ? "yes" : "no" })}
           />
         )}
         <div class="row end">

@@ -6,7 +6,7 @@ import { Empty } from "../../parts/layout.tsx";
 import { linkWith } from "../../route.ts";
 import { keyLink, link } from "../../text/address.ts";
 import { NO_BYTES, shownKey, startsWith } from "../../text/bytes.ts";
-import { counted, whole } from "../../text/numbers.ts";
+import { counted } from "../../text/numbers.ts";
 import { foldersOf } from "./tree-rows.ts";
 
 const SIMILAR_MAX = 20;
@@ -19,8 +19,8 @@ export function NoSuchKey({ path }: { path: Uint8Array }): VNode {
       <Empty title="There is no key of this name">
         {last?.type === "delete" && (
           <p>
-            It was deleted in revision {whole(last.revision)}. <a href={linkWith({ tab: "history" })}>Its history</a>{" "}
-            has the earlier values.
+            It was deleted in revision {last.revision}. <a href={linkWith({ tab: "history" })}>Its history</a> has the
+            earlier values.
           </p>
         )}
         {may("write", { key: path }) && (

@@ -47,8 +47,8 @@ function Keys(): VNode {
         </a>
       )}
       {may("write") && !isCreating && (
-        <a class="button" href={link("keys", foldersOf(path).at(-1) ?? NO_BYTES, { create: "yes" })}>
-          Create key
+        <a class="button primary" href={link("keys", foldersOf(path).at(-1) ?? NO_BYTES, { create: "yes" })}>
+          New key
         </a>
       )}
     </>

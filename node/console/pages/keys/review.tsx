@@ -2,23 +2,19 @@ import type { VNode } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Client } from "../../../client/client.ts";
 import { when } from "../../../client/store/operations.ts";
-import type { Change, Row } from "../../../client/store/row.ts";
 import { ConcordError } from "../../../contract/errors.ts";
 import type { PutOperation } from "../../../contract/wire/types.ts";
-import { useLoad } from "../../cluster/load.ts";
 import { useSave } from "../../cluster/save.ts";
 import { store } from "../../cluster/session.ts";
 import { Form } from "../../parts/form.tsx";
 import { notify } from "../../parts/notices.tsx";
 import { Note } from "../../parts/state.tsx";
-import { Loading } from "../../shared/loading.tsx";
 import { SaveNote, Submit } from "../../shared/saving.tsx";
 import { keyLink } from "../../text/address.ts";
-import { compareBytes, NO_BYTES, shownKey, visible } from "../../text/bytes.ts";
-import { whole } from "../../text/numbers.ts";
-import { baseBytes, type KeyEdit, rebased } from "./edit.ts";
+import { compareBytes, shownKey, visible } from "../../text/bytes.ts";
+import { Conflict } from "./conflict.tsx";
+import { baseBytes, type KeyEdit } from "./edit.ts";
 import type { EditorProps } from "./editor.tsx";
-import { authorOf, useOrigins } from "./origins.tsx";
 import { announceChange } from "./own-changes.ts";
 import { ValueDiff } from "./value.tsx";
 
@@ -29,10 +25,10 @@ export function Review(props: EditorProps & { put: PutOperation }): VNode {
   const saving = useSave();
   const [refused, setRefused] = useState<KeyEdit>();
   const before = useMemo(() => baseBytes(edit), [base]);
-  const isClash = refused === edit && name === undefined;
+  const isConflict = refused === edit && name === undefined;
   const heading = useRef<HTMLHeadingElement>(null);
-  useEffect(() => heading.current?.focus(), [isClash]);
-  if (isClash) return <Clash {...props} />;
+  useEffect(() => heading.current?.focus(), [isConflict]);
+  if (isConflict) return <Conflict {...props} />;
 
   const save = async (): Promise<void> => {
     const outcome = await saving.run(compareAndSet(put, base.revision));
@@ -41,7 +37,7 @@ export function Review(props: EditorProps & { put: PutOperation }): VNode {
       setRefused(edit);
       return;
     }
-    notify({ text: `Saved ${shownKey(path)} as revision ${whole(outcome.result.revision)}.` });
+    notify({ text: `Saved ${shownKey(path)} as revision ${outcome.result.revision}.` });
     announceChange();
     onEnd(true);
   };
@@ -73,7 +69,7 @@ export function Review(props: EditorProps & { put: PutOperation }): VNode {
         </Note>
       )}
       <div class="row wrap">
-        {!isNew && <span class="quiet small">Based on revision {whole(base.revision)}</span>}
+        {!isNew && <span class="quiet small">Based on revision {base.revision}</span>}
         <div class="row end">
           <button type="button" class="plain" disabled={saving.isBusy} onClick={() => onEnd(false)}>
             Discard
@@ -124,45 +120,4 @@ function compareAndSet(wanted: PutOperation, revision: number): (idempotencyKey:
     put = ttlMs === undefined ? plain : { ...plain, ttlMs: Math.max(1, ttlMs) };
     return send(idempotencyKey);
   };
-}
-
-function Clash({ path, edit, onChange, onEnd }: EditorProps): VNode {
-  const loaded = useLoad(async (signal): Promise<{ row: Row | undefined; changes: readonly Change[] }> => {
-    const { changes } = await store().history(path, { limit: 1, valueBytesMax: 0, signal });
-    return { row: await store().read(path, { signal }), changes };
-  }, []);
-  const author = authorOf(useOrigins(loaded.data?.changes ?? [])[0]) ?? "someone else";
-  const before = useMemo(() => baseBytes(edit), [edit]);
-  const panel = useRef<HTMLHeadingElement>(null);
-  useEffect(() => panel.current?.focus(), [loaded.data === undefined]);
-  const giveUp = (): void => {
-    announceChange();
-    onEnd(false);
-  };
-  return (
-    <div class="stack pad">
-      <Note tone="warn">
-        <span>
-          <b>Not saved.</b> This key was {loaded.data && !loaded.data.row ? "deleted" : "changed"} by {author} while you
-          were editing. Your text is still here.
-        </span>
-      </Note>
-      <Loading loaded={loaded} what="their change">
-        {({ row }) => (
-          <>
-            <h2 ref={panel} tabIndex={-1}>
-              Their change
-            </h2>
-            <ValueDiff label="Their change" before={before} after={row?.value ?? NO_BYTES} />
-            <div class="row wrap end">
-              <button onClick={giveUp}>Use theirs</button>
-              <button class="primary" onClick={() => onChange(rebased(edit, row))}>
-                {row === undefined ? "Create it again with mine" : "Apply mine to theirs"}
-              </button>
-            </div>
-          </>
-        )}
-      </Loading>
-    </div>
-  );
 }

@@ -9,7 +9,7 @@ import { type Format, HEX_BYTES_A_LINE, hexLines, plainText, SHOWN_BYTES_MAX } f
 import { formatted, tokensOf } from "./json.ts";
 
 /** Each token is an element, so colours end after so many characters. */
-const COLOURED_MAX = 32 * 1024;
+export const COLOURED_MAX = 32 * 1024;
 
 export function Value({
   bytes,
@@ -31,20 +31,21 @@ export function Value({
     });
     const drawn = ({ line, isColoured }: (typeof lines)[number], at: number): VNode => (
       <div data-number={at + 1}>
-        <span>{isColoured ? coloured(line) : visibleLines(line)}</span>
+        <span>{isColoured ? coloured(line, visibleLines) : visibleLines(line)}</span>
       </div>
     );
     return <Lines label="Value" lines={lines} line={drawn} />;
   }, [bytes, isFormatted]);
 }
 
-function coloured(line: string): ComponentChildren {
+/** @param shown - turns the text of a token into the text to display */
+export function coloured(line: string, shown: (text: string) => string): ComponentChildren {
   return tokensOf(line).map(([kind, text], at) =>
     kind === "plain" ? (
       text
     ) : (
       <span key={at} class={`keys-json-${kind}`}>
-        {visibleLines(text)}
+        {shown(text)}
       </span>
     ),
   );

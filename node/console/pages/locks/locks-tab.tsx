@@ -36,7 +36,7 @@ const COLUMNS: readonly Column<Queue>[] = [
   { name: "Name", cell: (queue) => <Name queue={queue} /> },
   { name: "Held by", cell: ofHolder((holder) => <Holder holder={holder} />) },
   {
-    name: "Asked for it",
+    name: "Requested",
     cell: ofHolder(({ joined }) => (joined.timeMs === undefined ? "not known" : <Ago ms={joined.timeMs} />)),
   },
   { name: "Lease", cell: ofHolder(({ lease, joined }) => <LeaseStanding lease={lease} joinedMs={joined.timeMs} />) },

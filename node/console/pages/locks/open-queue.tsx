@@ -8,7 +8,7 @@ import { Checkbox } from "../../parts/form.tsx";
 import { parameter, setParameters } from "../../route.ts";
 import { Ago, Time } from "../../shared/time.tsx";
 import { percentEncoded, shownKey, visibleLines } from "../../text/bytes.ts";
-import { counted, size, whole } from "../../text/numbers.ts";
+import { counted, size } from "../../text/numbers.ts";
 import { hasLeader, LeaseLink, LeaseStanding, Renewal } from "./lease-parts.tsx";
 import { bytesOf, keysOf, loadHeldSince, loadQueue, POLL_MS, type Queue } from "./queues.ts";
 import { reasonOf, renewerText, standingOf, whoIs } from "./reasons.ts";
@@ -108,11 +108,7 @@ function HeldSince({ name, holder }: { name: Uint8Array; holder: Contender }): V
 }
 
 function Waits({ contender: { joined, fencingToken } }: { contender: Contender }): VNode {
-  return (
-    <>
-      has waited since {joined.timeMs === undefined ? `revision ${whole(fencingToken)}` : <Time ms={joined.timeMs} />}
-    </>
-  );
+  return <>has waited since {joined.timeMs === undefined ? `revision ${fencingToken}` : <Time ms={joined.timeMs} />}</>;
 }
 
 function Value({ contender: { value, valueText, valueBytes } }: { contender: Contender }): VNode {

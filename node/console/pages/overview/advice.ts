@@ -54,7 +54,7 @@ function starting({ status, all }: Situation): Wording {
 
 function noLeader({ status, all, affected, names, spare }: Situation): Wording {
   const self = visible(status.memberName);
-  const text = `Clients can still read from ${self}, with consistency “eventual”.`;
+  const text = `Default reads fail too. Reads from ${self} with consistency “eventual” still work, but may return old data.`;
   if (all.length === 0) return { title: `Writes fail: ${self} has no leader`, text };
   if (spare < 0) {
     const whom =

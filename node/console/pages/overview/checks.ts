@@ -1,4 +1,9 @@
-import type { Health, MemberHealth, FindingCode } from "../../../contract/health/health.ts";
+import type { ClusterStatus } from "../../../contract/cluster/status.ts";
+import type { FindingCode, MemberHealth } from "../../../contract/health/health.ts";
+import { membersOf } from "./members.ts";
+
+/** The manual calls a sync below this good. Members report a slow disk only when it is far slower, or slow for minutes. */
+export const FAST_SYNC_MS = 10;
 
 /** What holds, the findings that would deny it, and the fact without which nobody has looked. */
 const CHECKS: readonly (readonly [string, readonly FindingCode[], keyof MemberHealth])[] = [
@@ -6,7 +11,7 @@ const CHECKS: readonly (readonly [string, readonly FindingCode[], keyof MemberHe
   ["All members respond", ["memberMissing", "recovering"], "id"],
   ["The cluster survives a failure", ["fewVoters", "memberMissing"], "id"],
   ["No member lags behind", ["lag", "learner", "memberMissing"], "lag"],
-  ["Storage has room", ["noSpace", "fillsUp"], "quotaBytes"],
+  ["Storage has free space", ["noSpace", "fillsUp"], "quotaBytes"],
   ["The disks are fast", ["slowDisk"], "slowestSyncMs"],
   ["No member is overloaded", ["overloaded", "pauses"], "longestPauseMs"],
   ["The clocks agree", ["clock"], "clockAheadMs"],
@@ -17,10 +22,15 @@ const CHECKS: readonly (readonly [string, readonly FindingCode[], keyof MemberHe
 ];
 
 /** None while the cluster is unavailable: too little is known then. */
-export function passedChecks({ state, findings, members }: Health): string[] {
+export function passedChecks(status: ClusterStatus): string[] {
+  const { state, findings } = status.health;
   if (state === "unavailable") return [];
+  const members = membersOf(status);
+  const failed = new Set(findings.map(({ code }) => code));
+  if (members.some(({ details, slowestSyncMs = 0 }) => (details?.load.syncP99Ms ?? slowestSyncMs) >= FAST_SYNC_MS))
+    failed.add("slowDisk");
   return CHECKS.filter(
     ([, codes, fact]) =>
-      !findings.some(({ code }) => codes.includes(code)) && members.some((member) => member[fact] !== undefined),
+      !codes.some((code) => failed.has(code)) && members.some((member) => member[fact] !== undefined),
   ).map(([text]) => text);
 }

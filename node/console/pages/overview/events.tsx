@@ -2,58 +2,32 @@ import type { VNode } from "preact";
 import type { ClusterEvent } from "../../../contract/cluster/events.ts";
 import type { ClusterStatus } from "../../../contract/cluster/status.ts";
 import { Panel } from "../../parts/layout.tsx";
+import { State } from "../../parts/state.tsx";
 import { linkWith, parameter } from "../../route.ts";
 import { Ago, Time } from "../../shared/time.tsx";
-import { visible } from "../../text/bytes.ts";
-import { counted, size, whole } from "../../text/numbers.ts";
+import { counted } from "../../text/numbers.ts";
 import { duration } from "../../text/times.ts";
+import { eventLines } from "./event-lines.ts";
 import { membersOf, presentDetails } from "./members.ts";
 
 const SHOWN = 8;
-const ALARMING: readonly ClusterEvent["type"][] = ["stoppedResponding", "leaderLost", "alarmRaised"];
-
-function textOf(event: ClusterEvent): string {
-  const { type, member = "", seenBy, revision = 0, by = "", bytes = 0, durationMs = 0, reason = "" } = event;
-  const texts: Record<typeof type, string> = {
-    memberStarted: `${member} started`,
-    stoppedResponding: `${member} stopped responding`,
-    beganResponding: `${member} responds again`,
-    leaderChanged: `${member} became the leader`,
-    leaderLost: `${seenBy} lost its leader`,
-    memberAdded: `${member} was added`,
-    memberPromoted: `${member} got a vote`,
-    memberRemoved: `${member} was removed`,
-    alarmRaised: `The storage of ${member} became full`,
-    alarmCleared: `${member} has room again`,
-    compacted: `History before revision ${whole(revision)} was compacted`,
-    backupRead: `${by} read a full backup from ${member}: ${size(bytes)} in ${duration(durationMs)}`,
-    configurationReloaded: `${member} reloaded its configuration`,
-    configurationRejected: `${member} rejected its configuration: ${reason}`,
-    certificateReloaded: `${member} loaded a new certificate`,
-    diskSlow: `The disk of ${member} became slow`,
-    diskRecovered: `The disk of ${member} is fast again, after ${duration(durationMs)}`,
-    overloaded: `${member} became overloaded`,
-    overloadEnded: `${member} keeps up again, after ${duration(durationMs)}`,
-  };
-  // A newer member may know events that this page does not.
-  return visible(type in texts ? texts[type] : `${type} ${member}`);
-}
 
 export function Events({ events }: { events: readonly ClusterEvent[] }): VNode {
   const isAll = parameter("events") === "all";
+  const lines = eventLines(events);
   const more = (
-    <a href={linkWith({ events: isAll ? "" : "all" })}>{isAll ? "Show fewer" : `Show all ${events.length}`}</a>
+    <a href={linkWith({ events: isAll ? "" : "all" })}>{isAll ? "Show fewer" : `Show all ${lines.length}`}</a>
   );
   return (
-    <Panel title="Recent events" actions={events.length > SHOWN ? more : undefined}>
+    <Panel title="Recent events" actions={lines.length > SHOWN ? more : undefined}>
       <ul class="overview-events">
-        {events
+        {lines
           .slice(isAll ? 0 : -SHOWN)
           .reverse()
-          .map((event, at) => (
+          .map(({ atMs, text, isOngoing }, at) => (
             <li key={at}>
-              <Time ms={event.atMs} />
-              {ALARMING.includes(event.type) ? <b>{textOf(event)}</b> : <span>{textOf(event)}</span>}
+              <Time ms={atMs} />
+              {isOngoing ? <b>{text}</b> : <span>{text}</span>}
             </li>
           ))}
       </ul>
@@ -61,7 +35,7 @@ export function Events({ events }: { events: readonly ClusterEvent[] }): VNode {
   );
 }
 
-export function ComingUp({ status }: { status: ClusterStatus }): VNode {
+export function ComingUp({ status }: { status: ClusterStatus }): VNode | null {
   const dates = membersOf(status).flatMap(({ name, fullInMs, details }) => [
     ...(fullInMs === undefined
       ? []
@@ -71,8 +45,7 @@ export function ComingUp({ status }: { status: ClusterStatus }): VNode {
       text: `The certificate of ${name} for ${use} expires`,
     })),
   ]);
-  const { mode = "off", retentionMs = 0, revisions = 0 } = presentDetails(status)[0]?.autoCompaction ?? {};
-  const kept = mode === "periodic" ? duration(retentionMs) : counted(revisions, "revision");
+  if (dates.length === 0) return null;
   return (
     <Panel title="Coming up">
       <ul class="overview-events">
@@ -85,14 +58,30 @@ export function ComingUp({ status }: { status: ClusterStatus }): VNode {
               <span>{text}</span>
             </li>
           ))}
-        <li>
-          <span class="quiet">ongoing</span>
-          <span>
-            {mode === "off" ? "History grows until somebody compacts it." : `History older than ${kept} is compacted.`}{" "}
-            <a href="#/settings?find=compaction">Settings</a>
-          </span>
-        </li>
       </ul>
+    </Panel>
+  );
+}
+
+export function Retention({ status }: { status: ClusterStatus }): VNode | null {
+  const compaction = presentDetails(status)[0]?.autoCompaction;
+  if (compaction === undefined) return null;
+  const { mode, retentionMs = 0, revisions = 0 } = compaction;
+  const kept = mode === "periodic" ? duration(retentionMs) : counted(revisions, "revision");
+  return (
+    <Panel title="History retention" actions={<a href="#/settings?find=compaction">Settings</a>}>
+      <div class="pad stack tight">
+        {mode === "off" ? (
+          <>
+            <State tone="warn">Automatic compaction is off</State>
+            <p class="quiet">
+              History grows until the storage is full. Set <code>--auto-compaction-retention</code> to limit it.
+            </p>
+          </>
+        ) : (
+          <p>History older than {kept} is compacted.</p>
+        )}
+      </div>
     </Panel>
   );
 }

@@ -24,19 +24,22 @@ export function Figures({ status, steps }: { status: ClusterStatus; steps: reado
   const timeText = (ms: number): string => clockTime(ms, zone.value).slice(0, 5);
   const figure = (name: string, measure: Measure, present: number | undefined, unit: string): VNode => {
     const isData = measure === "databaseBytes";
-    const valueText = isData ? size : measured;
+    const isLatency = measure === "writeP99Ms";
+    const numberText = isData ? size : measured;
+    const valueText = (value: number): string => numberText(value) + (isData ? "" : isLatency ? " ms" : "/s");
     const points = [...steps.map((step): Point => [step.atMs + STEP_MS, step[measure]]), [toMs, present] as const];
     return (
       <section class="panel" aria-label={name}>
         <h2 class="quiet small">{name}</h2>
         <p class="quiet">
-          <b>{present === undefined ? "–" : valueText(present)}</b>{" "}
-          <span class="overview-unit">{present === undefined ? "no writes" : unit}</span>
+          <b>{present === undefined ? "–" : numberText(present)}</b>{" "}
+          <span class="overview-unit">{present === undefined ? "no recent writes" : unit}</span>
         </p>
         <Chart
           {...{ name, points, toMs, valueText, timeText }}
           fromMs={toMs - spanMs}
           gapMs={1.5 * STEP_MS}
+          barMs={isLatency ? STEP_MS : undefined}
           limit={isData ? limit : undefined}
         />
       </section>
@@ -45,9 +48,9 @@ export function Figures({ status, steps }: { status: ClusterStatus; steps: reado
   const bytes = Math.max(0, ...details.map(({ databaseBytes }) => databaseBytes));
   return (
     <div class="overview-figures">
-      {figure("Writes", "writesPerSecond", sum(loads.map((load) => load.writesPerSecond)), "a second")}
+      {figure("Writes", "writesPerSecond", sum(loads.map((load) => load.writesPerSecond)), "per second")}
       {figure("Write latency, p99", "writeP99Ms", latencies.length === 0 ? undefined : Math.max(...latencies), "ms")}
-      {figure("Reads", "readsPerSecond", sum(loads.map((load) => load.readsPerSecond)), "a second")}
+      {figure("Reads", "readsPerSecond", sum(loads.map((load) => load.readsPerSecond)), "per second")}
       {figure("Data", "databaseBytes", bytes, limit === undefined ? "" : `of ${size(limit)}`)}
     </div>
   );

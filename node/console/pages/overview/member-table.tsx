@@ -10,6 +10,7 @@ import { Time } from "../../shared/time.tsx";
 import { visible } from "../../text/bytes.ts";
 import { counted, measured, size } from "../../text/numbers.ts";
 import { duration } from "../../text/times.ts";
+import { FAST_SYNC_MS } from "./checks.ts";
 import { RemoveDialog, ReplaceDialog, TransferDialog } from "./member-dialogs.tsx";
 import { type Member, membersOf } from "./members.ts";
 
@@ -34,7 +35,15 @@ const figure = (name: string, of: (member: Member) => ComponentChildren): Column
 
 const DETAILS = [
   figure("Round trip", ({ answers, roundTripMs }) => milliseconds(answers ? roundTripMs : undefined)),
-  figure("Disk sync, p99", ({ details }) => milliseconds(details?.load.syncP99Ms)),
+  figure("Disk sync, p99", ({ answers, details }) => {
+    const ms = details?.load.syncP99Ms;
+    if (!answers || ms === undefined || ms < FAST_SYNC_MS) return milliseconds(ms);
+    return (
+      <span title={`Below ${FAST_SYNC_MS} ms is good`}>
+        <State tone="warn">{milliseconds(ms)}</State>
+      </span>
+    );
+  }),
   figure(
     "Data",
     ({ details }) =>
@@ -51,13 +60,35 @@ const DETAILS = [
   ),
 ];
 
+/** Says where to look for a member that is not responding. */
+function addresses({ answers, clientUrls, peerUrls }: Member): ComponentChildren {
+  const listed = (name: string, urls: readonly string[]): ComponentChildren =>
+    urls.length > 0 && (
+      <span>
+        <span class="quiet">{name}</span> <code>{visible(urls.join(", "))}</code>
+      </span>
+    );
+  return (
+    !answers && (
+      <p class="row wrap overview-addresses">
+        {listed("Client address", clientUrls)}
+        {listed("Peer address", peerUrls)}
+      </p>
+    )
+  );
+}
+
 /** @param isOld - then no member is shown as well: nobody knows. */
 export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: boolean }): VNode {
   const members = membersOf(status);
   const isLed = members.some(({ role, answers }) => role === "leader" && answers);
   const isOperated = about.value?.kubernetes !== undefined;
   const button = (text: string, action: string, { id, name }: Member): VNode => (
-    <button aria-label={`${text}: ${name}`} onClick={() => setParameters({ [action]: id })}>
+    <button
+      class={action === "remove" ? "plain" : undefined}
+      aria-label={`${text}: ${name}`}
+      onClick={() => setParameters({ [action]: id })}
+    >
       {text} …
     </button>
   );
@@ -66,7 +97,7 @@ export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: b
     kind: "actions",
     cell: (member) => (
       <>
-        {isLed && member.role === "follower" && member.answers && button("Make leader", "transfer", member)}
+        {member.role === "follower" && member.answers && button("Make leader", "transfer", member)}
         {members.length > 1 && button(isOperated ? "Replace" : "Remove", "remove", member)}
       </>
     ),
@@ -98,7 +129,8 @@ export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: b
     figure("Version", ({ version, details, isOlderRelease }) =>
       visible(version ?? details?.version ?? (isOlderRelease === true ? "older" : "–")),
     ),
-    ...(may("operate") ? [actions] : []),
+    // Neither action can succeed without a leader, and removing a member does not restore a majority.
+    ...(may("operate") && isLed ? [actions] : []),
   ];
   const chosen = (action: string): Member | undefined =>
     members.find(({ id }) => may("operate") && id !== "" && id === parameter(action));
@@ -108,7 +140,13 @@ export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: b
   return (
     <Panel title="Members" detail={`seen from member ${visible(status.memberName)}`}>
       <div class="overview-members">
-        <Table label="Members" columns={columns} rows={members} idOf={({ id, name }) => id + name} />
+        <Table
+          label="Members"
+          columns={columns}
+          rows={members}
+          idOf={({ id, name }) => id + name}
+          details={addresses}
+        />
       </div>
       {heir && <TransferDialog member={heir} status={status} onClose={onClose} />}
       {leaver && <Leave member={leaver} status={status} onClose={onClose} />}

@@ -14,7 +14,7 @@ import { AsOf } from "../../shared/loading.tsx";
 import { textOf } from "../../text/bytes.ts";
 import { counted } from "../../text/numbers.ts";
 import { passedChecks } from "./checks.ts";
-import { ComingUp, Events } from "./events.tsx";
+import { ComingUp, Events, Retention } from "./events.tsx";
 import { Figures } from "./figures.tsx";
 import { FirstSteps } from "./first-steps.tsx";
 import { MemberTable } from "./member-table.tsx";
@@ -86,7 +86,7 @@ function summary(status: ClusterStatus): string {
 
 function Cluster({ status, isOld }: { status: ClusterStatus; isOld: boolean }): VNode {
   const { history } = status;
-  const checks = isOld || !offers("cluster") ? [] : passedChecks(status.health);
+  const checks = isOld || !offers("cluster") ? [] : passedChecks(status);
   const lacking = offers("cluster") ? "the capability monitor" : "a newer version of Concord";
   return (
     <>
@@ -95,6 +95,7 @@ function Cluster({ status, isOld }: { status: ClusterStatus; isOld: boolean }): 
       <div class="overview-columns">
         {history ? <Events events={history.events} /> : <p class="quiet">Charts and events need {lacking}.</p>}
         <div class="stack">
+          {history && <Retention status={status} />}
           {history && <ComingUp status={status} />}
           {checks.length > 0 && (
             <Panel title={`${counted(checks.length, "check")} passed`}>

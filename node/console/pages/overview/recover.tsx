@@ -7,7 +7,6 @@ import { useLoad } from "../../cluster/load.ts";
 import { Panel } from "../../parts/layout.tsx";
 import { Note } from "../../parts/state.tsx";
 import { visible } from "../../text/bytes.ts";
-import { whole } from "../../text/numbers.ts";
 import { shellWord } from "../../text/shell.ts";
 import { operation, type Step } from "./steps.ts";
 import { Steps, TOOLS } from "./verdict.tsx";
@@ -28,8 +27,8 @@ export function Recover({ status }: { status: ClusterStatus }): VNode {
           <ul>
             <li>
               <b>The latest writes may be missing,</b> although clients were told that they are done.{" "}
-              {visible(status.memberName)} has revision {whole(status.health.revision)}; the lost members may have had
-              more. Writes that were never confirmed may appear.
+              {visible(status.memberName)} has revision {status.health.revision}; the lost members may have had more.
+              Writes that were never confirmed may appear.
             </li>
             <li>
               <b>The history is gone.</b> Revisions jump by a billion and the cluster gets a new id, so clients that

@@ -85,7 +85,7 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
     {
       text:
         `Check whether ${names} ${affected.length === 1 ? "is" : "are"} running. If so, the network between the members is broken. ` +
-        `If not, start ${-spare === affected.length ? names : `${spare === -1 ? "one" : -spare} of them`}: writes work again, and nothing is lost.`,
+        `If not, start ${-spare === affected.length ? names : `${spare === -1 ? "one" : -spare} of them`}: reads and writes then work again, and nothing is lost.`,
       warning: `Do not delete any ${pods === undefined ? "data directory" : "volume"}.`,
       command: pods ?? concord("status"),
     },

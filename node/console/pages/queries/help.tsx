@@ -3,7 +3,7 @@ import { Panel } from "../../parts/layout.tsx";
 
 const EXAMPLES = [
   ["A field", '{"/env": "prod"}'],
-  ["Two tests", '{"/env": "prod", "/port": {"gte": 8000}}'],
+  ["Two conditions", '{"/env": "prod", "/port": {"gte": 8000}}'],
   ["A missing field", '{"/owner": {"exists": false}}'],
   ["Text in a value", '{"value": {"contains": "timeout"}}'],
 ] as const;

@@ -75,7 +75,7 @@ export default function QueriesPage(): VNode {
             <Examples onChoose={(where) => change({ where })} />
             <div class="row wrap queries-options">
               <Checkbox
-                label="Greatest first"
+                label="Descending"
                 checked={form.descending}
                 onChange={(descending) => change({ descending })}
               />

@@ -14,7 +14,11 @@ export function backupState({ members, health, atMs }: ClusterStatus): BackupSta
   const [full] = reads.flatMap((read) => read.full ?? []).sort((a, b) => b.atMs - a.atMs);
   const [log] = reads.flatMap((read) => read.log ?? []).sort((a, b) => b.atMs - a.atMs);
   if (full === undefined && log === undefined)
-    return { tone: "idle", title: "No backup is known", text: "Nobody has read one since the members started." };
+    return {
+      tone: "idle",
+      title: "No backup recorded",
+      text: "No backup has been taken since the members last started.",
+    };
   const behind = log?.caughtUpAtMs === undefined ? "catching up" : `${duration(atMs - log.caughtUpAtMs)} behind`;
   const text = [
     log &&

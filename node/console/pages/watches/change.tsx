@@ -59,7 +59,9 @@ export function ChangeWatchDialog(props: { watch: Watch; history: History; reloa
       >
         <p>
           Its position is lost, and the history that was kept for it can be compacted. The next program of this name
-          begins with a resync, and creates it again.
+          begins with a resync, and creates it again.{" "}
+          {position !== undefined &&
+            `To continue where it stopped, create it again at revision ${position.revision} while that history is kept.`}
         </p>
         {consumer}
       </ConfirmDialog>

@@ -1,0 +1,47 @@
+import type { VNode } from "preact";
+import { coloured, COLOURED_MAX } from "./value.tsx";
+
+/** Every keystroke draws all lines again, so longer texts get a plain text field. */
+const NUMBERED_LINES_MAX = 1000;
+
+export interface CodeFieldProps {
+  text: string;
+  isJson: boolean;
+  isInvalid: boolean;
+  describedBy: string;
+  onInput: (text: string) => void;
+}
+
+/**
+ * A text field with line numbers and colours. The `textarea` lies with transparent text over a coloured copy that wraps in the
+ * same places, so selection, undo, input methods and screen readers remain the browser's own.
+ */
+export function CodeField({ text, isJson, isInvalid, describedBy, onInput }: CodeFieldProps): VNode {
+  const lines = text.split("\n");
+  const isNumbered = text.length <= COLOURED_MAX && lines.length <= NUMBERED_LINES_MAX;
+  return (
+    <div class="keys-code">
+      <div>
+        {isNumbered && (
+          <div class="keys-code-copy" aria-hidden="true">
+            {lines.map((line, at) => (
+              <div key={at} data-number={at + 1}>
+                {isJson ? coloured(line, (part) => part) : line}
+              </div>
+            ))}
+          </div>
+        )}
+        <textarea
+          aria-label="Value"
+          aria-invalid={isInvalid}
+          aria-describedby={describedBy}
+          autocapitalize="off"
+          autocorrect="off"
+          spellcheck={false}
+          value={text}
+          onInput={(event) => onInput(event.currentTarget.value)}
+        />
+      </div>
+    </div>
+  );
+}
