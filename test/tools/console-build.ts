@@ -47,8 +47,14 @@ async function buildPages(source: string, outDir: string): Promise<void> {
       reportCompressedSize: false,
       rolldownOptions: {
         output: {
-          // What the frame needs is one file, however many pages use it too.
-          codeSplitting: { groups: [{ name: "frame", tags: ["$initial"] }] },
+          // Each group takes its modules and their imports from those that are left. Few files compress better than many.
+          codeSplitting: {
+            groups: [
+              { name: "frame", tags: ["$initial"] },
+              { name: "overview", test: /pages[\\/]overview/ },
+              { name: "shared", minShareCount: 2 },
+            ],
+          },
           chunkFileNames: ({ facadeModuleId }) =>
             `${/pages\/(\w+)\/page/.exec(facadeModuleId ?? "")?.[1] ?? "[name]"}-[hash].js`,
         },

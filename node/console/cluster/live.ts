@@ -9,7 +9,6 @@ import { percentEncoded } from "../text/bytes.ts";
 import { me } from "./account.ts";
 import { failureOf } from "./api.ts";
 import { generation } from "./connection.ts";
-import { store } from "./session.ts";
 import { attention } from "./visibility.ts";
 
 const WATCHES_MAX = 8;
@@ -77,6 +76,9 @@ class SharedWatch {
   }
 
   async #run(signal: AbortSignal): Promise<void> {
+    // The overview imports this file, and its first view should not wait for the client library.
+    const { store } = await import("./session.ts");
+    if (this.#stop?.signal !== signal) return;
     const changes = store().watch(this.#selection, { ...this.#options, signal });
     // The signal ends a watch only once somebody iterates over it.
     const first = changes.next();

@@ -1,112 +1,14 @@
-/** The one session of this tab, and whether it works. */
-import { batch, computed, effect, signal } from "@preact/signals";
+/** The client library for this tab. It is separate from `link.ts` so that the first view does not have to load it. */
 import { Client } from "../../client/client.ts";
-import { isRefusal } from "../../client/refusals.ts";
-import { SessionConnection } from "../../client/session/connection.ts";
-import { SessionLink } from "../../client/session/link.ts";
-import type { Dial } from "../../client/session/socket.ts";
-import { pause } from "../../client/store/timers.ts";
-import { ConcordError } from "../../contract/errors.ts";
-import { askWhoIAm, me, mustSignIn } from "./account.ts";
-import { failureOf } from "./api.ts";
-import { dialMember } from "./browser-socket.ts";
-import { clusterTime } from "./clock.ts";
-import { generation, isLeaderless, lostAt } from "./connection.ts";
-import { token } from "./token.ts";
-import { attention } from "./visibility.ts";
+import type { SessionLink } from "../../client/session/link.ts";
+import { currentLink } from "./link.ts";
 
-const STATUS_MS = 3000;
-const HIDDEN_STATUS_MS = 30_000;
-/** A member that restarts, or hands over to another, is not worth a warning. */
-const LOST_AFTER_MS = 2000;
-const RETRY_MS = 250;
-const PERMISSIONS_MS = 10_000;
-/** Browsers run the timers of a hidden tab once a minute, so the answers to its requests come no more often. */
-const PATIENCE = { connectTimeoutMs: 3000, silenceMs: 150_000 };
+const clients = new WeakMap<SessionLink, Client>();
 
-export type Status = Awaited<ReturnType<Client["status"]>>;
-
-/** Of the member at the other end, as it last answered. */
-export const status = signal<Status | undefined>(undefined);
-effect(() => void (isLeaderless.value = status.value?.leaderId === ""));
-
-let client: Client | undefined;
-let wake = new AbortController();
-
-/** The client library, over the session of this tab. Ask for it anew each time: a sign-in replaces it. */
+/** Call this for each use, because a sign-in replaces the client. */
 export function store(): Client {
-  if (client === undefined) throw new ConcordError("CONCORD_STOPPED", "Nobody is signed in");
+  const link = currentLink();
+  const client = clients.get(link) ?? new Client(link);
+  clients.set(link, client);
   return client;
-}
-
-/** For a page that knows something has changed, before the next regular look. */
-export function refreshStatus(): void {
-  wake.abort();
-}
-
-const isWanted = computed(() => me.value !== undefined && !mustSignIn.value && attention.value !== "asleep");
-/** How often another cluster has answered at this address, as after `concord dev` was started with empty data. */
-const replacements = signal(0);
-
-effect(() => {
-  const [secret] = [token.value, replacements.value];
-  if (!isWanted.value) return undefined;
-  const dial: Dial = (listener) =>
-    dialMember({
-      ...listener,
-      ended(reason) {
-        listener.ended(reason);
-        refreshStatus();
-      },
-    });
-  const link = new SessionLink({
-    endpoints: [location.host],
-    open: (url) => SessionConnection.open(url, dial, PATIENCE, secret),
-    timeoutMs: 5000,
-    patienceMs: 5000,
-    backoffMaxMs: 2000,
-    random: Math.random,
-  });
-  const stop = new AbortController();
-  client = new Client(link);
-  generation.value = generation.peek() + 1;
-  void keepInTouch(client, stop.signal);
-  return () => {
-    stop.abort();
-    link.close();
-  };
-});
-
-effect(() => {
-  if (attention.value === "visible") refreshStatus();
-});
-
-/** Browsers hide pings, so these requests are also what proves that the member is alive. */
-async function keepInTouch(own: Client, stop: AbortSignal): Promise<void> {
-  let answeredAt = clusterTime();
-  let askedAt = performance.now();
-  for (;;) {
-    wake = new AbortController();
-    const answer = await own.status({ timeoutMs: LOST_AFTER_MS }).catch(failureOf);
-    if (stop.aborted) return;
-    const hasFailed = ConcordError.is(answer);
-    if (!hasFailed) {
-      answeredAt = clusterTime();
-      batch(() => {
-        status.value = answer;
-        if (lostAt.value !== undefined) generation.value += 1;
-        lostAt.value = undefined;
-      });
-    } else if (answer.code === "CONCORD_CLUSTER_MISMATCH") {
-      replacements.value += 1;
-      return;
-    } else if (!isRefusal(answer.code)) lostAt.value ??= answeredAt;
-    // Browsers also hide why a handshake was refused. REST tells whether it is the token.
-    if ((hasFailed && isRefusal(answer.code)) || performance.now() - askedAt > PERMISSIONS_MS) {
-      askedAt = performance.now();
-      askWhoIAm().catch(() => undefined);
-    }
-    if (hasFailed) await pause(isRefusal(answer.code) ? LOST_AFTER_MS : RETRY_MS, stop);
-    else await pause(attention.peek() === "visible" ? STATUS_MS : HIDDEN_STATUS_MS, wake.signal);
-  }
 }

@@ -2,7 +2,7 @@ import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { about, me, offers } from "../cluster/account.ts";
 import { lostAt } from "../cluster/connection.ts";
-import { status } from "../cluster/session.ts";
+import { status } from "../cluster/link.ts";
 import { Icon } from "../parts/icon.tsx";
 import { State, type Tone } from "../parts/state.tsx";
 import { go } from "../route.ts";

@@ -7,7 +7,7 @@ import { call } from "../../cluster/api.ts";
 import { concord, kubectl } from "../../cluster/commands.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
-import { status } from "../../cluster/session.ts";
+import { status } from "../../cluster/link.ts";
 import { Command } from "../../parts/command.tsx";
 import { Empty, Panel } from "../../parts/layout.tsx";
 import { Note, State, type Tone } from "../../parts/state.tsx";

@@ -4,7 +4,7 @@ import { call } from "../../cluster/api.ts";
 import { concord, kubectl } from "../../cluster/commands.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
-import { status } from "../../cluster/session.ts";
+import { status } from "../../cluster/link.ts";
 import { Command } from "../../parts/command.tsx";
 import { Panel } from "../../parts/layout.tsx";
 import { type Column, Table } from "../../parts/table.tsx";

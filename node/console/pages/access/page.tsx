@@ -1,7 +1,7 @@
 import type { VNode } from "preact";
 import { me } from "../../cluster/account.ts";
 import { may } from "../../cluster/may.ts";
-import { status } from "../../cluster/session.ts";
+import { status } from "../../cluster/link.ts";
 import { Empty, Page, Tabs } from "../../parts/layout.tsx";
 import { Note } from "../../parts/state.tsx";
 import { route } from "../../route.ts";

@@ -5,7 +5,7 @@ import { clusterTime } from "../../cluster/clock.ts";
 import { concord } from "../../cluster/commands.ts";
 import { useChanges } from "../../cluster/live.ts";
 import { lostAt } from "../../cluster/connection.ts";
-import { status } from "../../cluster/session.ts";
+import { status } from "../../cluster/link.ts";
 import { Command } from "../../parts/command.tsx";
 import { Field } from "../../parts/form.tsx";
 import { Empty } from "../../parts/layout.tsx";

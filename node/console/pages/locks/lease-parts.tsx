@@ -3,7 +3,7 @@ import { computed } from "@preact/signals";
 import type { VNode } from "preact";
 import type { KeyName } from "../../../contract/rest.ts";
 import type { LeaseState } from "../../../contract/rest-inspection.ts";
-import { status } from "../../cluster/session.ts";
+import { status } from "../../cluster/link.ts";
 import { State } from "../../parts/state.tsx";
 import { Ago } from "../../shared/time.tsx";
 import { keyLink, link } from "../../text/address.ts";

@@ -4,7 +4,7 @@ import type { ClusterStatus } from "../../../contract/cluster/status.ts";
 import { me } from "../../cluster/account.ts";
 import { concord, endpoint, kubectl } from "../../cluster/commands.ts";
 import { useChanges } from "../../cluster/live.ts";
-import { status as own } from "../../cluster/session.ts";
+import { status as own } from "../../cluster/link.ts";
 import { Command, CopyButton } from "../../parts/command.tsx";
 import { Segments } from "../../parts/form.tsx";
 import { Panel } from "../../parts/layout.tsx";

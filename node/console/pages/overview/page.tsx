@@ -6,7 +6,7 @@ import { now } from "../../cluster/clock.ts";
 import { useClusterStatus } from "../../cluster/cluster-status.ts";
 import { may } from "../../cluster/may.ts";
 import { lostAt } from "../../cluster/connection.ts";
-import { refreshStatus, status as own } from "../../cluster/session.ts";
+import { refreshStatus, status as own } from "../../cluster/link.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { Page, Panel } from "../../parts/layout.tsx";
 import { parameter, route, setParameters } from "../../route.ts";

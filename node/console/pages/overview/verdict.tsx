@@ -1,11 +1,11 @@
 import type { VNode } from "preact";
+import type { Folder } from "../../../client/store/folder.ts";
 import type { ClusterStatus } from "../../../contract/cluster/status.ts";
 import { offers } from "../../cluster/account.ts";
 import { concord, kubectl } from "../../cluster/commands.ts";
 import { type Loaded, LOCAL, useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
 import { lostAt } from "../../cluster/connection.ts";
-import { store } from "../../cluster/session.ts";
 import { Command } from "../../parts/command.tsx";
 import { State } from "../../parts/state.tsx";
 import { Verdict } from "../../parts/verdict.tsx";
@@ -116,7 +116,12 @@ export function Steps({ steps }: { steps: readonly Step[] }): VNode {
 }
 
 function LargestFolders(): VNode | null {
-  const { data } = useLoad((signal) => store().folder("", { ...LOCAL, limit: 1000, signal }), [], 10_000);
+  const load = async (signal: AbortSignal): Promise<Folder> => {
+    // The verdict should not wait for the client library.
+    const { store } = await import("../../cluster/session.ts");
+    return store().folder("", { ...LOCAL, limit: 1000, signal });
+  };
+  const { data } = useLoad(load, [], 10_000);
   const folders = data?.entries.filter((entry) => entry.type === "folder").sort((a, b) => b.bytes - a.bytes) ?? [];
   if (data === undefined || folders.length === 0) return null;
   return (

@@ -1,0 +1,117 @@
+/** This tab's connection to its member, and whether it works. */
+import { batch, computed, effect, signal } from "@preact/signals";
+import type { Client } from "../../client/client.ts";
+import { isRefusal } from "../../client/refusals.ts";
+import { SessionConnection } from "../../client/session/connection.ts";
+import { SessionLink } from "../../client/session/link.ts";
+import type { Dial } from "../../client/session/socket.ts";
+import { pause } from "../../client/store/timers.ts";
+import { ConcordError } from "../../contract/errors.ts";
+import { askWhoIAm, me, mustSignIn } from "./account.ts";
+import { failureOf } from "./api.ts";
+import { dialMember } from "./browser-socket.ts";
+import { clusterTime } from "./clock.ts";
+import { generation, isLeaderless, lostAt } from "./connection.ts";
+import { token } from "./token.ts";
+import { attention } from "./visibility.ts";
+
+const STATUS_MS = 3000;
+const HIDDEN_STATUS_MS = 30_000;
+/** A member that restarts, or hands over to another, is not worth a warning. */
+const LOST_AFTER_MS = 2000;
+const RETRY_MS = 250;
+const PERMISSIONS_MS = 10_000;
+/** Browsers run the timers of a hidden tab once a minute, so the answers to its requests come no more often. */
+const PATIENCE = { connectTimeoutMs: 3000, silenceMs: 150_000 };
+
+export type Status = Awaited<ReturnType<Client["status"]>>;
+
+/** Of the member at the other end, as it last answered. */
+export const status = signal<Status | undefined>(undefined);
+effect(() => void (isLeaderless.value = status.value?.leaderId === ""));
+
+let current: SessionLink | undefined;
+let wake = new AbortController();
+
+export function currentLink(): SessionLink {
+  if (current === undefined) throw new ConcordError("CONCORD_STOPPED", "Nobody is signed in");
+  return current;
+}
+
+/** For a page that knows something has changed, before the next regular look. */
+export function refreshStatus(): void {
+  wake.abort();
+}
+
+const isWanted = computed(() => me.value !== undefined && !mustSignIn.value && attention.value !== "asleep");
+/** How often another cluster has answered at this address, as after `concord dev` was started with empty data. */
+const replacements = signal(0);
+
+effect(() => {
+  const [secret] = [token.value, replacements.value];
+  if (!isWanted.value) return undefined;
+  const dial: Dial = (listener) =>
+    dialMember({
+      ...listener,
+      ended(reason) {
+        listener.ended(reason);
+        refreshStatus();
+      },
+    });
+  const link = new SessionLink({
+    endpoints: [location.host],
+    open: (url) => SessionConnection.open(url, dial, PATIENCE, secret),
+    timeoutMs: 5000,
+    patienceMs: 5000,
+    backoffMaxMs: 2000,
+    random: Math.random,
+  });
+  const stop = new AbortController();
+  current = link;
+  generation.value = generation.peek() + 1;
+  void keepInTouch(link, stop.signal);
+  return () => {
+    stop.abort();
+    link.close();
+  };
+});
+
+effect(() => {
+  if (attention.value === "visible") refreshStatus();
+});
+
+async function readStatus(link: SessionLink): Promise<Status> {
+  const { revision, reply } = await link.request({ type: "status" }, { timeoutMs: LOST_AFTER_MS });
+  if (reply.type === "status") return { ...reply.status, revision };
+  throw new ConcordError("CONCORD_INTERNAL", `The response to a status request is a ${reply.type}`);
+}
+
+/** Browsers hide pings, so these requests are also what proves that the member is alive. */
+async function keepInTouch(link: SessionLink, stop: AbortSignal): Promise<void> {
+  let answeredAt = clusterTime();
+  let askedAt = performance.now();
+  for (;;) {
+    wake = new AbortController();
+    const answer = await readStatus(link).catch(failureOf);
+    if (stop.aborted) return;
+    const hasFailed = ConcordError.is(answer);
+    if (!hasFailed) {
+      answeredAt = clusterTime();
+      batch(() => {
+        status.value = answer;
+        if (lostAt.value !== undefined) generation.value += 1;
+        lostAt.value = undefined;
+      });
+    } else if (answer.code === "CONCORD_CLUSTER_MISMATCH") {
+      replacements.value += 1;
+      return;
+    } else if (!isRefusal(answer.code)) lostAt.value ??= answeredAt;
+    // Browsers also hide why a handshake was refused. REST tells whether it is the token.
+    if ((hasFailed && isRefusal(answer.code)) || performance.now() - askedAt > PERMISSIONS_MS) {
+      askedAt = performance.now();
+      askWhoIAm().catch(() => undefined);
+    }
+    if (hasFailed) await pause(isRefusal(answer.code) ? LOST_AFTER_MS : RETRY_MS, stop);
+    else await pause(attention.peek() === "visible" ? STATUS_MS : HIDDEN_STATUS_MS, wake.signal);
+  }
+}
