@@ -74,6 +74,15 @@ describe.each(["HTTP/1.1", "HTTP/2"])("over %s", (protocol) => {
     },
   );
 
+  test.each([
+    ["cross-site", 403],
+    ["same-site", 403],
+    ["same-origin", 404],
+  ])("an admin POST without a preflight from a listed %s page gets %i", async (site, status) => {
+    const response = await send("POST /admin/v1/users/nobody/logout", { origin: APP, "sec-fetch-site": site });
+    expect(response).toMatchObject({ status });
+  });
+
   test("a request without an origin gets no CORS headers, and its response is never cached", async () => {
     const response = await send("GET /api/v1/kv", {});
     expect([response["cache-control"], corsHeadersOf(response)]).toEqual(["no-store", []]);

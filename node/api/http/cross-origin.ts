@@ -12,28 +12,25 @@ const EXPOSED_HEADERS = [...Object.keys(ANSWER_HEADERS), "Retry-After", "Warning
  */
 const isOpenToPages = (path: string): boolean => path.startsWith("/api/v1/") && !path.startsWith("/api/v1/cluster");
 
-/** Sets the CORS headers if the request has a listed origin. Responses are `no-store`, so others need no `Vary`. */
-export function allowListedOrigin({ request, response, path }: Exchange, pages: OwnPages): void {
-  const { origin } = request.headers;
-  if (origin !== undefined && isOpenToPages(path) && pages.isListed(origin))
-    setCorsHeaders(request, response, EXPOSED_HEADERS);
-}
-
 /**
- * Responds to the preflight of a listed origin. It needs no route, so that the page can read the 404 of a wrong path.
+ * Sets the CORS headers if the request has a listed origin. Responses are `no-store`, so others need no `Vary`.
  *
- * @returns false for any other request
+ * @returns whether the request is a preflight that may succeed. It needs no route, so that the page can read a 404.
  * @throws ConcordError `CONCORD_PERMISSION_DENIED` for a path that pages of other origins may not use
  */
-export function servePreflight(exchange: Exchange, pages: OwnPages): boolean {
-  const { request, response, path } = exchange;
-  if (!isPreflight(request) || !pages.isListed(request.headers.origin ?? "")) return false;
-  if (!isOpenToPages(path))
+export function admitListedOrigin({ request, response, path }: Exchange, pages: OwnPages): boolean {
+  const { origin } = request.headers;
+  if (origin === undefined || !pages.isListed(origin)) return false;
+  if (isOpenToPages(path)) {
+    setCorsHeaders(request, response, EXPOSED_HEADERS);
+    return isPreflight(request);
+  }
+  // A POST without a body needs no preflight. The console behind a proxy is listed too, but sends `same-origin`.
+  const site = request.headers["sec-fetch-site"] ?? "same-origin";
+  if (isPreflight(request) || (request.method === "POST" && site !== "same-origin"))
     throw new ConcordError(
       "CONCORD_PERMISSION_DENIED",
       "Pages of other origins may use only /api/v1/, except /api/v1/cluster. Send this request from a server",
     );
-  exchange.begin({}, 204);
-  response.end();
-  return true;
+  return false;
 }

@@ -16,7 +16,7 @@ import { placeOf } from "../places.ts";
 import type { RequestEvents } from "../request-events.ts";
 import { isSessionPath, type SessionDoor } from "../ws/door.ts";
 import type { Upgrade } from "../ws/handshake.ts";
-import { allowListedOrigin, servePreflight } from "./cross-origin.ts";
+import { admitListedOrigin } from "./cross-origin.ts";
 import { EventStream } from "./event-stream.ts";
 import { Exchange } from "./exchange.ts";
 import { PROBES } from "./health.ts";
@@ -212,9 +212,12 @@ export class HttpDoor {
     void open.run(async () => {
       try {
         const { pages } = this.#options;
-        allowListedOrigin(exchange, pages);
+        const isPreflight = admitListedOrigin(exchange, pages);
         this.#accept(exchange);
-        if (!servePreflight(exchange, pages)) {
+        if (isPreflight) {
+          exchange.begin({}, 204);
+          exchange.response.end();
+        } else {
           if (route === undefined) throw exchange.noSuchRoute();
           if (route.place.group.isPublic !== true) pages.check(request);
           await carryOut(route, exchange, this.#context);

@@ -75,6 +75,12 @@ test("the page of docs/browsers.md watches a key from another origin with auth o
   expect(await send(`/api/v1/kv/${KEY}`, "PUT")).toBe("403 null");
   expect(await send("/admin/v1/users")).toBe("blocked");
 
+  // The page cannot read this response, but a POST without headers and body is sent without a preflight.
+  const raise = `${member}/admin/v1/raise-version`;
+  const blind = page.waitForResponse(raise);
+  await page.evaluate(async (url) => void (await fetch(url, { method: "POST", mode: "no-cors" })), raise);
+  expect((await blind).status()).toBe(403);
+
   files.set("/page.js", "");
   await page.goto(other);
   expect(await send("/api/v1/kv?prefix=flags/")).toBe("blocked");
