@@ -1,4 +1,5 @@
 import { type Command, Option } from "commander";
+import type { ConcordError } from "../contract/errors.ts";
 import { keyJson, rowJson as wireRowJson } from "../contract/rest-row.ts";
 import type { HistoryRow, Row, WatchChange } from "../contract/rest.ts";
 import type { Change, Row as StoreRow } from "../client/store/row.ts";
@@ -41,6 +42,32 @@ export function shown(row: Partial<Row>, field: "key" | "value"): string {
 /** The same for a text that another user may have written. */
 export function shownText(text: string): string {
   return shown(keyJson(Buffer.from(text)), "key");
+}
+
+/** The same for a table or a list, where text of several lines is quoted to keep it on one. */
+export function shownLine(row: Partial<Row>, field: "key" | "value"): string {
+  const text = shown(row, field);
+  return text.includes("\n") ? quoted(text) : text;
+}
+
+/** Quotes text as JSON does, and also escapes the control characters that JSON allows. */
+export function quoted(text: string): string {
+  return JSON.stringify(text).replace(/\p{Cc}/gu, (control) => `\\u00${control.charCodeAt(0).toString(16)}`);
+}
+
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+export function timeText(timeMs: number): string {
+  return new Date(timeMs).toISOString().replace(".000", "");
+}
+
+/** Some messages are etcd's, which its clients match on. People need the revision more than the module's name. */
+export function errorMessage({ code, message, details }: ConcordError): string {
+  const { compactRevision: oldest } = details;
+  const isKnown = code === "CONCORD_COMPACTED" && typeof oldest === "number" && oldest > 0;
+  return message.replace(/^mvcc: /, "") + (isKnown ? `; the oldest available revision is ${oldest}` : "");
 }
 
 /** The end of a command's help. @param lines - as they are typed behind `concord` */

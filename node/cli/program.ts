@@ -38,13 +38,16 @@ export interface ProgramOptions {
 const CLIENT_GROUPS: readonly CommandGroup[] = [
   { names: ["get", "list"], load: async () => (await import("./commands/read.ts")).registerRead },
   {
-    names: ["put", "merge", "add", "touch", "del", "txn"],
+    names: ["put", "merge", "add", "touch", "txn"],
     load: async () => (await import("./commands/kv.ts")).registerKv,
   },
+  { names: ["del"], load: async () => (await import("./commands/del.ts")).registerDelete },
+  { names: ["edit"], load: async () => (await import("./commands/edit.ts")).registerEdit },
   { names: ["watch"], load: async () => (await import("./commands/watch.ts")).registerWatch },
   { names: ["history"], load: async () => (await import("./commands/history.ts")).registerHistory },
-  { names: ["diff", "revert"], load: async () => (await import("./commands/diff.ts")).registerDiff },
   { names: ["import", "export"], load: async () => (await import("./commands/transfer.ts")).registerTransfer },
+  { names: ["diff"], load: async () => (await import("./commands/diff.ts")).registerDiff },
+  { names: ["revert"], load: async () => (await import("./commands/revert.ts")).registerRevert },
   { names: ["index"], load: async () => (await import("./commands/indexes.ts")).registerIndexes },
   { names: ["lease"], load: async () => (await import("./commands/lease.ts")).registerLease },
   { names: ["lock"], load: async () => (await import("./commands/lock.ts")).registerLock },
@@ -137,7 +140,8 @@ export async function runProgram(argv: readonly string[], options: ProgramOption
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : exitStatus("CONCORD_USAGE");
     if (!ConcordError.is(error)) throw error;
-    const { code, message, retryable, outcome } = error;
+    const { code, retryable, outcome } = error;
+    const message = (await import("./output.ts")).errorMessage(error);
     const json = argv.some((each, at) =>
       /^(-o|--output)$/.test(each) ? argv[at + 1] === "json" : /^(-o|--output=)json$/.test(each),
     );

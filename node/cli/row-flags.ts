@@ -1,16 +1,25 @@
 /** The flags that say which rows a command is about: `--prefix`, `--to` and `--where`. */
 import { Option } from "commander";
+import type { Client } from "../client/connect.ts";
 import type { Selection } from "../client/store/operations.ts";
 import type { Path } from "../client/store/where.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { parseJson } from "../text/json-text.ts";
-import type { CommandIo } from "./context.ts";
+import { type ClientOptions, type CommandIo, withStore } from "./context.ts";
+import { counted, quoted } from "./output.ts";
 
 export interface RowFlags {
   readonly prefix?: boolean;
+  readonly exact?: boolean;
   readonly to?: string;
   /** As it was typed: parsing and printing it again would round big numbers and drop repeated members. */
   readonly where?: string;
+}
+
+const SAMPLE = { limit: 5, valueBytesMax: 65_536 };
+
+export function exactOption(): Option {
+  return new Option("--exact", "only the key that equals <prefix>, not the longer keys that begin with it");
 }
 
 export function toOption(): Option {
@@ -31,7 +40,8 @@ export function whereOption(description: string): Option {
  * @param meaning - what the argument is when no flag says otherwise
  * @throws ConcordError `CONCORD_USAGE`
  */
-export function selectionOf(argument: string, meaning: "key" | "prefix", { prefix, to }: RowFlags): Selection {
+export function selectionOf(argument: string, meaning: "key" | "prefix", { prefix, exact, to }: RowFlags): Selection {
+  if (exact === true) return { key: argument };
   if (to === undefined) return prefix === true || meaning === "prefix" ? { prefix: argument } : { key: argument };
   if (prefix === true) throw new ConcordError("CONCORD_USAGE", "--prefix and --to exclude each other");
   if (Buffer.compare(Buffer.from(argument), Buffer.from(to)) >= 0)
@@ -51,4 +61,49 @@ export function reportUnread(io: CommandIo, { where }: RowFlags, unread: number)
         "a value or a string is too large for the filter or the sort\n",
     );
   return where === undefined && unread === 0 ? {} : { unread };
+}
+
+/** Explains an empty result: a path in `--where` never matches a value that is YAML or plain text. */
+export async function warnIfNotJson(
+  io: CommandIo,
+  options: ClientOptions & RowFlags,
+  selection: Selection,
+): Promise<void> {
+  if (options.output !== "text" || !/"\/[^"]*"\s*:/.test(options.where ?? "")) return;
+  const sample = await forHint(options, (store) => store.page(selection, SAMPLE));
+  const row = sample?.rows.find((each) => each.value.length === each.valueBytes && !isJson(each.text()));
+  if (row === undefined) return;
+  io.stderr(
+    `Warning: The paths in --where match only JSON, and the value of ${quoted(row.key)} is not JSON. ` +
+      `To search text, use {"value": {"contains": "..."}}\n`,
+  );
+}
+
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Returns a sentence that suggests `--prefix` for a missing key, or undefined. Scripts often test whether a key exists,
+ * so they pay for the extra request only if the key looks like a folder.
+ */
+export async function prefixHint(io: CommandIo, options: ClientOptions, key: string): Promise<string | undefined> {
+  if (options.output !== "text" || !(key.endsWith("/") || (await io.wasTyped?.()) === true)) return undefined;
+  const count = (await forHint(options, (store) => store.count({ prefix: key }, { consistency: "eventual" }))) ?? 0;
+  return count === 0 ? undefined : `Add --prefix for the ${counted(count, "key")} under it`;
+}
+
+/** A hint must not change the outcome of the command. */
+async function forHint<T>(options: ClientOptions, read: (store: Client) => Promise<T>): Promise<T | undefined> {
+  try {
+    return await withStore(options, read);
+  } catch (error) {
+    if (ConcordError.is(error)) return undefined;
+    throw error;
+  }
 }

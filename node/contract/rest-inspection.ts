@@ -37,6 +37,14 @@ export const ChangeOrigins = Type.Object({
 });
 export type ChangeOrigins = Static<typeof ChangeOrigins>;
 
+export const RevisionsAtTime = Type.Object({
+  earliest: Type.Integer({ minimum: 1, description: "The store had at least this revision at that time" }),
+  latest: Type.Integer({ minimum: 1, description: "The store had at most this revision at that time" }),
+  oldest: ChangeOrigins.properties.oldest,
+  revision: Revision,
+});
+export type RevisionsAtTime = Static<typeof RevisionsAtTime>;
+
 export const LeaseState = Type.Object({
   id: LeaseId,
   grantedTtlSeconds: Type.Integer(),

@@ -11,6 +11,8 @@ import {
   reportOneLease,
   reportOrigins,
   reportQueues,
+  reportTime,
+  type TimeReport,
 } from "../runtime/inspection/reports.ts";
 import type { NodeApi, QueryAnswer, ReadLevel, ReadOptions } from "../runtime/node-api.ts";
 import type { Authority } from "./access/authority.ts";
@@ -38,6 +40,11 @@ export class InspectionService {
   ): Promise<QueryAnswer<OriginsReport>> {
     const accesses = changes.map(({ key }) => ({ type: "read", range: { key, rangeEnd: EMPTY } }) as const);
     return this.#report(principal, "lookUpChanges", accesses, mode, (state) => reportOrigins(state, changes));
+  }
+
+  /** This reveals no more than polling the status would. */
+  revisionsAt(principal: Principal, timeMs: number, mode: Mode): Promise<QueryAnswer<TimeReport>> {
+    return this.#report(principal, "lookUpTime", [{ type: "status" }], mode, (state) => reportTime(state, timeMs));
   }
 
   queues(

@@ -41,7 +41,10 @@ function run(line: string, stdin = ""): Promise<CommandResult> {
 
 async function out(line: string, stdin?: string): Promise<string> {
   const result = await run(line, stdin);
-  expect(result, line).toMatchObject({ status: 0, err: "" });
+  expect({ ...result, err: result.err.replace(/^( {2}.*\n)*To undo: .*\n$/, "") }, line).toMatchObject({
+    status: 0,
+    err: "",
+  });
   return result.out;
 }
 
@@ -236,7 +239,7 @@ test.each([
   ["list x/ --to 900", "expected a key"],
   ["revert '' 1", "The prefix is empty"],
   ["revert /x/ 1 --to 900", "unknown option"],
-  ["index create by-a x/ a", "path"],
+  ["index create by-a x/ a", "must start with a slash"],
 ])("%s is refused, and changes nothing", async (line, said) => {
   const revision = await putAll({ "x/a": { a: 1 } });
   const { status, err } = await run(line);

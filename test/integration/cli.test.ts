@@ -49,7 +49,7 @@ test("conditions, a lease, a time to live, a value from a file", async () => {
   expect((await run(["put", "k", "--file", file, "--if-absent"])).out).toBe("OK, revision 2\n");
   expect(await run(["put", "k", "v", "--if-absent"])).toMatchObject({
     status: 65,
-    err: "Failed: the condition of the request does not hold (CONCORD_CONDITION_FAILED)\n",
+    err: 'Failed: "k" already exists. To change it, omit --if-absent (CONCORD_CONDITION_FAILED)\n',
   });
   expect((await run(["put", "k", "v", "--if-revision", "2", "--ttl", "60"])).out).toBe("OK, revision 3\n");
   expect((await run(["touch", "k", "90"])).out).toBe("OK, revision 3\n");
@@ -280,7 +280,7 @@ test.each<[string, readonly string[], number, RegExp]>([
   ["two conditions", ["del", "k", "--if-absent", "--if-revision", "2"], 64, /exclude each other/],
   ["a condition on many keys", ["del", "k", "--prefix", "--if-absent"], 64, /--prefix takes neither/],
   ["bad idempotency key", ["put", "k", "v", "--idempotency-key", ""], 64, /0 bytes, expected 1 to 255/],
-  ["bad time to live", ["touch", "k", "soon"], 64, /<seconds> is "soon"/],
+  ["bad time to live", ["touch", "k", "soon"], 64, /<duration> is "soon"/],
   ["bad URL", ["get", "k", "--endpoints", "ftp://x"], 64, /"ftp:\/\/x" is not an address/],
   ["certificate without key", ["get", "k", "--cert", "c"], 64, /--cert and --key/],
   ["file that is not there", ["get", "k", "--cacert", "/nowhere"], 64, /Cannot read the file/],

@@ -60,6 +60,7 @@ export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
   proclaim: { path: { name: "e", leaseId: LEASE }, ...json({ fencingToken: 1, valueText: "me" }) },
   resign: { path: { name: "e", leaseId: LEASE }, query: "fencingToken=1" },
   lookUpChanges: json({ changes: [{ keyText: "k", revision: 2 }] }),
+  lookUpTime: { query: "timeMs=0" },
   listQueues: { query: "prefix=k" },
   listLeaseDetails: {},
   watch: { query: "key=k" },

@@ -6,8 +6,8 @@ export interface CommandOptions {
   readonly env?: Readonly<Record<string, string>> | undefined;
   readonly stdin?: Uint8Array | undefined;
   readonly interrupted?: AbortSignal | undefined;
-  /** What a person types. Without it, there is no terminal. */
-  readonly typed?: string | undefined;
+  /** The input at each prompt; a function is called when the prompt appears. Without it, there is no terminal. */
+  readonly typed?: string | (() => Promise<string>) | undefined;
   readonly program?: Pick<ProgramOptions, "groups" | "adviceFor"> | undefined;
   readonly onOut?: ((text: string) => void) | undefined;
 }
@@ -37,7 +37,7 @@ export async function runCommand(argv: readonly string[], options: CommandOption
       },
       stderr: (text) => void (err += text),
       progress: () => undefined,
-      terminal: () => (options.typed === undefined ? undefined : Readable.from([options.typed])),
+      terminal: () => (options.typed === undefined ? undefined : Readable.from(keystrokes(options.typed))),
       wasTyped: () => Promise.resolve(options.typed !== undefined),
       stdin: () => Readable.from([stdin]),
       readStdin: () => Promise.resolve(stdin),
@@ -45,4 +45,8 @@ export async function runCommand(argv: readonly string[], options: CommandOption
     },
   });
   return { status, out, err };
+}
+
+async function* keystrokes(typed: NonNullable<CommandOptions["typed"]>): AsyncGenerator<string> {
+  yield typeof typed === "string" ? typed : await typed();
 }

@@ -5,6 +5,7 @@ import {
   LeasePage,
   type Origin as OriginJson,
   QueuePage,
+  RevisionsAtTime,
 } from "../../contract/rest-inspection.ts";
 import { KEY_BYTES_MAX, LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from "../../contract/rest-limits.ts";
 import { asText, keyJson } from "../../contract/rest-row.ts";
@@ -53,6 +54,24 @@ const lookUp = endpoint({
     const mode = { level: "eventual", options: { minRevision: query.minRevision } } as const;
     const { revision, reply } = await exchange.services.inspection.origins(exchange.principal(), changes, mode);
     exchange.send({ items: reply.origins.map(originJson), oldest: reply.oldest, revision });
+  },
+});
+
+const lookUpTime = endpoint({
+  id: "lookUpTime",
+  method: "GET",
+  path: "/api/v1/changes/at",
+  summary: "Finds the revision that the store had at a time",
+  description:
+    "Members record times to the second, and only from `oldest` on, so the response is an interval of revisions. " +
+    "The read is linearizable.",
+  query: { timeMs: wholeNumber("Unix milliseconds, by the leader's clock; default: now") },
+  answers: [json("The bounds of the revision", RevisionsAtTime)],
+  problems: PROBLEMS_OF_READS,
+  async handle(exchange, { query: { timeMs = Infinity } }) {
+    const mode = { level: "strong", options: {} } as const;
+    const { revision, reply } = await exchange.services.inspection.revisionsAt(exchange.principal(), timeMs, mode);
+    exchange.send({ ...reply, revision });
   },
 });
 
@@ -132,7 +151,7 @@ const leases = endpoint({
 export const INSPECTION: EndpointGroup = {
   name: "inspection",
   description: "Who changed a key, who holds a lock, and who renews a lease",
-  endpoints: [lookUp, queues, leases],
+  endpoints: [lookUp, lookUpTime, queues, leases],
 };
 
 function originJson(origin: Origin | undefined): OriginJson {

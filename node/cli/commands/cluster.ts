@@ -3,8 +3,9 @@ import type { AdminClient } from "../../client/admin-client.ts";
 import type { MembersAnswer, MemberStatus } from "../../contract/admin.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { commaList } from "../access.ts";
+import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
 import { addClientOptions, atAnyEndpoint, type ClientOptions, type CommandIo } from "../context.ts";
-import { print, table } from "../output.ts";
+import { counted, print, shownText, table } from "../output.ts";
 
 const load = async (): Promise<typeof AdminClient> => (await import("../../client/admin-client.ts")).AdminClient;
 
@@ -34,13 +35,9 @@ export function registerCluster(program: Command, io: CommandIo): void {
       ),
     );
 
-  addClientOptions(members.command("remove <member>"), io)
+  addConfirmOptions(addClientOptions(members.command("remove <member>"), io))
     .description("remove a member (its id or name) from the cluster")
-    .action((member: string, options: ClientOptions) =>
-      change(options, io, `${member} is removed`, async (admin) =>
-        admin.remove(memberId(await admin.status(), member)),
-      ),
-    );
+    .action((member: string, options: ClientOptions & ConfirmFlags) => remove(member, options, io));
 
   addClientOptions(members.command("transfer-leadership [member]"), io)
     .description("make a member (its id or name) the leader; default: the one that is most up to date")
@@ -70,6 +67,32 @@ async function membersOf(admin: AdminClient): Promise<MemberList> {
   }
 }
 
+async function remove(member: string, options: ClientOptions & ConfirmFlags, io: CommandIo): Promise<void> {
+  // A replacement can have the same name, so the member that was shown is removed by its id.
+  let shownId: string | undefined;
+  const makePlan = async (): Promise<Plan> => {
+    const list = await atAnyEndpoint(options, load, membersOf);
+    shownId = memberId(list, member);
+    return removalPlan(list, shownId);
+  };
+  if (!(await confirm(io, options, makePlan))) return;
+  await change(options, io, `${member} is removed`, async (admin) =>
+    admin.remove(shownId ?? memberId(await admin.status(), member)),
+  );
+}
+
+function removalPlan({ members, leaderId }: MemberList, id: string): Plan {
+  const removed = members.filter((each) => each.id === id);
+  const voters = members.filter((each) => each.id !== id && !each.learner).length;
+  const tolerated = Math.max(0, Math.floor((voters - 1) / 2));
+  return {
+    action: `remove a member. The cluster will have ${counted(voters, "voter")} and tolerate ${counted(tolerated, "failure")}`,
+    affected: shownText(memberTable({ members: removed, leaderId }).trimEnd()).split("\n"),
+    undo: "This cannot be undone. The member can join again only with an empty data directory: concord members add",
+    json: { member: removed[0], voters },
+  };
+}
+
 async function change(
   options: ClientOptions,
   io: CommandIo,
@@ -92,7 +115,7 @@ function memberTable({ members, leaderId }: MemberList): string {
 }
 
 /** @throws ConcordError `CONCORD_MEMBER_NOT_FOUND` */
-export function memberId({ members }: MemberStatus, wanted: string): string {
+export function memberId({ members }: Pick<MemberStatus, "members">, wanted: string): string {
   const found = members.find((member) => member.id === wanted || member.name === wanted);
   if (found !== undefined) return found.id;
   throw new ConcordError("CONCORD_MEMBER_NOT_FOUND", `"${wanted}" is neither the id nor the name of a member`);

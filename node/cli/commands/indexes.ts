@@ -1,9 +1,11 @@
 import type { Command } from "commander";
 import { ConcordError } from "../../contract/errors.ts";
 import type { IndexStatus } from "../../contract/wire/query-types.ts";
+import { addConfirmOptions, confirm, type ConfirmFlags, type Plan, unlessDenied } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, withStore } from "../context.ts";
-import { examples, print, shownText, table } from "../output.ts";
+import { examples, print, quoted, shownText, table } from "../output.ts";
 import { isPath } from "../row-flags.ts";
+import { commandLine } from "../undo-command.ts";
 
 /** `concord index create`, `list`, `delete`. */
 export function registerIndexes(program: Command, io: CommandIo): void {
@@ -16,7 +18,8 @@ export function registerIndexes(program: Command, io: CommandIo): void {
       examples("index create by-env services/ /env", `list services/ --where '{"/env": "prod"}' --explain`),
     )
     .action(async (name: string, prefix: string, path: string, options: ClientOptions) => {
-      if (!isPath(path)) throw new ConcordError("CONCORD_USAGE", `<path> is "${path}", expected one such as /${path}`);
+      if (!isPath(path))
+        throw new ConcordError("CONCORD_USAGE", `<path> is ${quoted(path)}, but must start with a slash: /${path}`);
       const { revision } = await withStore(options, (store) => store.createIndex(name, { prefix, path }));
       print(io, options.output, { revision }, () => `OK, revision ${revision}\n`);
     });
@@ -28,13 +31,27 @@ export function registerIndexes(program: Command, io: CommandIo): void {
       print(io, options.output, { indexes }, () => indexTable(indexes));
     });
 
-  addClientOptions(index.command("delete <name>"), io)
-    .description("delete an index; queries then scan, and find the same rows")
-    .action(async (name: string, options: ClientOptions) => {
-      if (!(await withStore(options, (store) => store.deleteIndex(name))))
-        throw new ConcordError("CONCORD_KEY_NOT_FOUND", `There is no index "${name}"; see "concord index list"`);
+  addConfirmOptions(addClientOptions(index.command("delete <name>"), io))
+    .description("delete an index; queries then scan, and find the same keys")
+    .action(async (name: string, options: ClientOptions & ConfirmFlags) => {
+      if (!(await confirm(io, options, () => deletionPlan(name, options, io)))) return;
+      if (!(await withStore(options, (store) => store.deleteIndex(name)))) throw noSuchIndex(name);
       print(io, options.output, { deleted: 1 }, () => "OK, 1 deleted\n");
     });
+}
+
+async function deletionPlan(name: string, options: ClientOptions, io: CommandIo): Promise<Plan> {
+  const indexes = await unlessDenied(withStore(options, (store) => store.indexes()));
+  const index = indexes?.find((each) => each.name === name);
+  const action = `delete the index ${quoted(name)}. No key is deleted, but queries that used the index will scan`;
+  if (indexes === undefined) return { action, undo: "To undo it afterwards: concord index create", json: {} };
+  if (index === undefined) throw noSuchIndex(name);
+  const create = commandLine(io, options, ["index create", name, index.prefix, index.path]);
+  return { action, undo: `To undo it afterwards: ${create}`, json: { index } };
+}
+
+function noSuchIndex(name: string): ConcordError {
+  return new ConcordError("CONCORD_KEY_NOT_FOUND", `There is no index "${name}"; see "concord index list"`);
 }
 
 function indexTable(indexes: readonly IndexStatus[]): string {

@@ -1,66 +1,65 @@
 import type { Command } from "commander";
-import type { Client } from "../../client/connect.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { HttpConnection } from "../../client/http-connection.ts";
 import { idempotencyHeader, restCall } from "../../client/rest-call.ts";
 import type { TxnAnswer, TxnRequest, TxnResult } from "../../contract/rest.ts";
 import { TXN_OPERATIONS_MAX } from "../../contract/rest-limits.ts";
 import { bytesOf } from "../../client/store/checks.ts";
-import { op, type Selection, when } from "../../client/store/operations.ts";
-import type { Compare, Operation, OperationReply } from "../../contract/wire/types.ts";
+import { op } from "../../client/store/operations.ts";
 import { decodeText } from "../../text/file-text.ts";
 import { parseJson } from "../../text/json-text.ts";
+import { addIdempotencyOption, addWriteOptions, CONDITIONS, write, type WriteFlags } from "../conditional-write.ts";
 import {
   addClientOptions,
   atAnyEndpoint,
-  type ClientOptions,
   type CommandIo,
   leaseId,
-  optionalNumber,
   readInput,
   readJson,
-  wholeNumber,
   withStore,
 } from "../context.ts";
-import { examples, print, shown } from "../output.ts";
-import { reportUnread, type RowFlags, selectionOf, toOption, whereOption } from "../row-flags.ts";
-
-interface WriteFlags extends ClientOptions, RowFlags {
-  readonly ifRevision?: string;
-  readonly ifAbsent?: boolean;
-  readonly idempotencyKey?: string;
-}
+import { secondsOf } from "../flag-units.ts";
+import { examples, print, quoted, shown } from "../output.ts";
+import { whereOption } from "../row-flags.ts";
 
 interface PutFlags extends WriteFlags {
   readonly file?: string;
   readonly ttl?: string;
   readonly lease?: string;
-  readonly compress?: boolean;
+  readonly json?: boolean;
+  readonly contentType?: string;
 }
 
 const MS_PER_SECOND = 1000;
-/** They become compares of a txn, and a txn has no `where`. */
-const CONDITIONS = ["ifRevision", "ifAbsent"];
-const IF_FITS = "write only if the row exists and fits this filter";
+const IF_MATCHES = "write only if the key exists and matches this filter";
 
-/** `concord put`, `merge`, `add`, `touch`, `del`, `txn`. */
+/** `concord put`, `merge`, `add`, `touch`, `txn`. */
 export function registerKv(program: Command, io: CommandIo): void {
   addWriteOptions(addClientOptions(program.command("put <key> [value]"), io))
     .description("write a value; without one, read it from standard input, including the line end that echo adds")
     .option("--file <path>", "read the value from a file")
-    .option("--ttl <seconds>", "delete the key after this time")
+    .option("--json", "reject a value that is not JSON, and set the content type to application/json")
+    .option("--content-type <type>", "store this media type with the value")
+    .option("--ttl <duration>", "delete the key after this time, such as 5m; a plain number is seconds")
     .option("--lease <id>", "attach the key to a lease")
     .option("--compress", "store the value compressed; default: only if it is long")
     .option("--no-compress", "store the value as it is")
-    .addOption(whereOption(IF_FITS).conflicts(CONDITIONS))
-    .addHelpText("after", examples("put greeting hello", `put jobs/7 '{"state": "done"}' --where '{"/worker": "n7"}'`))
+    .addOption(whereOption(IF_MATCHES).conflicts(CONDITIONS))
+    .addHelpText(
+      "after",
+      examples(
+        "put greeting hello",
+        `put flags/dark-mode '{"enabled": true}' --json`,
+        `put jobs/7 '{"state": "done"}' --where '{"/worker": "n7"}'`,
+      ),
+    )
     .action((key: string, value: string | undefined, options: PutFlags) => put(key, value, options, io));
 
   addIdempotencyOption(addClientOptions(program.command("merge <key> [patch]"), io))
     .description("change fields of a JSON value; null removes one. Without a patch, read it from standard input")
     .option("--file <path>", "read the patch from a file")
-    .option("--ttl <seconds>", "delete the key after this time; default: it keeps its time to live")
-    .addOption(whereOption(IF_FITS))
+    .option("--ttl <duration>", "delete the key after this time; default: it keeps its time to live")
+    .addOption(whereOption(IF_MATCHES))
     .addHelpText(
       "after",
       examples(
@@ -75,56 +74,42 @@ export function registerKv(program: Command, io: CommandIo): void {
     .addHelpText("after", examples("add visits 1", "add stock/apples -5"))
     .action((key: string, amount: string, options: WriteFlags) => add(key, amount, options, io));
 
-  addWriteOptions(addClientOptions(program.command("touch <key> <seconds>"), io))
-    .description("set how long a key still lives, without a new revision; 0: forever")
-    .action(async (key: string, seconds: string, options: WriteFlags) => {
-      const ttlMs = MS_PER_SECOND * wholeNumber("<seconds>", seconds, 0);
+  addWriteOptions(addClientOptions(program.command("touch <key> <duration>"), io))
+    .description("set the time to live of a key, such as 5m, without a new revision; 0 removes it")
+    .action(async (key: string, duration: string, options: WriteFlags) => {
+      const ttlMs = MS_PER_SECOND * secondsOf("<duration>", duration, 0);
       const { revision, reply } = await write(key, op.touch(key, ttlMs), options);
-      if (reply?.type !== "touch" || !reply.touched) throw new ConcordError("CONCORD_KEY_NOT_FOUND");
+      if (reply?.type !== "touch" || !reply.touched)
+        throw new ConcordError("CONCORD_KEY_NOT_FOUND", `key not found: ${quoted(key)}`);
       print(io, options.output, { revision }, () => `OK, revision ${revision}\n`);
     });
-
-  addWriteOptions(addClientOptions(program.command("del <key>"), io))
-    .description("delete a key, or all keys under a prefix")
-    .option("--prefix", "delete all keys that begin with <key>")
-    .addOption(toOption())
-    .addOption(
-      whereOption("delete only rows that fit this filter; many rows take several revisions").conflicts([
-        ...CONDITIONS,
-        "idempotencyKey",
-      ]),
-    )
-    .addHelpText("after", examples("del jobs/7", `del jobs/ --prefix --where '{"/state": "done"}'`))
-    .action((key: string, options: WriteFlags) => del(key, options, io));
 
   addIdempotencyOption(addClientOptions(program.command("txn [file]"), io))
     .description("run a transaction from a file or standard input, in the JSON form of POST /api/v1/txn")
     .action((file: string | undefined, options: WriteFlags) => txn(file, options, io));
 }
 
-function addWriteOptions(command: Command): Command {
-  command
-    .option("--if-revision <number>", "write only if this is the mod revision of the key")
-    .option("--if-absent", "write only if the key does not exist");
-  return addIdempotencyOption(command);
-}
-
-function addIdempotencyOption(command: Command): Command {
-  return command.option("--idempotency-key <key>", "apply the write once, however often it is sent with this key");
-}
-
 async function put(key: string, value: string | undefined, options: PutFlags, io: CommandIo): Promise<void> {
   if (value !== undefined && options.file !== undefined)
     throw new ConcordError("CONCORD_USAGE", "A value and --file exclude each other");
   const lease = options.lease === undefined ? {} : { lease: leaseId("--lease", options.lease) };
-  const lifetime = { ...ttlOf(options), ...lease };
-  const bytes = value ?? (await readValue(io, options.file));
+  const { json = false, contentType = json ? "application/json" : undefined } = options;
+  const settings = { ...ttlOf(options), ...lease, ...(contentType === undefined ? {} : { contentType }) };
+  const given = value ?? (await readValue(io, options.file));
+  const bytes = json ? jsonText(given) : given;
   const { where, idempotencyKey, compress } = options;
   const { revision } =
     where === undefined
-      ? await write(key, op.put(key, bytes, lifetime), options)
-      : await withStore(options, (store) => store.put(key, bytes, { ...lifetime, where, idempotencyKey, compress }));
+      ? await write(key, op.put(key, bytes, settings), options)
+      : await withStore(options, (store) => store.put(key, bytes, { ...settings, where, idempotencyKey, compress }));
   print(io, options.output, { revision }, () => `OK, revision ${revision}\n`);
+}
+
+/** Stores UTF-8 without a byte order mark, which is the only encoding of JSON that filters and `merge` accept. */
+function jsonText(value: string | Uint8Array): string {
+  const text = typeof value === "string" ? value : decodeText(value, "The value", "CONCORD_USAGE");
+  parseJson(text, "The value", "CONCORD_USAGE");
+  return text;
 }
 
 async function merge(key: string, given: string | undefined, options: PutFlags, io: CommandIo): Promise<void> {
@@ -140,7 +125,7 @@ async function merge(key: string, given: string | undefined, options: PutFlags, 
 }
 
 function ttlOf({ ttl }: PutFlags): { readonly ttlMs?: number } {
-  return ttl === undefined ? {} : { ttlMs: MS_PER_SECOND * wholeNumber("--ttl", ttl, 1) };
+  return ttl === undefined ? {} : { ttlMs: MS_PER_SECOND * secondsOf("--ttl", ttl, 1) };
 }
 
 async function add(key: string, amount: string, options: WriteFlags, io: CommandIo): Promise<void> {
@@ -153,24 +138,6 @@ async function add(key: string, amount: string, options: WriteFlags, io: Command
   const { revision, reply } = await write(key, op.add(key, delta), options);
   const sum = reply?.type === "add" ? String(reply.sum) : "";
   print(io, options.output, { revision, sum }, () => `OK, sum ${sum}, revision ${revision}\n`);
-}
-
-async function del(key: string, options: WriteFlags, io: CommandIo): Promise<void> {
-  const selection = selectionOf(key, "key", options);
-  if (!("key" in selection) && (options.ifRevision !== undefined || options.ifAbsent === true)) {
-    const flag = options.prefix === true ? "--prefix" : "--to";
-    throw new ConcordError("CONCORD_USAGE", `${flag} takes neither --if-revision nor --if-absent`);
-  }
-  const { revision, deleted, unread = 0 } = await deleteRows(key, selection, options);
-  const result = { revision, deleted, ...reportUnread(io, options, unread) };
-  print(io, options.output, result, () => `OK, ${deleted} deleted, revision ${revision}\n`);
-}
-
-async function deleteRows(key: string, selection: Selection, options: WriteFlags): ReturnType<Client["delete"]> {
-  const { where } = options;
-  if (where !== undefined) return withStore(options, (store) => store.delete(selection, { where }));
-  const { revision, reply } = await write(key, op.delete(selection), options);
-  return { revision, deleted: reply?.type === "delete" ? reply.deleted : 0 };
 }
 
 /** A pipe whose command failed gives nothing: nobody meant to write that. */
@@ -228,27 +195,4 @@ function resultLines(results: readonly TxnResult[], indent: string): string {
       return `${indent}get: ${get?.count ?? 0} found${cut}\n${rows?.join("") ?? ""}`;
     })
     .join("");
-}
-
-/** One operation, when the condition of the flags holds. */
-function write(
-  key: string,
-  operation: Operation,
-  options: WriteFlags & Pick<PutFlags, "compress">,
-): Promise<{ readonly revision: number; readonly reply: OperationReply | undefined }> {
-  const conditions = conditionsOf(key, options);
-  const idempotencyKey = options.idempotencyKey === undefined ? undefined : bytesOf(options.idempotencyKey);
-  const { compress } = options;
-  return withStore(options, async (store) => {
-    const answer = await store.txn({ if: conditions, then: [operation] }, { idempotencyKey, compress });
-    if (!answer.succeeded) throw new ConcordError("CONCORD_CONDITION_FAILED");
-    return { revision: answer.revision, reply: answer.replies[0] };
-  });
-}
-
-function conditionsOf(key: string, { ifAbsent, ifRevision }: WriteFlags): readonly Compare[] {
-  const revision = optionalNumber("--if-revision", ifRevision, 1);
-  if (ifAbsent !== true) return revision === undefined ? [] : [when.modRevision(key, revision)];
-  if (revision === undefined) return [when.missing(key)];
-  throw new ConcordError("CONCORD_USAGE", "--if-revision and --if-absent exclude each other");
 }

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import type { AdminClient } from "../../client/admin-client.ts";
 import type { AlarmsAnswer, HashAnswer } from "../../contract/admin.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import { addConfirmOptions, confirm, type ConfirmFlags, type Plan, unlessDenied } from "../confirm.ts";
 import {
   addClientOptions,
   atAnyEndpoint,
@@ -11,7 +12,7 @@ import {
   wholeNumber,
   withStore,
 } from "../context.ts";
-import { print, table } from "../output.ts";
+import { print, shownText, table } from "../output.ts";
 import { memberId } from "./cluster.ts";
 import { clusterHealth } from "./status.ts";
 
@@ -27,10 +28,11 @@ const hashedFrom = (answer: HashAnswer): number => answer.hashedFrom ?? answer.c
 
 /** `concord compact`, `hash`, `alarm list`, `alarm disarm`, `raise-version`. */
 export function registerMaintenance(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
-  addClientOptions(program.command("compact <revision>"), io)
+  addConfirmOptions(addClientOptions(program.command("compact <revision>"), io))
     .description("discard the history before a revision")
-    .action(async (text: string, options: ClientOptions) => {
+    .action(async (text: string, options: ClientOptions & ConfirmFlags) => {
       const revision = wholeNumber("<revision>", text, 1);
+      if (!(await confirm(io, options, () => compactionPlan(revision, options)))) return;
       await withStore(options, (store) => store.compact(revision));
       print(io, options.output, { compactRevision: revision }, () => `OK, compacted at revision ${revision}\n`);
     });
@@ -45,12 +47,46 @@ export function registerMaintenance(program: Command, io: CommandIo, setStatus: 
       if (!compared.equal) setStatus(NOT_EQUAL);
     });
 
-  addClientOptions(program.command("raise-version"), io)
-    .description("after an upgrade of all members, use the newest machine version; older releases cannot run it")
-    .action(async (options: ClientOptions) => {
+  addConfirmOptions(addClientOptions(program.command("raise-version"), io))
+    .description("finalize an upgrade of all members; afterwards you cannot downgrade")
+    .action(async (options: ClientOptions & ConfirmFlags) => {
+      if (!(await confirm(io, options, () => upgradePlan(options)))) return;
       const answer = await atAnyEndpoint(options, load, (admin) => admin.raiseVersion(), { repeatable: true });
       print(io, options.output, answer, () => `OK, the machine version is ${answer.machineVersion}\n`);
     });
+}
+
+async function compactionPlan(revision: number, options: ClientOptions): Promise<Plan> {
+  const status = await unlessDenied(atAnyEndpoint(options, load, (admin) => admin.storeStatus()));
+  const { compactRevision = 0, revision: newest = Infinity } = status ?? {};
+  if (revision <= compactRevision)
+    throw new ConcordError("CONCORD_COMPACTED", undefined, { details: { compactRevision } });
+  // The member may be behind the leader, so a revision that it has not reached is not rejected here.
+  const state = status === undefined ? "" : ` (the store has revisions ${Math.max(1, compactRevision)} to ${newest})`;
+  return {
+    action: `discard the history of all keys before revision ${revision}${state}`,
+    affected: [
+      "Current values stay as they are.",
+      "history, diff and revert can no longer go back further, and watches that are further behind fail.",
+    ],
+    undo: "This cannot be undone. To keep the history, save it first: concord snapshot save",
+    json: { compactRevision: revision, previousCompactRevision: status?.compactRevision, revision: status?.revision },
+  };
+}
+
+async function upgradePlan(options: ClientOptions): Promise<Plan> {
+  const status = await unlessDenied(atAnyEndpoint(options, load, (admin) => admin.status()));
+  const { machineVersion, machineVersionMax } = status ?? {};
+  const json = { machineVersion, machineVersionMax };
+  if (machineVersion !== undefined && machineVersion === machineVersionMax)
+    return { action: "change nothing", undo: `The machine version is already ${machineVersion}.`, json, isEmpty: true };
+  const versions = machineVersionMax === undefined ? "" : ` from ${machineVersion ?? 1} to ${machineVersionMax}`;
+  return {
+    action: `raise the machine version${versions}, if all members support it`,
+    affected: status?.members.map(({ name }) => shownText(name)) ?? [],
+    undo: "This cannot be undone: older releases can no longer run these members.",
+    json,
+  };
 }
 
 function registerAlarm(program: Command, io: CommandIo, setStatus: (status: number) => void): void {

@@ -6,8 +6,17 @@ import { ConcordError } from "../../contract/errors.ts";
 import type { Row } from "../../contract/rest.ts";
 import type { Explanation } from "../../contract/wire/query-types.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, optionalNumber, withStore } from "../context.ts";
-import { examples, print, rowJson, shown, shownText, table } from "../output.ts";
-import { isPath, reportUnread, type RowFlags, selectionOf, toOption, whereOption } from "../row-flags.ts";
+import { examples, print, quoted, rowJson, shown, shownText, table } from "../output.ts";
+import {
+  isPath,
+  prefixHint,
+  reportUnread,
+  type RowFlags,
+  selectionOf,
+  toOption,
+  warnIfNotJson,
+  whereOption,
+} from "../row-flags.ts";
 import { listFolder } from "./folder.ts";
 
 interface ReadFlags extends ClientOptions, RowFlags {
@@ -71,7 +80,7 @@ export function registerRead(program: Command, io: CommandIo): void {
       const selection = selectionOf(key, "key", options);
       warnOfIgnored(io, options, "key" in selection);
       if (options.count === true) await count(selection, options, io);
-      else if ("key" in selection) await getOne(selection, options, io);
+      else if ("key" in selection) await getOne(key, options, io);
       else await getMany(selection, options, io, options.keysOnly === true ? keyLines : rowLines);
     });
 
@@ -99,14 +108,30 @@ export function registerRead(program: Command, io: CommandIo): void {
       if (separator !== undefined && "prefix" in selection)
         await listFolder(selection.prefix, { ...options, separator }, io);
       else if (options.count === true) await count(selection, options, io);
-      else await getMany(selection, { ...options, keysOnly: true }, io, rowTable);
+      else
+        await getMany(selection, { ...options, keysOnly: true }, io, rowTable).catch(async (error: unknown) => {
+          throw (prefix ?? "") === "" && options.to === undefined ? await withReadableKeys(error, options) : error;
+        });
     });
+}
+
+/** The member names the range that was denied, which for all keys begins with a zero byte. */
+async function withReadableKeys(error: unknown, options: ReadFlags): Promise<unknown> {
+  if (!ConcordError.is(error) || error.code !== "CONCORD_PERMISSION_DENIED") return error;
+  const { withAdmin } = await import("../access.ts");
+  const caller = await withAdmin(options, ({ access }) => access.me()).catch(() => undefined);
+  if (caller?.auth !== "on" || caller.user === undefined) return error;
+  const prefixes = caller.permissions.flatMap(({ verbs, prefix, keyText }) =>
+    prefix === true && keyText !== undefined && verbs.includes("read") ? [quoted(keyText)] : [],
+  );
+  const next = prefixes.length === 0 ? "See its permissions: concord whoami" : `It can list ${prefixes.join(", ")}`;
+  return new ConcordError(error.code, `permission denied: ${quoted(caller.user)} may not list all keys. ${next}`);
 }
 
 function addReadOptions(command: Command): Command {
   return command
     .addOption(toOption())
-    .addOption(whereOption("only rows that fit this filter"))
+    .addOption(whereOption("only keys that match this filter"))
     .option("--sort <path>", `order by a place in the JSON, such as /port, or by one of ${SORT_FIELDS.join(", ")}`)
     .option("--descending", "print the greatest first")
     .option("--limit <number>", "print at most this many keys")
@@ -136,15 +161,21 @@ function warnOfIgnored(io: CommandIo, options: ReadFlags, isOneKey: boolean): vo
   if (raw === true && output === "json") warn({ "--output": output }, "with --raw");
 }
 
-async function getOne(selection: Selection, options: ReadFlags, io: CommandIo): Promise<void> {
+async function getOne(key: string, options: ReadFlags, io: CommandIo): Promise<void> {
+  const selection = { key };
   const read = readOptions(options);
   const page = await withStore(options, (store) => store.page(selection, read));
   const notes = report(io, options, [page]);
   const { revision } = page;
   const [found] = page.rows;
   if (found === undefined) {
-    const unfit = options.where === undefined ? "" : ", or it does not fit --where; --prefix searches many keys";
-    throw new ConcordError("CONCORD_KEY_NOT_FOUND", `key not found at revision ${revision}${unfit}`);
+    await warnIfNotJson(io, options, selection);
+    const hint =
+      options.where === undefined
+        ? await prefixHint(io, options, key)
+        : "It may exist but not match --where. Add --prefix to search many keys";
+    const message = `key not found at revision ${revision}: ${quoted(key)}`;
+    throw new ConcordError("CONCORD_KEY_NOT_FOUND", hint === undefined ? message : `${message}. ${hint}`);
   }
   if (options.raw === true) {
     io.stdout(found.value);
@@ -160,6 +191,7 @@ async function count(selection: Selection, options: ReadFlags, io: CommandIo): P
   const read = { ...readOptions(options), countOnly: true };
   const page = await withStore(options, (store) => store.page(selection, read));
   print(io, options.output, { count: page.count, ...report(io, options, [page]) }, () => `${page.count}\n`);
+  if (page.count === 0) await warnIfNotJson(io, options, selection);
 }
 
 async function getMany(
@@ -177,10 +209,11 @@ async function getMany(
   print(io, options.output, { items, revision, ...(more && { more }), ...report(io, options, notes) }, () =>
     text(items),
   );
+  if (items.length === 0) await warnIfNotJson(io, options, selection);
 }
 
 /** Page after page, all at the revision of the first. */
-async function listing(
+export async function listing(
   store: Client,
   selection: Selection,
   read: PageOptions,

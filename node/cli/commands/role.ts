@@ -4,9 +4,10 @@ import type { Capability, Permission, RoleInfo, RoleRequest, Verb } from "../../
 import { ConcordError } from "../../contract/errors.ts";
 import { CAPABILITIES, ROOT, VERBS } from "../../machine/access/objects.ts";
 import { changeAccess, commaList, creating, listCell, oneOf, updating, withAdmin } from "../access.ts";
+import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo } from "../context.ts";
 import { addKeyFlags, type KeyFlags, rangeOfArguments } from "../key-arguments.ts";
-import { print, table } from "../output.ts";
+import { counted, print, quoted, table } from "../output.ts";
 import { permissionsText } from "../permissions-text.ts";
 
 type KeyOptions = ClientOptions & KeyFlags;
@@ -41,16 +42,30 @@ export function registerRole(program: Command, io: CommandIo): void {
       print(io, options.output, { roles }, () => table([["NAME", "PERMISSIONS", "CAPABILITIES"], ...rows]));
     });
 
-  addClientOptions(role.command("delete <name>"), io)
+  addConfirmOptions(addClientOptions(role.command("delete <name>"), io))
     .description("delete a role, and take it from its users")
-    .action((name: string, options: ClientOptions) =>
-      changeAccess(io, options, async (access) => {
+    .action(async (name: string, options: ClientOptions & ConfirmFlags) => {
+      if (!(await confirm(io, options, () => deletionPlan(name, options)))) return;
+      await changeAccess(io, options, async (access) => {
         print(io, options.output, await access.deleteRole(name), () => `OK, deleted the role ${name}\n`);
-      }),
-    );
+      });
+    });
 
   registerPermissions(role, io);
   registerCapabilities(role, io);
+}
+
+function deletionPlan(name: string, options: ClientOptions): Promise<Plan> {
+  return withAdmin(options, async ({ access }) => {
+    const role = await access.role(name);
+    const users = (await access.users()).filter(({ roles }) => roles.includes(name)).map((user) => user.name);
+    return {
+      action: `delete the role ${quoted(name)} and remove it from ${counted(users.length, "user")}`,
+      affected: users.map(quoted),
+      undo: `To undo it, you must add and grant the role again. ${roleText(role).trimEnd()}`,
+      json: { role, users },
+    };
+  });
 }
 
 function registerPermissions(role: Command, io: CommandIo): void {

@@ -3,8 +3,9 @@ import type { UserInfo, UserRequest } from "../../contract/access.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { issuerOf, ROOT } from "../../machine/access/objects.ts";
 import { changeAccess, commaList, creating, isOrdinaryUser, listCell, updating, withAdmin } from "../access.ts";
+import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, wholeNumber } from "../context.ts";
-import { print, table } from "../output.ts";
+import { counted, print, quoted, table } from "../output.ts";
 import { readPassword } from "../password-input.ts";
 
 interface PasswordOptions extends ClientOptions {
@@ -44,13 +45,14 @@ export function registerUser(program: Command, io: CommandIo): void {
       print(io, options.output, { users }, () => usersText(users));
     });
 
-  addClientOptions(user.command("delete <name>"), io)
+  addConfirmOptions(addClientOptions(user.command("delete <name>"), io))
     .description("delete a user and its tokens")
-    .action((name: string, options: ClientOptions) =>
-      changeAccess(io, options, async (access) => {
+    .action(async (name: string, options: ClientOptions & ConfirmFlags) => {
+      if (!(await confirm(io, options, () => deletionPlan(name, options)))) return;
+      await changeAccess(io, options, async (access) => {
         print(io, options.output, await access.deleteUser(name), () => `OK, deleted the user ${name}\n`);
-      }),
-    );
+      });
+    });
 
   addClientOptions(user.command("logout <name>"), io)
     .description("end all logins of a user; its API tokens stay valid")
@@ -62,6 +64,21 @@ export function registerUser(program: Command, io: CommandIo): void {
 
   registerUpdates(user, io);
   registerSubjects(user, io);
+}
+
+function deletionPlan(name: string, options: ClientOptions): Promise<Plan> {
+  return withAdmin(options, async ({ access }) => {
+    const user = await access.user(name);
+    const tokens = await access.tokens.list(name);
+    return {
+      action: `delete the user ${quoted(name)} (roles: ${listCell(user.roles)}) and revoke its logins and ${counted(tokens.length, "token")}`,
+      affected: tokens.map(({ id, description }) =>
+        `token ${id} ${description === "" ? "" : quoted(description)}`.trim(),
+      ),
+      undo: "This cannot be undone. To block the user only for a while: concord user disable",
+      json: { user, tokens },
+    };
+  });
 }
 
 function registerSubjects(user: Command, io: CommandIo): void {

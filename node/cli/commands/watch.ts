@@ -19,7 +19,7 @@ export function registerWatch(program: Command, io: CommandIo): void {
     .option("--previous", "also print the value before each change")
     .option("--limit <number>", "end after this many changes")
     .addOption(toOption())
-    .addOption(whereOption("only rows that fit this filter before or after a change: they enter, change or leave"))
+    .addOption(whereOption("only keys that match this filter before or after a change: they enter, change or leave"))
     .addHelpText("after", examples("watch config/ --from-revision 800", `watch services/ --where '{"/env": "prod"}'`))
     .action((prefix: string | undefined, options: WatchFlags) => watch(prefix ?? "", options, io));
 }

@@ -171,6 +171,11 @@ export class SessionConnection implements MemberConnection {
     return id;
   }
 
+  /** The member sends a `progress` message as soon as the watch has delivered all changes so far. */
+  requestProgress(id: number): void {
+    this.#send({ type: "progress", id });
+  }
+
   cancel(id: number): void {
     const held = this.#held.findIndex((each) => each.id === id);
     if (held < 0) this.#send({ type: "cancel", id });

@@ -77,6 +77,23 @@ export class Origins {
     };
   }
 
+  /**
+   * Returns bounds for the revision that the store had at a time. Revisions of the same second, and those whose time is
+   * unknown, lie between them.
+   */
+  boundsAt(timeMs: number, currentRevision: number): { readonly earliest: number; readonly latest: number } {
+    const target = Math.floor(timeMs / 1000);
+    let [latest, runEnd] = [currentRevision, this.#newest];
+    for (const { firstRevisions, seconds, length } of this.#blocks.toReversed())
+      for (let run = length - 1; run >= 0; run -= 1) {
+        const second = seconds[run] as number;
+        if (second !== 0 && second < target) return { earliest: runEnd, latest };
+        runEnd = (firstRevisions[run] as number) - 1;
+        if (second > target) latest = runEnd;
+      }
+    return { earliest: 1, latest };
+  }
+
   forgetAll(): void {
     this.#blocks = [];
   }

@@ -159,3 +159,18 @@ test("origins are forgotten oldest first, and a run of equal ones takes no room"
   for (let revision = oldest; revision < 70_000; revision += 97)
     expect(origins.of(revision)).toEqual(originOf(revision));
 });
+
+test("the bounds for a time include its whole second, and every revision whose time is unknown", () => {
+  const origins = new Origins();
+  expect(origins.boundsAt(NOW_MS, 9)).toEqual({ earliest: 1, latest: 9 });
+  for (const [at, second] of [0, 0, 2, 2, undefined, 5].entries())
+    origins.add(10 + at, {
+      timeMs: second === undefined ? undefined : NOW_MS + 1000 * second,
+      user: "a",
+      cause: undefined,
+    });
+  const bounds = [-1, 0.5, 1, 2, 3, 6].map((second) =>
+    Object.values(origins.boundsAt(NOW_MS + 1000 * second, 15)).join("-"),
+  );
+  expect(bounds).toEqual(["1-9", "1-11", "11-11", "11-14", "13-14", "15-15"]);
+});

@@ -21,6 +21,11 @@ export interface OriginsReport {
   readonly oldest: { readonly revision: number; readonly timeMs: number | undefined } | undefined;
 }
 
+export interface TimeReport extends Pick<OriginsReport, "oldest"> {
+  readonly earliest: number;
+  readonly latest: number;
+}
+
 export interface LeaseReport {
   readonly id: bigint;
   readonly grantedSeconds: number;
@@ -83,6 +88,11 @@ export function reportOrigins(
         ? undefined
         : { revision: oldestRevision, timeMs: origins.of(oldestRevision)?.timeMs },
   };
+}
+
+export function reportTime(inspected: Inspected, timeMs: number): TimeReport {
+  const { oldest } = reportOrigins(inspected, []);
+  return { ...inspected.provenance.origins.boundsAt(timeMs, inspected.machine.revision), oldest };
 }
 
 /** The queues whose names have the prefix, from a name on. The keys of a queue begin with `<name>/`, so that finds it too. */
