@@ -8,6 +8,7 @@ export const OUTCOMES = ["ok", "failed", "unknown", "denied"] as const;
 
 /** A key, or the start and the end of a range. */
 export type ShownRange = string | readonly [string, string];
+export type Action = "put" | "add" | "touch" | "delete";
 export type KeyForm = "hashed" | "plain";
 
 export interface AuditEvent {
@@ -29,6 +30,12 @@ export interface AuditEvent {
   /** Of a write: what it compared or returned. */
   readonly keysRead?: readonly ShownRange[] | undefined;
   readonly keysOmitted?: number | undefined;
+  /** The keys that a write put or deleted, in the branches that ran. Earlier releases did not record them. */
+  readonly actions?: Readonly<Partial<Record<Action, readonly ShownRange[]>>> | undefined;
+  /** The number of keys that a write deleted. */
+  readonly deleted?: number | undefined;
+  /** The first keys that a write deleted, if it deleted a range or revoked a lease. */
+  readonly deletedKeys?: readonly string[] | undefined;
   /** What it concerned besides keys. */
   readonly target?: object | undefined;
   readonly revision?: number | undefined;

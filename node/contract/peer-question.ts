@@ -29,6 +29,6 @@ export type PeerReply<Reply> =
 export interface Peers {
   /** Never rejects. Resolves at once when there is no connection with the member. */
   ask<Q, R>(memberId: string, question: PeerQuestion<Q, R>, body: Q, timeoutMs: number): Promise<PeerReply<R>>;
-  /** @param reply - runs between two turns of the Raft loop, so it must be quick */
-  answer<Q, R>(question: PeerQuestion<Q, R>, reply: (body: Q) => R): void;
+  /** @param reply - runs between two turns of the Raft loop, so it must be quick; a promise must not reject */
+  answer<Q, R>(question: PeerQuestion<Q, R>, reply: (body: Q) => R | Promise<R>): void;
 }

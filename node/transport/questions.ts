@@ -47,7 +47,7 @@ export class PeerQuestions implements Peers {
     });
   }
 
-  answer<Q, R>(question: PeerQuestion<Q, R>, reply: (body: Q) => R): void {
+  answer<Q, R>(question: PeerQuestion<Q, R>, reply: (body: Q) => R | Promise<R>): void {
     if (this.#answerers.has(question.kind)) throw new InvariantError(`"${question.kind}" is answered twice`);
     this.#answerers.set(question.kind, (body) =>
       question.isQuestion(body) ? { body: reply(body) } : { failure: "unsupported" },
@@ -64,7 +64,12 @@ export class PeerQuestions implements Peers {
       return;
     }
     const reply = this.#answerers.get(kind)?.(body) ?? { failure: "unsupported" };
-    if (this.#write(from, { id, ...reply }) === "tooLarge") this.#write(from, { id, failure: "tooLarge" });
+    if (reply.body instanceof Promise) void reply.body.then((later: unknown) => this.#reply(from, { id, body: later }));
+    else this.#reply(from, { id, ...reply });
+  }
+
+  #reply(to: MemberId, reply: Aside): void {
+    if (this.#write(to, reply) === "tooLarge") this.#write(to, { id: reply.id, failure: "tooLarge" });
   }
 
   #write(to: MemberId, aside: Aside): AsideOutcome | "tooLarge" {

@@ -115,6 +115,19 @@ describe("the audit log of a cluster with default settings", () => {
     expect(await query("--by=auditor", "--outcome=denied")).toEqual([]);
   });
 
+  it("returns the lines of another member, to those with the capability", async () => {
+    const { health } = await root.storeStatus();
+    const read = (memberId: string, user: keyof typeof tokens = "auditor"): Promise<Response> =>
+      fetch(`${cluster.urls[0]}/admin/v1/audit?memberId=${memberId}`, { headers: { token: tokens[user] } });
+    for (const { id, name } of health!.members) {
+      const { lines } = (await (await read(id)).json()) as { lines: string[] };
+      expect(new Set(lines.map((line) => readLine(line)?.member))).toEqual(new Set([name]));
+      expect((await read(id, "web")).status).toBe(403);
+    }
+    expect(await (await read("00000000000000b1")).json()).toMatchObject({ code: "CONCORD_MEMBER_NOT_FOUND" });
+    expect((await read("00000000000000b1", "web")).status).toBe(403);
+  });
+
   it("ends with who switched auth off, and says when a member is missing", async () => {
     await root.access.setAuth({ mode: "off" });
     await expect.poll(async () => (await audit(["query", "--by=root", "--limit=1"])).out).toContain('"value":"off"');
@@ -149,6 +162,50 @@ it("records txns, leases and watches at the level all", async () => {
       { operation: "txn", keys: ["b"], keysRead: ["a"], succeeded: true },
       { operation: "watch", keys: [["a", "b"]] },
     ]);
+});
+
+it("says whether a key was put or deleted, also inside a txn, a prefix, a range or a lease, with hashed keys", async () => {
+  const cluster = await ServerCluster.start(SILENT_LOGGER, [STEADY_LEADER, "--audit=writes"]);
+  onTestFinished(() => cluster.stop());
+  const concord = (...argv: string[]) => runCommand([...argv, "--timeout=60000"], { endpoints: cluster.urls[0] });
+  const post = async (member: number, path: string, body: object) => {
+    const headers = { "content-type": "application/json" };
+    const response = await fetch(cluster.urls[member]! + path, { method: "POST", headers, body: JSON.stringify(body) });
+    expect(response.status).toBe(200);
+  };
+  const actionsOn = async (key: string) =>
+    (await concord("audit", "query", "--for-key", key)).out.match(/(?<=action=)\S+/g)?.sort();
+  await using store = await connect({ endpoints: [cluster.urls[1]!], timeoutMs: 60_000 });
+
+  const keys = ["shop/o2", "shop/o3", "m", "branch", "filtered/a"];
+  const many = Array.from({ length: 999 }, (_, at) => `shop/a${at}`);
+  for (const batch of [keys, many.slice(0, 500), many.slice(500)])
+    await post(0, "/api/v1/bulk/put", { items: batch.map((keyText) => ({ keyText, valueText: '{"old":true}' })) });
+  await concord("del", "shop/o2");
+  await concord("put", "shop/o1", "y");
+  await concord("del", "shop/", "--prefix");
+  await post(2, "/v3/kv/deleterange", { key: btoa("l"), range_end: btoa("n") });
+  const key = btoa("branch");
+  const branches = { success: [{ request_put: { key } }], failure: [{ request_delete_range: { key } }] };
+  await post(2, "/v3/kv/txn", { compare: [{ key, version: 0 }], ...branches });
+  await concord("del", "filtered/", "--prefix", "--where", '{"/old":true}');
+  const lease = await store.lease(600);
+  await store.put("leased", "v", { lease });
+  await lease.revoke();
+  await concord("put", "reverted/a", "v");
+  await concord("revert", "reverted/", "2");
+
+  await expect.poll(() => actionsOn("reverted/a")).toEqual(["delete", "put"]);
+  for (const each of ["shop/o1", "shop/o3", "m", "branch", "filtered/a", "leased"])
+    await expect.poll(() => actionsOn(each), { message: each }).toEqual(["delete", "put"]);
+  const exported = (await concord("audit", "export")).out;
+  expect(exported).not.toMatch(/shop|leased/);
+  const ofPrefix = exported.split("\n").map(readLine).find((line) => line?.deleted === 1001);
+  expect(ofPrefix?.deletedKeys).toHaveLength(1000);
+  expect(await concord("audit", "query", "--for-key", "other")).toMatchObject({
+    out: expect.stringContaining("No line matches"),
+    err: expect.stringMatching(/without listing it: 1\nNext: concord history <key>/),
+  });
 });
 
 it("says of a write whose answer never came that its outcome is unknown", async () => {

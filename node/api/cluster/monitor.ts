@@ -1,14 +1,18 @@
 import type { ConfigurationSource } from "../../config/source.ts";
+import type { AuditPage, AuditQuery } from "../../contract/audit.ts";
 import type { ClusterSettings } from "../../contract/cluster/settings.ts";
 import type { BackupReads, CertificateInUse, MemberDetails } from "../../contract/cluster/status.ts";
+import { ConcordError } from "../../contract/errors.ts";
 import type { Health } from "../../contract/health/health.ts";
 import type { Peers } from "../../contract/peer-question.ts";
 import { Delays } from "../../observability/delays.ts";
 import type { Logger } from "../../observability/log.ts";
 import type { NodeApi, NodeInfo } from "../../runtime/node-api.ts";
 import type { TlsSource } from "../../security/tls.ts";
+import type { AuditOptions } from "../../service/audit/auditor.ts";
 import { roomAt } from "../../storage/volume.ts";
 import { healthOf, historyBytesOf } from "../health.ts";
+import { auditPageOf, serveAuditPages } from "./audit-pages.ts";
 import { Gatherer } from "./gatherer.ts";
 import { Recorder } from "./recorder.ts";
 import { type KnownRenewer, Renewers } from "./renewers.ts";
@@ -31,6 +35,7 @@ export interface MonitorOptions {
   readonly tls: TlsSource | undefined;
   readonly peerTls?: TlsSource | undefined;
   readonly process?: MemberProcess | undefined;
+  readonly audit?: AuditOptions | undefined;
   readonly clients: () => Pick<MemberDetails, "sessions" | "watches">;
   readonly backups: () => BackupReads;
 }
@@ -93,6 +98,13 @@ export class ClusterMonitor {
     return this.#renewers.of(ids);
   }
 
+  /** Reads a page of another member's audit log. The caller must have authorized its client. */
+  auditPage(memberId: string, query: AuditQuery): Promise<AuditPage> {
+    const member = this.#node.info().members.find(({ id }) => id === memberId);
+    if (member === undefined) throw new ConcordError("CONCORD_MEMBER_NOT_FOUND");
+    return auditPageOf(this.#options.process?.peers, member, query);
+  }
+
   close(): void {
     this.#delays.close();
     this.#recorder.close();
@@ -101,6 +113,7 @@ export class ClusterMonitor {
   #attend({ peers, source }: MemberProcess): void {
     peers.answer(REPORT, ({ since }) => this.#report(since));
     peers.answer(SETTINGS, () => shownSettings(source.configuration));
+    if (this.#options.audit !== undefined) serveAuditPages(peers, this.#options.audit.log);
     let hash = source.configuration.configFile?.hash;
     source.on("changed", () => {
       // The quota also changes with the size of the disk.

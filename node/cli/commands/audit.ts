@@ -3,9 +3,9 @@ import type { Found } from "../../audit/copies.ts";
 import { Coverage, memberOf, type Warnings } from "../../audit/coverage.ts";
 import { asciiJson, type AuditLine, EVENTS, OUTCOMES, shownKey } from "../../audit/line.ts";
 import { type Verification, verify } from "../../audit/verify.ts";
-import { durationMs } from "../../text/units.ts";
-import { ConcordError } from "../../contract/errors.ts";
-import { addClientOptions, type ClientOptions, completeTimeMs, wholeNumber } from "../context.ts";
+import { actionsOf, concernsKey, isHash, type KeyTest, keyTestOf } from "../../client/audit-keys.ts";
+import { addClientOptions, type ClientOptions, wholeNumber } from "../context.ts";
+import { pastTimeMs } from "../flag-units.ts";
 import { print, table } from "../output.ts";
 import type { StreamingIo } from "../program.ts";
 
@@ -16,7 +16,8 @@ const MORE_WARNINGS = "Further warnings are not shown";
 const PATHS =
   "files (also gzip, zstd and container logs), directories, or - for standard input; default: ask all members";
 const SINCE = "from this time on: 2026-12-17T09:30:00Z, or 2h for two hours ago";
-const DETAILS = ["code", "count", "token", "subject", "otherUsers", "door", "keys", "target", "revision"] as const;
+const DETAILS = ["code", "count", "token", "subject", "otherUsers", "door", "keys", "target", "revision", "deleted"] as const;
+const HISTORY = "concord history <key> shows who changed a key since the last compaction, even without the audit log";
 
 interface QueryOptions extends ClientOptions {
   readonly since?: string;
@@ -97,21 +98,27 @@ export function registerAudit(program: Command, io: StreamingIo, setStatus: (sta
   command("query")
     .description("show the last lines that match")
     .option("--since <time>", SINCE)
-    .option("--until <time>", "before this time")
+    .option("--until <time>", "before this time, written like --since")
     .option("--by <name>", "of this user, token id, subject or certificate")
     .addOption(new Option("--event <event>", "of this kind").choices(EVENTS))
     .addOption(new Option("--outcome <outcome>", "with this outcome").choices(OUTCOMES))
-    .option("--for-key <key>", "that name this key, alone or as the start of a range")
+    .option("--for-key <key>", "only lines for this key, or for a prefix, range or lease that contained it")
     .option("--limit <count>", "most lines to show", "100")
     .action(async (paths: string[], options: QueryOptions) => {
       const limit = wholeNumber("--limit", options.limit, 1);
       const period = periodOf(options);
       const matches = filterOf(options, period);
+      const isKey = options.forKey === undefined ? undefined : await keyTestOf(Buffer.from(options.forKey), hashOf);
+      let unsearchable = 0;
       /** By hash, because copies may overlap. */
       let kept = new Map<string, AuditLine>();
       let matched = 0;
       for await (const { line } of openChecked(paths, options, period)) {
         if (typeof line === "string" || !matches(line) || kept.has(line.hash)) continue;
+        if (isKey !== undefined && !concernsKey(line, isKey)) {
+          if (mayHideDeletes(line)) unsearchable += 1;
+          continue;
+        }
         matched += 1;
         if (kept.set(line.hash, line).size > 2 * limit)
           kept = new Map(newest(kept, limit).map((each) => [each.hash, each]));
@@ -119,7 +126,10 @@ export function registerAudit(program: Command, io: StreamingIo, setStatus: (sta
       const lines = newest(kept, limit);
       const complete = warnings.messages.length === 0;
       const result = { matched, lines, complete, warnings: warnings.messages };
-      print(io, options.output, result, () => queryText(lines, matched, complete));
+      print(io, options.output, result, () => queryText(lines, matched, complete, isKey));
+      if (unsearchable > 0)
+        io.stderr(`Lines that may have deleted this key without listing it: ${unsearchable}\n`);
+      if (options.output === "text" && (matched === 0 || unsearchable > 0)) io.stderr(`Next: ${HISTORY}\n`);
     });
 
   command("export")
@@ -149,10 +159,7 @@ export function registerAudit(program: Command, io: StreamingIo, setStatus: (sta
 }
 
 function timeOf(flag: string, text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
-  const timeMs = completeTimeMs(text) ?? Date.now() - (durationMs(text) ?? NaN);
-  if (!Number.isNaN(timeMs)) return Math.max(0, Math.floor(timeMs));
-  throw new ConcordError("CONCORD_USAGE", `${flag} is "${text}", expected a time like 2026-12-17T09:30:00Z, or 2h`);
+  return text === undefined ? undefined : Math.max(0, pastTimeMs(flag, text));
 }
 
 function periodOf({ since, until }: Pick<QueryOptions, "since" | "until">): Period {
@@ -160,20 +167,25 @@ function periodOf({ since, until }: Pick<QueryOptions, "since" | "until">): Peri
 }
 
 function filterOf(
-  { by, event, outcome, forKey }: QueryOptions,
+  { by, event, outcome }: QueryOptions,
   { sinceMs, untilMs }: Period,
 ): (line: AuditLine) => boolean {
-  const forms = [forKey, shownKey(Buffer.from(forKey ?? ""), "hashed")];
-  const namesKey = ({ keys = [], keysRead = [] }: AuditLine): boolean =>
-    [...keys, ...keysRead].some((each) => forms.includes(typeof each === "string" ? each : each[0]));
   return (line) =>
     (by === undefined ||
       [line.user, line.token, line.subject, line.certificate, ...(line.otherUsers ?? [])].includes(by)) &&
     (event === undefined || line.event === event) &&
     (outcome === undefined || line.outcome === outcome) &&
-    (forKey === undefined || namesKey(line)) &&
     Date.parse(line.time) >= sinceMs &&
     Date.parse(line.time) < untilMs;
+}
+
+const hashOf = (key: Uint8Array): Promise<string> => Promise.resolve(shownKey(key, "hashed"));
+
+/** Only the first keys of a hashed range or a lease are listed, and earlier releases listed none. */
+function mayHideDeletes({ event, operation, outcome, keys = [], actions, deleted, deletedKeys = [] }: AuditLine): boolean {
+  if (event !== "write" || outcome !== "ok" || deleted === deletedKeys.length) return false;
+  const deletes = actions === undefined ? keys : (actions.delete ?? []);
+  return operation === "leaseRevoke" || deletes.some((each) => typeof each !== "string" && each.some(isHash));
 }
 
 function newest(lines: ReadonlyMap<string, AuditLine>, count: number): AuditLine[] {
@@ -185,12 +197,14 @@ function cell(text = "-"): string {
   return asciiJson(text).slice(1, -1);
 }
 
-function queryText(lines: readonly AuditLine[], matched: number, complete: boolean): string {
+function queryText(lines: readonly AuditLine[], matched: number, complete: boolean, isKey?: KeyTest): string {
   if (matched === 0 && !complete) return "No line matches among those that were read: see the warnings\n";
   if (matched === 0) return "No line matches. What a member records depends on its --audit\n";
   const rows = lines.map((line) => {
     const { time, member, user = line.certificate, from, event, operation, outcome } = line;
     const details = DETAILS.flatMap((name) => (line[name] === undefined ? [] : `${name}=${asciiJson(line[name])}`));
+    const actions = actionsOf(line, isKey);
+    if (actions.length > 0) details.unshift(`action=${cell(actions.join(","))}`);
     return [...[time, member, user, from, event, operation, outcome].map(cell), details.join(" ")];
   });
   const note = matched > lines.length ? `The last ${lines.length} of ${matched} lines; --limit shows more\n` : "";

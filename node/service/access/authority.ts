@@ -56,7 +56,7 @@ export class Authority {
     this.#node = node;
     this.credentials = new Credentials(node);
     this.confirmations = new Confirmations(node);
-    this.audit = new Auditor(this, audit);
+    this.audit = new Auditor(this, node, audit);
     this.keyRefresh = new KeyRefresh(node, this.audit);
     this.#uses = new TokenUses(node);
   }

@@ -8,12 +8,13 @@ import type { AccessChange } from "../../machine/access/objects.ts";
 import type { Command, Outcome } from "../../machine/commands.ts";
 import { currentRequest } from "../../observability/channels.ts";
 import type { Eventually } from "../../runtime/eventually.ts";
-import type { ReadAnswer } from "../../runtime/node-api.ts";
+import type { NodeApi, ReadAnswer } from "../../runtime/node-api.ts";
 import { digestOf } from "../../security/api-token.ts";
 import type { Authority } from "../access/authority.ts";
 import { isAuthRefusal } from "../access/denials.ts";
 import type { Principal } from "../principal.ts";
 import { refusalOf } from "../refusals.ts";
+import { effectOf, keysDeletedAt } from "./actions.ts";
 import { changeTarget, keysOf, leaseTarget, targetOf } from "./subjects.ts";
 
 export interface AuditOptions {
@@ -23,6 +24,14 @@ export interface AuditOptions {
 
 type Result = Pick<AuditEvent, "outcome" | "code" | "revision" | "succeeded" | "replayed" | "target">;
 
+/** The log of another member. */
+interface RemoteLog {
+  readonly member: string;
+  read(query: AuditQuery): Promise<AuditPage>;
+}
+
+/** A line waits this long for a follower to apply its write, and is then recorded without `deletedKeys`. */
+const LOOKUP_MS = 1_000;
 const OK: Result = { outcome: "ok" };
 const LEVELS = { off: 0, access: 1, writes: 2, all: 3 } as const;
 const LEVEL_OF_EVENT = { admin: LEVELS.access, write: LEVELS.writes, read: LEVELS.all } as const;
@@ -30,6 +39,7 @@ const LEVEL_OF_EVENT = { admin: LEVELS.access, write: LEVELS.writes, read: LEVEL
 /** Decides which requests get a line in the audit log, and what it says. */
 export class Auditor {
   readonly #authority: Authority;
+  readonly #node: NodeApi;
   readonly #log: AuditLog | undefined;
   readonly #level: Settings["audit"];
   readonly #form: KeyForm;
@@ -37,7 +47,8 @@ export class Auditor {
   readonly #recorded = new WeakSet<Error>();
 
   /** @param options - none for an embedded member, whose program is its only user */
-  constructor(authority: Authority, options: AuditOptions | undefined) {
+  constructor(authority: Authority, node: NodeApi, options: AuditOptions | undefined) {
+    this.#node = node;
     this.#authority = authority;
     this.#log = options?.log;
     this.#level = options?.settings.audit ?? "off";
@@ -50,18 +61,19 @@ export class Auditor {
   }
 
   /** Reading the log leaves a line too. */
-  async page(principal: Principal, query: AuditQuery): Promise<AuditPage> {
+  async page(principal: Principal, query: AuditQuery, remote?: RemoteLog): Promise<AuditPage> {
     await this.#authority.authorize(principal, [{ type: "audit" }]);
-    if (this.#log === undefined) throw new ConcordError("CONCORD_NOT_FOUND", "This member has no audit log");
-    const page = await this.#log.read(query);
-    this.handedOut(principal, "readAudit");
+    const log = remote ?? this.#log;
+    if (log === undefined) throw new ConcordError("CONCORD_NOT_FOUND", "This member has no audit log");
+    const page = await log.read(query);
+    this.handedOut(principal, "readAudit", remote && { member: remote.member });
     return page;
   }
 
   /** Records that an administrator is given data, such as a snapshot. */
-  handedOut(principal: Principal, operation: string): void {
+  handedOut(principal: Principal, operation: string, target?: object): void {
     if (!this.#wants(LEVELS.access)) return;
-    this.#log?.recordFolded({ event: "admin", operation, ...this.#who(principal), ...OK });
+    this.#log?.recordFolded({ event: "admin", operation, ...this.#who(principal), target, ...OK });
   }
 
   refused(principal: Principal, user: string | undefined, missing: Access | undefined, refusal: ConcordError): void {
@@ -115,10 +127,13 @@ export class Auditor {
     const keys = keysOf(accesses, this.#form);
     const operation = stepOf ?? (command.type === "publish" ? "updateMember" : command.type);
     const line = { event, operation, ...this.#who(principal, accesses), ...keys, target: targetOf(command) };
-    const record = (result: Result): void => {
+    const record = (result: Result, outcome?: Outcome): void => {
       // That is how a conditional write learns that it must read the row again. Its client never sees it.
-      if (stepOf === undefined || result.code !== "CONCORD_FUTURE_REVISION")
-        this.#log?.record(Object.assign(line, result));
+      if (stepOf !== undefined && result.code === "CONCORD_FUTURE_REVISION") return;
+      const { hasUnnamedKeys, ...effect } = effectOf(command, outcome?.ok ? outcome.reply : undefined, this.#form);
+      Object.assign(line, result, effect);
+      if (hasUnnamedKeys && outcome !== undefined) void this.#recordWithDeletedKeys(line, outcome.revision);
+      else this.#log?.record(line);
     };
     return this.#settle(proposed, record, resultOf);
   }
@@ -145,6 +160,15 @@ export class Auditor {
       ...keysOf(accesses, this.#form),
       ...result,
     });
+  }
+
+  /** Neither a lease nor the hashed ends of a range show which keys were deleted, so they are read from the history. */
+  async #recordWithDeletedKeys(line: AuditEvent, revision: number): Promise<void> {
+    const options = { minRevision: revision, timeoutMs: LOOKUP_MS };
+    const [lookup] = await Promise.allSettled([
+      this.#node.inspector.report("eventual", options, ({ machine }) => keysDeletedAt(machine, revision, this.#form)),
+    ]);
+    this.#log?.record({ ...line, deletedKeys: lookup.status === "fulfilled" ? lookup.value.reply : undefined });
   }
 
   #wants(level: number): boolean {
@@ -182,9 +206,9 @@ export class Auditor {
   }
 
   /** Listens beside the caller, who gets the same promise: answers keep their order whether or not they are recorded. */
-  #settle<T>(work: Promise<T>, record: (result: Result) => void, judge?: (value: T) => Result): Promise<T> {
+  #settle<T>(work: Promise<T>, record: (result: Result, value?: T) => void, judge?: (value: T) => Result): Promise<T> {
     work.then(
-      (value) => record(judge?.(value) ?? OK),
+      (value) => record(judge?.(value) ?? OK, value),
       (error: unknown) => {
         if (!(error instanceof Error && this.#recorded.has(error))) record(failureOf(error));
       },

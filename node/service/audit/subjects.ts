@@ -9,7 +9,7 @@ import { isSingleKey } from "../../machine/key-range.ts";
 import { definitionOf } from "../access/issuers.ts";
 
 /** In each list of a line. The largest bulk request fits. */
-const KEYS_MAX = 1_000;
+export const KEYS_MAX = 1_000;
 
 export function keysOf(
   accesses: readonly Access[],
@@ -83,7 +83,7 @@ function fieldsOf(object: AccessObject, before: AccessView, form: KeyForm): obje
   }
 }
 
-function shownRange(range: KeyRange, form: KeyForm): ShownRange {
+export function shownRange(range: KeyRange, form: KeyForm): ShownRange {
   const start = shownKey(range.key, form);
   return isSingleKey(range) ? start : [start, shownKey(range.rangeEnd, form)];
 }

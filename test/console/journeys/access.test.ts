@@ -130,7 +130,7 @@ test("a role, a user and a token are made, checked and revoked, and the audit lo
   await sees(log, new RegExp(`delete token ${id}[^]*create user web[^]*create role orders`));
   await field(main, "User").fill("");
   await field(main, "Key").fill("config/rates");
-  await sees(main, /Found 1 line\. Searched \d+ lines, back to .*: all that this member has/);
+  await sees(main, /Found 1 line\. Searched \d+ lines, back to .*: all that the members have/);
   await sees(log, /web\s+refusal\s+write config\/rates\s+denied/);
   await sees(page.getByRole("region", { name: "Recently denied" }), "web tried to write hashed");
   await main.getByRole("link", { name: "Show its permissions" }).first().click();

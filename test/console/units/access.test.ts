@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { permittedKeys } from "../../../node/client/permitted-keys.ts";
 import { rangeOf } from "../../../node/console/cluster/rights.ts";
-import { fits, isComplete, type Line, NEW_SEARCH, searchOn } from "../../../node/console/pages/access/audit-search.ts";
+import { combined, isComplete, type Line, NEW_SEARCH, searchOn } from "../../../node/console/pages/access/audit-search.ts";
 import * as permissions from "../../../node/console/pages/access/permissions.ts";
 import type { Permission } from "../../../node/contract/access.ts";
 import type { AuditPage } from "../../../node/contract/audit.ts";
@@ -69,8 +69,10 @@ describe("a search of the audit log", () => {
     expect([ranged.found, isComplete(ranged)]).toEqual([[line(26), line(25)], true]);
   });
 
-  it("knows a key also at the start of a range, and among those that were read", () => {
-    const both: Line = { ...line(1), keys: [["a", "b"]], keysRead: ["c"] };
-    expect(["a", "b", "c"].map((key) => fits(both, { key: [key] }))).toEqual([true, false, true]);
+  it("combines members by time, and holds back lines that another search has not reached", async () => {
+    const busy = await searchOn(NEW_SEARCH, {}, { lines: 2, pages: 1 }, pageBefore);
+    const quiet = { ...NEW_SEARCH, found: [line(31), line(5)], reached: line(5), searched: 2, hasOlderPages: false };
+    expect(combined([busy, quiet])).toMatchObject({ found: [31, 30, 29].map(line), reached: line(29), searched: 4 });
+    expect(combined([{ ...busy, waiting: [], hasOlderPages: false }, quiet]).found).toEqual([31, 30, 29, 5].map(line));
   });
 });

@@ -1,9 +1,10 @@
 /** A line of the audit log in words. */
 import { Fragment, type VNode } from "preact";
+import { isHash, type KeyTest, type LoggedKeys } from "../../../client/audit-keys.ts";
 import { Tag } from "../../parts/state.tsx";
 import { visible } from "../../text/bytes.ts";
 import { whole } from "../../text/numbers.ts";
-import { isHash, type Line, type LoggedKeys } from "./audit-search.ts";
+import type { Line } from "./audit-search.ts";
 
 const NAMED_MAX = 3;
 const HASH_DIGITS = 12;
@@ -12,6 +13,7 @@ const HASH_DIGITS = 12;
 export interface KnownKey {
   readonly text: string;
   readonly hash: string | undefined;
+  readonly isKey: KeyTest;
 }
 
 function Key({ keys, known }: { keys: LoggedKeys; known: KnownKey | undefined }): VNode {
@@ -31,9 +33,15 @@ function Key({ keys, known }: { keys: LoggedKeys; known: KnownKey | undefined })
   );
 }
 
+/** A deleted key that was searched for comes before the range that contained it. */
+function keysOf({ keys = [], deletedKeys = [] }: Line, known: KnownKey | undefined): readonly LoggedKeys[] {
+  if (keys.length === 0) return deletedKeys;
+  return [...deletedKeys.filter((key) => known?.isKey(key) === true && !keys.includes(key)), ...keys];
+}
+
 export function Subjects({ line, known }: { line: Line; known?: KnownKey | undefined }): VNode {
   const all = [
-    ...(line.keys ?? []).map((keys, at) => <Key key={at} keys={keys} known={known} />),
+    ...keysOf(line, known).map((keys, at) => <Key key={at} keys={keys} known={known} />),
     ...(line.target?.changes ?? []).map(({ action, kind, name }) => visible(`${action} ${kind} ${name}`)),
   ];
   return (

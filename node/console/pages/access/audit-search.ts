@@ -1,11 +1,9 @@
 /** Searches an audit log from its newest line backward, a bounded amount at a time. */
+import { concernsKey, type KeyTest, type LineKeys } from "../../../client/audit-keys.ts";
 import type { AuditPage } from "../../../contract/audit.ts";
 
-/** A key, or the start and the end of a range. Each is text or its SHA-256. */
-export type LoggedKeys = string | readonly [string, string];
-
 /** The fields that the page uses; docs/audit.md has all. */
-export interface Line {
+export interface Line extends LineKeys {
   readonly time: string;
   readonly member: string;
   readonly event: string;
@@ -16,8 +14,6 @@ export interface Line {
   readonly user?: string;
   readonly certificate?: string;
   readonly from?: string;
-  readonly keys?: readonly LoggedKeys[];
-  readonly keysRead?: readonly LoggedKeys[];
   readonly target?: { readonly changes?: readonly Readonly<Record<"action" | "kind" | "name", string>>[] };
   readonly revision?: number;
   readonly count?: number;
@@ -29,8 +25,7 @@ export interface Filter {
   readonly event?: string;
   readonly outcome?: string;
   readonly revision?: string;
-  /** The ways in which a line may name the key. */
-  readonly key?: readonly string[];
+  readonly isKey?: KeyTest | undefined;
   readonly except?: (line: Line) => boolean;
   readonly sinceMs?: number | undefined;
   readonly untilMs?: number | undefined;
@@ -62,21 +57,30 @@ export const NEW_SEARCH: Search = {
 
 export const isComplete = ({ waiting, hasOlderPages }: Search): boolean => waiting.length === 0 && !hasOlderPages;
 
-export const isHash = (text: string): boolean => /^[\da-f]{64}$/.test(text);
+export const newestFirst = (searches: readonly Search[]): Line[] =>
+  searches.flatMap(({ found }) => found).sort((a, b) => Date.parse(b.time) - Date.parse(a.time));
+
+/** Combines the searches of several members. Lines are held back until every search has reached their time. */
+export function combined(searches: readonly Search[]): Pick<Search, "found" | "searched" | "reached" | "damaged"> {
+  const reachedOf = (some: readonly Search[]): Line[] =>
+    some.flatMap(({ reached }) => reached ?? []).sort((a, b) => Date.parse(b.time) - Date.parse(a.time));
+  const [limit] = reachedOf(searches.filter((each) => !isComplete(each)));
+  const sum = (name: "searched" | "damaged"): number => searches.reduce((total, each) => total + each[name], 0);
+  const found = newestFirst(searches).filter(({ time }) => limit === undefined || time >= limit.time);
+  return { found, reached: limit ?? reachedOf(searches).at(-1), searched: sum("searched"), damaged: sum("damaged") };
+}
 
 export function fits(line: Line, filter: Filter): boolean {
-  const { key = [], sinceMs = 0, untilMs = Infinity } = filter;
+  const { isKey, sinceMs = 0, untilMs = Infinity } = filter;
   const ms = Date.parse(line.time);
   const isEqual = (name: "user" | "event" | "outcome" | "revision"): boolean =>
     (filter[name] ?? "") === "" || filter[name] === line[name]?.toString();
-  // A range counts by its start: of hashes, nobody can tell what lies between them.
-  const isKey = (keys: LoggedKeys): boolean => key.includes(typeof keys === "string" ? keys : keys[0]);
   return (
     (["user", "event", "outcome", "revision"] as const).every(isEqual) &&
     filter.except?.(line) !== true &&
     ms >= sinceMs &&
     ms <= untilMs &&
-    (key.length === 0 || [...(line.keys ?? []), ...(line.keysRead ?? [])].some(isKey))
+    (isKey === undefined || concernsKey(line, isKey))
   );
 }
 

@@ -1,9 +1,11 @@
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { actionsOf, keyTestOf } from "../../../client/audit-keys.ts";
 import { pause } from "../../../client/store/timers.ts";
 import type { AuditPage } from "../../../contract/audit.ts";
 import type { About } from "../../../contract/console.ts";
-import { call } from "../../cluster/api.ts";
+import type { StoreStatus } from "../../../contract/rest.ts";
+import { call, failureOf } from "../../cluster/api.ts";
 import { concord, kubectl } from "../../cluster/commands.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
@@ -21,7 +23,7 @@ import { counted } from "../../text/numbers.ts";
 import { shellWord } from "../../text/shell.ts";
 import { AuditFilters, FILTERS, timeParameter } from "./audit-filters.tsx";
 import { Denial, type KnownKey, Subjects } from "./audit-line.tsx";
-import { type Filter, isComplete, type Line, NEW_SEARCH, type Search, searchOn } from "./audit-search.ts";
+import { combined, type Filter, isComplete, type Line, NEW_SEARCH, newestFirst, type Search, searchOn } from "./audit-search.ts";
 import { Name } from "./grants.tsx";
 import { linkTo, TYPING_MS } from "./objects.ts";
 
@@ -37,23 +39,60 @@ const TONES: Readonly<Record<string, Tone>> = { ok: "good", denied: "bad" };
 
 const memberName = (): string => visible(status.value?.memberName ?? "");
 
-function search(earlier: Search, filter: Filter, atMost: typeof STEP, signal: AbortSignal): Promise<Search> {
+/** The searches of all members that responded, and why the others did not. */
+interface ClusterSearch {
+  /** The id is undefined for the member that serves the page. */
+  readonly searches: readonly (Search & { readonly memberId: string | undefined })[];
+  readonly failures: readonly string[];
+}
+
+async function newSearch(signal: AbortSignal): Promise<ClusterSearch> {
+  const { memberId, health } = await call<StoreStatus>("GET", "api/v1/status", { signal });
+  const others = (health?.members ?? []).filter(({ id, name }) => id !== memberId && name !== "").map(({ id }) => id);
+  return { searches: [undefined, ...others].map((id) => ({ ...NEW_SEARCH, memberId: id })), failures: [] };
+}
+
+async function search(
+  earlier: ClusterSearch | undefined,
+  filter: Filter,
+  atMost: typeof STEP,
+  signal: AbortSignal,
+): Promise<ClusterSearch> {
   const text = (ms: number | undefined): string => (ms === undefined ? "" : String(Math.max(0, ms)));
   const query = { backward: "true", sinceMs: text(filter.sinceMs), untilMs: text(filter.untilMs) };
-  return searchOn(earlier, filter, atMost, (cursor) =>
-    call<AuditPage>("GET", "admin/v1/audit", { query: { ...query, cursor }, signal }),
-  );
+  const from = earlier ?? (await newSearch(signal));
+  const failures = new Set(from.failures);
+  const searches = from.searches.map(async ({ memberId, ...own }) => {
+    const pageBefore = (cursor: string | undefined): Promise<AuditPage> =>
+      call("GET", "admin/v1/audit", { query: { ...query, cursor, memberId }, signal });
+    try {
+      return { ...(await searchOn(own, filter, atMost, pageBefore)), memberId };
+    } catch (error) {
+      if (memberId === undefined || signal.aborted) throw error;
+      const { code, message } = failureOf(error);
+      // A member of an earlier release rejects the parameter.
+      const isOld = code === "CONCORD_INVALID_ARGUMENT";
+      failures.add(isOld ? `Member ${memberName()} is too old to search the others. Upgrade it.` : message);
+      return { ...own, waiting: [], hasOlderPages: false, memberId };
+    }
+  });
+  return { searches: await Promise.all(searches), failures: [...failures] };
+}
+
+async function hashOf(key: Uint8Array): Promise<string | undefined> {
+  if (!isSecureContext) return undefined;
+  const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", key as Uint8Array<ArrayBuffer>));
+  return Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
 async function knownKey(text: string): Promise<KnownKey | undefined> {
   if (text === "") return undefined;
-  if (!isSecureContext) return { text, hash: undefined };
-  const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", typedKey(text) as Uint8Array<ArrayBuffer>));
-  return { text, hash: Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("") };
+  const key = typedKey(text);
+  return { text, hash: await hashOf(key), isKey: await keyTestOf(key, hashOf) };
 }
 
 export function Audit(): VNode {
-  const denied = useLoad((signal) => search(NEW_SEARCH, DENIED, RECENTLY_DENIED, signal), []);
+  const denied = useLoad((signal) => search(undefined, DENIED, RECENTLY_DENIED, signal), []);
   // Asked anew: by default the log begins when auth is switched on, which may be after this page was loaded.
   const features = useLoad((signal) => call<About>("GET", "console/about.json", { signal }), []).data?.features;
   if (denied.error?.code === "CONCORD_NOT_FOUND") {
@@ -68,7 +107,7 @@ export function Audit(): VNode {
       </Empty>
     );
   }
-  const lines = denied.data?.found ?? [];
+  const lines = newestFirst(denied.data?.searches ?? []).slice(0, RECENTLY_DENIED.lines);
   return (
     <>
       {features?.includes("audit") === false && (
@@ -114,31 +153,32 @@ export function Audit(): VNode {
 function Log({ onRefresh }: { onRefresh: () => void }): VNode {
   const inputs = FILTERS.map(parameter);
   /** Where the next load begins. */
-  const next = useMemo(() => ({ from: NEW_SEARCH }), inputs);
+  const next = useMemo((): { from?: ClusterSearch | undefined } => ({}), inputs);
   const loaded = useLoad(async (signal) => {
     const [user = "", event = "", outcome = "", revision = "", key = ""] = inputs;
-    if (next.from === NEW_SEARCH && user + revision + key !== "") await pause(TYPING_MS, signal);
+    if (next.from === undefined && user + revision + key !== "") await pause(TYPING_MS, signal);
     const known = await knownKey(key);
     const filter = {
       ...{ user, event, outcome, revision },
-      key: known === undefined ? [] : [known.text, known.hash ?? known.text],
+      isKey: known?.isKey,
       sinceMs: timeParameter("since"),
       untilMs: timeParameter("until"),
     };
-    return { ...(await search(next.from, filter, STEP, signal)), known };
+    const done = await search(next.from, filter, STEP, signal);
+    return { ...done, ...combined(done.searches), known };
   }, inputs);
-  const searchFrom = (from: Search): void => {
+  const searchFrom = (from: ClusterSearch | undefined): void => {
     next.from = from;
     loaded.reload();
   };
   const refresh = (): void => {
-    searchFrom(NEW_SEARCH);
+    searchFrom(undefined);
     onRefresh();
   };
   return (
     <Panel
       title="Audit log"
-      detail={`Of member ${memberName()}, newest first`}
+      detail="All members, newest first"
       actions={
         <>
           {inputs.some((each) => each !== "") && (
@@ -154,19 +194,26 @@ function Log({ onRefresh }: { onRefresh: () => void }): VNode {
       <Loading loaded={loaded} what="the audit log">
         {(data) => (
           <>
+            {data.failures.map((failure) => (
+              <Note key={failure}>
+                <span>
+                  <b>Lines may be missing.</b> {visible(failure)}
+                </span>
+              </Note>
+            ))}
             {data.found.length > 0 && <Lines lines={data.found} known={data.known} />}
             <footer class="stack tight">
               <div class="row wrap">
                 <Progress search={data} />
-                {!isComplete(data) && (
+                {!data.searches.every(isComplete) && (
                   <button class="end" onClick={() => searchFrom(data)}>
                     Search older lines
                   </button>
                 )}
               </div>
               <p class="quiet small">
-                Each member records the requests that came to it, and writes only with <code>--audit=writes</code>. To
-                search all members:
+                Writes are recorded only with <code>--audit=writes</code>. Without it, the History tab of a key shows who
+                changed it since the last compaction. To search from a terminal:
               </p>
               <Command text={concord("audit query --since 1h")} />
             </footer>
@@ -177,14 +224,16 @@ function Log({ onRefresh }: { onRefresh: () => void }): VNode {
   );
 }
 
-function Progress({ search: done }: { search: Search }): VNode {
-  const { found, searched, reached, damaged } = done;
+function Progress({ search: done }: { search: ClusterSearch & ReturnType<typeof combined> }): VNode {
+  const { found, searched, reached, damaged, searches, failures } = done;
+  const isDone = searches.every(isComplete);
+  const members = failures.length > 0 ? "the other members" : "the members";
   const isRange = (timeParameter("since") ?? timeParameter("until")) !== undefined;
   return (
     <p role="status" aria-label="Searched">
       <b>
         Found {found.length > 0 ? counted(found.length, "line") : "nothing"}
-        {!isComplete(done) && " so far"}.
+        {!isDone && " so far"}.
       </b>{" "}
       Searched {counted(searched, "line")}
       {reached && (
@@ -192,10 +241,17 @@ function Progress({ search: done }: { search: Search }): VNode {
           , back to <Time ms={Date.parse(reached.time)} />
         </>
       )}
-      {isComplete(done) ? `: all that this member has${isRange ? " of that time" : ""}.` : ". There are older ones."}
+      {isDone ? `: all that ${members} have${isRange ? " of that time" : ""}.` : ". There are older ones."}
       {damaged > 0 && ` Passed over ${counted(damaged, "damaged line")}.`}
     </p>
   );
+}
+
+/** A REST put or delete runs as a transaction, so the operation alone does not say which of them it was. */
+function operationText(line: Line, known: KnownKey | undefined): string {
+  const actions = actionsOf(line, known?.isKey).join(", ");
+  if (actions === "" || actions === line.operation) return line.operation;
+  return line.operation === "txn" ? actions : `${line.operation} (${actions})`;
 }
 
 function Lines({ lines, known }: { lines: readonly Line[]; known: KnownKey | undefined }): VNode {
@@ -212,13 +268,14 @@ function Lines({ lines, known }: { lines: readonly Line[]; known: KnownKey | und
       name: "What",
       cell: (line) => (
         <>
-          {line.target?.changes === undefined && line.operation}
+          {line.target?.changes === undefined && operationText(line, known)}
           <Subjects line={line} known={known} />
         </>
       ),
     },
     { name: "Outcome", cell: ({ outcome }) => outcome && <State tone={TONES[outcome] ?? "warn"}>{outcome}</State> },
     { name: "Revision", kind: "number", cell: ({ revision }) => revision },
+    { name: "Member", cell: ({ member }) => visible(member) },
     { name: "From", cell: ({ from }) => from && visible(from) },
     {
       name: "Actions",
