@@ -176,7 +176,8 @@ async function contestCall(
     throw badRequest(`A ${request.type} takes no idempotency key; with a lease the request can be sent again as it is`);
   switch (request.type) {
     case "lock": {
-      const { key, leaseId, fencingToken } = await lock.acquire(principal, contention(request, name), waitSignal());
+      const labeled = { ...contention(request, name), holder: request.holder };
+      const { key, leaseId, fencingToken } = await lock.acquire(principal, labeled, waitSignal());
       return { revision: services.header().revision, reply: { type: "lock", key, lease: leaseId, fencingToken } };
     }
     case "unlock": {

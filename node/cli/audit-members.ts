@@ -4,7 +4,7 @@ import { memberOf, type Warnings } from "../audit/coverage.ts";
 import { readLine } from "../audit/line.ts";
 import { AdminClient } from "../client/admin-client.ts";
 import { ConcordError } from "../contract/errors.ts";
-import { atAnyEndpoint, type ClientOptions, connectionOptions, endpointsOf } from "./context.ts";
+import { atAnyEndpoint, type ClientOptions, endpointsOf, memberOptions } from "./context.ts";
 
 /** Merged by time; the lines of each member keep their order. A member that does not respond is reported and skipped. */
 export async function* linesOfMembers(
@@ -40,7 +40,7 @@ export async function* linesOfMembers(
 /** Of the members that answer. */
 async function urlsById(urls: readonly string[], options: ClientOptions): Promise<Map<string, string>> {
   const asked = urls.map(async (url) => {
-    await using admin = new AdminClient(url, connectionOptions(options, [url]));
+    await using admin = new AdminClient(url, memberOptions(options, url));
     return [(await admin.storeStatus()).memberId, url] as const;
   });
   return new Map((await Promise.allSettled(asked)).flatMap((each) => ("value" in each ? [each.value] : [])));
@@ -52,7 +52,7 @@ async function* pages(
   sinceMs: number,
   warnings: Warnings,
 ): AsyncGenerator<string> {
-  await using admin = new AdminClient(url, connectionOptions(options, [url]));
+  await using admin = new AdminClient(url, memberOptions(options, url));
   let page = await admin.audit({ sinceMs });
   const first = readLine(page.lines[0] ?? "");
   if (first !== undefined && first.seq > 1 && Date.parse(first.time) > sinceMs) {

@@ -2,6 +2,7 @@ import { type Command, Option } from "commander";
 import { ConcordError } from "../contract/errors.ts";
 import { baseUrl } from "../client/endpoint.ts";
 import { leaseOf } from "../contract/text.ts";
+import { CLI_USER_AGENT } from "../contract/user-agents.ts";
 import { decodeText, variable } from "../text/file-text.ts";
 import { parseJson } from "../text/json-text.ts";
 import { addCredentialOptions, credentialsOf } from "./credential-options.ts";
@@ -131,6 +132,11 @@ export function connectionOptions(
   };
 }
 
+/** The options of a connection to one member, which identify its requests as those of the command line. */
+export function memberOptions(options: ClientOptions, url: string): ConnectionOptions {
+  return { ...connectionOptions(options, [url]), userAgent: CLI_USER_AGENT };
+}
+
 /**
  * URLs of members. As etcdctl has it, one may do without a scheme, which is then https where there are certificates.
  *
@@ -200,7 +206,7 @@ export async function atAnyEndpoint<C extends Client, T>(
   const Client = await load();
   let last: unknown;
   for (const url of endpoints) {
-    const client = new Client(url, connectionOptions(options, [url]));
+    const client = new Client(url, memberOptions(options, url));
     try {
       return await use(client);
     } catch (error) {
@@ -222,13 +228,6 @@ export function wholeNumber(flag: string, text: string, minimum: number): number
 
 export function optionalNumber(flag: string, text: string | undefined, minimum: number): number | undefined {
   return text === undefined ? undefined : wholeNumber(flag, text, minimum);
-}
-
-/** A time with its zone, as RFC 3339 has it. */
-export function completeTimeMs(text: string): number | undefined {
-  const isComplete = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i.test(text);
-  const timeMs = isComplete ? Date.parse(text) : NaN;
-  return Number.isNaN(timeMs) ? undefined : timeMs;
 }
 
 /** As `etcdctl` and this print it; leading zeros may be missing. */

@@ -4,9 +4,10 @@ import { constants } from "node:os";
 import type { Command } from "commander";
 import { ConcordError } from "../contract/errors.ts";
 import { keyJson } from "../contract/rest-row.ts";
-import { leaseText } from "../contract/text.ts";
+import { leaseText, quotedText } from "../contract/text.ts";
 import type { Leadership, Lock } from "../client/store/contest.ts";
-import { type ClientOptions, type CommandIo, optionalNumber, wholeNumber } from "./context.ts";
+import type { ClientOptions, CommandIo } from "./context.ts";
+import { millisecondsOf, secondsOf } from "./flag-units.ts";
 import { print } from "./output.ts";
 import { forwardSignals } from "./signals.ts";
 
@@ -23,8 +24,8 @@ const STOP_TIMEOUT_MS = 5_000;
 /** @param what - is held, for the help. */
 export function addHoldOptions(command: Command, what: string): Command {
   return command
-    .option("--ttl <seconds>", `how long the ${what} stays taken after its holder was killed`, "30")
-    .option("--wait <seconds>", "give up after this time; 0: take it only if it is free; default: wait forever");
+    .option("--ttl <duration>", `how long the ${what} stays taken after its holder was killed`, "30s")
+    .option("--wait <duration>", "give up after this time; 0: take it only if it is free; default: wait forever");
 }
 
 /**
@@ -50,8 +51,8 @@ export async function hold(
     readonly keyVariable: string;
   },
 ): Promise<number> {
-  const ttlSeconds = wholeNumber("--ttl", options.ttl, 1);
-  const waitMs = 1000 * (optionalNumber("--wait", options.wait, 0) ?? Infinity);
+  const ttlSeconds = secondsOf("--ttl", options.ttl, 1);
+  const waitMs = waitMsOf(options.wait);
   const signal = io.interrupted();
   const held = await win({ ttlSeconds, waitMs, signal });
   try {
@@ -60,7 +61,7 @@ export async function hold(
     const shown = { name, ...keyJson(held.key), leaseId: leaseText(held.lease.id), fencingToken };
     print(io, options.output, shown, () => `Holding ${name}, fencing token ${fencingToken}\n`);
     const lost = await Promise.race([aborted(signal), held.lost]);
-    if (lost !== undefined) throw lost;
+    if (lost !== undefined) throw lostError(held, lost);
     return 0;
   } finally {
     // When this fails, it ends with its lease.
@@ -103,8 +104,20 @@ async function run(
   const status = await ended;
   interrupted.removeEventListener("abort", stop);
   const [reason] = lost;
-  if (reason !== undefined) throw reason;
+  if (reason !== undefined) throw lostError(held, reason);
   return status;
+}
+
+/** A plain number is seconds, but a fraction of a second is not rounded up. */
+function waitMsOf(text: string | undefined): number {
+  if (text === undefined) return Infinity;
+  return /^\d+$/.test(text) ? 1000 * secondsOf("--wait", text, 0) : millisecondsOf("--wait", text, 0);
+}
+
+function lostError({ name }: Lock | Leadership, cause: Error): Error {
+  if (!ConcordError.is(cause)) return cause;
+  const message = `Lost ${quotedText(name)}, because its lease could not be renewed: ${cause.message}`;
+  return new ConcordError(cause.code, message, { cause });
 }
 
 async function statusOf(child: ChildProcess): Promise<number> {

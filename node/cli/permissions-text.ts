@@ -12,7 +12,7 @@ export function permissionsText({ permissions, capabilities }: Pick<RoleInfo, "p
   return `${rows.length === 0 ? " nothing" : ":"}\n${table(rows)}`;
 }
 
-function keysText({ key, keyText, rangeEnd, rangeEndText, prefix }: PermittedKeys): string {
+export function keysText({ key, keyText, rangeEnd, rangeEndText, prefix }: PermittedKeys): string {
   const first = bytesText(keyText, key);
   if (prefix === true) return keyText === "" ? "all keys" : `prefix ${first}`;
   if (rangeEnd === undefined && rangeEndText === undefined) return `key ${first}`;

@@ -51,6 +51,7 @@ const CLIENT_GROUPS: readonly CommandGroup[] = [
   { names: ["index"], load: async () => (await import("./commands/indexes.ts")).registerIndexes },
   { names: ["lease"], load: async () => (await import("./commands/lease.ts")).registerLease },
   { names: ["lock"], load: async () => (await import("./commands/lock.ts")).registerLock },
+  { names: ["locks"], load: async () => (await import("./commands/locks.ts")).registerLocks },
   { names: ["elect"], load: async () => (await import("./commands/elect.ts")).registerElect },
   { names: ["login", "logout", "whoami"], load: async () => (await import("./commands/login.ts")).registerLogin },
   { names: ["status"], load: async () => (await import("./commands/status.ts")).registerStatus },

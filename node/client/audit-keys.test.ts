@@ -17,10 +17,13 @@ test.each([
   ["shop/o33", "shop/o34", false, false],
   ["ship/", "ship0", false, false],
   ["t", "\0", false, false],
-])("the range from %j to %j contains shop/o3: %s in plain text, %s when hashed", async (start, end, plain, whenHashed) => {
-  const isKey = await testOf("shop/o3");
-  expect([isKey([start, end]), isKey([hashed(start), hashed(end)])]).toEqual([plain, whenHashed]);
-});
+])(
+  "the range from %j to %j contains shop/o3: %s in plain text, %s when hashed",
+  async (start, end, plain, whenHashed) => {
+    const isKey = await testOf("shop/o3");
+    expect([isKey([start, end]), isKey([hashed(start), hashed(end)])]).toEqual([plain, whenHashed]);
+  },
+);
 
 test("finds a prefix whose end is not text, and so is hashed even with plain keys", async () => {
   expect((await testOf("a¿b"))(["a¿", hashed(Uint8Array.of(0x61, 0xc2, 0xc0))])).toBe(true);

@@ -10,6 +10,7 @@ import { PatientTimeout } from "./patient-timeout.ts";
 import { isRefusal, problemError } from "./refusals.ts";
 import { restCall } from "./rest-call.ts";
 import { Deadline } from "./session/deadline.ts";
+import { USER_AGENT } from "./user-agent.ts";
 
 export interface ConnectionOptions {
   readonly tls?: ClientTls | undefined;
@@ -18,6 +19,8 @@ export interface ConnectionOptions {
   readonly timeoutMs?: number | undefined;
   /** Requests at a time, Infinity for any number; further ones wait. @default 4 */
   readonly connectionsMax?: number | undefined;
+  /** Names this client in `concord auth status`. @default `concord-kv (<file name of the script>)` */
+  readonly userAgent?: string | undefined;
 }
 
 export interface CallOptions {
@@ -106,9 +109,10 @@ export class HttpConnection {
     // An address of IPv6 has brackets in a URL only.
     const place = socketPath === undefined ? { hostname: hostname.replace(/^\[|\]$/g, ""), port } : { socketPath };
     const member = { agent: this.#agent, ...place };
+    const { userAgent = USER_AGENT } = options;
     this.#begin = ({ method, path, headers = {} }, signal) =>
       // By path, not as a URL: a URL parser would resolve dot segments, which are parts of keys here.
-      request({ ...member, method, path, headers, signal });
+      request({ ...member, method, path, headers: { "user-agent": userAgent, ...headers }, signal });
   }
 
   /** The answer's body and headers. Throws for every status from 400 on. */

@@ -187,7 +187,19 @@ export type AuthStatus = Static<typeof AuthStatus>;
 export const Observation = Type.Object({
   user: Type.String({ description: "Empty without a valid credential" }),
   address: Type.String(),
+  client: Type.Optional(
+    Type.String({ description: "The first 100 characters of the User-Agent, which is not verified" }),
+  ),
   operation: Type.String(),
+  administrative: Type.Optional(
+    Type.Boolean({ description: "Concord's own command line or console showed the status, or managed access" }),
+  ),
+  permissions: Type.Optional(
+    Type.Array(Permission, {
+      description: "Up to 10 missing permissions; keys in one folder are merged into a prefix",
+    }),
+  ),
+  morePermissions: Type.Optional(Type.Boolean({ description: "The requests needed more permissions than are listed" })),
   count: Type.Integer(),
   lastAt: time("When the last one came"),
 });

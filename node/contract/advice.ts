@@ -12,6 +12,8 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   CONCORD_UNHEALTHY: "see what is wrong: concord status",
   CONCORD_UNREACHABLE: "start the member, or name others with --endpoints",
   CONCORD_TOO_MANY_LEASES: "end leases that nobody needs: concord lease list, concord lease revoke",
+  CONCORD_LOCK_HELD: "wait longer, or see who holds it and who waits: concord locks",
+  CONCORD_ELECTION_HELD: "wait longer, or see who leads and who waits: concord locks",
   CONCORD_MEMBER_NOT_FOUND: "see who belongs to the cluster: concord members list",
   CONCORD_MEMBER_EXISTS: "see who belongs to the cluster: concord members list",
   CONCORD_PEER_URL_EXISTS: "see who belongs to the cluster: concord members list",

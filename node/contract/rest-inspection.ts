@@ -72,6 +72,7 @@ export const Contender = Type.Object({
   value: Type.String({ contentEncoding: "base64", description: "At most the first 256 bytes; empty with `keysOnly`" }),
   valueText: Row.properties.valueText,
   valueBytes: Type.Integer({ minimum: 0, description: "Length of the whole value" }),
+  holder: Type.Optional(Type.String({ description: "The label given with a lock request; also with `keysOnly`" })),
   joined: Origin,
   lease: LeaseState,
 });

@@ -362,7 +362,14 @@ const ContestFields = {
     }),
   ),
 };
-export const AcquireLock = request(ContestFields);
+export const AcquireLock = request({
+  ...ContestFields,
+  holder: Type.Optional(
+    Type.String({
+      description: "A label of up to 160 bytes, such as host and pid, that other clients see as the holder",
+    }),
+  ),
+});
 export type AcquireLock = Static<typeof AcquireLock>;
 export const AcquiredLock = Type.Object({
   name: Type.String(),

@@ -14,3 +14,12 @@ export function leaseText(id: bigint): string {
 export function leaseOf(text: string): bigint {
   return BigInt.asIntN(64, BigInt(`0x${text}`));
 }
+
+/** Quotes a text that another user may have written, so that it stays on one line and cannot control a terminal. */
+export function quotedText(text: string): string {
+  const escape = (character: string): string => `\\u{${character.codePointAt(0)?.toString(16) ?? ""}}`;
+  return JSON.stringify(text).replace(/[\p{C}\p{Zl}\p{Zp}]/gu, escape);
+}
+
+/** Quotes a text for a table only if it has characters that are not printable. */
+export const oneLine = (text: string): string => (/[\p{C}\p{Zl}\p{Zp}]/u.test(text) ? quotedText(text) : text);

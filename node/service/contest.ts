@@ -1,6 +1,8 @@
 import { ConcordError } from "../contract/errors.ts";
 import { contenders } from "../client/store/leaders.ts";
 import { renewalPeriodMs } from "../client/store/lease.ts";
+import { describeHolder, quotedBytes } from "./holder.ts";
+import type { InspectionService } from "./inspection.ts";
 import type { KvService } from "./kv.ts";
 import type { LeaseService } from "./lease.ts";
 import { putOf, rangeOf } from "../machine/operations.ts";
@@ -13,6 +15,7 @@ export interface ContestRequest {
   readonly lease: { readonly id: bigint } | { readonly ttlSeconds: number };
   /** What the contender's key holds. */
   readonly value: Uint8Array;
+  readonly contentType?: string | undefined;
   /** How long to wait; 0 = only if nobody is before the caller, Infinity = until `signal`. */
   readonly waitMs: number;
   /**
@@ -27,6 +30,13 @@ export interface Place {
   readonly key: Uint8Array;
   readonly leaseId: bigint;
   readonly createRevision: number;
+}
+
+export interface ContestServices {
+  readonly kv: KvService;
+  readonly lease: LeaseService;
+  readonly watch: WatchService;
+  readonly inspection: InspectionService;
 }
 
 interface Entry {
@@ -50,8 +60,12 @@ export class Contest {
   readonly #kv: KvService;
   readonly #lease: LeaseService;
   readonly #watch: WatchService;
+  readonly #services: ContestServices;
+  readonly #kind: "lock" | "election";
 
-  constructor(services: { readonly kv: KvService; readonly lease: LeaseService; readonly watch: WatchService }) {
+  constructor(services: ContestServices, kind: "lock" | "election") {
+    this.#services = services;
+    this.#kind = kind;
     this.#kv = services.kv;
     this.#lease = services.lease;
     this.#watch = services.watch;
@@ -61,7 +75,8 @@ export class Contest {
    * Resolves when the caller is first. A lease that was granted here is renewed until then, and by the caller from then on.
    *
    * @param signal - ends the wait; what was put is taken back, a place that was won by then too.
-   * @throws ConcordError `CONCORD_LOCK_HELD` when the time was over, `CONCORD_LEASE_NOT_FOUND`, `CONCORD_CANCELLED`.
+   * @throws ConcordError `CONCORD_LOCK_HELD` or `CONCORD_ELECTION_HELD` after the wait, `CONCORD_LEASE_NOT_FOUND`,
+   * `CONCORD_CANCELLED`.
    */
   async win(caller: Principal, request: ContestRequest, signal: AbortSignal): Promise<Place> {
     if ("id" in request.lease) return this.#contend(caller, request, request.lease.id, signal);
@@ -94,15 +109,22 @@ export class Contest {
     try {
       if (firstRevision !== createRevision) {
         await this.#wait(principal, request, createRevision, signal);
-        await this.#checkEntry(principal, key, createRevision);
+        await this.#checkEntry(principal, request.name, key, createRevision);
       }
       if (signal.aborted) throw new ConcordError("CONCORD_CANCELLED");
     } catch (error) {
       const stays = request.keepPlace === true && (isHeld(error) || isStopped(error));
       if (isNew && !stays) await this.#leave(principal, key, createRevision).catch(() => undefined);
-      throw error;
+      throw isHeld(error) ? await this.#heldError(principal, request.name, createRevision) : error;
     }
     return { key, leaseId, createRevision };
+  }
+
+  async #heldError(principal: Principal, name: Uint8Array, joinedAt: number): Promise<ConcordError> {
+    const holder = await describeHolder(this.#services, principal, name, joinedAt);
+    return this.#kind === "lock"
+      ? new ConcordError("CONCORD_LOCK_HELD", `The lock ${quotedBytes(name)} is held by ${holder}`)
+      : new ConcordError("CONCORD_ELECTION_HELD", `The leadership of ${quotedBytes(name)} is held by ${holder}`);
   }
 
   /**
@@ -110,7 +132,8 @@ export class Contest {
    * first, at another member and for a client that has come here since, sees by it that the place is not its own to give up.
    */
   async #enter(principal: Principal, request: ContestRequest, key: Uint8Array, lease: bigint): Promise<Entry> {
-    const put = putOf({ key, value: request.value, lease, previous: true });
+    const { value, contentType } = request;
+    const put = putOf({ key, value, lease, previous: true, ...(contentType === undefined ? {} : { contentType }) });
     const first = rangeOf({
       ...contenders(request.name),
       revision: 0,
@@ -208,14 +231,15 @@ export class Contest {
   }
 
   /** The lease may have ended during the wait, and the place with it. */
-  async #checkEntry(principal: Principal, key: Uint8Array, createRevision: number): Promise<void> {
+  async #checkEntry(principal: Principal, name: Uint8Array, key: Uint8Array, createRevision: number): Promise<void> {
     const { reply } = await this.#kv.range(principal, rangeOf({ key, rangeEnd: NO_BYTES, revision: 0 }), "strong");
-    if (reply.rows[0]?.createRevision !== createRevision) throw endedMeanwhile();
+    if (reply.rows[0]?.createRevision === createRevision) return;
+    const waited = `the wait for the ${this.#kind} ${quotedBytes(name)}`;
+    throw new ConcordError(
+      "CONCORD_LEASE_NOT_FOUND",
+      `The lease ended, or its key was deleted, during ${waited}. Try again`,
+    );
   }
-}
-
-function endedMeanwhile(): ConcordError {
-  return new ConcordError("CONCORD_LEASE_NOT_FOUND", "The lease ended, or the place was given up, during the wait");
 }
 
 /** etcd's form: the id without leading zeros, a negative one as its two's complement. */
@@ -234,6 +258,6 @@ function isStopped(error: unknown): boolean {
 }
 
 /** Whether somebody else was first for as long as it was waited. */
-export function isHeld(error: unknown): boolean {
+function isHeld(error: unknown): boolean {
   return ConcordError.is(error) && error.code === "CONCORD_LOCK_HELD";
 }

@@ -2,10 +2,9 @@ import { ConcordError } from "../contract/errors.ts";
 import type { KeyRange, KeyValue, Operation } from "../machine/commands.ts";
 import type { RequestOptions } from "../runtime/node-api.ts";
 import { contenders, leaders, type LeaderSeen } from "../client/store/leaders.ts";
-import { Contest, type ContestRequest, isHeld, type Place } from "./contest.ts";
+import { Contest, type ContestRequest, type ContestServices, type Place } from "./contest.ts";
 import type { WriteOptions } from "./idempotency.ts";
 import type { KvService } from "./kv.ts";
-import type { LeaseService } from "./lease.ts";
 import { putOf, rangeOf } from "../machine/operations.ts";
 import type { Principal } from "./principal.ts";
 import type { WatchService } from "./watch.ts";
@@ -18,19 +17,15 @@ export class ElectionService {
   readonly #watch: WatchService;
   readonly #contest: Contest;
 
-  constructor(services: { readonly kv: KvService; readonly lease: LeaseService; readonly watch: WatchService }) {
+  constructor(services: ContestServices) {
     this.#kv = services.kv;
     this.#watch = services.watch;
-    this.#contest = new Contest(services);
+    this.#contest = new Contest(services, "election");
   }
 
-  /** Resolves when the caller leads. @throws ConcordError as `Contest.win`, but `CONCORD_ELECTION_HELD`. */
-  async campaign(principal: Principal, request: ContestRequest, signal: AbortSignal): Promise<Place> {
-    try {
-      return await this.#contest.win(principal, request, signal);
-    } catch (error) {
-      throw isHeld(error) ? new ConcordError("CONCORD_ELECTION_HELD") : error;
-    }
+  /** Resolves when the caller leads. @throws ConcordError as `Contest.win` */
+  campaign(principal: Principal, request: ContestRequest, signal: AbortSignal): Promise<Place> {
+    return this.#contest.win(principal, request, signal);
   }
 
   /**

@@ -1,11 +1,13 @@
-import { Contest, contenderKey, type ContestRequest } from "./contest.ts";
+import { ConcordError } from "../contract/errors.ts";
+import { HOLDER_BYTES_MAX, holderContentType } from "../contract/holder.ts";
+import { Contest, contenderKey, type ContestRequest, type ContestServices } from "./contest.ts";
 import type { KvService } from "./kv.ts";
-import type { LeaseService } from "./lease.ts";
 import type { Principal } from "./principal.ts";
-import type { WatchService } from "./watch.ts";
 
 export interface LockRequest extends Pick<ContestRequest, "lease" | "waitMs" | "keepPlace"> {
   readonly name: string | Uint8Array;
+  /** A label that other clients see while the caller holds the lock or waits for it. */
+  readonly holder?: string | undefined;
 }
 
 export interface Lock {
@@ -22,17 +24,27 @@ export class LockService {
   readonly #kv: KvService;
   readonly #contest: Contest;
 
-  constructor(services: { readonly kv: KvService; readonly lease: LeaseService; readonly watch: WatchService }) {
+  constructor(services: ContestServices) {
     this.#kv = services.kv;
-    this.#contest = new Contest(services);
+    this.#contest = new Contest(services, "lock");
   }
 
   /**
    * @param signal - ends the wait; what was put is taken back, and a lock that was acquired by then is released.
    * @throws ConcordError `CONCORD_LOCK_HELD`, `CONCORD_LEASE_NOT_FOUND`, `CONCORD_CANCELLED`.
    */
-  async acquire(principal: Principal, { name, ...request }: LockRequest, signal: AbortSignal): Promise<Lock> {
-    const contest = { ...request, name: bytesOf(name), value: NO_BYTES };
+  async acquire(
+    principal: Principal,
+    { name, holder = "", ...request }: LockRequest,
+    signal: AbortSignal,
+  ): Promise<Lock> {
+    const length = Buffer.byteLength(holder);
+    if (length > HOLDER_BYTES_MAX) {
+      const message = `The holder label has ${length} bytes. Shorten it to ${HOLDER_BYTES_MAX}`;
+      throw new ConcordError("CONCORD_INVALID_ARGUMENT", message);
+    }
+    const contentType = holder === "" ? undefined : holderContentType(holder);
+    const contest = { ...request, name: bytesOf(name), value: NO_BYTES, contentType };
     const { key, leaseId, createRevision } = await this.#contest.win(principal, contest, signal);
     return { key, leaseId, fencingToken: createRevision };
   }

@@ -19,6 +19,8 @@ export interface Presented {
   readonly token?: string | undefined;
   /** When the request or the session began, unix ms: a login has to be valid only then. @default now */
   readonly sinceMs?: number | undefined;
+  /** The name that the client gives itself, which is never verified. */
+  readonly userAgent?: string | undefined;
 }
 
 /** As the connection proved it. `clusterUid`: of the cluster that was asked, or empty. */
@@ -36,7 +38,7 @@ type Connected =
   | { readonly kind: "anonymous"; readonly local: boolean; readonly secure: boolean; readonly clusterUid: string };
 
 /** What a door knows of a connection. */
-export interface ConnectionFacts {
+export interface ConnectionFacts extends Pick<Presented, "userAgent"> {
   /** For the audit log, by the name that it has in the metrics. */
   readonly door?: "etcd" | "gateway" | "session" | "http" | undefined;
   /** Of the other end; a socket in the file system has none. */
@@ -64,16 +66,16 @@ export interface CertificateFacts {
  * client here, even when both clusters share a CA.
  */
 export function principalOf(
-  { certificate, local, secure, address, door, place }: ConnectionFacts,
+  { certificate, local, secure, address, door, place, userAgent: ofConnection }: ConnectionFacts,
   clusterUid: string,
-  { token, sinceMs = token === undefined ? undefined : Date.now() }: Presented = {},
+  { token, sinceMs = token === undefined ? undefined : Date.now(), userAgent = ofConnection }: Presented = {},
 ): Principal {
   if (certificate === undefined)
-    return { kind: "anonymous", local, secure, clusterUid, address, door, place, token, sinceMs };
+    return { kind: "anonymous", local, secure, clusterUid, address, door, place, token, sinceMs, userAgent };
   const { identity, subject: name, thumbprint } = certificate;
   const isAdmin =
     identity?.type === "role" && identity.role === "admin" && clusterUid !== "" && identity.clusterUid === clusterUid;
   return isAdmin
-    ? { kind: "admin", name, thumbprint, address, door, place, token, sinceMs }
-    : { kind: "client", name, identity, thumbprint, clusterUid, address, door, place, token, sinceMs };
+    ? { kind: "admin", name, thumbprint, address, door, place, token, sinceMs, userAgent }
+    : { kind: "client", name, identity, thumbprint, clusterUid, address, door, place, token, sinceMs, userAgent };
 }

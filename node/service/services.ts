@@ -71,9 +71,9 @@ export class Services {
     this.conditional = new ConditionalService(node, authority, keys, options);
     this.watch = new WatchService(node, authority, this.guards);
     this.lease = new LeaseService(node, authority, keys);
+    this.inspection = new InspectionService(node, authority);
     this.lock = new LockService(this);
     this.election = new ElectionService(this);
-    this.inspection = new InspectionService(node, authority);
     this.cluster = new ClusterService(node, authority, options.name);
     this.maintenance = new MaintenanceService(node, authority);
     this.#node = node;

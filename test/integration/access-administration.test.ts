@@ -93,7 +93,17 @@ describe("turning auth on", () => {
     expect(await ok("auth status")).toContain("No member has seen");
     await rest("GET /admin/v1/auth", undefined, { member: 2 });
     expect(await statusOf("PUT /api/v1/kv/a", "1", { token: "", member: 2 })).toBe(200);
-    expect(await failure("auth enable")).toMatch(/\(nobody\) +127\.0\.0\.1 +write +1 .* c\n.*add --yes/);
+    expect(await failure("auth enable")).toMatch(
+      /\(nobody\) +127\.0\.0\.1 +write +1 .* c +node +write key "a"\nNext: [^]*add --yes/,
+    );
+    const anonymous = (...argv: string[]) =>
+      runCommand([...argv, `--timeout=${TIMEOUT_MS}`], { endpoints: cluster.urls[0] });
+    const looked = await anonymous("auth", "status");
+    expect(looked.out).toMatch(/ key "a"\nAdministration .* for \(nobody\) from 127\.0\.0\.1\. Log in first/);
+    for (const argv of [["status"], ["user", "list"]]) await anonymous(...argv);
+    expect(await anonymous("auth", "status")).toEqual(looked);
+    await anonymous("get", "flags/", "--prefix");
+    expect(await ok("auth status")).toMatch(/concord-kv \(\S+\) +read prefix "flags\/"\n/);
 
     let said = "";
     const answering = (answer: string): Promise<number> => {
@@ -240,6 +250,15 @@ describe("the command line", () => {
     const token = await ok("token create web --expires 90d");
     expect(await ok("auth can web write orders/17")).toBe("yes, by the role orders\n");
     expect(await concord("auth can web backup")).toMatchObject({ status: 1, out: "no\n" });
+    await ok("role grant-permission orders read flags/");
+    expect(await concord("auth can web read flags/a")).toMatchObject({
+      status: 1,
+      out: "no\n",
+      err: expect.stringMatching(
+        /The role orders allows:[^]*"orders\/"[^]*key "flags\/" covers only that key.*--prefix/,
+      ),
+    });
+    await ok("role revoke-permission orders flags/");
     await ok("put orders/17 new", { token });
     expect(await failure("put other new", { token })).toContain("CONCORD_PERMISSION_DENIED");
     expect(await ok("token list", { token })).toMatch(/^ID .*\n\w{12} +web .*\n$/);

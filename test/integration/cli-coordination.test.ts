@@ -1,5 +1,5 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { connect } from "../../node/client/connect.ts";
@@ -39,6 +39,19 @@ describe("lease", () => {
         status: 1,
         err: expect.stringContaining("CONCORD_LEASE_NOT_FOUND"),
       });
+  });
+
+  test("grant takes units, list --long shows the keys, and revoke lists them before it deletes", async () => {
+    expect((await run(["lease", "grant", "5m", "--id", "2a"])).out).toBe("OK, lease 000000000000002a for 300 s\n");
+    for (const key of ["a", "b\n"]) await run(["put", key, "v", "--lease", "2a"]);
+    expect((await run(["lease", "list", "-l"])).out).toMatch(/\n0+2a +\d+s +300s +- +127\.0\.0\.1 +2 +a "b\\n"\n$/);
+    const plan = 'revoke the lease 000000000000002a and delete 2 keys\n  a\n  "b\\n"\n';
+    expect((await run(["lease", "revoke", "2a", "--dry-run"])).out).toContain(plan);
+    expect(await run(["lease", "revoke", "2a"], { typed: "n\n" })).toMatchObject({
+      status: 130,
+      err: expect.stringContaining(plan),
+    });
+    expect((await run(["lease", "revoke", "2a"], { typed: "y\n" })).out).toBe("OK, 2 deleted\n");
   });
 
   test("keep-alive goes on until it is told to end, or the lease is gone", async () => {
@@ -88,6 +101,56 @@ describe("lock", () => {
     expect(await waiting).toMatchObject({ status: 0 });
     expect(Number(readFileSync(seen(), "utf8"))).toBeGreaterThan(before.fencingToken);
     await free();
+  });
+
+  test("errors and `locks` name the holder: its command, pid and host, but no argument", async () => {
+    const stop = new AbortController();
+    const text = `touch ${seen()}; exec sleep 60`;
+    const holding = run(["lock", "jobs", "--ttl", "5m", ...script(text)], { interrupted: stop.signal });
+    await expect.poll(() => existsSync(seen())).toBe(true);
+    const label = `sh, pid ${process.pid} on ${hostname()}`;
+    const { err } = await run(["lock", "jobs", "--wait", "10ms"]);
+    expect(err).toContain(`The lock "jobs" is held by "${label}" (lease `);
+    expect(err).toMatch(/which requested it at .* \(CONCORD_LOCK_HELD\)\nNext: .*concord locks/);
+    const waiting = run(["lock", "jobs", "--holder", "second"], { interrupted: stop.signal });
+    await expect.poll(async () => (await run(["locks", "jo"])).out).toMatch(/\njobs +sh, pid .* +- +\S+ +1 +\w{16}\n$/);
+    expect(JSON.parse((await run(["locks", "-o", "json"])).out)).toMatchObject({
+      locks: [{ nameText: "jobs", contenders: [{ holder: label }, { holder: "second" }] }],
+    });
+    expect((await run(["locks", "other"])).out).not.toContain("jobs");
+    stop.abort();
+    await Promise.all([holding, waiting]);
+  });
+
+  test.each(["session", "rest"] as const)("the library labels its locks over %s, safely", async (transport) => {
+    await using client = await connect({ endpoints: [doors.url], transport });
+    const { key } = await client.lock("default");
+    expect((await client.read(key))?.text()).toBe("");
+    await expect(client.lock("default")).rejects.toThrow(`, pid ${process.pid} on ${hostname()}"`);
+    await client.lock("hostile", { holder: "a\u001b[2J\n\u202eb" });
+    await expect(client.lock("hostile")).rejects.toThrow('"a\\u001b[2J\\n\\u{202e}b"');
+    expect((await run(["locks"])).out.replaceAll("\n", "")).not.toMatch(/\p{C}/u);
+    await client.lock("unlabeled", { holder: "" });
+    await expect(client.lock("unlabeled")).rejects.toThrow("is held by another client (lease ");
+    await client.lock("longest", { holder: "é".repeat(80) });
+    await expect(client.lock("longest")).rejects.toThrow(`"${"é".repeat(80)}"`);
+    await expect(client.lock("long", { holder: "é".repeat(81) })).rejects.toThrow("162 bytes");
+    await client.put("blocked/config", "secret");
+    await expect(client.lock("blocked")).rejects.toThrow('held by the key "blocked/config", which has no lease');
+    const leadership = await client.campaign("boss", "ann");
+    await expect(client.campaign("boss", "bob", { waitMs: 0 })).rejects.toThrow(
+      'leadership of "boss" is held by "ann"',
+    );
+    await leadership.resign();
+    await expect(leadership.proclaim("late")).rejects.toThrow('not the leader of the election "boss"');
+  });
+
+  test("`lock list` takes a lock of that name, and points to `locks`", async () => {
+    const stop = new AbortController();
+    expect(await run(["lock", "list"], { interrupted: stop.signal, onOut: () => stop.abort() })).toMatchObject({
+      out: "Holding list, fencing token 2\n",
+      err: expect.stringContaining("concord locks"),
+    });
   });
 
   test("without a command it is held until Ctrl-C", async () => {

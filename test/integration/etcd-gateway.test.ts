@@ -512,6 +512,7 @@ test("a body has to arrive in time, unless it is a stream of requests [C71] [C88
       status: () => expect.unreachable(),
       settings: expect.unreachable,
       renewers: () => expect.unreachable(),
+      auditPage: () => expect.unreachable(),
     },
     metrics: () => Promise.resolve({ text: "", contentType: "text/plain" }),
     configuration,

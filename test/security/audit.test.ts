@@ -190,8 +190,10 @@ it("says whether a key was put or deleted, also inside a txn, a prefix, a range 
   await post(2, "/v3/kv/txn", { compare: [{ key, version: 0 }], ...branches });
   await concord("del", "filtered/", "--prefix", "--where", '{"/old":true}');
   const lease = await store.lease(600);
-  await store.put("leased", "v", { lease });
+  await store.put("leased", "v", { lease: lease.id });
   await lease.revoke();
+  await store.lock("deploy");
+  await expect(store.lock("deploy")).rejects.toThrow(/which requested it at \d{4}-.*Z$/);
   await concord("put", "reverted/a", "v");
   await concord("revert", "reverted/", "2");
 
@@ -200,7 +202,10 @@ it("says whether a key was put or deleted, also inside a txn, a prefix, a range 
     await expect.poll(() => actionsOn(each), { message: each }).toEqual(["delete", "put"]);
   const exported = (await concord("audit", "export")).out;
   expect(exported).not.toMatch(/shop|leased/);
-  const ofPrefix = exported.split("\n").map(readLine).find((line) => line?.deleted === 1001);
+  const ofPrefix = exported
+    .split("\n")
+    .map(readLine)
+    .find((line) => line?.deleted === 1001);
   expect(ofPrefix?.deletedKeys).toHaveLength(1000);
   expect(await concord("audit", "query", "--for-key", "other")).toMatchObject({
     out: expect.stringContaining("No line matches"),

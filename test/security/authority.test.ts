@@ -5,6 +5,7 @@ import { putOf, rangeOf } from "../../node/machine/operations.ts";
 import { LoginSigner } from "../../node/security/login-token.ts";
 import { hashPassword } from "../../node/security/password.ts";
 import { authSetting, deleting, existing, newToken, newUser, putting } from "../../node/service/access/changes.ts";
+import { describeHolder } from "../../node/service/holder.ts";
 import type { Principal } from "../../node/service/principal.ts";
 import type { Services } from "../../node/service/services.ts";
 import { LocalNode } from "../support/local-node.ts";
@@ -252,6 +253,19 @@ test("a lock is one request to a rate limit, so one that fails gives its place b
   const late = first.lock.acquire((await issue()).as, { name: "a/l", lease: { id: 7n }, waitMs: 0 }, signal);
   expect(await codeOf(late)).toBe("CONCORD_LOCK_HELD");
   expect((await first.lease.timeToLive(ADMIN, 7n, true)).reply.keys).toEqual([]);
+});
+
+test("the holder of a lock is named only to those who may read the lock", async () => {
+  const { first, issue } = await cluster();
+  const request = { name: "a/l", holder: "nightly", lease: { ttlSeconds: 3600 }, waitMs: 0 };
+  const { signal } = new AbortController();
+  const { as } = await issue();
+  const { fencingToken } = await first.lock.acquire(as, request, signal);
+  await expect(first.lock.acquire(as, request, signal)).rejects.toThrow('held by "nightly" (user "ann", lease');
+  const blind = (await issue({ roles: [] })).as;
+  expect(await codeOf(first.lock.acquire(blind, request, signal))).toBe("CONCORD_PERMISSION_DENIED");
+  // A caller can lose the permission during its wait.
+  expect(await describeHolder(first, blind, Buffer.from("a/l"), fencingToken + 1)).toBe("another client");
 });
 
 test("wrong passwords from its address do not keep a signed-in client from logging in at another member", async () => {

@@ -61,7 +61,8 @@ export class EtcdCalls {
   }
 
   principal(call: CallFacts): Principal {
-    return this.services.principalOf(call.connection, { token: presentedToken(call.headers) });
+    const { connection, headers } = call;
+    return this.services.principalOf(connection, { token: presentedToken(headers), userAgent: headers["user-agent"] });
   }
 
   readonly screen = (call: CallFacts): Promise<void> => screen(this.services.authority, this.principal(call));

@@ -15,7 +15,15 @@ const page = endpoint({
     untilMs: wholeNumber("Leaves out the files that began after this time (unix ms); some newer lines still come"),
   },
   answers: [json("The lines", AuditPage)],
-  problems: ["CONCORD_PERMISSION_DENIED", "CONCORD_NO_LEADER", "CONCORD_NOT_FOUND", "CONCORD_FILE_FAILED", "CONCORD_MEMBER_NOT_FOUND", "CONCORD_TIMEOUT", "CONCORD_UNIMPLEMENTED"],
+  problems: [
+    "CONCORD_PERMISSION_DENIED",
+    "CONCORD_NO_LEADER",
+    "CONCORD_NOT_FOUND",
+    "CONCORD_FILE_FAILED",
+    "CONCORD_MEMBER_NOT_FOUND",
+    "CONCORD_TIMEOUT",
+    "CONCORD_UNIMPLEMENTED",
+  ],
   async handle(exchange, { query: { memberId = "", ...query } }, { monitor }) {
     const { services } = exchange;
     const read = (wanted: AuditQuery): Promise<AuditPage> => monitor.auditPage(memberId, wanted);

@@ -1,9 +1,11 @@
+import { rethrowWithElection } from "../../client/store/leaders.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { Campaign, Deleted, RowRead, Proclamation, WonElection, Written } from "../../contract/rest.ts";
 import { keyJson, rowJson } from "../../contract/rest-row.ts";
 import { leaseText } from "../../contract/text.ts";
 import { placeOf } from "../../service/contest.ts";
 import { contention, contestName, nameParameter, refuseIdempotencyKey, whileConnected } from "./contest.ts";
+import { quotedBytes } from "../../service/holder.ts";
 import { badRequest } from "./exchange.ts";
 import { json, jsonBody, endpoint, type EndpointGroup, PROBLEMS_OF_CLUSTER, PROBLEMS_OF_WRITES } from "./endpoint.ts";
 import { LEASE_PARAMETER, leaseId, wholeNumber } from "./parameters.ts";
@@ -57,7 +59,8 @@ const leader = endpoint({
   async handle(exchange, { path }) {
     const name = Buffer.from(contestName("election", path.name), "utf8");
     const { revision, row } = await exchange.services.election.leader(exchange.principal(), name);
-    if (row === undefined) throw new ConcordError("CONCORD_ELECTION_NO_LEADER");
+    if (row === undefined)
+      throw new ConcordError("CONCORD_ELECTION_NO_LEADER", `The election ${quotedBytes(name)} has no leader`);
     exchange.send({ ...rowJson(row, false), revision } satisfies RowRead);
   },
 });
@@ -76,7 +79,9 @@ const proclaim = endpoint({
     const place = leading(path, news.fencingToken);
     const { election } = exchange.services;
     const options = exchange.writeOptions();
-    const revision = await election.proclaim(exchange.principal(), place, valueOf(news), options);
+    const revision = await election
+      .proclaim(exchange.principal(), place, valueOf(news), options)
+      .catch((error: unknown) => rethrowWithElection(path.name.toString(), error));
     exchange.send({ revision } satisfies Written);
   },
 });

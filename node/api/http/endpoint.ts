@@ -57,7 +57,7 @@ export interface DoorContext {
   readonly version: string;
   readonly etcdVersion: string;
   readonly processStatus: () => ProcessStatus;
-  readonly monitor: Pick<ClusterMonitor, "health" | "status" | "settings" | "renewers">;
+  readonly monitor: Pick<ClusterMonitor, "auditPage" | "health" | "status" | "settings" | "renewers">;
   /** How often etcd's health was asked for, by the answer. */
   readonly healthChecks: { passed: number; failed: number };
   /** The Prometheus text and its content type. */

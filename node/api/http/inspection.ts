@@ -104,11 +104,12 @@ const queues = endpoint({
     const items = reply.queues.map(({ name, length, contenders }) => ({
       ...asText("name", name),
       waiting: length - 1,
-      contenders: contenders.map(({ key, createRevision, valueStart, valueBytes, origin, lease }) => ({
+      contenders: contenders.map(({ key, createRevision, valueStart, valueBytes, holder, origin, lease }) => ({
         ...keyJson(key),
         fencingToken: createRevision,
         ...asText("value", keysOnly ? NO_BYTES : valueStart),
         valueBytes,
+        ...(holder !== undefined && { holder }),
         joined: originJson(origin),
         lease: leaseJson(lease),
       })),

@@ -29,7 +29,8 @@ const acquire = endpoint({
   async handle(exchange, { path, body }) {
     const name = contestName("lock", path.name);
     refuseIdempotencyKey(exchange, "A lock");
-    const request = { name, ...contention(await body()) };
+    const fields = await body();
+    const request = { name, holder: fields.holder, ...contention(fields) };
     const { lock } = exchange.services;
     const held = await whileConnected(exchange, (signal) => lock.acquire(exchange.principal(), request, signal));
     const { key, leaseId: id, fencingToken } = held;

@@ -1,5 +1,7 @@
 import { isIP, type Socket } from "node:net";
+import { NO_CHALLENGE_HEADER } from "../../contract/console.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import { CONSOLE_USER_AGENT } from "../../contract/user-agents.ts";
 import type { Configuration } from "../../config/configuration.ts";
 import { listenAddress, type Origin, originOf, originText } from "../../config/values.ts";
 import type { ConnectionFacts } from "../../service/principal.ts";
@@ -95,7 +97,10 @@ export class OwnPages {
  */
 export function requestFacts(request: HttpRequest, door?: ConnectionFacts["door"]): ConnectionFacts {
   const { address, local, secure, certificate, place } = factsOf(request.socket);
-  return { door, address, local: local && isForThisMachine(request), secure, certificate, place };
+  const { headers } = request;
+  // A page cannot set its User-Agent, so the console is recognized by a header that only it sends.
+  const userAgent = headers[NO_CHALLENGE_HEADER] === undefined ? headers["user-agent"] : CONSOLE_USER_AGENT;
+  return { door, address, local: local && isForThisMachine(request), secure, certificate, place, userAgent };
 }
 
 const factsBySocket = new WeakMap<Socket, ConnectionFacts>();

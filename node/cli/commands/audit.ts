@@ -16,7 +16,18 @@ const MORE_WARNINGS = "Further warnings are not shown";
 const PATHS =
   "files (also gzip, zstd and container logs), directories, or - for standard input; default: ask all members";
 const SINCE = "from this time on: 2026-12-17T09:30:00Z, or 2h for two hours ago";
-const DETAILS = ["code", "count", "token", "subject", "otherUsers", "door", "keys", "target", "revision", "deleted"] as const;
+const DETAILS = [
+  "code",
+  "count",
+  "token",
+  "subject",
+  "otherUsers",
+  "door",
+  "keys",
+  "target",
+  "revision",
+  "deleted",
+] as const;
 const HISTORY = "concord history <key> shows who changed a key since the last compaction, even without the audit log";
 
 interface QueryOptions extends ClientOptions {
@@ -127,8 +138,7 @@ export function registerAudit(program: Command, io: StreamingIo, setStatus: (sta
       const complete = warnings.messages.length === 0;
       const result = { matched, lines, complete, warnings: warnings.messages };
       print(io, options.output, result, () => queryText(lines, matched, complete, isKey));
-      if (unsearchable > 0)
-        io.stderr(`Lines that may have deleted this key without listing it: ${unsearchable}\n`);
+      if (unsearchable > 0) io.stderr(`Lines that may have deleted this key without listing it: ${unsearchable}\n`);
       if (options.output === "text" && (matched === 0 || unsearchable > 0)) io.stderr(`Next: ${HISTORY}\n`);
     });
 
@@ -166,10 +176,7 @@ function periodOf({ since, until }: Pick<QueryOptions, "since" | "until">): Peri
   return { sinceMs: timeOf("--since", since) ?? 0, untilMs: timeOf("--until", until) ?? Infinity };
 }
 
-function filterOf(
-  { by, event, outcome }: QueryOptions,
-  { sinceMs, untilMs }: Period,
-): (line: AuditLine) => boolean {
+function filterOf({ by, event, outcome }: QueryOptions, { sinceMs, untilMs }: Period): (line: AuditLine) => boolean {
   return (line) =>
     (by === undefined ||
       [line.user, line.token, line.subject, line.certificate, ...(line.otherUsers ?? [])].includes(by)) &&
@@ -182,7 +189,15 @@ function filterOf(
 const hashOf = (key: Uint8Array): Promise<string> => Promise.resolve(shownKey(key, "hashed"));
 
 /** Only the first keys of a hashed range or a lease are listed, and earlier releases listed none. */
-function mayHideDeletes({ event, operation, outcome, keys = [], actions, deleted, deletedKeys = [] }: AuditLine): boolean {
+function mayHideDeletes({
+  event,
+  operation,
+  outcome,
+  keys = [],
+  actions,
+  deleted,
+  deletedKeys = [],
+}: AuditLine): boolean {
   if (event !== "write" || outcome !== "ok" || deleted === deletedKeys.length) return false;
   const deletes = actions === undefined ? keys : (actions.delete ?? []);
   return operation === "leaseRevoke" || deletes.some((each) => typeof each !== "string" && each.some(isHash));

@@ -1,11 +1,16 @@
 import type { Command } from "commander";
-import type { AuthMode, AuthRequest, CanAnswer, Observation } from "../../contract/access.ts";
+import type { AccessClient } from "../../client/access-client.ts";
+import type { AuthMode, AuthRequest, CanAnswer } from "../../contract/access.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import type { KeyRange } from "../../contract/wire/types.ts";
 import { CAPABILITIES, VERBS } from "../../machine/access/objects.ts";
-import { changeAccess, oneOf, withAdmin } from "../access.ts";
+import { changeAccess, isOrdinaryUser, oneOf, withAdmin } from "../access.ts";
+import { adviceText, isClear, observed, observedText } from "../auth-observations.ts";
+import { promptYesNo } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo } from "../context.ts";
 import { addKeyFlags, type KeyFlags, rangeOfArguments } from "../key-arguments.ts";
-import { print, table } from "../output.ts";
+import { print } from "../output.ts";
+import { keysText, permissionsText } from "../permissions-text.ts";
 import { registerAuthRecover } from "./auth-recover.ts";
 
 interface SwitchOptions extends ClientOptions {
@@ -13,17 +18,11 @@ interface SwitchOptions extends ClientOptions {
   readonly force?: boolean;
 }
 
-/** What one member has observed, or why it could not be asked. */
-interface Observed {
-  readonly name: string;
-  readonly observations: readonly Observation[];
-  readonly error?: string;
-}
-
 const NOT_ALLOWED = 1;
 const MODE_TEXT: Readonly<Record<AuthMode, string>> = {
   off: "Auth is off: everybody who can connect may use all keys\n",
-  observe: "Auth is observed: everybody may use all keys, and members note what they would refuse\n",
+  observe:
+    "Auth is in dry-run mode: everybody may use all keys, and members record the requests that they would reject\n",
   on: "Auth is on\n",
 };
 
@@ -32,7 +31,7 @@ export function registerAuth(program: Command, io: CommandIo, setStatus: (status
   const auth = program.command("auth").description("turn auth on or off, and check who may do what");
 
   addClientOptions(auth.command("status"), io)
-    .description("show whether auth is on; while it is observed, also what it would have refused")
+    .description("show whether auth is on; in dry-run mode, also the clients and keys that it would reject")
     .action(async (options: ClientOptions) => {
       const mode = await modeOf(options);
       const members = mode === "observe" ? await observed(options) : undefined;
@@ -42,10 +41,11 @@ export function registerAuth(program: Command, io: CommandIo, setStatus: (status
         { mode, members },
         () => MODE_TEXT[mode] + (members === undefined ? "" : observedText(members)),
       );
+      if (members !== undefined && options.output === "text") io.stderr(adviceText(members));
     });
 
   addClientOptions(auth.command("observe"), io)
-    .description("allow what is allowed with auth off, but note what would be refused with auth on")
+    .description("start dry-run mode: allow what auth off allows, and record what auth on would reject")
     .option("-y, --yes", "do not ask, even if auth is on now")
     .action(async (options: SwitchOptions) => {
       if ((await modeOf(options)) === "on")
@@ -71,7 +71,7 @@ export function registerAuth(program: Command, io: CommandIo, setStatus: (status
 function registerCan(auth: Command, io: CommandIo, setStatus: (status: number) => void): void {
   type Arguments = [string, string, string | undefined, string | undefined, ClientOptions & KeyFlags];
   addKeyFlags(addClientOptions(auth.command("can <user> <action> [key] [end]"), io))
-    .description("tell whether a user may read, write or delete keys, or has a capability; fails if not")
+    .description("check whether a user may read, write or delete keys, or has a capability; fails and explains if not")
     .action(async (...[user, text, first, end, options]: Arguments) => {
       const action = oneOf("action", text, [...VERBS, ...CAPABILITIES]);
       if (VERBS.some((verb) => verb === action) === (first === undefined))
@@ -80,18 +80,27 @@ function registerCan(auth: Command, io: CommandIo, setStatus: (status: number) =
       const keys = range?.rangeEnd.length === 0 ? { key: range.key } : range;
       const answer = await withAdmin(options, ({ access }) => access.can({ user, action, ...keys }));
       print(io, options.output, answer, () => decisionText(answer));
-      if (!answer.allowed) setStatus(NOT_ALLOWED);
+      if (answer.allowed) return;
+      setStatus(NOT_ALLOWED);
+      if (answer.disabled || options.output === "json") return;
+      try {
+        io.stderr(await withAdmin(options, ({ access }) => denialText(access, user, action, range)));
+      } catch (error) {
+        // The decision has been printed, and the exit status must still say "no".
+        if (!ConcordError.is(error)) throw error;
+        io.stderr(`Cannot show the permissions of ${user}: ${error.message}\n`);
+      }
     });
 }
 
-/** A person is always asked. A script is stopped only by what was observed, or could not be asked for. */
+/** A person is always prompted. A script is stopped only by observations, or by a member that did not respond. */
 async function enable(io: CommandIo, options: SwitchOptions): Promise<void> {
   const mode = await modeOf(options);
   const members = mode === "observe" ? await observed(options) : [];
-  if (mode === "observe") io.stderr(observedText(members));
+  if (mode === "observe") io.stderr(observedText(members) + adviceText(members));
   if (!members.every(isClear) || (mode !== "on" && io.terminal?.() !== undefined)) {
     const hint = mode === "off" ? " (concord auth observe finds them first)" : "";
-    await confirm(io, options, `Clients without credentials or permissions will be refused${hint}`);
+    await confirm(io, options, `Clients without credentials or permissions will be rejected${hint}`);
   }
   await switchTo(io, options, { mode: "on", force: options.force === true });
 }
@@ -109,64 +118,38 @@ function switchTo(io: CommandIo, options: ClientOptions, request: AuthRequest): 
 /** @throws ConcordError `CONCORD_CANCELLED` unless the answer is yes, `CONCORD_USAGE` if there is nobody to ask */
 async function confirm(io: CommandIo, { yes = false }: SwitchOptions, warning: string): Promise<void> {
   if (yes) return;
-  const input = io.terminal?.();
-  if (input === undefined) throw new ConcordError("CONCORD_USAGE", `${warning}; add --yes to go on`);
-  const lines = (await import("node:readline")).createInterface({ input });
-  io.stderr(`${warning}. Go on? [y/N] `);
-  const answer = await new Promise<string>((resolve) => {
-    lines.once("line", resolve).once("close", () => resolve(""));
-  });
-  lines.close();
-  if (!/^y(es)?$/i.test(answer.trim())) throw new ConcordError("CONCORD_CANCELLED", "Nothing was changed");
+  if (io.terminal?.() === undefined) throw new ConcordError("CONCORD_USAGE", `${warning}; add --yes to go on`);
+  if (!(await promptYesNo(io, `${warning}. Continue?`)))
+    throw new ConcordError("CONCORD_CANCELLED", "Nothing was changed");
 }
 
-/** Each member knows only the requests that it has served. */
-async function observed(options: ClientOptions): Promise<readonly Observed[]> {
-  const { url, memberId, health } = await withAdmin(options, async (admin) => ({
-    ...(await admin.storeStatus()),
-    url: admin.url,
-  }));
-  return Promise.all(
-    (health?.members ?? []).map(async ({ id, name, clientUrls }) => {
-      // The address that has just worked may be the only way to this member, as behind a forwarded port.
-      const endpoints = [...(id === memberId ? [url] : []), ...clientUrls].join(",");
-      if (endpoints === "") return { name, observations: [], error: "It has not told its client URL yet" };
-      try {
-        return {
-          name,
-          observations: await withAdmin({ ...options, endpoints }, ({ access }) => access.observations()),
-        };
-      } catch (error) {
-        if (!ConcordError.is(error)) throw error;
-        return { name, observations: [], error: error.message };
-      }
-    }),
+/** Explains a "no" with the permissions that the user does have. */
+async function denialText(access: AccessClient, user: string, action: string, range?: KeyRange): Promise<string> {
+  const me = await access.me();
+  // Such a user can check only itself, and may not read roles.
+  const roles = isOrdinaryUser(me)
+    ? [{ ...me, title: "Your credential" }]
+    : await Promise.all(
+        (await access.user(user)).roles.map(async (name) => ({
+          ...(await access.role(name)),
+          title: `The role ${name}`,
+        })),
+      );
+  if (roles.length === 0) return `The user ${user} has no role\nNext: concord user grant-role ${user} <role>\n`;
+  const wanted = Buffer.from(range?.key ?? []).toString();
+  const hints = roles.flatMap(({ permissions }) =>
+    permissions
+      .filter(({ verbs, keyText = "" }) => verbs.some((verb) => verb === action) && wanted.startsWith(keyText))
+      .map(keysText)
+      .filter((keys) => keys.startsWith("key "))
+      .map(
+        (keys) =>
+          `The permission on the ${keys} covers only that key. To cover the keys under it, grant it with --prefix\n`,
+      ),
   );
-}
-
-function isClear({ observations, error }: Observed): boolean {
-  return observations.length === 0 && error === undefined;
-}
-
-function observedText(members: readonly Observed[]): string {
-  if (members.every(isClear)) return "No member has seen a request that it would refuse\n";
-  const rows = members.flatMap(({ name, observations }) =>
-    observations.map(({ user, address, operation, count, lastAt }) => [
-      // The name in a certificate can be anything.
-      user.replace(/\p{C}/gu, "?") || "(nobody)",
-      address || "-",
-      operation,
-      String(count),
-      lastAt,
-      name,
-    ]),
-  );
-  const head = ["USER", "FROM", "OPERATION", "REQUESTS", "LAST", "MEMBER"];
-  const failures = members.map(({ name, error }) =>
-    error === undefined ? "" : `${name} could not be asked: ${error}\n`,
-  );
-  const title = "Auth would have refused these requests; those of concord itself count too:";
-  return (rows.length === 0 ? "" : `${title}\n${table([head, ...rows])}`) + failures.join("");
+  const grant = range === undefined ? `capability <role> ${action}` : "permission <role> <verbs> <key> [--prefix]";
+  const allowed = roles.map((role) => `${role.title} allows${permissionsText(role)}`);
+  return [...allowed, ...new Set(hints), `Next: concord role grant-${grant}\n`].join("");
 }
 
 function decisionText({ allowed, roles, disabled }: CanAnswer): string {

@@ -11,9 +11,9 @@ import {
   addClientOptions,
   type ClientOptions,
   type CommandIo,
-  connectionOptions,
   ENDPOINT_DEFAULT,
   endpointsOf,
+  memberOptions,
 } from "../context.ts";
 import { print, table } from "../output.ts";
 
@@ -93,7 +93,7 @@ async function askOther(
 
 async function ask(url: string, options: ClientOptions): Promise<Asked> {
   const { AdminClient } = await import("../../client/admin-client.ts");
-  await using admin = new AdminClient(url, connectionOptions(options, [url]));
+  await using admin = new AdminClient(url, memberOptions(options, url));
   const { url: endpoint } = admin;
   const askedAt = Date.now();
   const viewOf = (memberId: string, clusterId: string, health: Health): View => {

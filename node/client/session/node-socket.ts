@@ -4,6 +4,7 @@ import { clientMaterial, connectionFailure } from "../client-tls.ts";
 import { bearerHeader } from "../credentials.ts";
 import { socketPathOf } from "../endpoint.ts";
 import { problemError } from "../refusals.ts";
+import { USER_AGENT } from "../user-agent.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
 import { SessionConnection } from "./connection.ts";
 import { unreachable } from "./member-connection.ts";
@@ -35,7 +36,7 @@ export async function openSession(
       ...(socketPath === undefined
         ? {}
         : { createConnection: () => process.getBuiltinModule("node:net").connect(socketPath) }),
-      headers: bearerHeader(token),
+      headers: { "user-agent": USER_AGENT, ...bearerHeader(token) },
       perMessageDeflate: false,
       maxPayload: FRAME_BYTES_MAX,
       ...tls,

@@ -5,7 +5,7 @@ const UNKNOWN: Partial<Record<ErrorCode, RegExp>> = {
   CONCORD_NOT_FOUND: /^There is nothing at /,
   CONCORD_URI_TOO_LONG: /at most 8192 are allowed$/,
   CONCORD_INVALID_ARGUMENT:
-    /^Unknown query parameter |^The body is not as expected: [^,]*\/(add|count|keepTtl)( schema is false)?$/,
+    /^Unknown query parameter |^The body is not as expected: [^,]*\/(add|count|holder|keepTtl)( schema is false)?$/,
 };
 
 /** This client sends only routes, parameters and fields that exist, so a member that does not know one is older. */

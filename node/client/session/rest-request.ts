@@ -167,7 +167,8 @@ function contestCallOf(request: ContestRequest): Call {
     case "campaign": {
       const { waitMs, keepPlace, ttlSeconds } = request;
       const holder = request.lease === 0n ? { ttlSeconds } : { leaseId: lease };
-      if (request.type === "lock") return post(pathOf("locks/{name}"), { ...holder, waitMs, keepPlace });
+      if (request.type === "lock")
+        return post(pathOf("locks/{name}"), { ...holder, waitMs, keepPlace, holder: request.holder || undefined });
       return post(pathOf("elections/{name}"), { ...holder, waitMs, keepPlace, value: base64(request.value) });
     }
     case "unlock":

@@ -336,7 +336,7 @@ export function checkedRequest(request: SessionRequest): SessionRequest {
     case "leaseTimeToLive":
       return { type: "leaseTimeToLive", id: leaseIdOf("id", request.id), keys: flagOf(request.keys) };
     case "lock":
-      return { type: "lock", ...contentionOf(request) };
+      return { type: "lock", ...contentionOf(request), holder: textOf("holder", request.holder ?? "") };
     case "campaign":
       return { type: "campaign", ...contentionOf(request), value: bytesOf(request.value, "value") };
     case "unlock":

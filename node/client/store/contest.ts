@@ -1,11 +1,12 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { KeyRange } from "../../contract/wire/types.ts";
 import { ask, changesOf, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
-import { type LeaderSeen, leaders } from "./leaders.ts";
+import { type LeaderSeen, leaders, rethrowWithElection } from "./leaders.ts";
 import { checkNotRestored, grantLease, type Lease } from "./lease.ts";
 import { type Bytes, bytesOf, isSignal, leaseIdOf, type Names, objectOf, textOf, unexpected } from "./checks.ts";
 import { type Converters, ignored, lenientOptions, numeric } from "./lenient.ts";
 import type { Places } from "./places.ts";
+import { holderLabel } from "./program-name.ts";
 import { Row } from "./row.ts";
 import { pause } from "./timers.ts";
 
@@ -25,6 +26,11 @@ export interface ContestOptions {
 export interface LockOptions extends ContestOptions {
   /** Milliseconds to wait for the lock; 0: acquire it only if it is free; Infinity: no timeout. @default 0 */
   readonly waitMs?: number;
+  /**
+   * A label of up to 160 bytes, shown by `concord locks` and in the errors of other clients; "" stores none.
+   * @default the script's file name, the pid and the host name
+   */
+  readonly holder?: string | undefined;
 }
 
 export interface CampaignOptions extends ContestOptions {
@@ -47,10 +53,12 @@ export const CONTEST_OPTIONS: Names<LockOptions & CampaignOptions> = {
   ttlSeconds: true,
   lease: true,
   signal: true,
+  holder: true,
 };
 
 export const CONTEST_CONVERTERS: Converters = {
   waitMs: (name, value) => (value === null || value === false || value === "" ? 0 : numeric(name, value)),
+  holder: (name, value) => (typeof value === "string" ? value : ignored(name, "a string")),
   lease: (_, value) => value ?? undefined,
   signal: (name, value) => (value === null || isSignal(value) ? value : ignored(name, "an AbortSignal")),
 };
@@ -152,7 +160,9 @@ export class Leadership extends Held implements AsyncDisposable {
   async proclaim(value: Bytes, options: RequestOptions = {}): Promise<void> {
     const { name, lease, fencingToken } = this;
     const request = { type: "proclaim", name, lease: lease.id, fencingToken, value: bytesOf(value, "value") } as const;
-    await this.#backend.carryOut(request, lenientOptions("proclaim", options, REQUEST_OPTIONS));
+    await this.#backend
+      .carryOut(request, lenientOptions("proclaim", options, REQUEST_OPTIONS))
+      .catch((error: unknown) => rethrowWithElection(name, error));
   }
 
   /** Passes leadership to the next candidate, and revokes the lease if it was granted automatically. */
@@ -185,7 +195,7 @@ export async function contend(
   backend: StoreBackend,
   wish: { readonly type: "lock" } | { readonly type: "campaign"; readonly value: Uint8Array },
   name: string,
-  options: ContestOptions & { readonly waitMs: number },
+  options: LockOptions & { readonly waitMs: number },
 ): Promise<Won> {
   const { lease: given, ttlSeconds = TTL_SECONDS, waitMs, signal } = options;
   textOf("name", name);
@@ -199,17 +209,23 @@ export async function contend(
   // When this fails, so does the wait.
   if (given === undefined) lease.keepAlive(over.signal).catch(() => undefined);
   let keptPlace = false;
+  let holder = wish.type === "lock" ? (options.holder ?? holderLabel()) : "";
   try {
     for (;;) {
       const leftMs = Math.max(0, endsAt - performance.now());
       const keepPlace = leftMs > WAIT_MS;
       const stepMs = Math.ceil(Math.min(leftMs, WAIT_MS));
-      const request = { ...wish, name, lease: lease.id, ttlSeconds: 0, waitMs: stepMs, keepPlace };
+      const request = { ...wish, name, lease: lease.id, ttlSeconds: 0, waitMs: stepMs, keepPlace, holder };
       try {
         const { reply } = await ask(backend, request.type, request, { signal, timeoutMs: stepMs + ANSWER_MS });
         if (given === undefined) checkNotRestored(backend, restores);
         return { name, lease, ownLease: given === undefined, key: reply.key, fencingToken: reply.fencingToken };
       } catch (error) {
+        // A member of an earlier release rejects the label without doing anything, and the lock works without it.
+        if (holder !== "" && ConcordError.is(error) && error.code === "CONCORD_UNIMPLEMENTED") {
+          holder = "";
+          continue;
+        }
         if (!keepPlace || !passes(error)) throw error;
         keptPlace = true;
         if (!isHeld(error)) await pause(RETRY_MS, signal);

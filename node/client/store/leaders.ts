@@ -1,4 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
+import { quotedText } from "../../contract/text.ts";
 import type { KeyRange, KeyValue } from "../../contract/wire/types.ts";
 import { prefixRange } from "./prefix-range.ts";
 
@@ -53,6 +54,13 @@ export async function* leaders(name: Uint8Array, source: LeaderSource): AsyncGen
       if (!ConcordError.is(error) || error.code !== "CONCORD_COMPACTED") throw error;
     }
   }
+}
+
+/** Adds the name of the election to the error of a proclamation, because the service knows only the leader's key. */
+export function rethrowWithElection(name: string, cause: unknown): never {
+  if (!ConcordError.is(cause) || cause.code !== "CONCORD_ELECTION_NOT_LEADER") throw cause;
+  const message = `You are not the leader of the election ${quotedText(name)}. Campaign again`;
+  throw new ConcordError(cause.code, message, { cause, details: cause.details });
 }
 
 async function firstPut(source: LeaderSource, range: KeyRange, from: number): Promise<LeaderSeen | undefined> {

@@ -35,6 +35,7 @@ export function writeContest(fields: WireWriter, request: ContestRequest): void 
     case "campaign":
       fields.number(3, request.ttlSeconds).number(4, request.waitMs).flag(5, request.keepPlace);
       if (request.type === "campaign") fields.bytes(6, request.value);
+      else fields.text(6, request.holder ?? "");
       return;
     case "proclaim":
       fields.number(3, request.fencingToken).bytes(4, request.value);
@@ -49,7 +50,7 @@ export function writeContest(fields: WireWriter, request: ContestRequest): void 
 
 /** Undefined for a kind that is none of these. */
 export function readContest(fields: WireReader, kind: number, other: OtherField): ContestRequest | undefined {
-  let [name, lease, value] = ["", 0n, EMPTY];
+  let [name, holder, lease, value] = ["", "", 0n, EMPTY];
   let [third, waitMs, keepPlace] = [0, 0, false];
   const { lock, unlock, campaign, proclaim, resign, leader } = CONTEST_KIND;
   const contends = kind === lock || kind === campaign;
@@ -63,10 +64,11 @@ export function readContest(fields: WireReader, kind: number, other: OtherField)
     else if (tag === valueTag) value = fields.bytes();
     else if (tag === 4 && contends) waitMs = fields.number();
     else if (tag === 5 && contends) keepPlace = fields.flag();
+    else if (tag === 6 && kind === lock) holder = fields.text();
     else other(fields);
   }
   const contention = { name, lease, ttlSeconds: third, waitMs, keepPlace };
-  if (kind === lock) return { type: "lock", ...contention };
+  if (kind === lock) return { type: "lock", ...contention, ...(holder === "" ? {} : { holder }) };
   if (kind === campaign) return { type: "campaign", ...contention, value };
   if (kind === unlock) return { type: "unlock", name, lease };
   if (kind === proclaim) return { type: "proclaim", name, lease, fencingToken: third, value };

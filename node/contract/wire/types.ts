@@ -158,7 +158,7 @@ export type SessionRequest =
   | { readonly type: "leaseKeepAlive"; readonly id: bigint }
   | { readonly type: "leaseTimeToLive"; readonly id: bigint; readonly keys: boolean }
   | { readonly type: "leases" }
-  | ({ readonly type: "lock" } & Contention)
+  | ({ readonly type: "lock"; readonly holder?: string | undefined } & Contention)
   | { readonly type: "unlock"; readonly name: string; readonly lease: bigint }
   /** `value` is what the others see of the leader. */
   | ({ readonly type: "campaign"; readonly value: Uint8Array } & Contention)

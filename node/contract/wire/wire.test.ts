@@ -119,6 +119,7 @@ const request = fc.oneof(
   fc.record({ type: is("leaseTimeToLive"), id: int64, keys: flag }),
   fc.record({ type: fc.constantFrom("leases", "status", "indexes") }),
   fc.record({ type: is("lock"), ...contention }),
+  fc.record({ type: is("lock"), ...contention, holder: fc.string({ minLength: 1 }) }),
   fc.record({ type: is("unlock"), name, lease: int64 }),
   fc.record({ type: is("campaign"), ...contention, value: bytes }),
   fc.record({ type: is("proclaim"), name, lease: int64, fencingToken: natural, value: bytes }),

@@ -1,5 +1,6 @@
 /** What a member tells about changes, queues and leases. Each report is made in one turn, so its work has a fixed bound. */
 import { ConcordError } from "../../contract/errors.ts";
+import { holderOf } from "../../contract/holder.ts";
 import { KEY_BYTES_MAX } from "../../contract/rest-limits.ts";
 import { Budget } from "../../machine/budget.ts";
 import type { Bytes } from "../../machine/commands.ts";
@@ -39,6 +40,8 @@ export interface ContenderReport {
   readonly createRevision: number;
   readonly valueStart: Bytes;
   readonly valueBytes: number;
+  /** The label that the client gave with its lock request. */
+  readonly holder: string | undefined;
   readonly origin: Origin | undefined;
   readonly lease: LeaseReport;
 }
@@ -144,13 +147,17 @@ function reportWithKeys(inspected: Inspected, lease: Lease, keysMax: number): Le
 function reportContender(inspected: Inspected, version: number, budget: Budget): ContenderReport {
   const { rows, leases } = inspected.machine;
   budget.spend(CONTENDER_UNITS);
-  const { key, value, createRevision, lease, compressed } = rows.plain(rows.stored(version, budget), budget);
+  const { key, value, createRevision, lease, compressed, contentType } = rows.plain(
+    rows.stored(version, budget),
+    budget,
+  );
   if (compressed) throw new ConcordError("CONCORD_STORAGE_DAMAGED", "The value of a contender cannot be decompressed");
   return {
     key: Uint8Array.from(key),
     createRevision,
     valueStart: startOf(value),
     valueBytes: value.length,
+    holder: holderOf(contentType),
     origin: inspected.provenance.origins.of(createRevision),
     lease: reportLease(inspected, leases.get(lease) as Lease),
   };

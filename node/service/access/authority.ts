@@ -191,10 +191,11 @@ export class Authority {
     const refusal = refusalWithoutUsers(principal, accesses);
     if (refusal !== undefined) return { ...ALLOWED, refusal, missing: accesses[0] };
     if (state === undefined || (state.access.mode === "off" && principal.token === undefined)) return ALLOWED;
-    const { actor, user, missing } = this.#judgeByUsers(state, principal, accesses);
+    const { actor, user, rights, missing } = this.#judgeByUsers(state, principal, accesses);
     if (state.access.mode === "observe" && missing !== undefined) {
       const name = user?.name ?? (principal.kind === "client" ? principal.name : "");
-      this.observations.wouldDeny(name, principal.address ?? "", missing.type);
+      const all = accesses.filter((each) => rights === undefined || !state.permits(rights, each));
+      this.observations.wouldDeny(name, principal, missing.type, all);
     }
     return { actor, user, refusal: undefined };
   }

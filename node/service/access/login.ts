@@ -34,7 +34,7 @@ export class LoginService {
   }
 
   async #login(principal: Principal, name: string, password: string, options?: RequestOptions): Promise<Login> {
-    const { address = "", place } = principal;
+    const { place } = principal;
     const withToken = { ...principal, token: password, sinceMs: undefined };
     const authority = this.#authority;
     const isCurrent = await this.#catchUp();
@@ -53,7 +53,7 @@ export class LoginService {
     // A name that is no user's may be a password that was typed into the wrong field.
     const user = authority.access.get("user", name);
     if (mode === "observe") {
-      observations.wouldDeny(user?.name ?? "", address, "login");
+      observations.wouldDeny(user?.name ?? "", principal, "login");
       throw new ConcordError("CONCORD_AUTH_NOT_ENABLED");
     }
     if (!isCurrent) throw new ConcordError("CONCORD_NO_LEADER");

@@ -46,7 +46,12 @@ export function keysDeletedAt(machine: Machine, revision: number, form: KeyForm)
   const { changes } = machine;
   const start = changes.positionOf(revision);
   const units = Math.min(changes.positionOf(revision + 1) - start, KEYS_MAX);
-  const { events } = changes.read(ALL_KEYS, start, { previous: false, units, bytes: LOOKUP_BYTES_MAX, valueBytesMax: 0 });
+  const { events } = changes.read(ALL_KEYS, start, {
+    previous: false,
+    units,
+    bytes: LOOKUP_BYTES_MAX,
+    valueBytesMax: 0,
+  });
   return events
     .filter(({ type, row }) => type === "delete" && row.modRevision === revision)
     .slice(0, KEYS_MAX)

@@ -256,8 +256,10 @@ test("11. signing in with a password and with a token, in two tabs and two clust
   await sees(elsewhere.getByRole("main"), /Auth is off[^]*auth enable[^]*Member \S+ records nothing now/);
   await other.admin.access.putUser("root", { roles: ["root"], password: PASSWORD });
   await other.admin.access.setAuth({ mode: "observe" });
+  await fetch(`${other.url}/api/v1/kv/orders/17`, { headers: { "user-agent": "billing/2" } });
   await elsewhere.reload();
-  await sees(elsewhere.getByRole("table", { name: "Observations" }), "without credentials");
+  const observations = elsewhere.getByRole("table", { name: "Observations" });
+  await sees(observations, /without credentials[^]*billing\/2\s+read[^]*orders\/17/);
   await other.admin.access.setAuth({ mode: "on" });
   await elsewhere.reload();
   await signIn(elsewhere, "root", PASSWORD);

@@ -16,7 +16,7 @@ test("10. a lock shows its holder, its queue and why it is held; after a revoke 
   const patience = { timeoutMs: WAIT_MS, connectTimeoutMs: WAIT_MS };
   await using report = await connect({ endpoints: [cluster.members.urls[1]!], credentials, ...patience });
   const lease = await report.lease(3600);
-  await report.lock("jobs/nightly", { lease });
+  await report.lock("jobs/nightly", { lease, holder: "nightly run" });
   await report.put("jobs/progress", "half", { lease: lease.id });
   await cluster.client.lock("secret", { ttlSeconds: 3600 });
   await cluster.client.campaign("search/leader", "search-4", { ttlSeconds: 3600 });
@@ -36,7 +36,7 @@ test("10. a lock shows its holder, its queue and why it is held; after a revoke 
 
   await table.getByRole("link", { name: "jobs/nightly" }).click();
   const next = cluster.client.lock("jobs/nightly", { waitMs: Infinity, ttlSeconds: 3600 });
-  await sees(queue, /report has held it since[^]*root has waited since/);
+  await sees(queue, /report \(nightly run\) has held it since[^]*root \(.*, pid \d+ on .*\) has waited since/);
   await sees(table, /Why is it still held\?.* the next in line gets the lock in \d+ /);
   await sees(table, /granted or renewed .* by report through member b\./);
 
@@ -47,7 +47,7 @@ test("10. a lock shows its holder, its queue and why it is held; after a revoke 
   await dialog.getByLabel("to confirm").fill("jobs/nightly");
   await dialog.getByRole("button", { name: "Revoke lease" }).click();
   const { lease: nextLease } = await next;
-  await sees(queue, /^1\s+root has held it since/);
+  await sees(queue, /^1\s+root \(.*\) has held it since/);
   expect(await cluster.client.read("jobs/progress")).toBeUndefined();
 
   await queue.getByRole("link", { name: leaseText(nextLease.id) }).click();

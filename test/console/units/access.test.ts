@@ -1,7 +1,13 @@
 import { describe, expect, it } from "vitest";
 import { permittedKeys } from "../../../node/client/permitted-keys.ts";
 import { rangeOf } from "../../../node/console/cluster/rights.ts";
-import { combined, isComplete, type Line, NEW_SEARCH, searchOn } from "../../../node/console/pages/access/audit-search.ts";
+import {
+  combined,
+  isComplete,
+  type Line,
+  NEW_SEARCH,
+  searchOn,
+} from "../../../node/console/pages/access/audit-search.ts";
 import * as permissions from "../../../node/console/pages/access/permissions.ts";
 import type { Permission } from "../../../node/contract/access.ts";
 import type { AuditPage } from "../../../node/contract/audit.ts";

@@ -1,3 +1,4 @@
+import { permittedKeys } from "../../../client/permitted-keys.ts";
 import { AuthRequest, AuthStatus, CanAnswer, ObservationsAnswer } from "../../../contract/access.ts";
 import { ConcordError } from "../../../contract/errors.ts";
 import {
@@ -45,7 +46,7 @@ const set = endpoint({
   id: "setAuth",
   method: "PUT",
   path: "/admin/v1/auth",
-  summary: "Turns auth on or off, or observes what it would refuse; requires the role root",
+  summary: "Turns auth on or off, or starts dry-run mode; requires the role root",
   body: jsonBody(AuthRequest),
   answers: [json("The mode", AuthStatus)],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ROOT_USER_MISSING", "CONCORD_ROOT_ROLE_MISSING", "CONCORD_ROOT_REQUIRED"],
@@ -69,12 +70,17 @@ const observations = endpoint({
   id: "listObservations",
   method: "GET",
   path: "/admin/v1/auth/observations",
-  summary: "Lists what this member would have refused while auth was observed, the most recent first",
+  summary: "Lists the requests that this member would have rejected in dry-run mode, the most recent first",
   description: "Each member remembers its own requests, until it restarts.",
   answers: [json("The observations", ObservationsAnswer)],
   async handle(exchange) {
     const seen = await exchange.services.access.observations(exchange.principal());
-    exchange.send({ observations: seen.map(({ lastMs, ...kind }) => ({ ...kind, lastAt: timeText(lastMs) })) });
+    const shown = seen.map(({ lastMs, permissions, ...kind }) => ({
+      ...kind,
+      permissions: permissions.map((each) => ({ verbs: [...each.verbs], ...permittedKeys(each) })),
+      lastAt: timeText(lastMs),
+    }));
+    exchange.send({ observations: shown });
   },
 });
 

@@ -23,7 +23,16 @@ import { counted } from "../../text/numbers.ts";
 import { shellWord } from "../../text/shell.ts";
 import { AuditFilters, FILTERS, timeParameter } from "./audit-filters.tsx";
 import { Denial, type KnownKey, Subjects } from "./audit-line.tsx";
-import { combined, type Filter, isComplete, type Line, NEW_SEARCH, newestFirst, type Search, searchOn } from "./audit-search.ts";
+import {
+  combined,
+  type Filter,
+  isComplete,
+  type Line,
+  NEW_SEARCH,
+  newestFirst,
+  type Search,
+  searchOn,
+} from "./audit-search.ts";
 import { Name } from "./grants.tsx";
 import { linkTo, TYPING_MS } from "./objects.ts";
 
@@ -212,8 +221,8 @@ function Log({ onRefresh }: { onRefresh: () => void }): VNode {
                 )}
               </div>
               <p class="quiet small">
-                Writes are recorded only with <code>--audit=writes</code>. Without it, the History tab of a key shows who
-                changed it since the last compaction. To search from a terminal:
+                Writes are recorded only with <code>--audit=writes</code>. Without it, the History tab of a key shows
+                who changed it since the last compaction. To search from a terminal:
               </p>
               <Command text={concord("audit query --since 1h")} />
             </footer>

@@ -12,17 +12,30 @@ import { Loading } from "../../shared/loading.tsx";
 import { Ago } from "../../shared/time.tsx";
 import { visible } from "../../text/bytes.ts";
 import { whole } from "../../text/numbers.ts";
-import { Name } from "./grants.tsx";
+import { GrantList, Name } from "./grants.tsx";
+import { grantsOf } from "./permissions.ts";
 
 const OBSERVATIONS_MS = 5000;
 
 const COLUMNS: readonly Column<Observation>[] = [
   { name: "User", cell: ({ user }) => (user === "" ? "without credentials" : <Name kind="user" name={user} />) },
   { name: "From", cell: ({ address }) => visible(address) },
-  { name: "Would be refused", cell: ({ operation }) => visible(operation) },
+  { name: "Client", cell: ({ client = "" }) => visible(client) },
+  { name: "Would be rejected", cell: (observation) => <Rejected observation={observation} /> },
   { name: "Requests", kind: "number", cell: ({ count }) => whole(count) },
   { name: "Last", cell: ({ lastAt }) => <Ago ms={Date.parse(lastAt)} /> },
 ];
+
+function Rejected({ observation }: { observation: Observation }): VNode {
+  const { operation, permissions = [], morePermissions = false } = observation;
+  if (permissions.length === 0) return <>{visible(operation)}</>;
+  return (
+    <>
+      <GrantList grants={grantsOf({ permissions })} />
+      {morePermissions && <span class="quiet">and more</span>}
+    </>
+  );
+}
 
 function switchTo(mode: "Observe" | "On", verb: string): VNode {
   const patch = `--type=merge --patch='{"spec":{"access":{"mode":"${mode}"}}}'`;
@@ -34,13 +47,15 @@ export function AuthMode({ mode }: { mode: "off" | "observe" }): VNode {
   const isOff = mode === "off";
   return (
     <Panel
-      title={isOff ? "Auth is off" : "Auth is only observed"}
+      title={isOff ? "Auth is off" : "Auth is in dry-run mode"}
       detail="Everybody who can connect may read and write all keys"
     >
       <div class="stack tight pad">
-        {isOff && <p>Create root and a user for each application. Then let the members note what they would refuse:</p>}
+        {isOff && (
+          <p>Create root and a user for each application. Then let the members record what they would reject:</p>
+        )}
         {isOff && switchTo("Observe", "observe")}
-        <p>When no member notes anything new, turn auth on:</p>
+        <p>When no member records anything new, turn auth on:</p>
         {switchTo("On", "enable")}
         {!may("access") && (
           <p class="quiet">
@@ -55,24 +70,28 @@ export function AuthMode({ mode }: { mode: "off" | "observe" }): VNode {
 
 function Observations(): VNode {
   const loaded = useLoad(
-    (signal) => call<{ observations: Observation[] }>("GET", "admin/v1/auth/observations", { signal }),
+    async (signal) => {
+      const all = await call<{ observations: Observation[] }>("GET", "admin/v1/auth/observations", { signal });
+      return all.observations.filter(({ administrative }) => administrative !== true);
+    },
     [],
     OBSERVATIONS_MS,
   );
   return (
     <Loading loaded={loaded} what="the observations">
-      {({ observations }) => (
+      {(observations) => (
         <div class="access-observations">
           <p class="quiet small">
-            Since it started, member {visible(status.value?.memberName ?? "")} would have refused{" "}
-            {observations.length === 0 ? "nothing" : "these"}. Each member has its own list.
+            Since it started, member {visible(status.value?.memberName ?? "")} would have rejected{" "}
+            {observations.length === 0 ? "nothing" : "these"}. Each member has its own list. Administration with the
+            console or the concord command is not listed, and will need a login too.
           </p>
           {observations.length > 0 && (
             <Table
               label="Observations"
               columns={COLUMNS}
               rows={observations}
-              idOf={({ user, address, operation }) => JSON.stringify([user, address, operation])}
+              idOf={({ user, address, client, operation }) => JSON.stringify([user, address, client, operation])}
             />
           )}
         </div>

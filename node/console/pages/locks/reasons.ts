@@ -18,10 +18,11 @@ export function standingOf(lease: LeaseState, hasLeader: boolean, joinedMs?: num
 
 export const timeLeft = (lease: LeaseState): string => duration(1000 * lease.ttlSeconds);
 
-/** Without auth there are no users, and an address is all that tells two contenders apart. */
-export function whoIs({ joined, lease }: Contender): string {
-  if (joined.administrator === true) return "an administrator";
-  return visible(joined.user ?? lease.renewer?.user ?? lease.renewer?.address ?? `lease ${lease.id}`);
+/** A client chooses its own label, so the authenticated user is shown too. Without either, the address is used. */
+export function whoIs({ holder, joined, lease }: Contender): string {
+  const user = joined.administrator === true ? "an administrator" : (joined.user ?? lease.renewer?.user);
+  if (user !== undefined && holder !== undefined) return visible(`${user} (${holder})`);
+  return visible(user ?? holder ?? lease.renewer?.address ?? `lease ${lease.id}`);
 }
 
 /** `by report from 10.2.14.8 through member b` */
