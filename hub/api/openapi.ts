@@ -1,4 +1,5 @@
 import type { TSchema } from "typebox";
+import { withIntegerFormat } from "../../node/api/http/integer-format.ts";
 import { VERSION } from "../../node/package.ts";
 import { NAMED_SCHEMAS } from "./named-schemas.ts";
 import { Problem } from "./problem.ts";
@@ -87,7 +88,7 @@ const NAMES = new Map(NAMED_SCHEMAS.map(([name, schema]) => [JSON.stringify(sche
 function withReferences(value: unknown, schemas: Record<string, unknown>): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map((item) => withReferences(item, schemas));
-  const copy = (): object => mapValues({ ...value }, (part) => withReferences(part, schemas));
+  const copy = (): object => mapValues({ ...withIntegerFormat(value) }, (part) => withReferences(part, schemas));
   const name = NAMES.get(JSON.stringify(value));
   if (name === undefined) return copy();
   schemas[name] ??= copy();

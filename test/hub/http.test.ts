@@ -59,7 +59,7 @@ async function fileOf(person: string, bytes: number) {
 test("the OpenAPI document is valid, and every route responds as it says", async () => {
   const document = (await (await fetch(`${hub.url}/openapi.json`)).json()) as Record<string, unknown>;
   expect(await new Validator().validate(structuredClone(document))).toEqual({ valid: true });
-  const ajv = new Ajv2020({ strict: false, formats: { binary: true } }).addSchema(document, "api");
+  const ajv = new Ajv2020({ strict: false, formats: { binary: true, int64: true } }).addSchema(document, "api");
   const called = new Set<string>();
   const call = async (id: string, names: Record<string, string> = {}, request: TestRequest = {}, query = "") => {
     const { method, path } = ROUTES.find((route) => route.id === id)!;

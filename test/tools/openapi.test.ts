@@ -90,6 +90,12 @@ describe.each([
     expect(parts.filter((part) => "type" in part && "default" in part)).toEqual([]);
   });
 
+  test("an integer that can exceed 32 bits is an int64, which Java and C# clients would not assume", () => {
+    const integers = (parts as Record<string, unknown>[]).filter(({ type }) => [type].flat().includes("integer"));
+    expect(integers.length).toBeGreaterThan(20);
+    expect(integers.filter(({ format, maximum }) => format !== "int64" && !(Number(maximum) < 2 ** 31))).toEqual([]);
+  });
+
   test("every error has the one type Problem", () => {
     const schemas = schemasOf("application/problem+json").map((schema) => JSON.stringify(schema));
     expect([...new Set(schemas)]).toEqual(['{"$ref":"#/components/schemas/Problem"}']);

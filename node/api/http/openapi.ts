@@ -17,6 +17,7 @@ import {
   PROBLEMS_OF_CREDENTIALS,
   REQUEST_HEADERS,
 } from "./endpoint.ts";
+import { withIntegerFormat } from "./integer-format.ts";
 import { Problem } from "./problem.ts";
 
 type Json = Readonly<Record<string, unknown>>;
@@ -164,7 +165,7 @@ function problemResponses(
 }
 
 function headerObject({ description, schema }: HeaderDescription): Json {
-  return { description, schema };
+  return { description, schema: withIntegerFormat(schema) };
 }
 
 /** What has a name, collected as it is referred to. */
@@ -245,7 +246,7 @@ class Components {
 
   #parts(schema: Json): Json {
     // Here a name is where a schema stands, so it needs none of its own.
-    const parts = Object.entries(withDescribedDefault(schema)).filter(([key]) => key !== "$id");
+    const parts = Object.entries(withIntegerFormat(withDescribedDefault(schema))).filter(([key]) => key !== "$id");
     return Object.fromEntries(parts.map(([key, part]) => [key, this.#refer(part)]));
   }
 }
