@@ -77,7 +77,7 @@ export function readEtcd(tree: Tree, locate: Locate): Input {
   const dump = new Fields(tree, locate, ["header", "kvs", "more", "count"]);
   const rows = dump.list("kvs").map((item) => new Fields(item, locate, ETCD_FIELDS));
   if (dump.flag("more") || (rows.length === 0 && (dump.text("count") ?? "0") !== "0")) throw dump.error(INCOMPLETE);
-  // etcdctl omits empty values, so only a dump without any value can be told from a complete one.
+  // etcdctl omits empty values, so a dump without any value is the only sign of --keys-only.
   if (rows.length > 0 && rows.every((row) => row.get("value") === undefined))
     throw dump.error(`${KEYS_ONLY}, or add "value": "" to one key if all values are empty`);
   return readRows(rows, locate);
@@ -90,7 +90,7 @@ export function readListing(tree: Tree, locate: Locate): Input {
   const items = listing.get("items") === undefined ? [tree] : listing.list("items");
   const rows = items.map((item) => new Fields(item, locate));
   for (const row of rows)
-    if ((row.get("value") ?? row.get("valueText")) === undefined || row.get("valueBytes") !== undefined)
+    if (!hasValue(row) || row.get("valueBytes") !== undefined)
       throw row.error("the value is missing or truncated. Dump the keys with concord export");
   return readRows(rows, locate);
 }
@@ -101,11 +101,13 @@ export function readPuts(tree: Tree, locate: Locate): Input {
   const puts = txn.list("success").map((item) => new Fields(item, locate).get("put"));
   if (txn.list("compare").length + txn.list("failure").length > 0 || !puts.every((put) => put !== undefined))
     throw txn.error("this transaction does more than put keys. Run it with concord txn");
-  return readRows(
-    puts.map((put) => new Fields(put, locate, PUT_FIELDS)),
-    locate,
-  );
+  const rows = puts.map((put) => new Fields(put, locate, PUT_FIELDS));
+  for (const row of rows)
+    if (!hasValue(row)) throw row.error('the value is missing. For an empty one, add "valueText": ""');
+  return readRows(rows, locate);
 }
+
+const hasValue = (row: Fields): boolean => (row.text("value") ?? row.text("valueText")) !== undefined;
 
 function readRows(rows: readonly Fields[], locate: Locate): Input {
   const entries: InputEntry[] = [];

@@ -21,6 +21,9 @@ import { headerOf, MARKER, readHeader } from "./export-file.ts";
 import { Fields, treeOfJson } from "./tree.ts";
 
 const NOTE = "# concord:";
+const NOTE_START = /#\s*concord:\s*(?=\{)/;
+/** A note is an object without nesting. Another comment may follow it. */
+const NOTE_OBJECT = /^\{(?:"(?:[^"\\]|\\.)*"|[^"}])*\}(?=\s*#)/;
 const SHELL_NAME = /^[A-Za-z_]\w*$/;
 const BLANK_OR_COMMENT = /[ \t]*(#[^\n]*)?(?:\n|$)/y;
 const NAME_AND_EQUALS = /[ \t]*(?:export[ \t]+)?([\p{L}\p{N}_./-]+)[ \t]*=/uy;
@@ -124,8 +127,10 @@ function ambiguityOf(written: string, isQuoted: boolean, hasComment: boolean): s
 }
 
 function noteOf(comment: string | undefined, at: number, locate: Locate, known: string[]): Fields | undefined {
-  if (comment?.startsWith(`${NOTE} {`) !== true) return undefined;
-  const [json, here] = [comment.slice(NOTE.length), (): string => locate(at)];
+  const start = NOTE_START.exec(comment ?? "");
+  if (start === null) return undefined;
+  const rest = start.input.slice(start.index + start[0].length);
+  const [json, here] = [NOTE_OBJECT.exec(rest)?.[0] ?? rest, (): string => locate(at)];
   try {
     JSON.parse(json);
   } catch {

@@ -32,7 +32,7 @@ export function headerOf(prefix: Uint8Array): { readonly [MARKER]: number; reado
 /** Checks the version, and returns the prefix. */
 export function readHeader(header: Fields, locate: Locate): Uint8Array {
   const version = header.text(MARKER) ?? "";
-  if (version !== String(VERSION))
+  if (Number(version) !== VERSION)
     throw header.error(`its format is version ${quote(version)}, and this Concord reads ${VERSION}. Upgrade Concord`);
   return parseKey(header.text("prefix") ?? "", header.at, locate);
 }

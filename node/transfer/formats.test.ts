@@ -90,6 +90,18 @@ describe("an export", () => {
     expect(parseEnv(write("env", entriesOf(values)))).toEqual(values);
   });
 
+  test("in .env keeps its notes when comments are added around them", () => {
+    const odd = { "p/a} #": "\0", "p/b": "1" };
+    const text = write("env", entriesOf(odd), "p/");
+    expect(read(text.replaceAll("\n", " # checked\n"))).toEqual(odd);
+    expect(read(text.replaceAll("# concord: ", "# checked #concord:"), ".env")).toEqual(odd);
+  });
+
+  test("in YAML keeps no-break spaces", () => {
+    const odd = { "\u00a0a": "\u00a0b", c: "d:\u00a0e" };
+    expect(read(write("yaml", entriesOf(odd)))).toEqual(odd);
+  });
+
   test("keeps a value with a repeated name or deep nesting as text", () => {
     const odd = { a: '{"x":1,"x":2}', b: "[".repeat(200) + "]".repeat(200) };
     expect(read(write("json", entriesOf(odd)))).toEqual(odd);
@@ -172,11 +184,15 @@ test.each([
   ["a.json", '{"items": [{"key": "YQ=="}], "revision": 1}', "value is missing"],
   ["a.json", '{"items": [{"key": "YQ==", "value": "MQ==", "valueText": "2"}], "revision": 1}', "differ"],
   ["a.json", '{"success": [{"put": {"keyText": "a"}}, {"delete": {}}]}', "concord txn"],
+  ["a.json", '{"success": [\n{"put": {"keyText": "a", "valueText": null}}]}', "line 2: the value is missing"],
   ["a.yaml", "a: 1\nb: 2\na: 3\n", 'line 3: "a" is already defined'],
   ["a.yaml", "a: 1\n\tb: 2\n", "line 2.*not YAML"],
   ["a.yaml", "a: 1\n---\nb: 2\n", "line 3: a second document"],
   ["a.yaml", "a: 1\ncolor: #fff\n", "line 2: # begins a comment"],
   ["a.yaml", "a: 1\nb: !secret x\n", "line 2: the tag"],
+  ["a.yaml", "db:\n  host:\u00a0x\n", "line 2: it has a no-break space"],
+  ["a.yaml", "db:\n  host:\u00a0x\n  port: 1\n", "line 2: it has a no-break space"],
+  ["a.yaml", "db:\n\u00a0\u00a0host: x\n", "line 2: it has a no-break space"],
   ["a.yaml", "a: {{ x }}\n", "Quote a value"],
   ["a.yaml", "a: &a [*a]\n", "not defined"],
   ["a.yaml", "# nothing\n", "no keys"],

@@ -110,7 +110,8 @@ function stoppedError(cause: ConcordError, steps: readonly Step[], progress: Pro
   const last = steps[written - 1];
   if (last === undefined && cause.outcome === "failed")
     return new ConcordError(cause.code, `${cause.message}. Nothing was written`, { cause });
-  const upTo = last === undefined ? "" : `, up to ${quote(last.key)}, in revisions ${revisions?.join(" to ") ?? ""}`;
+  const upTo =
+    last === undefined ? "" : `, up to ${quote(last.key)}, at revision ${[...new Set(revisions)].join(" to ")}`;
   const unknown = cause.outcome === "unknown" ? `, and possibly the next ${sent}` : "";
   const message = `${written} of ${steps.length} changes were written${upTo}${unknown}. Repeat the import to finish it`;
   return new ConcordError("CONCORD_OUTCOME_UNKNOWN", `${cause.message}. ${message}`, { cause });

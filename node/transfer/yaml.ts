@@ -21,6 +21,9 @@ import { addMember, DEPTH_MAX, depthError, type Mapping, type Member, type Scala
 const DUMP_OPTIONS = { schema: DUMP_SCHEMA.withTags(realMapTag), lineWidth: -1 };
 const JSON_LITERAL = /^(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;
 const YAML_NULL = /^(?:~|Null|NULL|)$/;
+/** Text that was copied from a web page has no-break spaces, which YAML reads as part of a name or a value. */
+const NO_BREAK_SPACE = /^[ \t]*(?:[\w./-]+:)?\u00a0/m;
+const NO_BREAK_REASON = "it has a no-break space (U+00A0). Replace it with a space, or quote the text";
 /** Aliases may add this many characters to a document, or ten times its length if that is more. */
 const ALIAS_CHARACTERS_MAX = 16 * 1024 * 1024;
 /** Each node counts as this many characters besides its text, so that empty ones are bounded too. */
@@ -48,7 +51,10 @@ export function parseYamlFile(text: string, locate: Locate): Tree {
     return new TreeBuilder(text, locate).build();
   } catch (error) {
     if (!(error instanceof YAMLException)) throw error;
-    throw inputError(locate(error.mark?.position ?? 0), `it is not YAML (${error.reason}). Correct that line`);
+    const at = error.mark?.position ?? 0;
+    const noBreakAt = text.search(NO_BREAK_SPACE);
+    if (noBreakAt >= 0 && noBreakAt <= at) throw inputError(locate(noBreakAt), NO_BREAK_REASON);
+    throw inputError(locate(at), `it is not YAML (${error.reason}). Correct that line`);
   }
 }
 
@@ -116,6 +122,7 @@ class TreeBuilder {
     const text = getScalarValue(this.#text, event);
     this.#characters += text.length;
     const isPlain = event.style === SCALAR_STYLE.PLAIN && event.tagStart < 0;
+    if (isPlain && NO_BREAK_SPACE.test(text)) throw this.#error(NO_BREAK_REASON, this.#at);
     const literal = JSON_LITERAL.test(text) ? text : YAML_NULL.test(text) ? "null" : undefined;
     return { kind: "scalar", at: this.#at, text, json: (isPlain ? literal : undefined) ?? JSON.stringify(text) };
   }

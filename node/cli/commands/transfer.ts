@@ -41,7 +41,7 @@ export function registerTransfer(program: Command, io: StreamingIo): void {
     new Option("--format <format>", description).choices(choices);
 
   addConfirmOptions(addClientOptions(program.command("import <path>"), io))
-    .description("write the keys of a folder, or of a JSON, YAML, .env, Consul or etcdctl file; - is standard input")
+    .description("write the keys of a folder, or of a JSON, YAML, .env, Consul or etcd file; - is standard input")
     .option("--prefix <prefix>", "put the keys under this prefix; it replaces the prefix of a Concord export")
     .option("--strip-prefix <prefix>", "first remove this prefix from every key")
     .option("--prune", "delete the keys under --prefix that are not in the input")
