@@ -35,10 +35,11 @@ export function pathsOf(points: readonly Point[], { fromMs, toMs, top, gapMs }: 
 /** Draws a bar for the `widthMs` before each point. A small gap keeps neighbouring bars apart. */
 export function barsOf(points: readonly Point[], { fromMs, toMs, top }: Scale, widthMs: number): string {
   const x = (ms: number): string => ((100 * Math.max(0, ms - fromMs)) / (toMs - fromMs)).toFixed(2);
-  const bars = points.map(([atMs, value]) =>
-    value === undefined || atMs <= fromMs || atMs > toMs
-      ? ""
-      : `M${x(atMs - 0.8 * widthMs)} 100V${(100 - (100 * value) / top).toFixed(1)}H${x(atMs)}V100Z`,
-  );
+  const bars = points.map(([atMs, value], at) => {
+    if (value === undefined || atMs <= fromMs || atMs > toMs) return "";
+    // The newest point follows its neighbour by less than a full step.
+    const ownMs = Math.min(widthMs, Math.max(0, atMs - (points[at - 1]?.[0] ?? -Infinity)));
+    return `M${x(atMs - 0.8 * ownMs)} 100V${(100 - (100 * value) / top).toFixed(1)}H${x(atMs)}V100Z`;
+  });
   return bars.join("");
 }

@@ -160,10 +160,10 @@ test("a chart has gaps where nothing was measured, and a dot for a single point"
   );
 });
 
-test("a bar chart has a bar for each step with a value", () => {
-  const points = [[0, 9], [10, 5], [20, undefined], [100, 10]] as const; // prettier-ignore
+test("a bar chart has a bar for each step with a value, and no two overlap", () => {
+  const points = [[0, 9], [10, 5], [20, undefined], [95, 10], [100, 5]] as const; // prettier-ignore
   expect(barsOf(points, { fromMs: 0, toMs: 100, top: 10, gapMs: 15 }, 10)).toBe(
-    "M2.00 100V50.0H10.00V100ZM92.00 100V0.0H100.00V100Z",
+    "M2.00 100V50.0H10.00V100ZM87.00 100V0.0H95.00V100ZM96.00 100V50.0H100.00V100Z",
   );
 });
 

@@ -63,7 +63,7 @@ export function DeleteFolder(props: { prefix: Uint8Array; shown: Folder; onClose
         <div class="stack tight">
           <p class="quiet">
             To get them back, choose Undo afterwards, or run this while the history is kept. The command also undoes
-            later changes in the folder. Keys with a lease and TTLs are not restored.
+            later changes in the folder. Keys with a lease stay deleted, and TTLs are not restored.
           </p>
           <Command text={concord(`revert ${shellWord(prefix)} ${shown.revision}`)} />
         </div>

@@ -33,7 +33,7 @@ const LABEL = "The chosen key";
 const TABS = [
   ["", "Value"],
   ["history", "History"],
-  ["use", "Code samples"],
+  ["use", "Code"],
 ] as const;
 const TYPES: Readonly<Record<Format, string | undefined>> = {
   json: "JSON",

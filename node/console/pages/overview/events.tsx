@@ -75,7 +75,8 @@ export function Retention({ status }: { status: ClusterStatus }): VNode | null {
           <>
             <State tone="warn">Automatic compaction is off</State>
             <p class="quiet">
-              History grows until the storage is full. Set <code>--auto-compaction-retention</code> to limit it.
+              History grows until the storage is full. Set{" "}
+              <code class="overview-flag">--auto-compaction-retention</code> to limit it.
             </p>
           </>
         ) : (
