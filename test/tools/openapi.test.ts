@@ -70,6 +70,13 @@ test("failures are problems with codes of the table, each at its status", () => 
   }
 });
 
+test("every response header has a type, without which a client from oapi-codegen cannot parse the response", () => {
+  const { headers } = (document as unknown as { components: { headers: Record<string, { schema: object }> } })
+    .components;
+  expect(Object.keys(headers)).toContain("Concord-Consistency");
+  for (const [name, { schema }] of Object.entries(headers)) expect(schema, name).toHaveProperty("type");
+});
+
 describe.each([
   ["a member", document],
   ["the hub", hubDocument(ROUTES)],

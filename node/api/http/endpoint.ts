@@ -244,7 +244,7 @@ export const ANSWER_HEADERS = {
   },
   "Concord-Consistency": {
     description: "Consistency level at which the read was served",
-    schema: Type.Enum(["strong", "leader", "eventual"]),
+    schema: Type.Enum(["strong", "leader", "eventual"], { type: "string" }),
   },
   "Concord-Term": { description: "Raft term of the member that responded", schema: Type.Integer({ minimum: 0 }) },
   "Concord-Staleness-Ms": {
