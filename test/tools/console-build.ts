@@ -53,6 +53,7 @@ async function buildPages(source: string, outDir: string): Promise<void> {
               { name: "frame", tags: ["$initial"] },
               { name: "overview", test: /pages[\\/]overview/ },
               { name: "shared", minShareCount: 2 },
+              { name: "small-pages", test: /pages[\\/](?!keys|access)/ },
             ],
           },
           chunkFileNames: ({ facadeModuleId }) =>
