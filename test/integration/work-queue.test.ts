@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { connect } from "../../node/client/connect.ts";
 import { Concord, type Job, type JobHandler, op, type Queue, type WorkOptions } from "../../node/index.ts";
@@ -172,6 +172,15 @@ test("closing the store aborts the running job and ends the worker", async () =>
   await queue.add(1);
   const { done } = start(queue, ({ signal }) => Promise.all([once(signal, "abort"), own.close()]), { concurrency: 2 });
   await expect(done).resolves.toBeUndefined();
+});
+
+test("the completion of a job is retried for as long as its claim lasts", async () => {
+  const queue = newQueue();
+  await queue.add(1);
+  using txn = vi.spyOn(store, "txn");
+  start(queue, () => undefined, { ttlSeconds: 60 });
+  await until(() => queue.count()).toBe(0);
+  expect(txn).toHaveBeenLastCalledWith(expect.anything(), { timeoutMs: 60_000 });
 });
 
 test("wrong options are rejected before any job is taken", async () => {

@@ -162,7 +162,8 @@ function healthText({ summary, findings, members }: Health): string {
 function compactionText(members: readonly MemberHealth[]): string {
   const names = members.filter(({ autoCompaction }) => autoCompaction === false).map(({ name }) => name);
   if (names.length === 0) return "";
-  const next = "Unless a client compacts it, start the members with --auto-compaction-retention=1h";
+  const next =
+    "Unless a client compacts it, start the members with --auto-compaction-retention=1h (CONCORD_AUTO_COMPACTION_RETENTION)";
   return `\nHistory grows until the quota is full: automatic compaction is off at ${listText(names)}\n  Next: ${next}\n`;
 }
 

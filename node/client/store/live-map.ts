@@ -13,7 +13,7 @@ export interface LiveOptions<T = Row> extends WhereOption {
   /** Converts a row to the value in the map. If it throws, the key is left out. @default the row itself */
   readonly decode?: ((row: Row) => T | Promise<T>) | undefined;
   /** Called for each row that is left out. If it throws, the map fails. @default a process warning */
-  readonly onInvalid?: ((error: unknown, row: Row) => void) | undefined;
+  readonly onInvalid?: ((error: Error, row: Row) => void) | undefined;
   /** Called when `status` changes. `error` is set if it is `failed`. */
   readonly onStatus?: ((status: LiveStatus, error: Error | undefined) => void) | undefined;
   /** Removes the prefix from the keys of the map. @default false */
@@ -257,7 +257,7 @@ export class LiveMap<T = Row> implements ReadonlyMap<string, T>, Disposable, Asy
           decoded.set(key, { row, value: await decode(row) });
         } catch (error) {
           decoded.set(key, "invalid");
-          onInvalid(error, row);
+          onInvalid(asError(error), row);
         }
     }
     return decoded;
@@ -327,7 +327,7 @@ export class LiveMap<T = Row> implements ReadonlyMap<string, T>, Disposable, Asy
 
   #fail(thrown: unknown): void {
     if (this.#stop.signal.aborted) return;
-    this.#error = thrown instanceof Error ? thrown : new Error(String(thrown));
+    this.#error = asError(thrown);
     if (this.#options.onStatus === undefined && this.#listeners.size === 0)
       warnOnce(`The live map of "${this.#prefix}" has stopped: ${this.#error.message}. Pass onStatus to handle this`);
     this.#setStatus("failed");
@@ -345,9 +345,13 @@ export class LiveMap<T = Row> implements ReadonlyMap<string, T>, Disposable, Asy
 }
 
 /** Other errors, such as those of `JSON.parse`, quote the value, which may be a secret. */
-function warnOfInvalid(error: unknown, { key }: Row): void {
+function warnOfInvalid(error: Error, { key }: Row): void {
   const reason = ConcordError.is(error) ? error.message : "decode threw an error";
   warnOnce(`A live map leaves out ${JSON.stringify(key)}: ${reason}. Pass onInvalid to handle this`);
+}
+
+function asError(thrown: unknown): Error {
+  return thrown instanceof Error ? thrown : new Error(String(thrown));
 }
 
 function isSameContent(a: Row, b: Row): boolean {

@@ -58,7 +58,7 @@ interface Claim {
   readonly keys: JobKeys;
   readonly attempt: number;
   readonly revision: number;
-  /** Undefined if the key was deleted by hand. */
+  /** Undefined if the key was deleted by another program. */
   readonly value: Row | undefined;
 }
 
@@ -73,6 +73,7 @@ const WORK_OPTIONS: Names<WorkOptions> = {
 const CONCURRENCY_MAX = 1000;
 const RETRY_DELAY_MS_MAX = 60 * 60 * 1000;
 const STORE_RETRY_MS = 500;
+const FINISH_TIMEOUT_MS_MIN = 15_000;
 const ERROR_LENGTH_MAX = 1000;
 
 /** One call of `Queue.work`. */
@@ -222,7 +223,10 @@ export class QueueWorker<T> {
 
   /** This condition fences a stale worker: once its claim has expired, none of its writes to the job succeed. */
   async #ifClaimed({ keys, revision }: Claim, then: readonly Operation[]): Promise<boolean> {
-    return (await this.#store.txn({ if: [when.modRevision(keys.claim, revision)], then })).succeeded;
+    // The claim survives an outage as long as its TTL, and giving up sooner would repeat a job that has succeeded.
+    const timeoutMs = Math.max(1000 * this.#settings.ttlSeconds, FINISH_TIMEOUT_MS_MIN);
+    const txn = { if: [when.modRevision(keys.claim, revision)], then };
+    return (await this.#store.txn(txn, { timeoutMs })).succeeded;
   }
 }
 
