@@ -99,6 +99,9 @@ const TenantLimits = Type.Object({
   keys: limit("Keys under the prefix"),
   bytes: limit("Of these keys, their uncompressed values and their content types, without history"),
   requestsPerSecond: limit("Of all users of the tenant together, at each member"),
+  historyBytes: Type.Optional(
+    limit("Bytes of old versions and deletes, as stored. A request that omits it keeps the current limit"),
+  ),
 });
 
 export const TenantRequest = request({
@@ -110,7 +113,11 @@ export const TenantInfo = Type.Object({
   name: Type.String(),
   prefix: Type.String(),
   limits: TenantLimits,
-  usage: Type.Object({ keys: Type.Integer(), bytes: Type.Integer() }),
+  usage: Type.Object({
+    keys: Type.Integer(),
+    bytes: Type.Integer(),
+    historyBytes: Type.Optional(Type.Integer({ description: "At this member; older releases do not report it" })),
+  }),
   epoch: Epoch,
 });
 export type TenantInfo = Static<typeof TenantInfo>;

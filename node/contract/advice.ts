@@ -38,7 +38,7 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   CONCORD_ROOT_ROLE_MISSING: "grant it: concord user grant-role root root",
   CONCORD_ACCESS_FULL: "remove what nobody needs: concord token revoke, concord user delete, concord role delete",
   CONCORD_TENANT_NOT_FOUND: "see which tenants there are: concord tenant list",
-  CONCORD_TENANT_FULL: "delete keys, or have the limit raised; see what is used: concord tenant get",
+  CONCORD_TENANT_FULL: "see the usage and the limits of the tenant: concord tenant get",
   CONCORD_MEMBERS_TOO_OLD: "upgrade all members, and start those that are missing: concord status",
   CONCORD_MEMBER_LOST_DATA: REPLACE,
   CONCORD_RESTORE_UNFINISHED: "restore again: concord snapshot restore",

@@ -90,5 +90,11 @@ export const IndexInfo = Type.Object({
   bytes: Type.Optional(count("Memory in use, for users who may read its whole prefix")),
 });
 export type IndexInfo = Static<typeof IndexInfo>;
-export const IndexList = Type.Object({ items: Type.Array(IndexInfo), revision: Revision });
+export const IndexList = Type.Object({
+  items: Type.Array(IndexInfo),
+  revision: Revision,
+  tenantPrefixes: Type.Optional(
+    Type.Array(Type.String(), { description: "The prefixes of the tenants in which the caller may read keys" }),
+  ),
+});
 export type IndexList = Static<typeof IndexList>;

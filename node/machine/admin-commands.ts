@@ -23,7 +23,7 @@ export function* administer(
   // Before anything changes: readers and checkpoints see the state between two slices.
   const counted = yield* countTenants(store, newTenants(store.access, putsOf(command)), budget);
   const refused = apply(members, store.access, command, wallTimeMs);
-  if (refused === undefined) for (const [account, usage] of counted) store.access.ledger.open(account, usage);
+  if (refused === undefined) for (const [account, count] of counted) store.access.ledger.open(account, count);
   return refused;
 }
 

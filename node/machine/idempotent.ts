@@ -71,6 +71,13 @@ export function* once(
   return outcome;
 }
 
+/** Whether `once` would find the write in its records now, and so would not apply it again. */
+export function isRecorded({ records, sessions, nowMs }: Store, { key, inSession }: Idempotency): boolean {
+  const nowSeconds = Math.floor(nowMs / MS_PER_SECOND);
+  if (inSession !== undefined) return sessions.knows(key, inSession.sequence, nowSeconds);
+  return records.find(key, nowSeconds) !== undefined;
+}
+
 interface Times {
   readonly nowSeconds: number;
   /** Of what is kept now. */

@@ -99,6 +99,12 @@ export class Rows {
     return { slot, after: versions.isTombstone(version) ? 0 : version };
   }
 
+  /** The name of the tenant whose key was changed at a position of the change log. */
+  tenantAt(position: number): string | undefined {
+    const store = this.#store;
+    return store.access.ledger.tenantOfVersion(store, store.changes.at(position));
+  }
+
   /**
    * A row as it is stored, so its value may be compressed. Its bytes are those of the store: copy what is to be kept
    * beyond the pin.

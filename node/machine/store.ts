@@ -429,6 +429,7 @@ export class Store {
     for (let at = version; at !== 0;) {
       const previous = this.versions.previous(at);
       bytes += PAGE_VERSION_BYTES + this.versions.contentLength(at);
+      if (!this.access.ledger.isEmpty) this.access.ledger.release(this, at);
       this.versions.free(at);
       at = previous;
     }

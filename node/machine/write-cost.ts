@@ -1,11 +1,17 @@
+import { NO_USAGE, plus, type Usage } from "./access/ledger.ts";
+import { growthBy } from "./access/tenant-limits.ts";
 import type { Budget, Sliced } from "./budget.ts";
-import type { Bytes, KeyRange, Operation, PutOperation } from "./commands.ts";
+import type { AddOperation, Bytes, Command, KeyRange, Operation, PutOperation } from "./commands.ts";
 import { plainLength } from "./compressed-value.ts";
 import { countWhile } from "./count-while.ts";
+import { checkAdd } from "./counter.ts";
+import { isRecorded } from "./idempotent.ts";
 import { compareBytes, EMPTY, isOpenEnd, isSingleKey } from "./key-range.ts";
+import type { Idempotency } from "./machine-types.ts";
 import { PinnedTask } from "./pinned-task.ts";
 import { isInKeyOrder, passesAllKeys } from "./range.ts";
 import { replyBytesMax, ROW_BYTES, rowBytes } from "./reply-meter.ts";
+import { VERSION_OVERHEAD_BYTES } from "./sizes.ts";
 import type { Store, View } from "./store.ts";
 import { KeyCursor } from "./tables/tree-node.ts";
 
@@ -39,6 +45,44 @@ export class WriteCosts {
   ofLeaseKeys(id: bigint): WriteCost {
     const count = this.#store.leases.keyCount(id);
     return { visits: SORTED_VISITS * count, replyBytes: ROW_BYTES * count };
+  }
+
+  /** A retry of a write that was applied takes no space. */
+  isRetry(idempotency: Idempotency | undefined): boolean {
+    return idempotency !== undefined && isRecorded(this.#store, idempotency);
+  }
+
+  /** About how many bytes of the quota the puts in all branches of a command take, by the name of their tenant. */
+  bytesByTenant(command: Command): Map<string, number> {
+    const store = this.#store;
+    const bytes = new Map<string, number>();
+    for (const put of putsAndAddsOf(command)) {
+      const tenant = store.access.ledger.accountOf(put.key)?.tenant;
+      if (tenant === undefined) continue;
+      let content = put.type === "put" ? put.value.length : 0;
+      if (put.type === "put" && put.ignoreValue) {
+        const version = store.find(store.committed, put.key);
+        content = version === 0 ? 0 : store.versions.contentLength(version);
+      }
+      bytes.set(tenant, (bytes.get(tenant) ?? 0) + VERSION_OVERHEAD_BYTES + put.key.length + content);
+    }
+    return bytes;
+  }
+
+  /** How much the same puts add to the keys and bytes of their tenants. Deletes are not subtracted. */
+  growthByTenant(command: Command): Map<string, Usage> {
+    const store = this.#store;
+    const growths = new Map<string, Usage>();
+    for (const put of putsAndAddsOf(command)) {
+      const tenant = store.access.ledger.accountOf(put.key)?.tenant;
+      if (tenant === undefined) continue;
+      const keepsValue =
+        put.type === "put"
+          ? put.ignoreValue
+          : checkAdd(store, store.find(store.committed, put.key), put.delta) !== undefined;
+      growths.set(tenant, plus(growths.get(tenant) ?? NO_USAGE, keepsValue ? NO_USAGE : growthBy(store, put)));
+    }
+    return growths;
   }
 
   /** Works on the current state, and stops early once the cost exceeds `max`. */
@@ -83,7 +127,8 @@ class Estimate {
     this.#budget = budget;
     this.#max = max;
     let bytesUpTo = 0;
-    this.#puts = putsOf(operation)
+    this.#puts = putsAndAddsOf(operation)
+      .filter((each) => each.type === "put")
       .sort((a, b) => compareBytes(a.key, b.key))
       .map(({ key, value, compressed }) => {
         bytesUpTo += ROW_BYTES + key.length + (compressed === true ? plainLength(value) : value.length);
@@ -166,9 +211,9 @@ class Estimate {
   }
 }
 
-function putsOf(operation: Operation): PutOperation[] {
-  if (operation.type === "txn") return [...operation.success, ...operation.failure].flatMap(putsOf);
-  return operation.type === "put" ? [operation] : [];
+function putsAndAddsOf(command: Command): (PutOperation | AddOperation)[] {
+  if (command.type === "txn") return [...command.success, ...command.failure].flatMap(putsAndAddsOf);
+  return command.type === "put" || command.type === "add" ? [command] : [];
 }
 
 function sum(a: WriteCost, b: WriteCost): WriteCost {

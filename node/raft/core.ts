@@ -208,6 +208,10 @@ export class RaftCore {
     return this.#state.configuration;
   }
 
+  get lastIndex(): Index {
+    return this.#state.log.lastIndex;
+  }
+
   get commit(): Index {
     return this.#state.log.commit;
   }

@@ -7,7 +7,6 @@ import type {
   DiffRequest,
   FolderReply,
   FolderRequest,
-  IndexStatus,
   Match,
   QueryReply,
   QueryRequest,
@@ -19,6 +18,7 @@ import type { ByteArena } from "../machine/tables/byte-arena.ts";
 import type { NodeHandle } from "../observability/events.ts";
 import type { Eventually } from "./eventually.ts";
 import type { Inspector } from "./inspection/inspector.ts";
+import type { OwnedIndexStatus } from "./queries/indexes.ts";
 import type { NodeActivity } from "./replica/activity.ts";
 import type { ResponseMemory } from "./response-memory.ts";
 
@@ -209,7 +209,7 @@ export type NodeHeader = Pick<
 /** Who may do what, as far as this member has applied the log. */
 export type AccessState = Pick<
   Machine,
-  "access" | "permits" | "version" | "leases" | "get" | "clusterUid" | "retiredIds"
+  "access" | "permits" | "version" | "leases" | "get" | "clusterUid" | "retiredIds" | "costs"
 >;
 
 /** All methods reject with ConcordError only. Values are plain here, whatever their form in the store. */
@@ -246,7 +246,7 @@ export interface NodeApi {
   diff(request: DiffRequest, level: ReadLevel, options?: ReadOptions): Promise<QueryAnswer<DiffReply>>;
   folder(request: FolderRequest, level: ReadLevel, options: FolderOptions): Promise<QueryAnswer<FolderReply>>;
   /** The state at this member of every index that was defined before the call. */
-  indexes(options?: RequestOptions): Promise<readonly IndexStatus[]>;
+  indexes(options?: RequestOptions): Promise<readonly OwnedIndexStatus[]>;
   /**
    * Whether this member started less than a minute ago and still builds indexes. Ask after a `barrier`, when it knows
    * them all: once false it stays false, or a new index would take all members out of service together.

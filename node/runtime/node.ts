@@ -1,5 +1,5 @@
 import { ConcordError } from "../contract/errors.ts";
-import type { DiffReply, DiffRequest, IndexStatus, QueryReply, QueryRequest } from "../contract/wire/query-types.ts";
+import type { DiffReply, DiffRequest, QueryReply, QueryRequest } from "../contract/wire/query-types.ts";
 import type { Command, Member as MemberRow, Outcome, ReadOperation } from "../machine/commands.ts";
 import { isClientWrite } from "../machine/command-kind.ts";
 import { type Lease, Machine, type ReadResult } from "../machine/machine.ts";
@@ -33,6 +33,7 @@ import type {
   WatchRequest,
 } from "./node-api.ts";
 import { requireSpace } from "./no-space.ts";
+import type { OwnedIndexStatus } from "./queries/indexes.ts";
 import type { Queried, Queries, RunOptions } from "./queries/queries.ts";
 import { parseDiff, parseQuery } from "./queries/requests.ts";
 import type { Replica } from "./replica/replica.ts";
@@ -169,7 +170,7 @@ export class ConcordNode implements NodeApi {
     return this.#queried(level, options, (queries) => Promise.resolve(queries.folder(request, options)));
   }
 
-  async indexes(options: RequestOptions = {}): Promise<readonly IndexStatus[]> {
+  async indexes(options: RequestOptions = {}): Promise<readonly OwnedIndexStatus[]> {
     await this.barrier(options);
     return this.#replica().queries.indexes();
   }

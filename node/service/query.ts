@@ -1,4 +1,5 @@
 import { prefixRange } from "../client/store/prefix-range.ts";
+import { INDEX_PREFIX } from "../contract/reserved-keys.ts";
 import type {
   DiffReply,
   DiffRequest,
@@ -8,9 +9,10 @@ import type {
   QueryReply,
   QueryRequest,
 } from "../contract/wire/query-types.ts";
+import { rangeOfTenant } from "../machine/access/tenants.ts";
 import type { KeyRange } from "../machine/commands.ts";
 import type { NodeApi, QueryAnswer, ReadLevel, ReadOptions, RequestOptions } from "../runtime/node-api.ts";
-import { DEFINITIONS, rangeOfPrefix } from "../runtime/queries/index-definitions.ts";
+import { DEFINITIONS, definitionsOf, rangeOfPrefix } from "../runtime/queries/index-definitions.ts";
 import type { Authority } from "./access/authority.ts";
 import type { Principal } from "./principal.ts";
 
@@ -61,19 +63,39 @@ export class QueryService {
     );
   }
 
-  /** It shows the definitions, so it needs `read` on their rows. */
-  indexes(
+  /**
+   * Lists the indexes whose definitions the caller may read, in the folder of the cluster and in those of tenants. A
+   * caller who sees no other folder than that of one tenant gets the names that it gave to `createIndex`.
+   */
+  async indexes(
     principal: Principal,
     options?: RequestOptions,
   ): Promise<{ readonly revision: number; readonly reply: IndexesReply }> {
-    return this.#read(principal, "indexes", DEFINITIONS, async () => {
-      const indexes = (await this.#node.indexes(options)).map((index) =>
-        this.#authority.mayRead(principal, rangeOfPrefix(index.prefix))
-          ? index
-          : { ...index, entries: undefined, bytes: undefined },
-      );
-      return { revision: this.#node.header().revision, reply: { type: "indexes", indexes } };
-    });
+    const authority = this.#authority;
+    const mayRead = (range: KeyRange): boolean => authority.mayRead(principal, range);
+    // The permission to check depends on the caller's tenant, which this member may not know yet.
+    if (authority.mode === "on" && !mayRead(DEFINITIONS)) await authority.confirmations.confirm();
+    const [own] = mayRead(DEFINITIONS) ? [] : authority.tenantsOf(principal);
+    const list = async (): Promise<{ readonly revision: number; readonly reply: IndexesReply }> => {
+      const all = await this.#node.indexes(options);
+      const tenants = authority.tenantsOf(principal);
+      const folders = tenants.filter((each) => mayRead(definitionsOf(each))).map(({ prefix }) => prefix + INDEX_PREFIX);
+      const seesCluster = mayRead(DEFINITIONS);
+      const nameStart = !seesCluster && folders.length === 1 ? folders[0]?.length : 0;
+      const indexes = all
+        .filter(({ tenantPrefix }) =>
+          tenantPrefix === "" ? seesCluster : folders.includes(tenantPrefix + INDEX_PREFIX),
+        )
+        .map(({ tenantPrefix: _, ...index }) => ({
+          ...index,
+          name: index.name.slice(nameStart),
+          ...(mayRead(rangeOfPrefix(index.prefix)) ? {} : { entries: undefined, bytes: undefined }),
+        }));
+      const prefixes = tenants.length === 0 ? {} : { tenantPrefixes: tenants.map(({ prefix }) => prefix) };
+      return { revision: this.#node.header().revision, reply: { type: "indexes", indexes, ...prefixes } };
+    };
+    if (own === undefined) return this.#read(principal, "indexes", DEFINITIONS, list);
+    return this.#read(principal, "indexes", rangeOfTenant(own), list, "browse");
   }
 
   /** For probes, which need no permission. */

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { put } from "../model/machine-fixture.ts";
+import { tenant } from "../model/access/fixture.ts";
+import { named, put } from "../model/machine-fixture.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { Prng } from "../support/prng.ts";
 import { SimClock } from "../support/sim-clock.ts";
@@ -84,3 +85,28 @@ test.runIf(IS_DEEP)(
     expect(history()).toBeLessThan(70);
   },
 );
+
+test("the write that fills a tenant is not rejected when it is retried before it is applied", () => {
+  const { member, write } = started();
+  const { replica } = member;
+  replica.propose({ type: "raiseVersion", version: 2 }, 5_000, () => undefined);
+  write(1);
+  const { epoch } = replica.machine.access;
+  replica.propose({ type: "access", epoch, puts: [tenant("shop", "shop/")], deletes: [] }, 5_000, () => undefined);
+  const large = put("shop/k", "x".repeat(QUOTA_BYTES / 64));
+  while (replica.machine.stats().bytes < (0.9 - 1 / 64) * QUOTA_BYTES) {
+    replica.propose(large, 5_000, () => undefined);
+    write(1);
+  }
+  const results: unknown[] = [];
+  for (const name of [1, 1, 2])
+    replica.propose(large, 5_000, (result) => results.push(result.ok && result.value), { idempotency: named(name) });
+  write(1);
+  expect(results).toHaveLength(3);
+  expect(results).toEqual(
+    expect.arrayContaining([
+      expect.objectContaining({ ok: true, replayed: true }),
+      expect.objectContaining({ ok: false, reason: "tenantFull" }),
+    ]),
+  );
+});

@@ -141,7 +141,12 @@ test("the limits follow the spec, and the status shows the usage", async () => {
   });
   change(tenant("shop"), { limits: { keys: null } });
   await reaches(tenant("shop"), "AsSpecified");
-  expect((await admin.access.tenant("shop")).limits).toEqual({ keys: 0, bytes: 1024, requestsPerSecond: 0 });
+  expect((await admin.access.tenant("shop")).limits).toEqual({
+    keys: 0,
+    bytes: 1024,
+    requestsPerSecond: 0,
+    historyBytes: 0,
+  });
 });
 
 test("a namespace cannot let itself in", async () => {

@@ -76,7 +76,7 @@ afterAll(async () => {
 });
 
 test("a tenant shows the keys that were there before it, and keeps the limits that are not named", async () => {
-  expect(await concord("tenant limit shop --bytes 2048")).toMatch(/shop +shop\/ +1 of 1 +9 \w+ of 2(\.0)? KiB +-/);
+  expect(await concord("tenant limit shop --bytes 2KiB")).toMatch(/shop +shop\/ +1 of 1 +9 \w+ of 2(\.0)? KiB +-/);
   expect(await concord("tenant list")).toMatch(/^NAME.*\nblog.*\nshop.*\n$/);
   expect(await concord("tenant get blog", "blog/bob")).toContain("blog/");
   expect(await accessAs("root").tenant("shop")).toMatchObject({ usage: { keys: 1, bytes: 9 } });
@@ -89,9 +89,50 @@ test.each([
   ["tenant get none", "concord tenant list"],
   ["tenant limit shop", "Expected --keys"],
   ["role grant-capability shop access", '"shop/admin"'],
+  ["tenant limit shop --bytes much", "a size such as"],
   ["put shop/2 new", "concord tenant get"],
+  ["put shop/2 new", 'The tenant "shop" uses 1 of its 1 keys, and the write adds 1'],
+  [`put shop/1 ${"x".repeat(2048)}`, "uses 9 of its 2048 bytes, and the write adds 2045"],
+  ["user add ann --no-password --roles blog,none", 'role name not found: "none"'],
+  ["user get none", 'user name not found: "none"'],
 ])("`concord %s` says what is wrong", async (line, text) => {
   expect(await concord(line, "root", false)).toContain(text);
+});
+
+test("a prefix without a slash is accepted with a warning", async () => {
+  const run = (line: string) =>
+    runCommand(line.split(" "), { endpoints: doors.url, env: { CONCORD_TOKEN: tokens.root } });
+  expect(await run("tenant add search search")).toMatchObject({
+    status: 0,
+    err: expect.stringContaining('"search/"') as string,
+  });
+  await concord("tenant delete search");
+  expect(await run("tenant add search search/")).toMatchObject({ status: 0, err: "" });
+  await concord("tenant delete search");
+});
+
+test("an administrator other than root sets a history limit, which lasts until it is changed or the tenant is deleted", async () => {
+  const root = accessAs("root");
+  await root.putRole("ops", {
+    capabilities: ["access"],
+    permissions: [{ verbs: ["read", "write", "delete"], keyText: "wiki/", prefix: true }],
+  });
+  await root.putUser("ops", { roles: ["ops"] });
+  await using admin = new AdminClient(doors.url, {
+    credentials: { token: (await root.tokens.create({ user: "ops" })).token },
+  });
+  const limitAfter = async (limits = {}) =>
+    (await admin.access.putTenant("wiki", { prefix: "wiki/", limits })).limits.historyBytes;
+  expect([await limitAfter({ historyBytes: 100 }), await limitAfter({ keys: 5 })]).toEqual([100, 100]);
+  expect(await concord("tenant limit wiki --history-bytes 1MiB")).toMatch(/HISTORY\n.* 0 bytes of 1 MiB\n/);
+  const foreign = { prefix: "blog/", limits: { historyBytes: 1 } };
+  await expect(admin.access.putTenant("blog", foreign)).rejects.toThrow(/permissions that you lack/);
+  await expect(accessAs("shop/ann").putTenant("shop", { ...foreign, prefix: "shop/" })).rejects.toThrow(
+    /administrator of the cluster/,
+  );
+  await admin.access.deleteTenant("wiki");
+  expect(await limitAfter()).toBe(0);
+  await root.deleteTenant("wiki");
 });
 
 test("every door refuses a write to a full tenant as a whole", async () => {
@@ -161,6 +202,18 @@ test("the rate of a tenant limits its users and nobody else", async () => {
   const answers = [];
   for (const who of ["blog/bob", "blog/bob", "shop/ann"] as const) answers.push(await rest(who, "GET", "/api/v1/me"));
   expect(answers).toMatchObject([{ status: 200 }, { code: "CONCORD_TOO_MANY_REQUESTS" }, { status: 200 }]);
+});
+
+test("deleting a tenant lists what goes, and prompts on a terminal", async () => {
+  const plan =
+    /user shop\/ann\n {2}role shop\n {2}role shop\/admin\n {2}token \w{12} of shop\/ann\n.*keys stay \(1 under/;
+  expect(await concord("tenant delete shop --dry-run")).toMatch(plan);
+  const options = { endpoints: doors.url, env: { CONCORD_TOKEN: tokens.root }, typed: "n\n" };
+  expect(await runCommand(["tenant", "delete", "shop"], options)).toMatchObject({
+    status: 130,
+    err: expect.stringMatching(plan) as string,
+  });
+  expect(await concord("tenant list")).toContain("shop/");
 });
 
 test("deleting a tenant ends its users and its limits, and leaves its keys", async () => {

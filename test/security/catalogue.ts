@@ -174,7 +174,8 @@ export const CASES: Catalogue = {
     83: {
       what: "Too many or odd indexes",
       differs: "A definition is a row, so one too many is stored, and listed as invalid.",
-      weakness: "Whoever may write definitions can use up the places and the memory of all indexes. Queries then scan.",
+      weakness:
+        "A user who may write the cluster's definitions can use up its indexes and their memory, and 16 tenants those of all tenants. Queries then scan.",
     },
     84: {
       what: "Keys that collide in a hash table, or look like numbers",

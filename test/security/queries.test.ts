@@ -96,7 +96,7 @@ describe("a user who may read one prefix", () => {
     const page = await ask(USER, line);
     expect(page).toMatchObject({ items: [{ keyText: "k" }], count: 1, unread: 0, explanation: { looked: 1 } });
     expect(page.explanation).not.toHaveProperty("entries");
-    await expect(ask(USER, "GET /indexes")).rejects.toMatchObject(DENIED);
+    expect(await ask(USER, "GET /indexes")).toMatchObject({ items: [] });
     await expect(ask(USER, "PUT /kv/.concord/index/own", { prefix: "", path: "" })).rejects.toMatchObject(DENIED);
   });
 });

@@ -4,7 +4,6 @@ import type {
   DiffRequest,
   FolderReply,
   FolderRequest,
-  IndexStatus,
   QueryReply,
   QueryRequest,
 } from "../../node/contract/wire/query-types.ts";
@@ -31,6 +30,7 @@ import type {
 } from "../../node/runtime/node-api.ts";
 import { Inspector } from "../../node/runtime/inspection/inspector.ts";
 import { Provenance } from "../../node/runtime/inspection/provenance.ts";
+import type { OwnedIndexStatus } from "../../node/runtime/queries/indexes.ts";
 import { Queries } from "../../node/runtime/queries/queries.ts";
 import { parseDiff, parseQuery } from "../../node/runtime/queries/requests.ts";
 import { RunningWatch } from "../../node/runtime/watches/running-watch.ts";
@@ -261,7 +261,7 @@ export class LocalNode implements NodeApi {
     return { ...this.#queries.folder(request, options), freshness: { level, term: 2, stalenessMs: 0 } };
   }
 
-  async indexes(): Promise<readonly IndexStatus[]> {
+  async indexes(): Promise<readonly OwnedIndexStatus[]> {
     await this.barrier();
     return this.#queries.indexes();
   }

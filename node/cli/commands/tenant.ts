@@ -1,10 +1,13 @@
 import type { Command } from "commander";
-import type { TenantInfo } from "../../contract/access.ts";
+import type { AccessClient, ChangeOptions } from "../../client/access-client.ts";
+import type { TenantInfo, TenantRequest } from "../../contract/access.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { sizeText } from "../../contract/health/space.ts";
 import { changeAccess, creating, updating, withAdmin } from "../access.ts";
+import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, wholeNumber } from "../context.ts";
-import { print, table } from "../output.ts";
+import { byteCountOf } from "../flag-units.ts";
+import { print, shownText, table } from "../output.ts";
 
 type Limits = TenantInfo["limits"];
 type LimitOptions = ClientOptions & Partial<Record<keyof Limits, string>>;
@@ -18,8 +21,9 @@ export function registerTenant(program: Command, io: CommandIo): void {
     .action((name: string, prefix: string, options: LimitOptions) => {
       const request = { prefix, limits: limitsOf(options) };
       return changeAccess(io, options, async (access) => {
-        const added = await creating(access.putTenant(name, request, { ifEpoch: 0 }), "CONCORD_TENANT_EXISTS");
+        const added = await creating(putTenant(access, name, request, { ifEpoch: 0 }), "CONCORD_TENANT_EXISTS");
         print(io, options.output, added, () => `OK, added the tenant ${name} and the role ${name}\n`);
+        if (!prefix.endsWith("/")) io.stderr(prefixWarning(name, prefix));
       });
     });
 
@@ -41,24 +45,67 @@ export function registerTenant(program: Command, io: CommandIo): void {
     .description("change some limits of a tenant; the others stay")
     .action((name: string, options: LimitOptions) => limit(io, options, name));
 
-  addClientOptions(tenant.command("delete <name>"), io)
+  addConfirmOptions(addClientOptions(tenant.command("delete <name>"), io))
     .description("delete a tenant with its users, roles and tokens; its keys stay")
-    .action((name: string, options: ClientOptions) =>
+    .action((name: string, options: ClientOptions & ConfirmFlags) =>
       changeAccess(io, options, async (access) => {
+        if (!(await confirm(io, options, () => deletionPlan(access, name)))) return;
         const text = `OK, deleted the tenant ${name} with its users and roles. Its keys stay\n`;
         print(io, options.output, await access.deleteTenant(name), () => text);
       }),
     );
 }
 
+function prefixWarning(name: string, prefix: string): string {
+  const shown = shownText(prefix);
+  return (
+    `Warning: the prefix "${shown}" does not end with a slash, so the tenant also owns keys such as "${shown}2/x". ` +
+    `A prefix cannot be changed. If you meant "${shown}/", run "concord tenant delete ${name}" and add the tenant again\n`
+  );
+}
+
+async function deletionPlan(access: AccessClient, name: string): Promise<Plan> {
+  const { prefix, usage } = await access.tenant(name);
+  const [allUsers, allRoles, allTokens] = await Promise.all([access.users(), access.roles(), access.tokens.list()]);
+  const isOwned = (other: string): boolean => other.startsWith(`${name}/`);
+  const users = allUsers.map((user) => user.name).filter(isOwned);
+  const roles = [name, ...allRoles.map((role) => role.name).filter(isOwned)];
+  const tokens = allTokens.filter(({ user }) => isOwned(user));
+  return {
+    action: `delete the tenant ${name} with its users, roles and tokens`,
+    affected: [
+      ...users.map((user) => `user ${user}`),
+      ...roles.map((role) => `role ${role}`),
+      ...tokens.map(({ id, user }) => `token ${id} of ${user}`),
+    ],
+    undo: `This cannot be undone. Its keys stay (${usage.keys} under "${shownText(prefix)}"), without limits and without its indexes.`,
+    json: { name, users, roles, tokens: tokens.map(({ id }) => id) },
+  };
+}
+
+async function putTenant(
+  access: AccessClient,
+  name: string,
+  request: TenantRequest,
+  options: ChangeOptions,
+): Promise<TenantInfo> {
+  try {
+    return await access.putTenant(name, request, options);
+  } catch (error) {
+    // A member of an older release rejects the field as unknown.
+    if (!ConcordError.is(error) || !error.message.includes("there is no /limits/historyBytes")) throw error;
+    throw new ConcordError("CONCORD_MEMBERS_TOO_OLD", "The member is too old for --history-bytes", { cause: error });
+  }
+}
+
 function limit(io: CommandIo, options: LimitOptions, name: string): Promise<void> {
   const given = limitsOf(options);
   if (Object.keys(given).length === 0)
-    throw new ConcordError("CONCORD_USAGE", "Expected --keys, --bytes or --requests-per-second");
+    throw new ConcordError("CONCORD_USAGE", "Expected --keys, --bytes, --history-bytes or --requests-per-second");
   return changeAccess(io, options, async (access) => {
     const updated = await updating(async () => {
       const { prefix, limits, epoch } = await access.tenant(name);
-      return access.putTenant(name, { prefix, limits: { ...limits, ...given } }, { ifEpoch: epoch });
+      return putTenant(access, name, { prefix, limits: { ...limits, ...given } }, { ifEpoch: epoch });
     });
     print(io, options.output, updated, () => tenantsText([updated]));
   });
@@ -67,14 +114,16 @@ function limit(io: CommandIo, options: LimitOptions, name: string): Promise<void
 function addLimitFlags(command: Command): Command {
   return command
     .option("--keys <number>", "most keys under the prefix; 0: no limit")
-    .option("--bytes <number>", "most bytes of these keys and their values; 0: no limit")
+    .option("--bytes <size>", "most bytes of these keys and their values, such as 1GiB; 0: no limit")
+    .option("--history-bytes <size>", "most bytes of their old versions, which compaction frees; 0: no limit")
     .option("--requests-per-second <number>", "of all its users together, at each member; 0: no limit");
 }
 
-function limitsOf({ keys, bytes, requestsPerSecond: rate }: LimitOptions): Partial<Limits> {
+function limitsOf({ keys, bytes, historyBytes, requestsPerSecond: rate }: LimitOptions): Partial<Limits> {
   return {
     ...(keys === undefined ? {} : { keys: wholeNumber("--keys", keys, 0) }),
-    ...(bytes === undefined ? {} : { bytes: wholeNumber("--bytes", bytes, 0) }),
+    ...(bytes === undefined ? {} : { bytes: byteCountOf("--bytes", bytes) }),
+    ...(historyBytes === undefined ? {} : { historyBytes: byteCountOf("--history-bytes", historyBytes) }),
     ...(rate === undefined ? {} : { requestsPerSecond: wholeNumber("--requests-per-second", rate, 0) }),
   };
 }
@@ -88,6 +137,7 @@ function tenantsText(tenants: readonly TenantInfo[]): string {
     share(usage.keys, limits.keys, String),
     share(usage.bytes, limits.bytes, sizeText),
     limits.requestsPerSecond === 0 ? "-" : String(limits.requestsPerSecond),
+    usage.historyBytes === undefined ? "-" : share(usage.historyBytes, limits.historyBytes ?? 0, sizeText),
   ]);
-  return table([["NAME", "PREFIX", "KEYS", "SIZE", "REQUESTS/S"], ...rows]);
+  return table([["NAME", "PREFIX", "KEYS", "SIZE", "REQUESTS/S", "HISTORY"], ...rows]);
 }

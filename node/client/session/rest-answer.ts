@@ -55,8 +55,9 @@ export function replyOf(request: SessionRequest, body: Body): SessionReply {
     case "folder":
       return folderReply(body as FolderPage);
     case "indexes": {
-      const indexes = (body as IndexList).items.map(({ entries, bytes, ...index }) => ({ ...index, entries, bytes }));
-      return { type: "indexes", indexes };
+      const { items, tenantPrefixes } = body as IndexList;
+      const indexes = items.map(({ entries, bytes, ...index }) => ({ ...index, entries, bytes }));
+      return { type: "indexes", indexes, ...(tenantPrefixes === undefined ? {} : { tenantPrefixes }) };
     }
     case "touch":
       return { type: "touch", touched: true };

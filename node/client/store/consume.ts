@@ -1,5 +1,5 @@
 import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
-import { RESERVED_PREFIX, WATCH_LOCK_PREFIX } from "../../contract/reserved-keys.ts";
+import { isReservedKey, WATCH_LOCK_PREFIX } from "../../contract/reserved-keys.ts";
 import type { WatchRequest } from "../../contract/wire/types.ts";
 import { type BackendWatch, type StoreBackend, wholeRevisions } from "./backend.ts";
 import { type Names, optionsOf, signalOf, wholeNumber } from "./checks.ts";
@@ -8,6 +8,7 @@ import { keyRange, type Selection } from "./operations.ts";
 import { checkWatchName, digestOf, KEEP_SECONDS } from "./position-row.ts";
 import { type Change, changeOf } from "./row.ts";
 import { lockLost, SavedPosition } from "./saved-position.ts";
+import { inOwnFolder } from "./tenant-folder.ts";
 import { type WhereOption, whereText } from "./where.ts";
 
 export interface ConsumeOptions extends WhereOption {
@@ -76,13 +77,18 @@ export async function* consume(
   const lost = new AbortController();
   let lock: Lock | undefined;
   try {
-    lock = await locks.lock(WATCH_LOCK_PREFIX + name, {
-      waitMs: Infinity,
-      ttlSeconds: given.ttlSeconds ?? TTL_SECONDS,
-      signal: wanted,
-    });
+    const lockOptions = { waitMs: Infinity, ttlSeconds: given.ttlSeconds ?? TTL_SECONDS, signal: wanted };
+    const firstKey = new TextDecoder().decode(watched.key);
+    const held = await inOwnFolder(
+      backend,
+      { signal: wanted, timeoutMs: given.timeoutMs },
+      (prefixes) => prefixes.find((prefix) => firstKey.startsWith(prefix)),
+      async (prefix) => ({ prefix, lock: await locks.lock(prefix + WATCH_LOCK_PREFIX + name, lockOptions) }),
+    );
+    lock = held.lock;
+    const position = new SavedPosition(backend, lock, { ...settings, tenantPrefix: held.prefix });
     void lock.lost.then((reason) => lost.abort(is(reason, "CONCORD_STOPPED") ? reason : lockLost(name, reason)));
-    yield* resume(backend, watched, new SavedPosition(backend, lock, settings), AbortSignal.any([wanted, lost.signal]));
+    yield* resume(backend, watched, position, AbortSignal.any([wanted, lost.signal]));
     // A store that is closed ends its watches without an error.
     if (!is(lost.signal.reason, "CONCORD_STOPPED")) lost.signal.throwIfAborted();
   } catch (error) {
@@ -126,10 +132,10 @@ async function* follow(watch: BackendWatch, position: SavedPosition, signal: Abo
     const all = await next;
     const revision = all.at(-1)?.row.modRevision;
     if (revision === undefined || signal.aborted) return;
-    // Otherwise a watch on all keys would be woken by each position that it saves.
+    // Otherwise a watch on all keys, or on all of a tenant, would be woken by each position that it saves.
     const changes = all
       .map(({ row, previous, match }) => changeOf(row, previous, match))
-      .filter(({ key }) => !key.startsWith(RESERVED_PREFIX));
+      .filter(({ key }) => !isReservedKey(key));
     if (changes.length === 0) await position.pass(revision);
     else yield { resync: false, revision, changes, done: position.give(revision) };
   }

@@ -11,6 +11,8 @@ const IDLE_MS = 60_000;
 
 export interface PositionSettings {
   readonly name: string;
+  /** Empty unless the position is kept in the folder of a tenant. */
+  readonly tenantPrefix: string;
   readonly of: WatchPosition["of"];
   readonly keepMs: number;
   readonly timeoutMs: number | undefined;
@@ -32,7 +34,7 @@ export class SavedPosition {
     this.#backend = backend;
     this.#lock = lock;
     this.#settings = settings;
-    this.#key = WATCH_POSITION_PREFIX + settings.name;
+    this.#key = settings.tenantPrefix + WATCH_POSITION_PREFIX + settings.name;
   }
 
   /** Until `pass` has something to do. */

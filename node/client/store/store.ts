@@ -17,7 +17,7 @@ import {
 import { diff, type Diff, type DiffOptions, revert, type Reverted, type RevertOptions } from "./differences.ts";
 import { folder, type Folder, type FolderOptions } from "./folder.ts";
 import { history, type History, type HistoryOptions } from "./history.ts";
-import { deleteIndexOf, type IndexDefinition, putIndexOf } from "./indexes.ts";
+import { createIndex, deleteIndex, type IndexDefinition } from "./indexes.ts";
 import { JsonView } from "./json-view.ts";
 import { consume, type ConsumedBatch, type ConsumeOptions } from "./consume.ts";
 import { assumedTtl, grantLease, Lease } from "./lease.ts";
@@ -281,8 +281,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
     options: WriteOptions = {},
   ): Promise<{ readonly revision: number }> {
     const settings = writeOptions(optionsOf("createIndex", options, WRITE_OPTIONS));
-    const { revision } = await this.#ask("put", putIndexOf(name, definition), settings);
-    return { revision };
+    return { revision: await createIndex(this.#backend, name, definition, settings) };
   }
 
   /** The indexes, and their state at the member that answers. */
@@ -294,7 +293,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
   /** Removes an index. @returns false when there is none of this name. */
   async deleteIndex(name: string, options: WriteOptions = {}): Promise<boolean> {
     const settings = writeOptions(optionsOf("deleteIndex", options, WRITE_OPTIONS));
-    return (await this.#ask("delete", deleteIndexOf(name), settings)).reply.deleted > 0;
+    return deleteIndex(this.#backend, name, settings);
   }
 
   /**

@@ -24,6 +24,7 @@ export function writeDataReply(fields: WireWriter, reply: DataReply): void {
   }
   if (reply.type === "indexes") {
     for (const index of reply.indexes) fields.nested(2, (inner) => writeIndex(inner, index));
+    for (const prefix of reply.tenantPrefixes ?? []) fields.text(3, prefix);
     return;
   }
   if (reply.cursor !== undefined) fields.presentBytes(2, reply.cursor);
@@ -82,10 +83,12 @@ export function readDataReply(fields: WireReader, kind: number, other: OtherFiel
       return readFolderReply(fields, other);
     case DATA_KIND.indexes: {
       const indexes: IndexStatus[] = [];
+      const tenantPrefixes: string[] = [];
       while (fields.next())
         if (fields.tag === 2) indexes.push(readIndex(fields.each()));
+        else if (fields.tag === 3) tenantPrefixes.push(new TextDecoder().decode(fields.eachBytes()));
         else other(fields);
-      return { type: "indexes", indexes };
+      return { type: "indexes", indexes, ...(tenantPrefixes.length === 0 ? {} : { tenantPrefixes }) };
     }
     default:
       return undefined;

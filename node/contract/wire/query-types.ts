@@ -149,6 +149,8 @@ export interface IndexStatus {
 export interface IndexesReply {
   readonly type: "indexes";
   readonly indexes: readonly IndexStatus[];
+  /** The prefixes of the tenants in which the caller may read keys; absent if there are none. */
+  readonly tenantPrefixes?: readonly string[];
 }
 
 /** The children of a prefix, in the newest state. */

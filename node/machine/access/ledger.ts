@@ -1,5 +1,6 @@
 import type { Bytes, KeyRange } from "../commands.ts";
 import { compareBytes } from "../key-range.ts";
+import { KEY_OVERHEAD_BYTES, VERSION_OVERHEAD_BYTES } from "../sizes.ts";
 import type { KeyTable } from "../tables/keys.ts";
 import type { VersionTable } from "../tables/versions.ts";
 
@@ -38,6 +39,18 @@ export function bytesOfVersion({ keys, versions }: Rows, version: number): numbe
 /** Those of its newest version, which may be the writer's. */
 export const bytesOfKey = (rows: Rows, slot: number): number => bytesOfVersion(rows, rows.keys.head(slot));
 
+/** The bytes of the quota that a tombstone or a replaced version takes. A tombstone keeps its key in memory too. */
+export function historyBytesOfVersion({ keys, versions }: Rows, version: number): number {
+  if (!versions.isTombstone(version)) return VERSION_OVERHEAD_BYTES + versions.contentLength(version);
+  return VERSION_OVERHEAD_BYTES + KEY_OVERHEAD_BYTES + keys.length(versions.key(version));
+}
+
+/** The result of counting the keys of a tenant. */
+export interface Count {
+  readonly usage: Usage;
+  readonly historyBytes: number;
+}
+
 /** What each tenant uses. It follows from the rows, so no page has it: a store that is loaded counts again. */
 export class Ledger {
   /** In the order of their keys. They do not overlap. */
@@ -45,6 +58,7 @@ export class Ledger {
   readonly #committed = new Map<string, Usage>();
   /** As the writer at work has it so far. */
   readonly #staged = new Map<string, Usage>();
+  readonly #historyBytes = new Map<string, number>();
 
   get isEmpty(): boolean {
     return this.#accounts.length === 0;
@@ -54,29 +68,52 @@ export class Ledger {
     return this.#committed.get(tenant) ?? NO_USAGE;
   }
 
+  /** Members sweep at their own pace, so this differs between them, and `apply` must not depend on it. */
+  historyBytesOf(tenant: string): number {
+    return this.#historyBytes.get(tenant) ?? 0;
+  }
+
+  tenantOfVersion({ keys, versions }: Rows, version: number): string | undefined {
+    const slot = versions.key(version);
+    return this.#find((bound) => keys.compare(slot, bound))?.tenant;
+  }
+
   accountOf(key: Bytes): Account | undefined {
     return this.#find((bound) => compareBytes(key, bound));
   }
 
-  /** @param usage - of the rows that are there already */
-  open(account: Account, usage: Usage): void {
+  open(account: Account, { usage, historyBytes }: Count): void {
     this.#accounts.push(account);
     this.#accounts.sort((a, b) => compareBytes(a.key, b.key));
     this.#committed.set(account.tenant, usage);
+    this.#historyBytes.set(account.tenant, historyBytes);
   }
 
   close(tenant: string): void {
     this.#accounts = this.#accounts.filter((account) => account.tenant !== tenant);
     this.#committed.delete(tenant);
+    this.#historyBytes.delete(tenant);
   }
 
   /** The writer has added this version, or tombstone, to its key. */
   record(rows: Rows, version: number): void {
-    const slot = rows.versions.key(version);
-    const tenant = this.#find((bound) => rows.keys.compare(slot, bound))?.tenant;
+    const tenant = this.tenantOfVersion(rows, version);
     if (tenant === undefined) return;
-    const growth = minus(usageOfVersion(rows, version), usageOfVersion(rows, rows.versions.previous(version)));
+    const { versions } = rows;
+    const previous = versions.previous(version);
+    const growth = minus(usageOfVersion(rows, version), usageOfVersion(rows, previous));
     this.#staged.set(tenant, plus(this.#staged.get(tenant) ?? this.usageOf(tenant), growth));
+    // A tombstone is history from the start, and a value once it is replaced.
+    const replaced = previous === 0 || versions.isTombstone(previous) ? 0 : historyBytesOfVersion(rows, previous);
+    const tombstone = versions.isTombstone(version) ? historyBytesOfVersion(rows, version) : 0;
+    this.#historyBytes.set(tenant, this.historyBytesOf(tenant) + replaced + tombstone);
+  }
+
+  /** The sweep is about to free this version. */
+  release(rows: Rows, version: number): void {
+    const tenant = this.tenantOfVersion(rows, version);
+    if (tenant !== undefined)
+      this.#historyBytes.set(tenant, this.historyBytesOf(tenant) - historyBytesOfVersion(rows, version));
   }
 
   commit(): void {

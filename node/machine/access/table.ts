@@ -12,7 +12,7 @@ import {
   type StoredOf,
 } from "./objects.ts";
 import { Rights, rightsOfRole, type RoleRights, ROOT_RIGHTS } from "./rights.ts";
-import { tenantOfObject } from "./tenants.ts";
+import { historyLimitName, tenantOfObject } from "./tenants.ts";
 
 /** Objects in the same bucket share a page of the checkpoint. */
 export const ACCESS_BUCKETS = 1024;
@@ -46,6 +46,7 @@ export type AccessView = Readonly<
     | "tokensOf"
     | "holderOf"
     | "usageOf"
+    | "historyOf"
     | "userOf"
     | "rightsOf"
     | "rightsOfRoles"
@@ -128,6 +129,12 @@ export class AccessTable {
 
   usageOf(tenant: string): Usage {
     return this.ledger.usageOf(tenant);
+  }
+
+  /** The bytes of a tenant's old versions at this member, and their limit, which is 0 if there is none. */
+  historyOf(tenant: string): { readonly bytes: number; readonly limit: number } {
+    const limit = Number(this.get("setting", historyLimitName(tenant))?.value ?? 0);
+    return { bytes: this.ledger.historyBytesOf(tenant), limit };
   }
 
   /** Undefined if the user or its credential is gone, disabled, or expired by `nowMs` (unix). */

@@ -6,17 +6,38 @@ import { counterBytes, sumOf } from "../counter.ts";
 import { compareBytes, isOpenEnd } from "../key-range.ts";
 import type { Store } from "../store.ts";
 import { KeyCursor } from "../tables/tree-node.ts";
-import { type Account, minus, NO_USAGE, plus, type Usage, usageOfVersion } from "./ledger.ts";
+import {
+  type Account,
+  type Count,
+  historyBytesOfVersion,
+  minus,
+  NO_USAGE,
+  plus,
+  type Usage,
+  usageOfVersion,
+} from "./ledger.ts";
 import type { Tenant } from "./objects.ts";
 import { merged } from "./rights.ts";
 import { rangeOfTenant } from "./tenants.ts";
 
-/** Reads every key of the tenants, and changes nothing. */
-export function* countTenants(store: Store, tenants: readonly Tenant[], budget: Budget): Sliced<Map<Account, Usage>> {
-  const counted = new Map<Account, Usage>();
+/** Reads every version of the tenants' keys, and changes nothing. */
+export function* countTenants(store: Store, tenants: readonly Tenant[], budget: Budget): Sliced<Map<Account, Count>> {
+  const counted = new Map<Account, Count>();
   for (const tenant of tenants) {
     const account = { tenant: tenant.name, ...rangeOfTenant(tenant) };
-    counted.set(account, yield* count(store, account, budget));
+    let historyBytes = 0;
+    const usage = yield* count(store, account, budget, function* (slot) {
+      const head = store.keys.head(slot);
+      for (
+        let at = store.isLive(slot) ? store.versions.previous(head) : head;
+        at !== 0;
+        at = store.versions.previous(at)
+      ) {
+        historyBytes += historyBytesOfVersion(store, at);
+        if (budget.spend()) yield;
+      }
+    });
+    counted.set(account, { usage, historyBytes });
   }
   return counted;
 }
@@ -45,7 +66,7 @@ export function* overfills(store: Store, operations: readonly Operation[], budge
   return false;
 }
 
-function growthBy(store: Store, operation: PutOperation | AddOperation): Usage {
+export function growthBy(store: Store, operation: PutOperation | AddOperation): Usage {
   const version = store.find(store.committed, operation.key);
   const bytes = operation.key.length + contentAfter(store, version, operation);
   return minus({ keys: 1, bytes }, usageOfVersion(store, version));
@@ -77,7 +98,12 @@ function partIn(account: Account, { key, rangeEnd }: KeyRange): KeyRange {
 }
 
 /** The range has an end, and no writer is at work. */
-function* count(store: Store, { key, rangeEnd }: KeyRange, budget: Budget): Sliced<Usage> {
+function* count(
+  store: Store,
+  { key, rangeEnd }: KeyRange,
+  budget: Budget,
+  visit?: (slot: number) => Sliced<void>,
+): Sliced<Usage> {
   const cursor = new KeyCursor(store.committed.root, store.keys, key);
   let usage = NO_USAGE;
   for (;;) {
@@ -85,5 +111,6 @@ function* count(store: Store, { key, rangeEnd }: KeyRange, budget: Budget): Slic
     const slot = cursor.next();
     if (slot === 0 || store.keys.compare(slot, rangeEnd) >= 0) return usage;
     usage = plus(usage, usageOfVersion(store, store.keys.head(slot)));
+    if (visit !== undefined) yield* visit(slot);
   }
 }

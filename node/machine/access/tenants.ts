@@ -44,6 +44,14 @@ export function markOfTenant({ name }: Tenant): Setting {
   return { kind: "setting", name: `${name}/`, value: "" };
 }
 
+/**
+ * The setting that holds a tenant's limit of history in bytes. A field of `Tenant` would need a new machine version,
+ * while every release with tenants stores a setting that it does not know (adr/0049).
+ */
+export function historyLimitName(tenant: string): string {
+  return `${tenant}/history`;
+}
+
 /** Whether a user of this name belongs to a tenant, or to one that was deleted. */
 export function isTenantsName(access: AccessView, user: string): boolean {
   const tenant = tenantOfName(user);

@@ -109,8 +109,8 @@ export class StoreLoader {
       empty.map(({ page }) => page),
     );
     store.loaded(meta.revision, meta.compactRevision, this.#liveBytes);
-    for (const [account, usage] of yield* countTenants(store, store.access.all("tenant"), budget))
-      store.access.ledger.open(account, usage);
+    for (const [account, count] of yield* countTenants(store, store.access.all("tenant"), budget))
+      store.access.ledger.open(account, count);
     if (this.#checkValues) checkValues(store);
     return { store, meta };
   }

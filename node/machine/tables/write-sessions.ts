@@ -131,6 +131,13 @@ export class WriteSessions {
     return this.#page(slot).writes.find(placeOf(slot), sequence);
   }
 
+  /** Whether a write of the session was applied or acknowledged. Unlike `resume`, it changes nothing. */
+  knows(id: Bytes, sequence: number, nowSeconds: number): boolean {
+    const slot = this.#index.find(id);
+    if (slot < 0 || this.#isExpired(slot, nowSeconds)) return false;
+    return this.isAcknowledged(slot, sequence) || this.find(slot, sequence) !== undefined;
+  }
+
   /** The session has no write of this number. */
   add(slot: number, write: NumberedWrite): void {
     this.#add(this.#writable(slot), placeOf(slot), write);

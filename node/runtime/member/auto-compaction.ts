@@ -66,7 +66,7 @@ export class AutoCompaction {
   }
 
   #compactBehindWatches(revision: number): void {
-    const task = oldestPosition(this.#replica.machine);
+    const task = oldestPosition(this.#replica.machine, this.#options.machine.quotaBytes);
     const work: Work = (units) => {
       const oldest = task.advance(units);
       if (oldest !== undefined) this.#compact(Math.min(revision, oldest));

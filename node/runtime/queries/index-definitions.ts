@@ -1,5 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { INDEX_PREFIX } from "../../contract/reserved-keys.ts";
+import type { Tenant } from "../../machine/access/objects.ts";
 import type { Budget, Sliced } from "../../machine/budget.ts";
 import type { KeyRange, KeyValue } from "../../machine/commands.ts";
 import type { Machine } from "../../machine/machine.ts";
@@ -11,6 +12,7 @@ const DEFINITION_BYTES_MAX = 4096;
 const DEFINITION_UNITS = 10;
 /** Further rows below the prefix are not even listed as invalid. */
 const ROWS_MAX = 1000;
+const TENANT_ROWS_MAX = 32;
 const NAME_BYTES_MAX = 128;
 
 export interface Definition {
@@ -20,6 +22,10 @@ export interface Definition {
 
 export interface DefinitionRow extends Pick<KeyValue, "createRevision" | "modRevision"> {
   readonly name: string;
+  /** Tenants choose their names independently, so the index of a tenant is identified by the key of its definition. */
+  readonly fullName: string;
+  /** Empty for an index of the cluster. */
+  readonly tenantPrefix: string;
   /** A string says why the row defines no index. */
   readonly definition: Definition | string;
 }
@@ -33,17 +39,26 @@ export function rangeOfPrefix(prefix: string): KeyRange {
 
 export const DEFINITIONS = rangeOfPrefix(INDEX_PREFIX);
 
-/** Oldest first, so that one index too many never displaces another. */
-export function* readDefinitions({ rows, revision }: Machine, budget: Budget): Sliced<DefinitionRow[]> {
+/** The rows that define the indexes of a tenant. */
+export function definitionsOf({ prefix }: Pick<Tenant, "prefix">): KeyRange {
+  return rangeOfPrefix(prefix + INDEX_PREFIX);
+}
+
+/** Those of the cluster and of all tenants, oldest first, so that one index too many never displaces another. */
+export function* readDefinitions({ rows, revision, access }: Machine, budget: Budget): Sliced<DefinitionRow[]> {
   const view = rows.viewAt(revision);
   const pin = rows.pin(revision);
   try {
     const found: DefinitionRow[] = [];
-    const next = rows.walk(view, spanOf(DEFINITIONS));
-    for (let slot = next(); slot !== 0 && found.length < ROWS_MAX; slot = next()) {
-      const version = rows.versionOf(view, slot);
-      if (version !== 0) found.push(definitionRow(rows.plain(rows.stored(version, budget), budget)));
-      if (budget.spend(version === 0 ? 1 : DEFINITION_UNITS)) yield;
+    for (const tenantPrefix of ["", ...access.all("tenant").map(({ prefix }) => prefix)]) {
+      const end = found.length + (tenantPrefix === "" ? ROWS_MAX : TENANT_ROWS_MAX);
+      const next = rows.walk(view, spanOf(definitionsOf({ prefix: tenantPrefix })));
+      for (let slot = next(); slot !== 0 && found.length < end; slot = next()) {
+        const version = rows.versionOf(view, slot);
+        if (version !== 0) found.push(definitionRow(rows.plain(rows.stored(version, budget), budget), tenantPrefix));
+        if (budget.spend(version === 0 ? 1 : DEFINITION_UNITS)) yield;
+      }
+      if (budget.spend(DEFINITION_UNITS)) yield;
     }
     return found.sort((a, b) => a.createRevision - b.createRevision);
   } finally {
@@ -51,14 +66,16 @@ export function* readDefinitions({ rows, revision }: Machine, budget: Budget): S
   }
 }
 
-function definitionRow({ key, value, createRevision, modRevision }: KeyValue): DefinitionRow {
-  const bytes = bufferOf(key).subarray(INDEX_PREFIX.length);
+function definitionRow({ key, value, createRevision, modRevision }: KeyValue, tenantPrefix: string): DefinitionRow {
+  const folder = tenantPrefix + INDEX_PREFIX;
+  const bytes = bufferOf(key).subarray(new TextEncoder().encode(folder).length);
   const name = bytes.toString("utf8", 0, NAME_BYTES_MAX);
   const isName = /^\P{Cc}+$/u.test(name) && bytes.equals(Buffer.from(name));
-  const definition = isName
-    ? parseDefinition(value)
-    : `The name must be printable text of 1 to ${NAME_BYTES_MAX} bytes`;
-  return { name, createRevision, modRevision, definition };
+  let definition = isName ? parseDefinition(value) : `The name must be printable text of 1 to ${NAME_BYTES_MAX} bytes`;
+  if (typeof definition !== "string" && !definition.prefix.startsWith(tenantPrefix))
+    definition = `The prefix must begin with that of the tenant, ${JSON.stringify(tenantPrefix)}`;
+  const fullName = tenantPrefix === "" ? name : folder + name;
+  return { name, fullName, tenantPrefix, createRevision, modRevision, definition };
 }
 
 function parseDefinition(value: Uint8Array): Definition | string {

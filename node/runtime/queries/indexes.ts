@@ -1,14 +1,19 @@
 import type { IndexStatus } from "../../contract/wire/query-types.ts";
 import { Budget, type Sliced } from "../../machine/budget.ts";
 import type { Machine } from "../../machine/machine.ts";
-import { spanOf } from "../../machine/tables/slot-walk.ts";
+import { type Span, spanOf } from "../../machine/tables/slot-walk.ts";
 import type { RuntimeLogger } from "../environment.ts";
 import { FIRST_UNITS, type ReadTurns, type Work } from "../read-turns.ts";
-import { type DefinitionRow, DEFINITIONS, readDefinitions } from "./index-definitions.ts";
+import { type DefinitionRow, DEFINITIONS, definitionsOf, readDefinitions } from "./index-definitions.ts";
 import { LiveIndex } from "./live-index.ts";
 
 export const INDEXES_MAX = 32;
 const QUOTA_SHARE = 0.1;
+/** Tenants have limits apart from those of the cluster, so that they cannot displace its indexes. */
+export const TENANT_INDEXES_MAX = 8;
+/** Every index looks at every change, so their total is bounded too. */
+export const ALL_TENANTS_INDEXES_MAX = 128;
+const TENANTS_QUOTA_SHARE = 0.05;
 /** After more changes at once, reading the definitions again is quicker than looking for them among the changes. */
 const CHANGES_SEARCHED_MAX = 5_000;
 /** An index that lags by so many changes more than it has rows starts over: that is less work, and frees the history. */
@@ -22,6 +27,9 @@ export interface IndexHost {
   readonly logger: Pick<RuntimeLogger, "warn">;
   fatal(error: Error): void;
 }
+
+/** The `name` is the full name of the index. */
+export type OwnedIndexStatus = IndexStatus & Pick<DefinitionRow, "tenantPrefix">;
 
 /** Why a row has no index. */
 type Absence = Pick<IndexStatus, "state" | "reason">;
@@ -42,6 +50,8 @@ export class Indexes {
   #live: readonly LiveIndex[] = [];
   /** Position up to which the changes were searched for definitions. */
   #searched = -Infinity;
+  /** The definitions of each tenant, as of an epoch of the access table. */
+  #tenants = { epoch: -1, spans: new Map<string, Span>() };
   #definitionsChanged = 0;
   #definitionsRead = 0;
   #isClosed = false;
@@ -61,8 +71,8 @@ export class Indexes {
     return this.#definitionsRead < this.#definitionsChanged || this.#live.some(({ state }) => state === "building");
   }
 
-  /** By name, with every definition that was applied before the call. */
-  async statuses(): Promise<IndexStatus[]> {
+  /** By full name, with every definition that was applied before the call. */
+  async statuses(): Promise<OwnedIndexStatus[]> {
     const wanted = this.#definitionsChanged;
     const isRead = (): true | undefined => this.#isClosed || this.#definitionsRead >= wanted || undefined;
     if (!isRead()) await this.#host.turns.finish(isRead);
@@ -95,35 +105,53 @@ export class Indexes {
     const { start, end } = changes;
     const from = this.#searched;
     this.#searched = end;
-    if (from < start || end - from > CHANGES_SEARCHED_MAX) return true;
-    for (let at = from; at < end; at += 1) if (rows.changeAt(at, DEFINITION_SPAN) !== undefined) return true;
+    if (this.#followTenants() || from < start || end - from > CHANGES_SEARCHED_MAX) return true;
+    const { spans } = this.#tenants;
+    for (let at = from; at < end; at += 1) {
+      if (rows.changeAt(at, DEFINITION_SPAN) !== undefined) return true;
+      const span = spans.size === 0 ? undefined : spans.get(rows.tenantAt(at) ?? "");
+      if (span !== undefined && rows.changeAt(at, span) !== undefined) return true;
+    }
     return false;
+  }
+
+  /** @returns whether a tenant may have been added or deleted */
+  #followTenants(): boolean {
+    const { access } = this.#machine;
+    const { epoch, spans } = this.#tenants;
+    if (access.epoch === epoch) return false;
+    const tenants = access.all("tenant");
+    const isChanged = tenants.length !== spans.size || tenants.some((tenant) => tenant.epoch > epoch);
+    const current = isChanged ? new Map(tenants.map((each) => [each.name, spanOf(definitionsOf(each))])) : spans;
+    this.#tenants = { epoch: access.epoch, spans: current };
+    return isChanged;
   }
 
   *#readDefinitions(): Sliced<void> {
     while (this.#definitionsRead < this.#definitionsChanged) {
       const changed = this.#definitionsChanged;
       const rows = yield* readDefinitions(this.#machine, this.#budget);
-      const before = new Map(this.#defined.filter(isValid).map((each) => [each.name, each]));
-      const allowed = new Set(rows.filter(isValid).slice(0, INDEXES_MAX));
+      const before = new Map(this.#defined.filter(isValid).map((each) => [each.fullName, each]));
+      const excess = excessOf(rows.filter(isValid));
       this.#defined = rows.map((row) => ({
         ...row,
-        index: this.#indexOf(row, allowed.has(row), before.get(row.name)),
+        index: this.#indexOf(row, excess.get(row), before.get(row.fullName)),
       }));
       this.#definitionsRead = changed;
       this.#updateLive();
     }
   }
 
-  #indexOf({ name, definition, modRevision }: DefinitionRow, isAllowed: boolean, before?: Defined): Defined["index"] {
+  #indexOf(row: DefinitionRow, excess: string | undefined, before?: Defined): Defined["index"] {
+    const { definition, modRevision } = row;
     if (typeof definition === "string") return { state: "invalid", reason: definition };
-    if (!isAllowed) return { state: "invalid", reason: `There are ${INDEXES_MAX} indexes already; delete one of them` };
+    if (excess !== undefined) return { state: "invalid", reason: excess };
     if (before?.index instanceof LiveIndex) {
       // Programs define their indexes at every start, which must not cost a build.
       const { prefix, pointer } = before.index.definition;
       if (prefix === definition.prefix && pointer.text === definition.pointer.text) return before.index;
     } else if (before?.index.state === "noSpace" && before.modRevision === modRevision) return before.index;
-    return new LiveIndex(name, definition, this.#machine);
+    return new LiveIndex(row, definition, this.#machine);
   }
 
   #replace(index: LiveIndex, next: Defined["index"]): void {
@@ -156,19 +184,26 @@ export class Indexes {
     const { rows, changes } = this.#machine;
     if (!index.isBuilt) index.build(this.#budget);
     else if (index.lag > LAG_MAX && index.lag > LAG_MAX + rows.count(index.span))
-      this.#replace(index, new LiveIndex(index.name, index.definition, this.#machine));
+      this.#replace(index, new LiveIndex(index, index.definition, this.#machine));
     else index.follow(changes.end, this.#budget);
-    this.#limitMemory();
+    this.#limitMemory(index.tenantPrefix !== "");
   }
 
-  #limitMemory(): void {
-    const bytesMax = Math.floor(this.#limits.quotaBytes * QUOTA_SHARE);
-    while (this.#live.reduce((sum, { entries }) => sum + entries.bytes, 0) > bytesMax) {
-      const largest = this.#live.reduce((a, b) => (a.entries.bytes > b.entries.bytes ? a : b));
-      const reason =
-        `The indexes need more than ${bytesMax} bytes, a tenth of the quota, and this was the largest. ` +
-        "Delete another index, narrow the prefix or raise the quota, then create it again";
-      this.#host.logger.warn("An index was dropped, so its queries scan", { index: largest.name, reason });
+  /** Among tenants, the one whose indexes use the most memory loses its largest. */
+  #limitMemory(ofTenants: boolean): void {
+    const bytesMax = Math.floor(this.#limits.quotaBytes * (ofTenants ? TENANTS_QUOTA_SHARE : QUOTA_SHARE));
+    for (;;) {
+      const pool = this.#live.filter(({ tenantPrefix }) => (tenantPrefix !== "") === ofTenants);
+      if (bytesOf(pool) <= bytesMax) return;
+      const owners = [...Map.groupBy(pool, ({ tenantPrefix }) => tenantPrefix).values()];
+      const largest = owners
+        .reduce((a, b) => (bytesOf(a) > bytesOf(b) ? a : b))
+        .reduce((a, b) => (a.entries.bytes > b.entries.bytes ? a : b));
+      const cause = ofTenants
+        ? `The indexes of all tenants need more than ${bytesMax} bytes, 5 % of the quota, and this tenant used the most. `
+        : `The indexes need more than ${bytesMax} bytes, a tenth of the quota, and this was the largest. `;
+      const reason = `${cause}Delete another index, narrow the prefix or raise the quota, then create it again`;
+      this.#host.logger.warn("An index was dropped, so its queries scan", { index: largest.fullName, reason });
       this.#replace(largest, { state: "noSpace", reason });
     }
   }
@@ -191,12 +226,37 @@ function isValid({ definition }: DefinitionRow): boolean {
   return typeof definition !== "string";
 }
 
-function statusOf({ name, definition, index }: Defined): IndexStatus {
+function bytesOf(indexes: readonly LiveIndex[]): number {
+  return indexes.reduce((sum, { entries }) => sum + entries.bytes, 0);
+}
+
+/** Finds the definitions that exceed a limit on the number of indexes, each with the reason. Earlier ones win. */
+function excessOf(rows: readonly DefinitionRow[]): Map<DefinitionRow, string> {
+  const excess = new Map<DefinitionRow, string>();
+  const counts = new Map<string, number>();
+  let ofTenants = 0;
+  for (const row of rows) {
+    const isOfTenant = row.tenantPrefix !== "";
+    const count = counts.get(row.tenantPrefix) ?? 0;
+    if (count === (isOfTenant ? TENANT_INDEXES_MAX : INDEXES_MAX))
+      excess.set(row, `${isOfTenant ? "The tenant has" : "There are"} ${count} indexes already; delete one of them`);
+    else if (isOfTenant && ofTenants === ALL_TENANTS_INDEXES_MAX)
+      excess.set(row, `All tenants together have ${ofTenants} indexes already; have an administrator create this one`);
+    else {
+      counts.set(row.tenantPrefix, count + 1);
+      if (isOfTenant) ofTenants += 1;
+    }
+  }
+  return excess;
+}
+
+function statusOf({ fullName: name, tenantPrefix, definition, index }: Defined): OwnedIndexStatus {
   const [prefix, path] = typeof definition === "string" ? ["", ""] : [definition.prefix, definition.pointer.text];
-  if (!(index instanceof LiveIndex)) return { name, prefix, path, ...index, entries: 0, bytes: 0 };
+  if (!(index instanceof LiveIndex)) return { name, tenantPrefix, prefix, path, ...index, entries: 0, bytes: 0 };
   const { size, bytes } = index.entries;
   return {
     name,
+    tenantPrefix,
     prefix,
     path,
     state: index.state === "ready" ? "ready" : "building",

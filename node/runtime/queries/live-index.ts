@@ -8,7 +8,7 @@ import type { Pin } from "../../machine/tables/pins.ts";
 import { type SlotWalk, type Span, spanOf } from "../../machine/tables/slot-walk.ts";
 import { ValueIndex } from "../../machine/value-index.ts";
 import { Subject } from "../../query/subject.ts";
-import { type Definition, rangeOfPrefix } from "./index-definitions.ts";
+import { type Definition, type DefinitionRow, rangeOfPrefix } from "./index-definitions.ts";
 import { entryOf, termsOf } from "./index-entries.ts";
 
 const ENTRY_UNITS = 2;
@@ -18,6 +18,8 @@ export const CHANGE_UNITS = 0.1;
 /** One index over one machine. It reads the rows of one revision, and then follows the changes after it. */
 export class LiveIndex {
   readonly name: string;
+  readonly fullName: string;
+  readonly tenantPrefix: string;
   readonly definition: Definition;
   readonly range: KeyRange;
   readonly span: Span;
@@ -31,8 +33,14 @@ export class LiveIndex {
   #pin: Pin;
   #state: "building" | "ready" | "closed" = "building";
 
-  constructor(name: string, definition: Definition, { rows, changes, revision }: Machine) {
+  constructor(
+    { name, fullName, tenantPrefix }: Pick<DefinitionRow, "name" | "fullName" | "tenantPrefix">,
+    definition: Definition,
+    { rows, changes, revision }: Machine,
+  ) {
     this.name = name;
+    this.fullName = fullName;
+    this.tenantPrefix = tenantPrefix;
     this.definition = definition;
     this.range = rangeOfPrefix(definition.prefix);
     this.span = spanOf(this.range);

@@ -4,7 +4,6 @@ import type {
   DiffRequest,
   FolderReply,
   FolderRequest,
-  IndexStatus,
   QueryReply,
 } from "../../contract/wire/query-types.ts";
 import type { Sliced } from "../../machine/budget.ts";
@@ -16,7 +15,7 @@ import { FIRST_UNITS } from "../read-turns.ts";
 import { MemoryDenied, withMemory } from "../response-memory.ts";
 import { diff } from "./diff.ts";
 import { folderPage } from "./folder.ts";
-import { Indexes, type IndexHost } from "./indexes.ts";
+import { Indexes, type IndexHost, type OwnedIndexStatus } from "./indexes.ts";
 import { Reading } from "./reading.ts";
 import type { Parsed, Query } from "./requests.ts";
 import { select } from "./select.ts";
@@ -71,8 +70,8 @@ export class Queries {
   }
 
   get activity(): QueryActivity {
-    const indexes = this.#indexes.live.map(({ name, entries, lag }) => ({
-      name,
+    const indexes = this.#indexes.live.map(({ fullName, entries, lag }) => ({
+      name: fullName,
       entries: entries.size,
       bytes: entries.bytes,
       lag,
@@ -95,7 +94,7 @@ export class Queries {
     return { revision, reply: folderPage(this.#host.machine.rows, request, options.readable()) };
   }
 
-  indexes(): Promise<IndexStatus[]> {
+  indexes(): Promise<OwnedIndexStatus[]> {
     return this.#indexes.statuses();
   }
 

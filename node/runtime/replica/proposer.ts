@@ -5,19 +5,23 @@ import { failed } from "../settled.ts";
 import type { Proposal } from "./proposals.ts";
 import type { Replica } from "./replica.ts";
 import type { Stamps } from "./stamps.ts";
+import { TenantAdmission } from "./tenant-admission.ts";
 
 /** Turns the writes that wait at the leader into log entries. */
 export class Proposer {
   readonly #replica: Replica;
   readonly #memory = new EntryMemory();
+  readonly #tenants: TenantAdmission;
 
   constructor(replica: Replica) {
     this.#replica = replica;
+    this.#tenants = new TenantAdmission(replica);
   }
 
   proposeWaiting(stamps: Stamps): void {
     const { core, events, proposals } = this.#replica;
-    const waiting = proposals.take();
+    const waiting = this.#tenants.admit(proposals.take());
+    if (waiting.length === 0) return;
     const result = core.propose(waiting.map((proposal) => this.#encode(proposal, stamps)));
     if (result.ok) {
       let index = result.firstIndex;

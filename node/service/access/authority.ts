@@ -1,8 +1,10 @@
 import { setTimeout } from "node:timers/promises";
 import { ConcordError } from "../../contract/errors.ts";
 import { type Access, accessesOf } from "../../machine/access/accesses.ts";
-import { type AuthMode, MEMBER } from "../../machine/access/objects.ts";
+import { type AuthMode, MEMBER, type Tenant } from "../../machine/access/objects.ts";
+import { ALL_KEYS } from "../../machine/access/rights.ts";
 import { AccessTable, type AccessView } from "../../machine/access/table.ts";
+import { rangeOfTenant } from "../../machine/access/tenants.ts";
 import type { Command, KeyRange, Outcome } from "../../machine/commands.ts";
 import { after, type Eventually } from "../../runtime/eventually.ts";
 import type { AccessState, NodeApi, RequestOptions } from "../../runtime/node-api.ts";
@@ -16,6 +18,7 @@ import { lacking, unproven } from "./denials.ts";
 import { type Identity, identityOf } from "./identity.ts";
 import { KeyRefresh } from "./key-refresh.ts";
 import { Observations } from "./observations.ts";
+import { tenantFull } from "./tenant-full.ts";
 import { limitedOwners, RequestRates, TokenUses } from "./usage.ts";
 import { isOfCluster, limitedRoleOf, refusalWithoutUsers } from "./without-users.ts";
 
@@ -130,6 +133,14 @@ export class Authority {
     return this.#judge(principal, []).rights?.within("read", range) ?? [];
   }
 
+  /** Returns the tenants in whose prefix the principal may read at least one key. */
+  tenantsOf(principal: Principal): Tenant[] {
+    const tenants = this.access.all("tenant");
+    if (tenants.length === 0 || this.mayRead(principal, ALL_KEYS)) return tenants;
+    const { rights } = this.#judge(principal, []);
+    return tenants.filter((tenant) => rights !== undefined && rights.within("read", rangeOfTenant(tenant)).length > 0);
+  }
+
   /** A read may bring this member up to date, so its result is handed out by the rights that hold afterwards. */
   reading<T>(principal: Principal, accesses: readonly Access[], read: () => Eventually<T>): Eventually<T> {
     return after(after(this.authorize(principal, accesses), read), (result) => {
@@ -158,7 +169,13 @@ export class Authority {
       if (needsRound) identity = this.#confirmed(principal, accesses);
     }
     const outcome = await this.audit.command(principal, command, propose(identity), stepOf);
-    if (outcome.ok || (outcome.reason !== "unauthenticated" && outcome.reason !== "permissionDenied")) return outcome;
+    if (outcome.ok) return outcome;
+    if (outcome.reason === "tenantFull") {
+      // A follower gets the outcome before it has applied the writes that filled the tenant.
+      await Promise.allSettled([this.confirmations.confirm()]);
+      throw tenantFull(this.#node, command, outcome);
+    }
+    if (outcome.reason !== "unauthenticated" && outcome.reason !== "permissionDenied") return outcome;
     await this.confirmations.confirm();
     return this.audit.command(principal, command, propose(this.#confirmed(principal, accesses)), stepOf);
   }

@@ -1,6 +1,6 @@
 /** The parts from which doors and commands put changes of users, roles and tokens together. */
 import { randomBytes } from "node:crypto";
-import { ConcordError } from "../../contract/errors.ts";
+import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
 import {
   type AccessChange,
   type AccessObject,
@@ -13,6 +13,7 @@ import {
   type User,
 } from "../../machine/access/objects.ts";
 import { type AccessView, isExpired } from "../../machine/access/table.ts";
+import { historyLimitName } from "../../machine/access/tenants.ts";
 import { createApiToken } from "../../security/api-token.ts";
 
 const LOGIN_ID_BYTES = 9;
@@ -32,11 +33,38 @@ export function deleting({ kind, name }: Pick<AccessObject, "kind" | "name">): A
   return { puts: [], deletes: [{ kind, name }] };
 }
 
-/** @throws ConcordError when there is none. The message does not repeat the name: it may be a token, given for its id. */
+/** @throws ConcordError when there is none */
 export function existing<K extends keyof typeof NOT_FOUND>(access: AccessView, kind: K, name: string): StoredOf<K> {
   const found = access.get(kind, name);
-  if (found === undefined) throw new ConcordError(NOT_FOUND[kind]);
+  if (found === undefined) throw notFound(kind, name);
   return found;
+}
+
+/** The message does not repeat the id of a token, because the whole token may have been given by mistake. */
+export function notFound(kind: keyof typeof NOT_FOUND, name: string): ConcordError {
+  const code = NOT_FOUND[kind];
+  return new ConcordError(code, kind === "token" ? undefined : `${ERROR_TABLE[code].message}: ${JSON.stringify(name)}`);
+}
+
+/** Adds the change of a tenant's history limit to a change of that tenant. A limit of 0 is stored as no setting. */
+export function withHistoryLimit(
+  access: AccessView,
+  change: AccessChange,
+  tenant: string,
+  limit: number,
+): AccessChange {
+  if (access.historyOf(tenant).limit === limit) return change;
+  const setting: Setting = { kind: "setting", name: historyLimitName(tenant), value: String(limit) };
+  const { puts, deletes } = limit === 0 ? deleting(setting) : putting(setting);
+  return { puts: [...change.puts, ...puts], deletes: [...change.deletes, ...deletes] };
+}
+
+/** Returns the change without the history limits of the tenants that it puts or deletes. */
+export function withoutHistoryLimits({ puts, deletes }: AccessChange): AccessChange {
+  const limits = [...puts, ...deletes].flatMap(({ kind, name }) => (kind === "tenant" ? historyLimitName(name) : []));
+  const isKept = ({ kind, name }: AccessChange["deletes"][number]): boolean =>
+    kind !== "setting" || !limits.includes(name);
+  return { puts: puts.filter(isKept), deletes: deletes.filter(isKept) };
 }
 
 export function authSetting(mode: AuthMode): Setting {

@@ -1,17 +1,27 @@
+import { isDeepStrictEqual } from "node:util";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Access } from "../../machine/access/accesses.ts";
 import { applyChange } from "../../machine/access/apply.ts";
 import { mayChange } from "../../machine/access/delegation.ts";
-import { ACCESS_VERSION, type AccessChange, type Actor, MEMBER, type StoredOf } from "../../machine/access/objects.ts";
+import {
+  ACCESS_VERSION,
+  type AccessChange,
+  type AccessObject,
+  type Actor,
+  MEMBER,
+  ROOT,
+  type StoredOf,
+} from "../../machine/access/objects.ts";
 import type { Rights } from "../../machine/access/rights.ts";
 import { flawOf } from "../../machine/access/shape.ts";
 import { AccessTable, type AccessView } from "../../machine/access/table.ts";
 import { tenantConflict } from "../../machine/access/tenants.ts";
+import type { RefusedReason } from "../../machine/commands.ts";
 import type { NodeApi, RequestOptions } from "../../runtime/node-api.ts";
 import type { Principal } from "../principal.ts";
 import { refusalOf } from "../refusals.ts";
 import type { Authority, Identity } from "./authority.ts";
-import { putting, withConsequences } from "./changes.ts";
+import { notFound, putting, withConsequences, withoutHistoryLimits } from "./changes.ts";
 import { denied } from "./denials.ts";
 import type { Observation } from "./observations.ts";
 import type { PasswordChecks } from "./password-checks.ts";
@@ -184,15 +194,14 @@ export class AccessService {
     if ((this.#node.accessState()?.version ?? 0) < ACCESS_VERSION) {
       // Raising the version cannot be undone, so a change that would be refused must not do it.
       const reason = applyChange(new AccessTable(), command);
-      if (reason !== undefined) throw refusalOf(reason);
+      if (reason !== undefined) throw rejectionOf(access, reason, command);
       await this.#node.raiseVersion(options);
     }
     const outcome = await this.#node.propose(command, { ...options, actor });
     const reason = outcome.ok ? undefined : outcome.reason;
     if (reason === "accessChanged" || reason === "unauthenticated") return false;
-    if (reason === "beyondOwnRights") throw denied(user?.name ?? "", BEYOND_OWN_RIGHTS);
-    if (reason === "tenantConflict") throw new ConcordError("CONCORD_TENANT_CONFLICT", tenantConflict(access, command));
-    if (reason !== undefined) throw refusalOf(reason);
+    if (reason === "beyondOwnRights") throw beyondOwnRights(access, identity, command);
+    if (reason !== undefined) throw rejectionOf(access, reason, command);
     // The change is made, whether or not this member hears of it in time.
     await Promise.allSettled([this.#node.barrier(options)]);
     return true;
@@ -201,16 +210,56 @@ export class AccessService {
 
 /**
  * An entry names one user, so the change of a JWT with several users is checked here and proposed in the member's name.
- * That is exact: the change is applied only to the epoch for which it was checked.
+ * So is that of a history limit, which `apply` takes for a setting that only root may change. That is exact: the change
+ * is applied only to the epoch for which it was checked.
  */
 function actorOfChange(access: AccessView, identity: Identity, change: AccessChange): Actor | undefined {
-  const { actor, user, rights, otherUsers } = identity;
-  if (access.mode !== "on" || actor === undefined || rights === undefined || otherUsers === undefined) return actor;
-  if (mayChange(access, actor, rights, change)) return MEMBER;
-  throw denied(user?.name ?? "", BEYOND_OWN_RIGHTS);
+  const { actor, rights, otherUsers } = identity;
+  if (access.mode !== "on" || actor === undefined || rights === undefined) return actor;
+  const checked = withoutHistoryLimits(change);
+  const hasLimit = checked.puts.length + checked.deletes.length < change.puts.length + change.deletes.length;
+  if (otherUsers === undefined && (!hasLimit || rights.isRoot)) return actor;
+  if (mayChange(access, actor, rights, checked)) return MEMBER;
+  throw beyondOwnRights(access, identity, checked);
 }
 
-const BEYOND_OWN_RIGHTS =
-  "may not make this change. It needs the capability access and every right that the change concerns, " +
-  "or, for its own password and tokens, a login with its password. The administrator of a tenant stays inside it, " +
-  "and only root changes issuers and subjects";
+/** Names the one rule of `mayChange` that the change breaks. */
+function beyondOwnRights(
+  access: AccessView,
+  { user, rights }: Identity,
+  { puts, deletes }: AccessChange,
+): ConcordError {
+  const because = (reason: string): ConcordError => denied(user?.name ?? "", `may not make this change. ${reason}`);
+  if (rights?.has("access") !== true)
+    return because(
+      "To change your own password or tokens, log in with your password. Other changes need the capability access",
+    );
+  if ([...puts, ...deletes].some(({ kind }) => kind === "issuer" || kind === "setting"))
+    return because("Issuers and auth settings can be changed only with the role root");
+  const changesSubjects = (object: AccessObject): boolean =>
+    object.kind === "user" && !isDeepStrictEqual(object.subjects, access.get("user", object.name)?.subjects ?? []);
+  if (puts.some(changesSubjects)) return because("The subjects of a user can be changed only with the role root");
+  if (!rights.manages() && [...puts, ...deletes].some(({ kind }) => kind === "tenant"))
+    return because("A tenant can be changed only by an administrator of the cluster");
+  const scope = rights.manages() ? "that you lack" : "that you lack, or that lie outside your tenant";
+  return because(`It grants or affects permissions ${scope}. Have an administrator with these permissions make it`);
+}
+
+/** Finds the name for which `apply` has rejected a change as `userNotFound` or `roleNotFound`. */
+function missingName(access: AccessView, kind: "user" | "role", { puts }: AccessChange): string | undefined {
+  const names = puts.flatMap((object) => {
+    if (kind === "user") return object.kind === "token" ? object.user : [];
+    return object.kind === "user" ? object.roles.filter((role) => role !== ROOT) : [];
+  });
+  return names.find(
+    (name) => !access.get(kind, name) && !puts.some((each) => each.kind === kind && each.name === name),
+  );
+}
+
+function rejectionOf(access: AccessView, reason: RefusedReason, change: AccessChange): ConcordError {
+  if (reason === "tenantConflict") return new ConcordError("CONCORD_TENANT_CONFLICT", tenantConflict(access, change));
+  if (reason !== "userNotFound" && reason !== "roleNotFound") return refusalOf(reason);
+  const kind = reason === "userNotFound" ? "user" : "role";
+  const name = missingName(access, kind, change);
+  return name === undefined ? refusalOf(reason) : notFound(kind, name);
+}

@@ -35,6 +35,7 @@ export function tenantView(access: AccessView, self: User, rights: Rights, refus
     },
     tokensOf: (user) => access.tokensOf(user).filter(sees),
     usageOf: (tenant) => (mayKnow("tenant", tenant) ? access.usageOf(tenant) : refuse()),
+    historyOf: (tenant) => (mayKnow("tenant", tenant) ? access.historyOf(tenant) : refuse()),
     holderOf: refuse,
     objectsOf: refuse,
     rightsOfRoles: refuse,

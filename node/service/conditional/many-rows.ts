@@ -12,7 +12,6 @@ import { canKeepTtl, ifUnchanged, type WriteLimits } from "./guard.ts";
 const TXN_ROWS_MAX = 400;
 /** Of keys and values. A larger row has a txn of its own. */
 const TXN_BYTES_MAX = 1024 * 1024;
-const POSITION_PREFIX = new TextEncoder().encode(WATCH_POSITION_PREFIX);
 
 export interface RowChange {
   /** Of the version that was tested; 0 for a missing row. */
@@ -33,7 +32,7 @@ export function isAlive({ before, after }: RowDifference): boolean {
 
 /** It had a time to live, which the history does not show. Without one it would keep compaction waiting. */
 function isWatchPosition({ key }: KeyValue): boolean {
-  return POSITION_PREFIX.every((byte, at) => key[at] === byte);
+  return Buffer.from(key.buffer, key.byteOffset, key.length).includes(WATCH_POSITION_PREFIX);
 }
 
 /** @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` if the limit was lowered since the value was written. */

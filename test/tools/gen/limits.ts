@@ -31,7 +31,7 @@ import { VISITS_MAX } from "../../../node/query/path-scanner.ts";
 import { PATTERN_SIZE_MAX } from "../../../node/query/pattern.ts";
 import { IN_VALUES_MAX, LEVELS_MAX, TESTS_MAX, WHERE_BYTES_MAX } from "../../../node/query/where-parser.ts";
 import { CORE_DEFAULTS } from "../../../node/raft/config.ts";
-import { INDEXES_MAX } from "../../../node/runtime/queries/indexes.ts";
+import { ALL_TENANTS_INDEXES_MAX, INDEXES_MAX, TENANT_INDEXES_MAX } from "../../../node/runtime/queries/indexes.ts";
 import { SORTED_ROWS_MAX } from "../../../node/runtime/queries/requests.ts";
 import { LOGIN_LIMITS } from "../../../node/service/access/password-checks.ts";
 import { TRANSPORT_LIMITS } from "../../../node/transport/tcp/limits.ts";
@@ -295,7 +295,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
       },
       {
         what: "Indexes",
-        bound: `${INDEXES_MAX}, with a tenth of the quota as additional memory`,
+        bound: `${INDEXES_MAX}, with a tenth of the quota as additional memory. Besides, ${TENANT_INDEXES_MAX} for each tenant and ${ALL_TENANTS_INDEXES_MAX} for all tenants, with 5 % of the quota`,
         beyond: "An [index](indexes.md) beyond that is `invalid` or has `noSpace`, and its queries scan.",
         metrics: ["concord_index_bytes", "concord_query_rows_looked_total"],
       },

@@ -2,7 +2,7 @@ import { TenantInfo, TenantPage, TenantRequest } from "../../../contract/access.
 import type { StoredOf, Tenant } from "../../../machine/access/objects.ts";
 import type { AccessView } from "../../../machine/access/table.ts";
 import { tenantOfName } from "../../../machine/access/tenants.ts";
-import { deleting, existing, putting } from "../../../service/access/changes.ts";
+import { deleting, existing, putting, withHistoryLimit } from "../../../service/access/changes.ts";
 import { type Endpoint, endpoint, json, jsonBody, PROBLEMS_OF_CLUSTER } from "../endpoint.ts";
 import {
   asStored,
@@ -64,11 +64,17 @@ const put = endpoint({
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_TENANT_CONFLICT"],
   async handle(exchange, { path, body }) {
     const { prefix, limits: given } = await body();
-    const limits = { keys: 0, bytes: 0, requestsPerSecond: 0, ...given };
+    const { historyBytes, ...limits } = { keys: 0, bytes: 0, requestsPerSecond: 0, ...given };
     const tenant: Tenant = { kind: "tenant", name: nameOf(path.name), prefix, limits };
     const stored = await changed(exchange, (access) => {
-      checkConditions(exchange, "tenant", access.get("tenant", tenant.name));
-      return { change: putting(tenant), answer: asStored(access, tenant) };
+      const old = access.get("tenant", tenant.name);
+      checkConditions(exchange, "tenant", old);
+      // Clients of older releases do not know this limit, and must not remove it when they change another.
+      const limit = historyBytes ?? (old === undefined ? 0 : access.historyOf(tenant.name).limit);
+      return {
+        change: withHistoryLimit(access, putting(tenant), tenant.name, limit),
+        answer: asStored(access, tenant),
+      };
     });
     // The keys of a new tenant are counted when the change is applied.
     sendObject(exchange, tenantInfo(exchange.services.authority.access, stored));
@@ -87,7 +93,7 @@ const remove = endpoint({
     const deleted = await changed(exchange, (access) => {
       const tenant = existing(access, "tenant", nameOf(path.name));
       checkConditions(exchange, "tenant", tenant);
-      return { change: deleting(tenant), answer: tenantInfo(access, tenant) };
+      return { change: withHistoryLimit(access, deleting(tenant), tenant.name, 0), answer: tenantInfo(access, tenant) };
     });
     exchange.send(deleted);
   },
@@ -96,5 +102,12 @@ const remove = endpoint({
 export const TENANT_ENDPOINTS: readonly Endpoint[] = [list, get, put, remove];
 
 function tenantInfo(access: AccessView, { name, prefix, limits, epoch }: StoredOf<"tenant">): TenantInfo {
-  return { name, prefix, limits, usage: access.usageOf(name), epoch };
+  const history = access.historyOf(name);
+  return {
+    name,
+    prefix,
+    limits: { ...limits, historyBytes: history.limit },
+    usage: { ...access.usageOf(name), historyBytes: history.bytes },
+    epoch,
+  };
 }

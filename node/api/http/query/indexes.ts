@@ -10,12 +10,13 @@ const list = endpoint({
   summary: "Lists the indexes, with their state at this member",
   description:
     `To create an index, put \`{"prefix": "services/", "path": "/env"}\` into the key \`${INDEX_PREFIX}<name>\`. ` +
-    "To remove it, delete that key.",
+    `To remove it, delete that key. A tenant uses the key \`<its prefix>${INDEX_PREFIX}<name>\`.`,
   answers: [json("The indexes", IndexList)],
   problems: PROBLEMS_OF_CLUSTER,
   async handle(exchange) {
     const { revision, reply } = await exchange.services.query.indexes(exchange.principal(), {});
-    exchange.send({ items: reply.indexes.map(indexJson), revision } satisfies IndexList);
+    const tenants = reply.tenantPrefixes === undefined ? {} : { tenantPrefixes: [...reply.tenantPrefixes] };
+    exchange.send({ items: reply.indexes.map(indexJson), revision, ...tenants } satisfies IndexList);
   },
 });
 

@@ -17,12 +17,13 @@ import { isLimit, LimitField, limitText } from "./limit-field.tsx";
 import { Listing, RowButton } from "./listing.tsx";
 import { readRoles } from "./objects.ts";
 
-type TenantForm = Readonly<Record<"prefix" | "keys" | "bytes" | "rate", string>>;
+type TenantForm = Readonly<Record<"prefix" | "keys" | "bytes" | "history" | "rate", string>>;
 
 const edited = editor<TenantInfo, TenantForm>("tenant", (tenant) => ({
   prefix: tenant?.prefix ?? "",
   keys: limitText(tenant?.limits.keys),
   bytes: limitText(tenant?.limits.bytes),
+  history: limitText(tenant?.limits.historyBytes),
   rate: limitText(tenant?.limits.requestsPerSecond),
 }));
 
@@ -76,7 +77,12 @@ export function Tenants(): VNode {
     { name: "Data", cell: ({ usage, limits }) => <Usage used={usage.bytes} limit={limits.bytes} text={size} /> },
     { name: "Keys", cell: ({ usage, limits }) => <Usage used={usage.keys} limit={limits.keys} text={whole} /> },
     {
-      name: "Requests a second",
+      name: "History",
+      cell: ({ usage: { historyBytes: used }, limits }) =>
+        used === undefined ? "–" : <Usage used={used} limit={limits.historyBytes ?? 0} text={size} />,
+    },
+    {
+      name: "Requests per second",
       kind: "number",
       cell: ({ limits: { requestsPerSecond: rate } }) =>
         rate === 0 ? <span class="quiet">no limit</span> : `up to ${whole(rate)}`,
@@ -87,7 +93,7 @@ export function Tenants(): VNode {
       cell: (tenant) =>
         manages && (
           <>
-            <RowButton name="Change" of={tenant.name} onClick={() => edited.open(tenant)} />
+            <RowButton name="Edit" of={tenant.name} onClick={() => edited.open(tenant)} />
             <RowButton name="Delete" of={tenant.name} onClick={() => ask(deletion("tenant", tenant, consequence))} />
           </>
         ),
@@ -128,10 +134,15 @@ export function Tenants(): VNode {
 }
 
 function TenantDialog({ base, form }: Editing<TenantInfo, TenantForm>): VNode {
-  const { prefix, keys, bytes, rate } = form;
+  const { prefix, keys, bytes, history, rate } = form;
   const body = (): TenantRequest => ({
     prefix,
-    limits: { keys: Number(keys), bytes: Number(bytes), requestsPerSecond: Number(rate) },
+    limits: {
+      keys: Number(keys),
+      bytes: Number(bytes),
+      historyBytes: Number(history),
+      requestsPerSecond: Number(rate),
+    },
   });
   const bind = (name: keyof TenantForm): { value: string; onInput: (text: string) => void } => ({
     value: form[name],
@@ -139,7 +150,7 @@ function TenantDialog({ base, form }: Editing<TenantInfo, TenantForm>): VNode {
   });
   const used = base?.usage;
   return (
-    <EditDialog editor={edited} body={body} disabled={prefix === "" || ![keys, bytes, rate].every(isLimit)}>
+    <EditDialog editor={edited} body={body} disabled={prefix === "" || ![keys, bytes, history, rate].every(isLimit)}>
       {base === undefined && (
         <Field
           label="Prefix"
@@ -158,7 +169,12 @@ function TenantDialog({ base, form }: Editing<TenantInfo, TenantForm>): VNode {
         {...bind("bytes")}
         hint={`${Number(bytes) > 0 ? `That is ${size(Number(bytes))}.` : "Of keys and values."} ${used ? `It has ${size(used.bytes)} now.` : ""}`}
       />
-      <LimitField label="Requests a second" {...bind("rate")} hint="Of all its users together, at each member." />
+      <LimitField
+        label="History"
+        {...bind("history")}
+        hint={`Bytes of old versions, which compaction frees.${Number(history) > 0 ? ` That is ${size(Number(history))}.` : ""}`}
+      />
+      <LimitField label="Requests per second" {...bind("rate")} hint="Of all its users together, at each member." />
     </EditDialog>
   );
 }
