@@ -202,6 +202,46 @@ test("no write fails or is lost in an upgrade from fb79ad9 with auth on", { time
   await expectNoDamage("fb79ad9", token, writers);
 });
 
+test(
+  "members of fb79ad9 agree with a leader that limits the history of a tenant",
+  { timeout: TIMEOUT_MS },
+  async () => {
+    const [a, b, c] = await found(previous, previous, previous);
+    await c.succeeds("tenant add shop shop/");
+    await a.run(today);
+    await using admin = new AdminClient(a.url, PATIENT);
+    await admin.transfer(memberId(await admin.status(), a.name));
+    await expect(c.succeeds("tenant limit shop --history-bytes 1KiB")).rejects.toThrow("too old");
+    await a.succeeds("tenant limit shop --history-bytes 1KiB");
+    await using store = await previousClient.connect({ endpoints: [c.url], ...PATIENT });
+    for (let count = 0; count < 2; count += 1) await store.put("shop/k", randomBytes(1024));
+    await expect(store.put("shop/k", "")).rejects.toMatchObject({ code: "CONCORD_TENANT_FULL" });
+    await store.put("shop.txt", "");
+    await store.delete("shop/k");
+    const stateAt = async ({ url }: Host): Promise<unknown> => {
+      await using reader = await connect({ endpoints: [url], ...PATIENT });
+      await using member = new AdminClient(url, PATIENT);
+      const { revision, rows } = await reader.page({ prefix: "shop" });
+      const { usage, epoch } = await member.access.tenant("shop");
+      return { revision, keys: rows.map(({ key }) => key), bytes: usage.bytes, epoch };
+    };
+    const state = await stateAt(a);
+    expect([await stateAt(b), await stateAt(c)]).toEqual([state, state]);
+
+    // After a rollback, the limit is stored but not enforced.
+    await a.run(previous);
+    expect(await stateAt(a)).toEqual(state);
+    await store.put("shop/k", "");
+    await a.run(today);
+    expect(await a.succeeds("tenant get shop")).toContain("of 1 KiB");
+
+    // The older release does not delete the limit with its tenant.
+    await c.succeeds("tenant delete shop");
+    await c.succeeds("tenant add shop shop/");
+    expect((await admin.access.tenant("shop")).limits.historyBytes).toBe(0);
+  },
+);
+
 async function rewrite({ url }: Host, megabytes: number): Promise<void> {
   await using store = await connect({ endpoints: [url], ...PATIENT });
   for (let count = 0; count < megabytes; count += 1) await store.put("long", randomBytes(1_000_000));

@@ -86,7 +86,7 @@ test.runIf(IS_DEEP)(
   },
 );
 
-test("the write that fills a tenant is not rejected when it is retried before it is applied", () => {
+test.runIf(IS_DEEP)("the write that fills a tenant is not rejected when it is retried before it is applied", () => {
   const { member, write } = started();
   const { replica } = member;
   replica.propose({ type: "raiseVersion", version: 2 }, 5_000, () => undefined);

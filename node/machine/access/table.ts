@@ -12,7 +12,7 @@ import {
   type StoredOf,
 } from "./objects.ts";
 import { Rights, rightsOfRole, type RoleRights, ROOT_RIGHTS } from "./rights.ts";
-import { historyLimitName, tenantOfObject } from "./tenants.ts";
+import { historyLimitName, markName, tenantOfObject } from "./tenants.ts";
 
 /** Objects in the same bucket share a page of the checkpoint. */
 export const ACCESS_BUCKETS = 1024;
@@ -133,7 +133,10 @@ export class AccessTable {
 
   /** The bytes of a tenant's old versions at this member, and their limit, which is 0 if there is none. */
   historyOf(tenant: string): { readonly bytes: number; readonly limit: number } {
-    const limit = Number(this.get("setting", historyLimitName(tenant))?.value ?? 0);
+    const setting = this.get("setting", historyLimitName(tenant));
+    // An older release leaves the setting behind when it deletes a tenant. It must not limit a later one of that name.
+    const addedAt = this.get("tenant", tenant) && this.get("setting", markName(tenant))?.epoch;
+    const limit = setting !== undefined && setting.epoch >= (addedAt ?? Infinity) ? Number(setting.value) : 0;
     return { bytes: this.ledger.historyBytesOf(tenant), limit };
   }
 

@@ -41,7 +41,11 @@ export function roleOfTenant(tenant: Tenant): Role {
 
 /** Stays when the tenant is deleted, because certificates with the names of its users may still be valid. */
 export function markOfTenant({ name }: Tenant): Setting {
-  return { kind: "setting", name: `${name}/`, value: "" };
+  return { kind: "setting", name: markName(name), value: "" };
+}
+
+export function markName(tenant: string): string {
+  return `${tenant}/`;
 }
 
 /**
@@ -55,7 +59,7 @@ export function historyLimitName(tenant: string): string {
 /** Whether a user of this name belongs to a tenant, or to one that was deleted. */
 export function isTenantsName(access: AccessView, user: string): boolean {
   const tenant = tenantOfName(user);
-  return tenant !== undefined && access.get("setting", `${tenant}/`) !== undefined;
+  return tenant !== undefined && access.get("setting", markName(tenant)) !== undefined;
 }
 
 export function newTenants(access: AccessView, puts: readonly AccessObject[]): Tenant[] {

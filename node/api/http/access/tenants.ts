@@ -67,10 +67,9 @@ const put = endpoint({
     const { historyBytes, ...limits } = { keys: 0, bytes: 0, requestsPerSecond: 0, ...given };
     const tenant: Tenant = { kind: "tenant", name: nameOf(path.name), prefix, limits };
     const stored = await changed(exchange, (access) => {
-      const old = access.get("tenant", tenant.name);
-      checkConditions(exchange, "tenant", old);
+      checkConditions(exchange, "tenant", access.get("tenant", tenant.name));
       // Clients of older releases do not know this limit, and must not remove it when they change another.
-      const limit = historyBytes ?? (old === undefined ? 0 : access.historyOf(tenant.name).limit);
+      const limit = historyBytes ?? access.historyOf(tenant.name).limit;
       return {
         change: withHistoryLimit(access, putting(tenant), tenant.name, limit),
         answer: asStored(access, tenant),
