@@ -95,6 +95,8 @@ describe("the history of a tenant", () => {
     for (let round = 0; round < 80; round += 1) {
       await blog.put("blog/k", randomBytes(MIB));
       await compact();
+      // The sweep frees compacted versions in the background.
+      await expect.poll(async () => (await admin.access.tenant("blog")).usage.historyBytes).toBeLessThan(4 * MIB);
     }
     expect(await flood(shop, 16 * KIB)).toMatchObject(FULL);
     const history = await historyAt();

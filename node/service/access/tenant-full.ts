@@ -55,8 +55,9 @@ function historyMessage(
       : `more than the ${sizeText(info.quotaBytes - info.databaseBytes)} that are free in the store`;
   const flag = excess === "limit" ? "--history-bytes" : "--quota-backend-bytes";
   const compact = `an administrator compact now (concord compact ${info.revision}) or raise ${flag}`;
-  const next = info.autoCompaction
+  let next = info.autoCompaction
     ? `Retry after the next automatic compaction, or have ${compact}`
     : `Automatic compaction is off, so have ${compact}`;
+  if (info.compactRevision === info.revision) next = "It has been compacted and is being freed, so retry shortly";
   return `The tenant "${name}" has ${sizeText(history.bytes)} of history (old versions of its keys), ${cause}. ${next}`;
 }
