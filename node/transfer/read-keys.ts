@@ -1,15 +1,14 @@
 /** Reads the keys of an export from a store. */
-import { startsWith } from "../client/store/bytes.ts";
 import type { Selection } from "../client/store/operations.ts";
 import type { PageOptions } from "../client/store/reads.ts";
-import { type Row, utf8Of } from "../client/store/row.ts";
+import type { Row } from "../client/store/row.ts";
 import type { KeyValueStore } from "../client/store/store.ts";
-import { RESERVED_PREFIX } from "../contract/reserved-keys.ts";
+import { isReservedKey, RESERVED_PREFIX } from "../contract/reserved-keys.ts";
 import { KEY_BYTES_MAX } from "../contract/rest-limits.ts";
 import { type Entry, warningFor } from "./entry.ts";
 
 const PAGE_ROWS = 1000;
-const RESERVED = utf8Of(RESERVED_PREFIX);
+const DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
 
 export interface Exported {
   /** In key order. */
@@ -24,11 +23,14 @@ export interface ScanOptions extends Pick<PageOptions, "consistency" | "revision
 
 /** Concord's own keys, such as the positions of durable watches, are transferred only if the prefix names them. */
 export function isReserved(key: Uint8Array, prefix: Uint8Array): boolean {
-  return startsWith(key, RESERVED) && !startsWith(prefix, RESERVED);
+  return isReservedKey(DECODER.decode(key)) && !DECODER.decode(prefix).includes(RESERVED_PREFIX);
 }
 
 export const reservedWarning = (keys: readonly Uint8Array[]): string[] =>
-  warningFor(keys, (some) => `Skipped ${some} of Concord itself. To transfer them, use the prefix ${RESERVED_PREFIX}`);
+  warningFor(
+    keys,
+    (some) => `Skipped ${some} of Concord itself. To transfer them, use a prefix with ${RESERVED_PREFIX}`,
+  );
 
 /** Without its lease, a lock or a registration would never be released. */
 export const leaseWarning = (keys: readonly Uint8Array[]): string[] =>

@@ -105,8 +105,9 @@ test("leases, TTLs and Concord's own keys are reported, and a prune leaves lease
   const indexes = (await run(["export", ".concord/index/"])).out;
   await store.deleteIndex("ports");
   expect((await importText(indexes)).out).toContain("1 created");
+  await store.put("a/.concord/index/of-tenant", "{}");
   await importText("b: 1", ["--prefix", "a/", "--prune"]);
-  expect(Object.keys(await stored())).toEqual([".concord/index/ports", "a/b", "a/lock"]);
+  expect(Object.keys(await stored())).toEqual([".concord/index/ports", "a/.concord/index/of-tenant", "a/b", "a/lock"]);
 });
 
 test("plain configuration keeps a stored content type, and an export sets it", async () => {
