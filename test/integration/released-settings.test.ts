@@ -57,7 +57,7 @@ describe("a command", () => {
 
   test("holds a lock or a leadership on a lease of 30 s", async () => {
     for (const command of ["lock", "elect"])
-      expect((await runCommand([command, "--help"])).out).toMatch(/--ttl[^-]*\(default:\s+"30"\)/);
+      expect((await runCommand([command, "--help"])).out).toMatch(/--ttl[^-]*\(default:\s+"30s"\)/);
   });
 });
 

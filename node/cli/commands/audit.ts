@@ -139,7 +139,9 @@ export function registerAudit(program: Command, io: StreamingIo, setStatus: (sta
       const result = { matched, lines, complete, warnings: warnings.messages };
       print(io, options.output, result, () => queryText(lines, matched, complete, isKey));
       if (unsearchable > 0) io.stderr(`Lines that may have deleted this key without listing it: ${unsearchable}\n`);
-      if (options.output === "text" && (matched === 0 || unsearchable > 0)) io.stderr(`Next: ${HISTORY}\n`);
+      const seeksWrites = isKey !== undefined || options.event === "write";
+      if (options.output === "text" && seeksWrites && (matched === 0 || unsearchable > 0))
+        io.stderr(`Next: ${HISTORY}\n`);
     });
 
   command("export")
