@@ -1,9 +1,9 @@
-/** From this share of the quota on, the history of a tenant is limited even if it has no limit of its own. */
-export const NEARLY_FULL_SHARE = 0.9;
+/** From this share of the quota on, free space limits a tenant too, because limits may add up to more than the quota. */
+const NEARLY_FULL_SHARE = 0.9;
 
 /**
- * Returns why a tenant's history allows no more puts, if so. In a nearly full store, no tenant may have more history
- * than there is free space. That stops the largest first, and each takes at most half of the space that is left.
+ * Returns why a tenant's history allows no more puts, if so. In a nearly full store, a tenant with a limit may not
+ * have more history than there is free space, which stops the largest first. Without a limit, nothing is rejected.
  *
  * @param pendingBytes - the tenant's puts that are in the log and not applied yet
  */
@@ -12,8 +12,9 @@ export function historyExcess(
   { databaseBytes, quotaBytes }: { readonly databaseBytes: number; readonly quotaBytes: number },
   pendingBytes = 0,
 ): "limit" | "freeSpace" | undefined {
+  if (history.limit === 0) return undefined;
   // Pending puts may create keys, which adds no history, so they must not count against the limit.
-  if (history.limit > 0 && history.bytes >= history.limit) return "limit";
+  if (history.bytes >= history.limit) return "limit";
   const usedBytes = databaseBytes + pendingBytes;
   if (usedBytes < NEARLY_FULL_SHARE * quotaBytes || databaseBytes > quotaBytes) return undefined;
   return history.bytes + pendingBytes > quotaBytes - usedBytes ? "freeSpace" : undefined;

@@ -495,7 +495,9 @@ describe("limits", () => {
 
   test("a client that answers no ping is gone [C90]", async () => {
     const pinging = await openDoors({ sessionPingMs: 30 });
-    const deaf = await SessionTester.connect(pinging.url, { autoPong: false });
+    const deaf = await SessionTester.connect(pinging.url, { autoPong: false, hello: false });
+    // On a busy machine, the session can be closed before its welcome arrives.
+    deaf.send({ type: "hello", id: 0, version: 1 });
     expect((await deaf.closed).code).toBe(1006);
     const mute = await SessionTester.connect(pinging.url, { hello: false });
     expect((await mute.closed).code).toBe(1006);

@@ -52,8 +52,9 @@ async function flood(store: Awaited<ReturnType<typeof connect>>, valueBytes: num
 }
 
 describe("the history of a tenant", () => {
-  test("cannot fill the store, even without a limit", async () => {
+  test("cannot fill the store, even if its limit is above the quota", async () => {
     const { admin, storeOf, historyAt, compact } = await started(["a"], 2 * MIB);
+    await admin.access.putTenant("shop", { prefix: "shop/", limits: { historyBytes: 64 * MIB } });
     const [shop, blog] = [await storeOf("shop"), await storeOf("blog")];
     // One round of these puts is larger than the last tenth of the quota.
     expect(await flood(shop, 24 * KIB)).toMatchObject(FULL);
@@ -65,6 +66,11 @@ describe("the history of a tenant", () => {
     await compact();
     await expect.poll(() => historyAt()).toBe(0);
     await shop.put("shop/k", "");
+  });
+
+  test("can use the whole quota if it has no limit, as in earlier releases", async () => {
+    const { storeOf } = await started(["a"], 2 * MIB);
+    expect(await flood(await storeOf("shop"), 24 * KIB)).toMatchObject({ code: "CONCORD_NO_SPACE" });
   });
 
   test("stops puts at its limit, but neither deletes nor the retry of an applied write", async () => {

@@ -18,6 +18,7 @@ import { addConfirmOptions, confirm, type ConfirmFlags, listLines, type Plan } f
 import { addClientOptions, atAnyEndpoint, type ClientOptions, optionalNumber, withSession } from "../context.ts";
 import { examples, print } from "../output.ts";
 import type { StreamingIo } from "../program.ts";
+import { revertCommand } from "../undo-command.ts";
 
 interface ImportFlags extends ClientOptions, ConfirmFlags {
   readonly format?: FileFormat | "folder" | "config";
@@ -151,7 +152,9 @@ function confirmationOf(plan: ImportPlan, { dryRun }: ImportFlags): Plan {
 function printImported(plan: ImportPlan, { revisions }: Progress, options: ImportFlags, io: StreamingIo): void {
   const counts = countsOf(plan);
   const deletes = withAction(plan.steps, "delete");
-  const undo = revisions && undoCommand(plan.steps, revisions);
+  const undo =
+    revisions &&
+    revertCommand(io, options, { prefix: sharedPrefix(plan.steps) }, { before: revisions[0] - 1, until: revisions[1] });
   print(io, options.output, { ...counts, revision: revisions?.[1], items: itemsOf(deletes), undo }, () => {
     const summary = Object.entries(counts).map(([name, count]) => `${count} ${name}`);
     const revision = revisions === undefined ? "" : `, revision ${revisions[1]}`;
@@ -160,8 +163,8 @@ function printImported(plan: ImportPlan, { revisions }: Progress, options: Impor
   });
 }
 
-/** Reverts the longest prefix that all written keys share and that a shell takes without quotes. */
-function undoCommand(steps: readonly Step[], [first, last]: readonly [number, number]): string {
+/** Returns the longest prefix that all written keys share and that a shell takes without quotes. */
+function sharedPrefix(steps: readonly Step[]): string {
   const common = steps.reduce(
     (shared, { key }) => {
       const end = shared.findIndex((byte, at) => byte !== key[at]);
@@ -169,8 +172,7 @@ function undoCommand(steps: readonly Step[], [first, last]: readonly [number, nu
     },
     steps[0]?.key ?? new Uint8Array(0),
   );
-  const prefix = /^[\w./][\w./:@-]*/.exec(Buffer.from(common).toString("latin1"))?.[0];
-  return `concord revert ${prefix ?? "''"} ${first - 1} --until ${last}${prefix === undefined ? " --where '{}'" : ""}`;
+  return /^[\w./][\w./:@-]*/.exec(Buffer.from(common).toString("latin1"))?.[0] ?? "";
 }
 
 async function exportKeys(
@@ -191,7 +193,10 @@ async function exportKeys(
     readExported(store, prefix, [{ prefix }], read),
   ).finally(() => io.progress(""));
   warn(io, entries.length === 0 ? [...warnings, `No keys were exported. Check the prefix ${quote(prefix)}`] : warnings);
-  if (path === undefined) return io.stdout(fileOf(format as FileFormat, entries, prefix));
+  if (path === undefined) {
+    io.stdout(fileOf(format as FileFormat, entries, prefix));
+    return;
+  }
   await onFiles(failure, () =>
     format === "folder"
       ? writeFolder(path, entries, prefix, options.overwrite === true)

@@ -18,7 +18,8 @@ export interface ConditionOptions {
 export const CONDITION_OPTIONS: Names<ConditionOptions> = { ifRevision: true, ifAbsent: true };
 
 export function hasCondition({ ifRevision, ifAbsent }: ConditionOptions): boolean {
-  return ifRevision !== undefined || (ifAbsent !== undefined && ifAbsent !== false);
+  // Any other value from JavaScript counts as a condition, so that it is rejected instead of ignored.
+  return ifRevision !== undefined || ![undefined, false].includes(ifAbsent);
 }
 
 /**

@@ -1,5 +1,5 @@
 import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
-import { isReservedKey, WATCH_LOCK_PREFIX } from "../../contract/reserved-keys.ts";
+import { WATCH_LOCK_PREFIX } from "../../contract/reserved-keys.ts";
 import type { WatchRequest } from "../../contract/wire/types.ts";
 import { type BackendWatch, type StoreBackend, wholeRevisions } from "./backend.ts";
 import { type Names, optionsOf, signalOf, wholeNumber } from "./checks.ts";
@@ -135,7 +135,7 @@ async function* follow(watch: BackendWatch, position: SavedPosition, signal: Abo
     // Otherwise a watch on all keys, or on all of a tenant, would be woken by each position that it saves.
     const changes = all
       .map(({ row, previous, match }) => changeOf(row, previous, match))
-      .filter(({ key }) => !isReservedKey(key));
+      .filter(({ key }) => !position.isInOwnFolder(key));
     if (changes.length === 0) await position.pass(revision);
     else yield { resync: false, revision, changes, done: position.give(revision) };
   }

@@ -13,7 +13,7 @@ test("a lock is requested again without its label if the member is too old for l
     if (holder !== "") return Promise.reject(new ConcordError("CONCORD_UNIMPLEMENTED"));
     return Promise.resolve({ reply: { type: "lock", key: Buffer.from("jobs/7"), lease: 7n, fencingToken: 5 } });
   };
-  const options = { waitMs: 0, lease: { id: 7n } as Lease, holder: "nightly" };
+  const options = { waitMs: 0, lease: { id: 7n } as unknown as Lease, holder: "nightly" };
   const won = await contend({ carryOut } as unknown as StoreBackend, { type: "lock" }, "jobs", options);
   expect([won.fencingToken, labels]).toEqual([5, ["nightly", ""]]);
 });

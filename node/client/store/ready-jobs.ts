@@ -1,6 +1,5 @@
 import type { LiveMap } from "./live-map.ts";
 import { CLAIMS, JOBS } from "./queue-keys.ts";
-import type { Row } from "./row.ts";
 
 export interface ReadyJob {
   readonly id: string;
@@ -11,12 +10,12 @@ export interface ReadyJob {
 
 /** Tracks the jobs that have no claim, in the order in which they became ready, so that workers need not poll. */
 export class ReadyJobs {
-  readonly #state: LiveMap<Row>;
+  readonly #state: LiveMap;
   readonly #ids = new Set<string>();
   readonly #waiters = new Set<() => void>();
 
   /** @param state - the queue's `STATE` keys, relative to that prefix */
-  constructor(state: LiveMap<Row>) {
+  constructor(state: LiveMap) {
     this.#state = state;
   }
 

@@ -1,5 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
-import { WATCH_POSITION_PREFIX } from "../../contract/reserved-keys.ts";
+import { RESERVED_PREFIX, WATCH_POSITION_PREFIX } from "../../contract/reserved-keys.ts";
 import { readWatchPosition, type WatchPosition } from "../../contract/watch-position.ts";
 import { ask, type StoreBackend } from "./backend.ts";
 import type { Lock } from "./contest.ts";
@@ -35,6 +35,11 @@ export class SavedPosition {
     this.#lock = lock;
     this.#settings = settings;
     this.#key = settings.tenantPrefix + WATCH_POSITION_PREFIX + settings.name;
+  }
+
+  /** Whether a key is in the reserved folder that holds this position: the cluster's, or that of its tenant. */
+  isInOwnFolder(key: string): boolean {
+    return key.startsWith(this.#settings.tenantPrefix + RESERVED_PREFIX);
   }
 
   /** Until `pass` has something to do. */

@@ -78,7 +78,8 @@ class SharedWatch {
   async #run(signal: AbortSignal): Promise<void> {
     // The overview imports this file, and its first view should not wait for the client library.
     const { store } = await import("./session.ts");
-    if (this.#stop?.signal !== signal) return;
+    const isCurrent = (): boolean => this.#stop?.signal === signal;
+    if (!isCurrent()) return;
     const changes = store().watch(this.#selection, { ...this.#options, signal });
     // The signal ends a watch only once somebody iterates over it.
     const first = changes.next();
@@ -88,7 +89,7 @@ class SharedWatch {
     this.#next = revision;
     for (const follower of this.followers) follower.started?.(revision);
     let count = 0;
-    for (let next = await first; next.done !== true && this.#stop?.signal === signal; next = await changes.next()) {
+    for (let next = await first; next.done !== true && isCurrent(); next = await changes.next()) {
       this.#next = next.value.resumeFrom;
       for (const follower of this.followers) follower.change(next.value);
       count += 1;

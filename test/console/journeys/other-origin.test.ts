@@ -78,7 +78,7 @@ test("the page of docs/browsers.md watches a key from another origin with auth o
   // The page cannot read this response, but a POST without headers and body is sent without a preflight.
   const raise = `${member}/admin/v1/raise-version`;
   const blind = page.waitForResponse(raise);
-  await page.evaluate(async (url) => void (await fetch(url, { method: "POST", mode: "no-cors" })), raise);
+  await page.evaluate(async (url) => (await fetch(url, { method: "POST", mode: "no-cors" })).type, raise);
   expect((await blind).status()).toBe(403);
 
   files.set("/page.js", "");

@@ -41,7 +41,7 @@ test.each([
 });
 
 test("a multi-line edit does not spread their one-line value over lines", () => {
-  const row = (text: string) => ({ modRevision: 2, value: utf8(text) }) as Row;
+  const row = (text: string) => ({ modRevision: 2, value: utf8(text) }) as unknown as Row;
   const edit = editOf(row('{\n  "on": true\n}'));
   const content = { ...edit.content, text: '{\n  "on": true,\n  "to": [\n    1\n  ]\n}' };
   const result = rebased({ ...edit, content }, row('{"on":false}'));
@@ -58,7 +58,7 @@ test("one-line JSON is compared formatted, unless only its layout differs", () =
 test("colouring keeps every character of a line that is still being typed", () => {
   const prng = new Prng("colours");
   for (let round = 0; round < 500; round += 1) {
-    const line = Array.from({ length: prng.below(10) }, () => prng.pick([...'"\\{:, a1\u2028'])).join("");
+    const line = Array.from({ length: prng.below(10) }, () => prng.pick(Array.from('"\\{:, a1\u2028'))).join("");
     expect(tokensOf(line).reduce((all, [, text]) => all + text, "")).toBe(line);
   }
 });
