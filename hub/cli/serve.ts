@@ -7,6 +7,7 @@ import { listenAddress } from "../../node/config/values.ts";
 import { durationMs } from "../../node/text/units.ts";
 import { ConcordError, exitStatus } from "../../node/contract/errors.ts";
 import { jsonLogger, type LogLevel } from "../../node/observability/log.ts";
+import { shellWord } from "../../node/text/shell.ts";
 import type { HubSettings, RunningHub } from "../server.ts";
 import {
   DATA_DIR_DEFAULT,
@@ -135,7 +136,6 @@ function startMessage(
   { env }: CommandIo,
 ): string {
   const local = url.replace(/\/\/(0\.0\.0\.0|\[::\]):/, "//localhost:");
-  const shellWord = (text: string): string => (/^[\w./:-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
   const program = env["npm_command"] === undefined ? "concord" : "npx concord";
   const flags = [
     local === `http://${LISTEN_DEFAULT}` ? "" : ` --url=${shellWord(local)}`,

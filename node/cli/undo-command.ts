@@ -1,5 +1,5 @@
 import type { Selection } from "../client/store/operations.ts";
-import { shellWord } from "../console/text/shell.ts";
+import { shellWord } from "../text/shell.ts";
 import { variable } from "../text/file-text.ts";
 import { type ClientOptions, type CommandIo, ENDPOINT_DEFAULT } from "./context.ts";
 

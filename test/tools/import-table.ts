@@ -232,7 +232,7 @@ export const ROOMS: readonly Room[] = [
   {
     folder: "node/console/cluster/",
     what: "The session of a tab, loading, watching, saving and `may`. It draws nothing.",
-    imports: ["node/client/", "node/contract/", "node/console/text/", "node/console/*"],
+    imports: ["node/client/", "node/contract/", "node/console/text/", "node/console/*", "node/text/shell.ts"],
     packages: ["preact/hooks", "@preact/signals"],
   },
   {
@@ -246,6 +246,7 @@ export const ROOMS: readonly Room[] = [
       "node/text/json-text.ts",
       "node/text/json-fields.ts",
       "node/text/file-text.ts",
+      "node/text/shell.ts",
       "node/transfer/",
     ],
     packages: ["preact", "@preact/signals"],
@@ -357,7 +358,14 @@ export const ROOMS: readonly Room[] = [
   {
     folder: "hub/console/",
     what: "The web console, which runs in browsers and uses only the public API.",
-    imports: ["hub/history/schema.ts", "hub/delivery/schema.ts", "node/console/", "node/client/", "node/contract/"],
+    imports: [
+      "hub/history/schema.ts",
+      "hub/delivery/schema.ts",
+      "node/console/",
+      "node/client/",
+      "node/contract/",
+      "node/text/shell.ts",
+    ],
     packages: ["preact", "@preact/signals", "eventsource-parser"],
   },
   {

@@ -1,7 +1,7 @@
 /** Commands that work against this very cluster when they are pasted. */
 import { effect, signal } from "@preact/signals";
 import type { StoreStatus } from "../../contract/rest.ts";
-import { shellWord } from "../text/shell.ts";
+import { shellWord } from "../../text/shell.ts";
 import { about, me } from "./account.ts";
 import { call } from "./api.ts";
 

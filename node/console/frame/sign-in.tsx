@@ -9,7 +9,7 @@ import { Command } from "../parts/command.tsx";
 import { Field, Form } from "../parts/form.tsx";
 import { Note } from "../parts/state.tsx";
 import { explained } from "../text/failures.ts";
-import { shellWord } from "../text/shell.ts";
+import { shellWord } from "../../text/shell.ts";
 import { ClusterName, Logo } from "./brand.tsx";
 
 export function SignInPage({ about }: { about: About }): VNode {

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { keyLink, link, parseAddress } from "../../../node/console/text/address.ts";
 import { compareBytes, editableKey, shownKey, typedKey, utf8, visibleLines } from "../../../node/console/text/bytes.ts";
 import { measured, size } from "../../../node/console/text/numbers.ts";
-import { shellWord } from "../../../node/console/text/shell.ts";
+import { shellWord } from "../../../node/text/shell.ts";
 import { duration, moment, relative } from "../../../node/console/text/times.ts";
 
 const SEEDED = { seed: 25, numRuns: 300 };

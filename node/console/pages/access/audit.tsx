@@ -20,7 +20,7 @@ import { Time } from "../../shared/time.tsx";
 import { link } from "../../text/address.ts";
 import { typedKey, visible, visibleLines } from "../../text/bytes.ts";
 import { counted } from "../../text/numbers.ts";
-import { shellWord } from "../../text/shell.ts";
+import { shellWord } from "../../../text/shell.ts";
 import { AuditFilters, FILTERS, timeParameter } from "./audit-filters.tsx";
 import { Denial, type KnownKey, Subjects } from "./audit-line.tsx";
 import {

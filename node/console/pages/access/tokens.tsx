@@ -12,7 +12,7 @@ import { parameter } from "../../route.ts";
 import { NotAllowed } from "../../shared/loading.tsx";
 import { Ago } from "../../shared/time.tsx";
 import { visible } from "../../text/bytes.ts";
-import { shellWord } from "../../text/shell.ts";
+import { shellWord } from "../../../text/shell.ts";
 import { type Destruction, useDestruction } from "./changing.tsx";
 import { Name, RoleNames } from "./grants.tsx";
 import { Listing, OutOfReach, RowButton } from "./listing.tsx";

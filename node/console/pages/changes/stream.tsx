@@ -15,7 +15,7 @@ import { Time } from "../../shared/time.tsx";
 import { joinBytes, utf8 } from "../../text/bytes.ts";
 import { explained } from "../../text/failures.ts";
 import { counted, measured, whole } from "../../text/numbers.ts";
-import { shellWord } from "../../text/shell.ts";
+import { shellWord } from "../../../text/shell.ts";
 import { type Entry, Feed, type Gap, HELD_MAX, search } from "./feed.ts";
 import { ChangeList, gapText } from "./list.tsx";
 

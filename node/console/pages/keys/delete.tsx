@@ -18,7 +18,7 @@ import { ConfirmDialog } from "../../shared/saving.tsx";
 import { percentEncoded, shownKey } from "../../text/bytes.ts";
 import { explained } from "../../text/failures.ts";
 import { counted, size, whole } from "../../text/numbers.ts";
-import { shellWord } from "../../text/shell.ts";
+import { shellWord } from "../../../text/shell.ts";
 import { announceChange } from "./own-changes.ts";
 import { lastName } from "./path.tsx";
 import { useTask } from "./task.tsx";

@@ -5,7 +5,7 @@ import { me } from "../../cluster/account.ts";
 import { concord, endpoint, endpointFlag } from "../../cluster/commands.ts";
 import { Command } from "../../parts/command.tsx";
 import { textOf, visible } from "../../text/bytes.ts";
-import { shellWord } from "../../text/shell.ts";
+import { shellWord } from "../../../text/shell.ts";
 
 /** How to read a key from a shell and in code. */
 export function Usage({ path }: { path: Uint8Array }): VNode {

@@ -14,7 +14,7 @@ import { keyLink } from "../../text/address.ts";
 import { shownKey } from "../../text/bytes.ts";
 import { explained } from "../../text/failures.ts";
 import { counted } from "../../text/numbers.ts";
-import { shellWord } from "../../text/shell.ts";
+import { shellWord } from "../../../text/shell.ts";
 import { presentDetails, sum } from "./members.ts";
 import { LANGUAGES, samples } from "./samples.ts";
 import { Steps } from "./verdict.tsx";

@@ -2,7 +2,7 @@
 import { toBase64 } from "../../../client/store/base64.ts";
 import { link } from "../../text/address.ts";
 import { textOf, typedKey, visible } from "../../text/bytes.ts";
-import { shellWord } from "../../text/shell.ts";
+import { shellWord } from "../../../text/shell.ts";
 
 export interface Query {
   /** As `editableKey` writes it. */
