@@ -1,0 +1,293 @@
+import { type ChildProcess, execFile, execFileSync, spawn, spawnSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { homedir, tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { promisify } from "node:util";
+import { Admin } from "@platformatic/kafka";
+import { createAuthority, issueCertificate } from "../../node/certificates/pki.ts";
+import { freePort } from "./free-port.ts";
+
+// Real Kafka brokers for tests. `node test/support/kafka.ts` installs them, which needs Java 17 and Maven.
+
+/** The version must match kafka.pom.xml. */
+const JARS = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "concord", "kafka-4.2.2");
+/** These options shorten the start and save memory, at the cost of peak throughput. */
+const CHEAP_JVM = ["-Xmx384m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"];
+const LOG_TAIL_CHARACTERS = 20_000;
+
+/** Users of the SASL listeners, with every mechanism. `hub` has no permissions until a test grants them. */
+export const KAFKA_USERS = { admin: "admin-secret", hub: "hub-secret" } as const;
+
+/** Whether brokers can start here. With `CONCORD_TEST_KAFKA=required` it throws instead of returning false. */
+export function hasKafka(): boolean {
+  if (existsSync(JARS) && spawnSync("java", ["-version"]).status === 0) return true;
+  if (process.env["CONCORD_TEST_KAFKA"] !== "required") return false;
+  throw new Error("The tests need Kafka. Install Java 17 and Maven, then run: node test/support/kafka.ts");
+}
+
+export interface KafkaClusterOptions {
+  /** Each broker is also a controller. The default is 1. */
+  readonly brokers?: 1 | 3;
+  /** The time after which a silent broker loses its partitions. Kafka's default is 9,000. */
+  readonly sessionTimeoutMs?: number;
+  /** The port that each broker announces to clients instead of its own, for a proxy in front of `broker.port`. */
+  readonly advertisedPorts?: readonly number[];
+  /** Adds the listeners of `broker.secure`, and turns on ACLs. */
+  readonly secure?: boolean;
+  /** Broker settings that override all others. */
+  readonly properties?: Readonly<Record<string, string | number | boolean>>;
+  /** Replaces the options that make the JVM cheap, for benchmarks. */
+  readonly jvmOptions?: readonly string[];
+}
+
+const LISTENERS = {
+  client: "PLAINTEXT",
+  replication: "PLAINTEXT",
+  controller: "PLAINTEXT",
+  mtls: "SSL",
+  sasl: "SASL_PLAINTEXT",
+  sasltls: "SASL_SSL",
+} as const;
+type Ports = Record<keyof typeof LISTENERS, number>;
+
+const loopback = (port: number | undefined): string => `127.0.0.1:${port}`;
+
+export class KafkaBroker {
+  /** Kafka's node id, counted from 0. */
+  readonly id: number;
+  /** The port of the listener for clients without TLS and SASL. */
+  readonly port: number;
+  /** Addresses that require a client certificate, SASL, and SASL over TLS. */
+  readonly secure: { readonly mtls: string; readonly sasl: string; readonly saslTls: string };
+  /** The end of the broker's output. */
+  log = "";
+  readonly #arguments: readonly string[];
+  #process: ChildProcess | undefined;
+
+  constructor(id: number, ports: Ports, javaArguments: readonly string[]) {
+    this.id = id;
+    this.port = ports.client;
+    this.secure = { mtls: loopback(ports.mtls), sasl: loopback(ports.sasl), saslTls: loopback(ports.sasltls) };
+    this.#arguments = javaArguments;
+  }
+
+  get pid(): number | undefined {
+    return this.#process?.pid;
+  }
+
+  /** Resolves when the broker serves clients. A majority of the brokers must be running for that. */
+  start(): Promise<void> {
+    const child = spawn("java", this.#arguments, { stdio: ["ignore", "ignore", "pipe"] });
+    const kill = (): void => void child.kill("SIGKILL");
+    this.#process = child;
+    this.log = "";
+    process.once("exit", kill);
+    return new Promise((resolve, reject) => {
+      child.stderr.setEncoding("utf8").on("data", (text: string) => {
+        this.log = (this.log + text).slice(-LOG_TAIL_CHARACTERS);
+        if (this.log.includes("Kafka Server started")) resolve();
+      });
+      child.once("error", reject).once("close", () => {
+        process.off("exit", kill);
+        this.#process = undefined;
+        reject(new Error(`Kafka broker ${this.id} exited:\n${this.log}`));
+      });
+    });
+  }
+
+  /** Shuts the broker down in order, so that it hands over its partitions first. */
+  stop(): Promise<void> {
+    return this.#end("SIGTERM");
+  }
+
+  kill(): Promise<void> {
+    return this.#end("SIGKILL");
+  }
+
+  async restart(): Promise<void> {
+    await this.kill();
+    await this.start();
+  }
+
+  pause(): void {
+    this.#process?.kill("SIGSTOP");
+  }
+
+  resume(): void {
+    this.#process?.kill("SIGCONT");
+  }
+
+  async #end(signal: NodeJS.Signals): Promise<void> {
+    if (this.#process?.kill(signal) === true) await once(this.#process, "close");
+  }
+}
+
+export class KafkaCluster implements AsyncDisposable {
+  readonly brokers: KafkaBroker[] = [];
+  /** The advertised addresses, for `--kafka`. */
+  readonly addresses: string[] = [];
+  /** PEM files of a secure cluster: its CA, and a client certificate with all permissions. */
+  readonly files: { readonly ca: string; readonly cert: string; readonly key: string };
+  readonly #folder = mkdtempSync(join(tmpdir(), "concord-kafka-"));
+
+  private constructor() {
+    const file = (name: string): string => join(this.#folder, name);
+    this.files = { ca: file("ca.crt"), cert: file("tls.crt"), key: file("tls.key") };
+  }
+
+  static async start(options: KafkaClusterOptions = {}): Promise<KafkaCluster> {
+    const cluster = new KafkaCluster();
+    try {
+      await cluster.#start(options);
+      return cluster;
+    } catch (error) {
+      await cluster.close();
+      throw error;
+    }
+  }
+
+  /** Runs a function with a new admin client, which knows nothing about earlier leaders. */
+  async admin<T>(use: (admin: Admin) => Promise<T>, brokers: readonly KafkaBroker[] = this.brokers): Promise<T> {
+    const bootstrapBrokers = brokers.filter(({ pid }) => pid !== undefined).map(({ port }) => loopback(port));
+    const admin = new Admin({ clientId: "test", bootstrapBrokers, retryDelay: 200, retries: 10 });
+    try {
+      return await use(admin);
+    } finally {
+      await admin.close();
+    }
+  }
+
+  /** Returns the leader of a partition and its in-sync replicas. Leave a paused broker out of `brokers`. */
+  async partition(
+    topic: string,
+    index: number,
+    brokers?: readonly KafkaBroker[],
+  ): Promise<{ leader: KafkaBroker | undefined; inSync: number[] }> {
+    const { topics } = await this.admin((admin) => admin.metadata({ topics: [topic] }), brokers);
+    const partition = topics.get(topic)?.partitions[index];
+    return { leader: this.brokers[partition?.leader ?? -1], inSync: partition?.isr ?? [] };
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.brokers.map((broker) => broker.kill()));
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #start(options: KafkaClusterOptions): Promise<void> {
+    const { brokers = 1, secure = false, sessionTimeoutMs = 9000 } = options;
+    const names = Object.keys(LISTENERS).slice(0, secure ? undefined : 3) as (keyof Ports)[];
+    const allPorts: Ports[] = [];
+    while (allPorts.length < brokers)
+      allPorts.push(
+        Object.fromEntries(await Promise.all(names.map(async (name) => [name, await freePort()]))) as Ports,
+      );
+    const listeners = (ports: Ports): string => names.map((name) => `${name}://${loopback(ports[name])}`).join();
+    const shared = {
+      "process.roles": "broker,controller",
+      "controller.quorum.voters": allPorts.map((ports, id) => `${id}@${loopback(ports.controller)}`).join(),
+      "controller.listener.names": "CONTROLLER",
+      "inter.broker.listener.name": "REPLICATION",
+      "listener.security.protocol.map": names.map((name) => `${name}:${LISTENERS[name]}`).join(),
+      "broker.session.timeout.ms": sessionTimeoutMs,
+      "broker.heartbeat.interval.ms": Math.floor(sessionTimeoutMs / 5),
+      "auto.create.topics.enable": false,
+      "log.cleaner.dedupe.buffer.size": 2 ** 21,
+      "log.index.size.max.bytes": 2 ** 20,
+      "num.network.threads": 1,
+      "num.io.threads": 2,
+      ...(secure && (await this.#securityProperties())),
+    };
+    // An id must not begin with a hyphen.
+    const format = [
+      "kafka.tools.StorageTool",
+      "format",
+      `--cluster-id=A${randomBytes(16).toString("base64url").slice(1)}`,
+    ];
+    for (const mechanism of secure ? ["SCRAM-SHA-256", "SCRAM-SHA-512"] : [])
+      for (const [name, password] of Object.entries(KAFKA_USERS))
+        format.push("--add-scram", `${mechanism}=[name=${name},password=${password}]`);
+    const formatting = allPorts.map((ports, id) => {
+      const client = options.advertisedPorts?.[id] ?? ports.client;
+      const properties = {
+        ...shared,
+        "node.id": id,
+        "log.dirs": join(this.#folder, `data-${id}`),
+        listeners: listeners(ports),
+        "advertised.listeners": listeners({ ...ports, client }),
+        ...options.properties,
+      };
+      const file = join(this.#folder, `${id}.properties`);
+      writeFileSync(
+        file,
+        Object.entries(properties).reduce((text, [key, value]) => `${text}${key}=${value}\n`, ""),
+      );
+      this.addresses.push(loopback(client));
+      this.brokers.push(new KafkaBroker(id, ports, [...javaArguments(options.jvmOptions), "kafka.Kafka", file]));
+      return promisify(execFile)("java", [...javaArguments(), ...format, "--config", file]);
+    });
+    await Promise.all(formatting);
+    await Promise.all(this.brokers.map((broker) => broker.start()));
+  }
+
+  async #securityProperties(): Promise<Record<string, string>> {
+    const authority = await createAuthority({ commonName: "kafka", days: 1 });
+    const { certificate, privateKey } = await issueCertificate(authority, {
+      commonName: "admin",
+      days: 1,
+      ipAddresses: ["127.0.0.1"],
+      usages: ["serverAuth", "clientAuth"],
+    });
+    const keystore = join(this.#folder, "keystore.pem");
+    writeFileSync(keystore, `${privateKey}\n${certificate}`);
+    writeFileSync(this.files.ca, authority.certificate);
+    writeFileSync(this.files.cert, certificate);
+    writeFileSync(this.files.key, privateKey, { mode: 0o600 });
+    const users = Object.entries(KAFKA_USERS).map(([name, password]) => `user_${name}="${password}"`);
+    const plain = `org.apache.kafka.common.security.plain.PlainLoginModule required ${users.join(" ")};`;
+    const scram = "org.apache.kafka.common.security.scram.ScramLoginModule required;";
+    const logins = ["sasl", "sasltls"].flatMap((listener): [string, string][] => [
+      [`listener.name.${listener}.plain.sasl.jaas.config`, plain],
+      [`listener.name.${listener}.scram-sha-256.sasl.jaas.config`, scram],
+      [`listener.name.${listener}.scram-sha-512.sasl.jaas.config`, scram],
+    ]);
+    return {
+      "ssl.keystore.type": "PEM",
+      "ssl.keystore.location": keystore,
+      "ssl.truststore.type": "PEM",
+      "ssl.truststore.location": this.files.ca,
+      "listener.name.mtls.ssl.client.auth": "required",
+      "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
+      "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+      "super.users": "User:ANONYMOUS;User:admin;User:CN=admin",
+      ...Object.fromEntries(logins),
+    };
+  }
+}
+
+function javaArguments(jvmOptions: readonly string[] = CHEAP_JVM): string[] {
+  const logging = ["defaultLogLevel=warn", "log.kafka.server.KafkaRaftServer=info"];
+  return [...jvmOptions, ...logging.map((each) => `-Dorg.slf4j.simpleLogger.${each}`), "-cp", join(JARS, "*")];
+}
+
+function install(): void {
+  mkdirSync(dirname(JARS), { recursive: true });
+  // An interrupted download must not look like an installation.
+  const partial = mkdtempSync(`${JARS}-`);
+  const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies";
+  const pom = join(import.meta.dirname, "kafka.pom.xml");
+  execFileSync("mvn", ["--batch-mode", "--quiet", "--file", pom, goal, `-DoutputDirectory=${partial}`], {
+    stdio: "inherit",
+  });
+  renameSync(partial, JARS);
+}
+
+if (import.meta.main) {
+  if (!existsSync(JARS)) install();
+  console.log(`Kafka is installed in ${JARS}`);
+}
