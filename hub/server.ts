@@ -1,23 +1,19 @@
-import { existsSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
-import { isOfThisMachine, SOCKET_PATH_BYTES_MAX } from "../node/config/values.ts";
+import { join } from "node:path";
+import { isOfThisMachine } from "../node/config/values.ts";
 import { ConcordError } from "../node/contract/errors.ts";
-import { Concord } from "../node/index.ts";
 import type { Logger } from "../node/observability/log.ts";
 import { TlsSource } from "../node/security/tls.ts";
-import { RootTokenFile } from "../node/storage/root-token-file.ts";
 import { Access } from "./api/access/access.ts";
 import type { PersonIssuer } from "./api/access/person-tokens.ts";
 import { Observer } from "./api/observability/observer.ts";
 import { serveApi } from "./api/server.ts";
 import { loadConnectors } from "./connectors/load.ts";
 import { Delivery } from "./delivery/delivery.ts";
-import { openEngine, STORE_SETTINGS } from "./history/open.ts";
+import { openEngine } from "./history/open.ts";
+import { openStore, type StoreSettings } from "./store.ts";
 
 /** The flags of `concord hub`, which `cli/serve.ts` describes. Durations are in milliseconds. */
-export interface HubSettings {
+export interface HubSettings extends StoreSettings {
   readonly listen: { readonly host: string; readonly port: number };
   readonly listenGrpc?: { readonly host: string; readonly port: number };
   readonly certFile?: string;
@@ -25,19 +21,16 @@ export interface HubSettings {
   readonly allowPlainHttp?: boolean;
   readonly allowOrigins?: readonly string[];
   readonly publicUrl?: string;
+  readonly advertiseUrl?: string;
   readonly configFile?: string;
   readonly connectors?: readonly string[];
   readonly allowAddresses?: readonly string[];
-  readonly dataDir: string;
   readonly history?: string;
   readonly flushAfter: number;
   readonly keepHistory?: number;
   readonly encryption: "on" | "off";
   readonly encryptionKeyFile?: string;
   readonly partitions: number;
-  readonly prefix: string;
-  readonly storeUrl?: string;
-  readonly auth: "on" | "off";
   readonly personIssuer?: string;
   readonly personAudience?: string;
   readonly personRate: number;
@@ -54,8 +47,9 @@ export interface HubConfig {
 export interface RunningHub {
   readonly url: string;
   readonly grpcAddress: string | undefined;
+  /** The addresses of the store, separated by commas. */
   readonly storeUrl: string;
-  /** Undefined once root's first token has been revoked. */
+  /** Undefined with a cluster, and once root's first token has been revoked. */
   readonly rootTokenFile: string | undefined;
   /** Resolves with the reason if the store has to stop. */
   readonly failed: Promise<Error>;
@@ -77,14 +71,7 @@ export async function startHub(
   await using parts = new AsyncDisposableStack();
   const tls = parts.adopt(openTls(settings, logger), (source) => source?.close());
 
-  const storeDir = join(dataDir, "store");
-  const listenClientUrls = [settings.storeUrl ?? (await defaultStoreUrl(dataDir, parts))];
-  // The store holds people's keys, so it requires a token even if the API does not.
-  const store = closedBy(
-    parts,
-    await Concord.open({ ...STORE_SETTINGS, dataDir: storeDir, listenClientUrls, auth: "on", logger }),
-  );
-  const [storeUrl = ""] = store.clientUrls;
+  const { store, address, rootTokenFile, failed } = await openStore(settings, logger, parts);
   const engine = closedBy(
     parts,
     await openEngine({
@@ -111,7 +98,7 @@ export async function startHub(
     parts,
     new Access({
       auth,
-      storeUrl,
+      store: address,
       prefix,
       secrets: engine,
       auditDir,
@@ -148,14 +135,13 @@ export async function startHub(
     }),
   );
 
-  const { path } = new RootTokenFile(storeDir);
   const running = parts.move();
   return {
     url,
     grpcAddress,
-    storeUrl,
-    rootTokenFile: existsSync(path) ? path : undefined,
-    failed: store.failed,
+    storeUrl: address.endpoints.join(","),
+    rootTokenFile,
+    failed,
     configure,
     close: () => running.disposeAsync(),
   };
@@ -193,17 +179,6 @@ function personIssuerOf(settings: HubSettings, env: NodeJS.ProcessEnv): PersonIs
   if (url === undefined && audience === undefined) return undefined;
   // Without an audience, a token that the provider issued for any other application would open a history.
   throw invalid("An OpenID provider needs both --person-issuer and --person-audience");
-}
-
-/** The path of a socket must be short, and is part of a URL. If the data directory is unsuitable, a temporary one is used. */
-async function defaultStoreUrl(dataDir: string, parts: AsyncDisposableStack): Promise<string> {
-  const socketIn = (directory: string): string => resolve(directory, "concord.sock");
-  const fits = (directory: string): boolean =>
-    Buffer.byteLength(socketIn(directory)) <= SOCKET_PATH_BYTES_MAX && !/[?#]/.test(socketIn(directory));
-  if (fits(dataDir)) return `unix://${socketIn(dataDir)}`;
-  const directory = await mkdtemp(join(fits(join(tmpdir(), "hub-123456")) ? tmpdir() : "/tmp", "hub-"));
-  parts.defer(() => rm(directory, { recursive: true, force: true }));
-  return `unix://${socketIn(directory)}`;
 }
 
 function invalid(message: string): ConcordError {

@@ -3,6 +3,7 @@ import { examples } from "../../node/cli/output.ts";
 import type { CommandGroup, Registration } from "../../node/cli/program.ts";
 import type { ErrorCode } from "../../node/contract/errors.ts";
 import { HUB_DESCRIPTION } from "../../node/main.ts";
+import { separateClusterFlags } from "./cluster-options.ts";
 import { registerCommands } from "./commands.ts";
 import { registerMessages } from "./messages.ts";
 import { applyVariables, usage, warnOfUnknownVariables } from "./options.ts";
@@ -24,6 +25,7 @@ const registerHub: Registration = (program, io, setStatus) => {
     .hook("preAction", (_, command) => {
       if (command !== hub) passOnFlags(hub, command);
       applyVariables(command, io);
+      separateClusterFlags(command, io);
     })
     .allowExcessArguments()
     .action(async (flags: ServerFlags) => {

@@ -19,6 +19,11 @@ export interface Parser {
 
 export const TEXT: Parser = { expected: "a value that is not empty", parse: (text) => text || undefined };
 
+export const LIST: Parser = {
+  expected: "a list",
+  parse: (text) => text.split(/[\s,]+/).filter((entry) => entry !== ""),
+};
+
 export const integer = (minimum: number, maximum: number): Parser => ({
   expected: `an integer from ${minimum} to ${maximum}`,
   parse: (text) =>

@@ -9,9 +9,11 @@ import { ConcordError, exitStatus } from "../../node/contract/errors.ts";
 import { jsonLogger, type LogLevel } from "../../node/observability/log.ts";
 import { shellWord } from "../../node/text/shell.ts";
 import type { HubSettings, RunningHub } from "../server.ts";
+import { clusterOptions } from "./cluster-options.ts";
 import {
   DATA_DIR_DEFAULT,
   integer,
+  LIST,
   LISTEN_DEFAULT,
   option,
   type Parser,
@@ -35,9 +37,8 @@ const DURATION: Parser = {
   expected: "a positive duration, such as 30s, 5m, 12h or 730d",
   parse: (text) => durationMs(text) || undefined,
 };
-const LIST: Parser = { expected: "a list", parse: (text) => text.split(/[\s,]+/).filter((entry) => entry !== "") };
 const PATHS: Parser = { expected: "a list", parse: (text) => text.split(/\s*,\s*/).filter((path) => path !== "") };
-const PUBLIC_URL: Parser = {
+const HUB_URL: Parser = {
   expected: "a URL such as https://hub.example.com, without a user or query",
   parse(text) {
     const url = /^https?:\/\/[^?#@]+$/i.test(text) ? URL.parse(text) : null;
@@ -58,7 +59,7 @@ export function addServerOptions(command: Command): void {
     option("--key-file <path>", "private key of the certificate (PEM)", TEXT),
     switchOption("--allow-plain-http [boolean]", "serve other machines without TLS, as behind a proxy"),
     repeatable("--allow-origins <origin,...>", "web pages that may call the API", LIST),
-    option("--public-url <url>", "where channels reach the hub; without it, Telegram is polled", PUBLIC_URL),
+    option("--public-url <url>", "where channels reach the hub; without it, Telegram is polled", HUB_URL),
     option("--config-file <path>", "YAML file with accounts and endpoints, read again on SIGHUP", TEXT),
     repeatable("--connectors <path,...>", "JavaScript files with further connectors", PATHS),
     repeatable("--allow-addresses <range,...>", "private addresses, ranges and host names that the hub may call", LIST),
@@ -76,6 +77,8 @@ export function addServerOptions(command: Command): void {
     ),
     option("--prefix <key>", "prefix of the hub's keys and permissions in the store", TEXT, "hub/"),
     option("--store-url <url>", "address of the hub's store; by default, a socket in the data directory", TEXT),
+    ...clusterOptions(),
+    option("--advertise-url <url>", "where the other hubs of a cluster reach this one; by default, --listen", HUB_URL),
     choice("--auth <mode>", "require a token with every request", ["on", "off"], "on"),
     option("--person-issuer <url>", "OpenID provider whose JWTs open a person's history", TEXT),
     option("--person-audience <name>", "audience that these JWTs must have", TEXT),
@@ -132,14 +135,15 @@ export async function serve(flags: ServerFlags, io: CommandIo): Promise<number> 
 
 function startMessage(
   { url, grpcAddress, rootTokenFile, storeUrl }: RunningHub,
-  { auth, dataDir }: ServerFlags,
+  { auth, dataDir, endpoints }: ServerFlags,
   { env }: CommandIo,
 ): string {
   const local = url.replace(/\/\/(0\.0\.0\.0|\[::\]):/, "//localhost:");
   const program = env["npm_command"] === undefined ? "concord" : "npx concord";
   const flags = [
     local === `http://${LISTEN_DEFAULT}` ? "" : ` --url=${shellWord(local)}`,
-    dataDir === DATA_DIR_DEFAULT ? "" : ` --data-dir=${shellWord(dataDir)}`,
+    dataDir === DATA_DIR_DEFAULT || endpoints !== undefined ? "" : ` --data-dir=${shellWord(dataDir)}`,
+    endpoints !== undefined && auth === "on" ? " --token-file=YOUR_TOKEN_FILE" : "",
   ];
   const lines = [
     `The hub is ready at ${url}`,
@@ -148,7 +152,7 @@ function startMessage(
     auth === "off"
       ? "Auth is off: anyone who can connect can send messages, and read and erase every history"
       : rootTokenFile && `Root's token is in ${rootTokenFile}`,
-    `Users and tokens are managed at the store: ${storeUrl}`,
+    `Users and tokens are managed at the ${endpoints === undefined ? "store" : "cluster"}: ${storeUrl}`,
     `Try it in another terminal: ${program} hub say ann "Where is my parcel?"${flags.join("")}`,
   ];
   return lines.map((line) => (line === undefined ? "" : `${line}\n`)).join("");

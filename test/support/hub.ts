@@ -65,7 +65,12 @@ export async function startTestHub(options: TestHubOptions = {}): Promise<TestHu
   const engine = closing(await openEngine({ dataDir, store, logger, ...options.engine }));
   const channels = { prefix: options.engine?.prefix ?? "hub/", connectors: BUILT_IN, isOnLoopback: true };
   const delivery = closing(await Delivery.open({ engine, store, logger, ...channels, ...options.delivery }));
-  const security = { auth: "on", storeUrl, prefix: "hub/", auditDir: join(dataDir, "audit") } as const;
+  const security = {
+    auth: "on",
+    store: { endpoints: [storeUrl] },
+    prefix: "hub/",
+    auditDir: join(dataDir, "audit"),
+  } as const;
   const access = closing(new Access({ ...security, secrets: engine, logger, ...options.access }));
   const observer = closing(await Observer.open({ engine, delivery, audit: access.audit, logger }));
 

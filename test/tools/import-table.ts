@@ -384,7 +384,7 @@ export const ROOMS: readonly Room[] = [
   },
   {
     folder: "hub/",
-    what: "`main.ts` is the executable, and `server.ts` assembles a hub.",
+    what: "`main.ts` is the executable, `server.ts` assembles a hub, and `store.ts` opens its store.",
     imports: [
       ...HUB_BASE,
       "node/main.ts",

@@ -5,6 +5,7 @@ import { isAuthRefusal } from "../../../node/service/access/denials.ts";
 import type { Message } from "../../history/schema.ts";
 import { type Action, Audit } from "./audit.ts";
 import { accountKey, ADMIN_KEY, type Caller, type Permission, personKey, type Verb, VERBS } from "./caller.ts";
+import type { StoreAddress } from "./members.ts";
 import { type PersonIssuer, type PersonToken, PersonTokens, type TokenRequest } from "./person-tokens.ts";
 import { Rate } from "./rates.ts";
 import { Users } from "./users.ts";
@@ -12,7 +13,7 @@ import { Users } from "./users.ts";
 export interface AccessOptions {
   readonly auth: "on" | "off";
   /** Where the store responds to `GET /api/v1/me`. */
-  readonly storeUrl: string;
+  readonly store: StoreAddress;
   /** The start of the keys on which permissions are granted, such as `hub/`. */
   readonly prefix: string;
   readonly secrets: { secret(purpose: string): KeyObject };
@@ -57,7 +58,7 @@ export class Access {
     this.isOff = options.auth === "off";
     this.audit = new Audit(options.auditDir, secrets.secret("pseudonyms"), logger);
     this.#prefix = options.prefix;
-    this.#users = new Users(options.storeUrl, options.prefix);
+    this.#users = new Users(options.store, options.prefix);
     this.#personTokens = new PersonTokens(secrets.secret("person-tokens"), options.personIssuer, logger);
     this.#rates = {
       person: new Rate("--person-rate", options.personRate),

@@ -1,13 +1,11 @@
 import { hash } from "node:crypto";
 import { LRUCache } from "lru-cache";
-import { jsonCaller } from "../../../node/client/admin-call.ts";
-import { bearerHeader } from "../../../node/client/credentials.ts";
-import { HttpConnection } from "../../../node/client/http-connection.ts";
 import { prefixRange } from "../../../node/client/store/prefix-range.ts";
 import { Caller as Me, type Permission } from "../../../node/contract/access.ts";
 import { ConcordError } from "../../../node/contract/errors.ts";
 import { Rights, rightsOfRole } from "../../../node/machine/access/rights.ts";
 import { type Caller, personKey } from "./caller.ts";
+import { Members, type StoreAddress } from "./members.ts";
 
 const CACHE_MS = 5_000;
 const CACHED_TOKENS = 10_000;
@@ -15,20 +13,18 @@ const NO_BYTES = new Uint8Array(0);
 
 /** Resolves API tokens and OAuth access tokens to Concord users by asking the store. */
 export class Users {
-  readonly #connection: HttpConnection;
+  readonly #members: Members;
   readonly #cache: LRUCache<string, Caller, string>;
 
-  constructor(storeUrl: string, prefix: string) {
-    const connection = new HttpConnection(storeUrl, { connectionsMax: 16 });
-    const call = jsonCaller(connection);
-    this.#connection = connection;
+  constructor(store: StoreAddress, prefix: string) {
+    this.#members = new Members(store);
     // Rejections are not cached, so invalid tokens cannot evict valid ones, and a new token works at once.
     this.#cache = new LRUCache({
       max: CACHED_TOKENS,
       ttl: CACHE_MS,
       ignoreFetchAbort: true,
       fetchMethod: async (_hash, _stale, { context: token }) =>
-        callerOf(await call(Me, { method: "GET", path: "/api/v1/me", headers: bearerHeader(token) }), prefix),
+        callerOf(await this.#members.get(Me, "/api/v1/me", token), prefix),
     });
   }
 
@@ -37,15 +33,20 @@ export class Users {
   }
 
   close(): Promise<void> {
-    return this.#connection.close();
+    return this.#members.close();
   }
 }
 
-function callerOf({ user, tokenId, permissions }: Me, prefix: string): Caller {
+export function rightsOf({ permissions }: Me): Rights {
+  const ranges = permissions.map((permission) => ({ verbs: permission.verbs, ...rangeOf(permission) }));
+  return new Rights([rightsOfRole({ kind: "role", name: "", permissions: ranges, capabilities: [] })]);
+}
+
+function callerOf(me: Me, prefix: string): Caller {
+  const { user, tokenId } = me;
   // A store whose authentication was switched off responds to every token, but that must not open the hub.
   if (user === undefined) throw new ConcordError("CONCORD_TOKEN_INVALID", "The token is unknown, expired or revoked");
-  const ranges = permissions.map((permission) => ({ verbs: permission.verbs, ...rangeOf(permission) }));
-  const rights = new Rights([rightsOfRole({ kind: "role", name: "", permissions: ranges, capabilities: [] })]);
+  const rights = rightsOf(me);
   return {
     user,
     tokenId,

@@ -1,0 +1,59 @@
+import type { Static, TSchema } from "typebox";
+import { jsonCaller } from "../../../node/client/admin-call.ts";
+import type { ClientTls } from "../../../node/client/client-tls.ts";
+import { bearerHeader } from "../../../node/client/credentials.ts";
+import { HttpConnection } from "../../../node/client/http-connection.ts";
+import { pause } from "../../../node/client/store/timers.ts";
+import { ConcordError, ERROR_TABLE } from "../../../node/contract/errors.ts";
+
+export interface StoreAddress {
+  readonly endpoints: readonly string[];
+  readonly tls?: ClientTls | undefined;
+}
+
+/** A paused member accepts connections but never responds, so the next one is tried without waiting for a timeout. */
+const NEXT_MEMBER_AFTER_MS = 300;
+
+/** Reads from the store's REST API with any caller's token, at whichever member responds first. */
+export class Members {
+  /** The member that responded last comes first. */
+  #connections: readonly HttpConnection[];
+
+  constructor({ endpoints, tls }: StoreAddress) {
+    this.#connections = endpoints.map((url) => new HttpConnection(url, { tls, connectionsMax: 16 }));
+  }
+
+  /** Rejects with a member's 4xx error, or with `CONCORD_UNHEALTHY`, whose cause lists the failure of each member. */
+  async get<T extends TSchema>(schema: T, path: string, token: string | undefined): Promise<Static<T>> {
+    const finished = new AbortController();
+    const { signal } = finished;
+    const outcomes: Promise<{ readonly value: Static<T> } | { readonly error: ConcordError }>[] = [];
+    for (const connection of this.#connections) {
+      const outcome = jsonCaller(connection)(schema, { method: "GET", path, headers: bearerHeader(token) }, { signal })
+        .then(
+          (value) => ({ value }),
+          (error: unknown) => {
+            if (ConcordError.is(error) && !signal.aborted && ERROR_TABLE[error.code].http < 500) return { error };
+            throw error;
+          },
+        )
+        .then((result) => {
+          finished.abort();
+          this.#connections = [connection, ...this.#connections.filter((each) => each !== connection)];
+          return result;
+        });
+      outcomes.push(outcome);
+      await Promise.race([outcome.catch(() => undefined), pause(NEXT_MEMBER_AFTER_MS, signal)]);
+      if (signal.aborted) break;
+    }
+    const result = await Promise.any(outcomes).catch((cause: unknown) => {
+      throw new ConcordError("CONCORD_UNHEALTHY", "No member of the hub's store responds. Try again later", { cause });
+    });
+    if ("error" in result) throw result.error;
+    return result.value;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#connections.map((connection) => connection.close()));
+  }
+}

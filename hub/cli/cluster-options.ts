@@ -1,0 +1,32 @@
+import type { Command, Option } from "commander";
+import type { CommandIo } from "../../node/cli/context.ts";
+import { variable } from "../../node/text/file-text.ts";
+import { LIST, option, type Parser, repeatable, TEXT, usage } from "./options.ts";
+
+const ENDPOINTS: Parser = {
+  expected: "addresses such as https://concord-0:2379, separated by commas",
+  parse: (text) => (/[^\s,]/.test(text) ? LIST.parse(text) : undefined),
+};
+
+/** The flags with which the server and `migrate` reach a cluster. */
+export const clusterOptions = (): Option[] => [
+  repeatable("--endpoints <url,...>", "members of a Concord cluster to use instead of an embedded store", ENDPOINTS),
+  option("--token-file <path>", "file with the token of the hub's user in that cluster", TEXT),
+  option("--store-cacert <path>", "CA certificates of the cluster (PEM)", TEXT),
+  option("--store-cert <path>", "client certificate for the cluster (PEM)", TEXT),
+  option("--store-key <path>", "private key of that certificate (PEM)", TEXT),
+];
+
+/**
+ * `--token-file` is the cluster's token for the server, and the hub's token for a client. Both read the same variable,
+ * so it belongs to the server exactly if `CONCORD_HUB_ENDPOINTS` is set too, as in the server's container.
+ */
+export function separateClusterFlags(command: Command, { env }: CommandIo): void {
+  if (!command.options.some(({ long }) => long === "--endpoints")) {
+    if (variable(env, "CONCORD_HUB_ENDPOINTS") !== undefined && command.getOptionValueSource("tokenFile") === "env")
+      command.setOptionValue("tokenFile", undefined);
+  } else if (command.getOptionValue("endpoints") === undefined) {
+    const stray = clusterOptions().find((each) => command.getOptionValueSource(each.attributeName()) === "cli");
+    if (stray !== undefined) throw usage(`--${stray.name()} is for a cluster. Add --endpoints, or remove the flag`);
+  }
+}

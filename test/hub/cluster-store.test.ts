@@ -1,0 +1,88 @@
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { Users } from "../../hub/api/access/users.ts";
+import { HUB_COMMANDS, hubAdviceFor } from "../../hub/cli/hub.ts";
+import { Concord } from "../../node/index.ts";
+import { runCommand } from "../support/command.ts";
+import { freePort } from "../support/free-port.ts";
+import { securedHub } from "./secured-hub.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "hub-cluster-"));
+const rootFile = join(directory, "cluster", "root-token");
+const listenClientUrls = ["http://127.0.0.1:0"];
+let cluster: Concord;
+let root: string;
+let closedUrl: string;
+
+beforeAll(async () => {
+  cluster = await Concord.open({ dataDir: join(directory, "cluster"), listenClientUrls, auth: "on" });
+  root = readFileSync(rootFile, "utf8").trim();
+  closedUrl = `http://127.0.0.1:${await freePort()}`;
+});
+afterAll(async () => {
+  await cluster.close();
+  rmSync(directory, { recursive: true });
+});
+
+async function tokenFile(user: string, permissions: string) {
+  const argv = ["token", "create", user, ...permissions.split(" "), `--token-file=${rootFile}`];
+  writeFileSync(join(directory, user), (await runCommand(argv, { endpoints: cluster.clientUrls[0]! })).out);
+  return join(directory, user);
+}
+
+test("a hub keeps its rows in a cluster, with permissions on its prefix only", async () => {
+  const token = await tokenFile("hub", "--write hub/data/");
+  await using hub = await securedHub({ endpoints: [closedUrl, ...cluster.clientUrls], tokenFile: token });
+  expect((await hub.call(root, "POST /v1/people/ann/messages", { text: "hello" })).status).toBe(201);
+  expect((await hub.call("cnc_wrong", "GET /v1/people/ann/messages")).code).toBe("CONCORD_TOKEN_INVALID");
+  expect(await cluster.count({ prefix: "hub/data/people/" })).toBe(1);
+  expect(hub.rootTokenFile).toBeUndefined();
+});
+
+test("a wrong setting is named at the start", async () => {
+  const endpoints = cluster.clientUrls;
+  const start = (settings: object) => securedHub({ dataDir: join(directory, "never"), endpoints, ...settings });
+  writeFileSync(join(directory, "wrong"), "cnc_wrong");
+  await expect(start({ endpoints: [closedUrl] })).rejects.toThrow(/ECONNREFUSED.*check --endpoints/);
+  await expect(start({})).rejects.toThrow(/requires a user. Set --token-file/);
+  await expect(start({ tokenFile: join(directory, "wrong") })).rejects.toThrow(/rejects the token in ".*wrong"/);
+  await expect(start({ storeCert: "a.crt" })).rejects.toThrow(/both --store-cert and --store-key/);
+  await expect(start({ tokenFile: await tokenFile("reader", "--read hub/") })).rejects.toThrow(
+    /"reader" lacks the permission to write, delete the prefix "hub\/data\/"/,
+  );
+});
+
+test("a cluster without auth needs --auth=off, and a small quota causes a warning", async () => {
+  await using open = await Concord.open({ memory: true, listenClientUrls, quotaBytes: 2 ** 26 });
+  const endpoints = open.clientUrls;
+  await expect(securedHub({ endpoints, dataDir: join(directory, "never") })).rejects.toThrow(/--auth=off/);
+  await using hub = await securedHub({ endpoints, auth: "off" });
+  expect(JSON.stringify(hub.log)).toContain("Raise --quota-backend-bytes");
+});
+
+test("tokens are checked at the next member if one is silent, and no member at all is a retryable error", async () => {
+  const silent = createServer((socket) => socket.resume());
+  await once(silent.listen(0, "127.0.0.1"), "listening");
+  const silentUrl = `http://127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const users = new Users({ endpoints: [silentUrl, closedUrl, ...cluster.clientUrls] }, "hub/");
+  const cutOff = new Users({ endpoints: [closedUrl] }, "hub/");
+  expect(await users.resolve(root)).toMatchObject({ user: "root" });
+  await expect(users.resolve("cnc_wrong")).rejects.toMatchObject({ code: "CONCORD_TOKEN_INVALID" });
+  await expect(cutOff.resolve(root)).rejects.toMatchObject({ code: "CONCORD_UNHEALTHY", retryable: true });
+  await Promise.all([users.close(), cutOff.close(), silent[Symbol.asyncDispose]()]);
+});
+
+test("client commands do not take the server's token, and the server does not ignore a cluster flag", async () => {
+  await using hub = await securedHub();
+  const run = (argv: string[], env = {}) =>
+    runCommand(["hub", ...argv], { env, program: { groups: [HUB_COMMANDS], adviceFor: hubAdviceFor } });
+  const list = ["account", "list", `--url=${hub.url}`, `--data-dir=${directory}`];
+  const env = { CONCORD_HUB_TOKEN_FILE: hub.rootTokenFile };
+  expect((await run(list, env)).status).toBe(0);
+  expect((await run(list, { ...env, CONCORD_HUB_ENDPOINTS: closedUrl })).err).toContain("CREDENTIALS_MISSING");
+  expect((await run(["--token-file=x"])).err).toContain("--token-file is for a cluster. Add --endpoints");
+});
