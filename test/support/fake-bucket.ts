@@ -174,9 +174,8 @@ export class FakeBucket {
 
   #list(query: URLSearchParams): string {
     const after = query.get("continuation-token") ?? "";
-    const all = [...this.objects.keys()]
-      .sort()
-      .filter((key) => key.startsWith(query.get("prefix") ?? "") && key > after);
+    const prefix = query.get("prefix") ?? "";
+    const all = [...this.objects.keys()].filter((key) => key.startsWith(prefix) && key > after).sort();
     const page = all.slice(0, PAGE_KEYS);
     const more = all.length > page.length;
     const next = more ? `<NextContinuationToken>${escaped(page.at(-1) ?? "")}</NextContinuationToken>` : "";
