@@ -5,6 +5,8 @@ export class FaultProxy {
   readonly url: string;
   /** Of what the server says, so many chunks still come through; the rest is lost here. */
   answersToPass = Infinity;
+  /** The number of the server's chunks that were dropped. */
+  answersLost = 0;
   /** Connections that came. */
   connections = 0;
   readonly #server: Server;
@@ -42,7 +44,10 @@ export class FaultProxy {
     this.#pairs.add(pair);
     client.on("data", (chunk) => target.write(chunk));
     target.on("data", (chunk) => {
-      if (this.answersToPass <= 0) return;
+      if (this.answersToPass <= 0) {
+        this.answersLost += 1;
+        return;
+      }
       this.answersToPass -= 1;
       client.write(chunk);
     });

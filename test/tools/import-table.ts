@@ -312,7 +312,7 @@ export const ROOMS: readonly Room[] = [
     folder: "hub/journal/",
     what: "`Journal`: numbered entries in partitions, which hold every change until it is in a file.",
     imports: HUB_BASE,
-    packages: ["node:"],
+    packages: ["node:", "@platformatic/kafka"],
   },
   {
     folder: "hub/history/",

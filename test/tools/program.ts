@@ -10,6 +10,8 @@ import { build, type Plugin, type RenderedChunk } from "rolldown";
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** Packages with native code, which they load from their own folders. */
 export const OUTSIDE: readonly string[] = ["classic-level", "@duckdb/node-api"];
+/** Only a small part of these packages is used, and they do not declare that the rest may be left out. */
+const WITHOUT_SIDE_EFFECTS = /\/node_modules\/(@kubernetes\/client-node|@platformatic\/kafka)\//;
 const BUILTIN = "\0node:";
 /** Commander could start programs as commands. None of ours is one, and the module costs a start 15 ms. */
 const LAZY_SPAWN = "\0lazy-spawn";
@@ -133,7 +135,9 @@ async function bundle(
     input: { ...input },
     platform: "node",
     external: [...OUTSIDE],
-    treeshake: { moduleSideEffects: (id) => !id.includes("/node_modules/@kubernetes/client-node/") },
+    // This variant contains its WebAssembly, which the other one reads from the package's folder.
+    resolve: { alias: { "@platformatic/wasm-utils": "@platformatic/wasm-utils/bundled" } },
+    treeshake: { moduleSideEffects: (id) => !WITHOUT_SIDE_EFFECTS.test(id) },
     plugins: [quickBuiltins, followedRequires, startedFiles, whole],
     // Node.js 20 has to be able to read it, up to the sentence that says which one is needed.
     transform: { target: "es2023" },

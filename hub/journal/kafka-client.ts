@@ -1,0 +1,170 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ConnectionOptions } from "node:tls";
+import {
+  type Broker,
+  type Connection,
+  ConnectionPool,
+  metadataV12,
+  parseBroker,
+  ProtocolError,
+  ResponseError,
+} from "@platformatic/kafka";
+import { ConcordError } from "../../node/contract/errors.ts";
+
+/** An operation gives up after this time. Kafka replaces a silent leader after 9 seconds by default. */
+export const OPERATION_MS = 10_000;
+/** A broker may work this long on a request. The client waits a second longer. */
+export const BROKER_MS = 2000;
+const FIRST_PAUSE_MS = 50;
+const LONGEST_PAUSE_MS = 500;
+const REFRESH_INTERVAL_MS = 200;
+
+export interface KafkaAccess {
+  /** Addresses as `host:port`. One that responds is enough. */
+  readonly brokers: readonly string[];
+  readonly topic: string;
+  readonly tls?: ConnectionOptions | undefined;
+  readonly sasl?:
+    { mechanism: "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512"; username: string; password: string } | undefined;
+}
+
+export type Metadata = metadataV12.MetadataResponse;
+export type Leader = Metadata["brokers"][number] & { readonly epoch: number };
+
+/** The client throws if any partition of a response has an error. The results of the others are still needed. */
+export async function responseOf<T>(request: Promise<T>): Promise<T> {
+  try {
+    return await request;
+  } catch (error) {
+    if (error instanceof ResponseError) return error["response"] as T;
+    throw error;
+  }
+}
+
+/** Returns an error and its nested causes, the innermost last. */
+export function causesOf(error: unknown): Error[] {
+  if (!(error instanceof Error)) return [];
+  return [error, ...causesOf(error instanceof AggregateError ? error.errors[0] : error.cause)];
+}
+
+/** Returns Kafka's name for an error that a broker responded with, such as `NOT_ENOUGH_REPLICAS`. */
+export const kafkaCodeOf = (error: unknown): string | undefined =>
+  causesOf(error).find((each) => each instanceof ProtocolError)?.["apiId"] as string | undefined;
+
+export function reasonOf(error: unknown): string {
+  const cause = causesOf(error).at(-1) as (Error & { serverErrorMessage?: string; reason?: string }) | undefined;
+  return (cause?.serverErrorMessage || cause?.reason || cause?.message || "no response").replace(/\.?\s*$/, "");
+}
+
+/** Connections to the brokers, and the leaders of one topic's partitions. */
+export class KafkaClient {
+  readonly topic: string;
+  readonly bootstrap: readonly Broker[];
+  /** A broker handles one request of a connection at a time, so writes have connections of their own. */
+  readonly #pools: Readonly<Record<"read" | "write", ConnectionPool>>;
+  readonly #leaders = new Map<number, Leader>();
+  #brokers: readonly Broker[] = [];
+  #topicId: string | undefined;
+  #refreshes = 0;
+  #refreshedAt = -Infinity;
+  /** Once this is set, every operation fails with it. */
+  #failure: ConcordError | undefined;
+
+  constructor({ brokers, topic, tls, sasl }: KafkaAccess) {
+    const timeouts = { connectTimeout: BROKER_MS + 1000, requestTimeout: BROKER_MS + 1000 };
+    const pool = (): ConnectionPool =>
+      new ConnectionPool("concord-hub", { ...timeouts, ...(tls && { tls }), ...(sasl && { sasl }) });
+    this.topic = topic;
+    this.bootstrap = brokers.map((address) => parseBroker(address));
+    this.#pools = { read: pool(), write: pool() };
+  }
+
+  connect(broker: Broker, purpose: "read" | "write" = "read"): Promise<Connection> {
+    return this.#pools[purpose].get(broker);
+  }
+
+  async metadata(broker: Broker, { withPermissions = false } = {}): Promise<Metadata> {
+    return responseOf(metadataV12.api.async(await this.connect(broker), [this.topic], false, withPermissions));
+  }
+
+  /** Takes over the leaders of a response, unless a newer one is known: a broker that was cut off reports old ones. */
+  learn({ brokers, topics: [topic] }: Metadata): void {
+    if (topic?.errorCode !== 0) return;
+    this.#topicId ??= topic.topicId;
+    if (topic.topicId !== this.#topicId) {
+      const message = `The Kafka topic ${this.topic} was replaced by another one of that name. Check --kafka and restart the hub`;
+      this.#failure ??= new ConcordError("CONCORD_STORAGE_DAMAGED", message);
+      return;
+    }
+    this.#brokers = brokers;
+    for (const { partitionIndex, leaderId, leaderEpoch: epoch } of topic.partitions) {
+      const broker = brokers.find(({ nodeId }) => nodeId === leaderId);
+      if (broker !== undefined && epoch >= (this.#leaders.get(partitionIndex)?.epoch ?? 0))
+        this.#leaders.set(partitionIndex, { ...broker, epoch });
+    }
+  }
+
+  leaderOf(partition: number): Leader {
+    const leader = this.#leaders.get(partition);
+    if (leader === undefined) throw new ProtocolError("LEADER_NOT_AVAILABLE");
+    return leader;
+  }
+
+  /** Requests the leaders from the next broker in turn. Nobody waits for it, because that broker may be the silent one. */
+  refresh(): void {
+    if (performance.now() - this.#refreshedAt < REFRESH_INTERVAL_MS) return;
+    this.#refreshedAt = performance.now();
+    const brokers = [...this.#brokers, ...this.bootstrap];
+    const broker = brokers[this.#refreshes++ % brokers.length];
+    if (broker !== undefined)
+      this.metadata(broker).then(
+        (metadata) => this.learn(metadata),
+        () => undefined,
+      );
+  }
+
+  /**
+   * Repeats an attempt until it succeeds, a broker rejects it for good, or the deadline passes. The last attempt may
+   * still be running then.
+   *
+   * @param action - completes "Kafka could not ..."
+   */
+  async retry<T>(action: string, attempt: () => Promise<T>, deadline = performance.now() + OPERATION_MS): Promise<T> {
+    let cause: unknown;
+    const unavailable = (): ConcordError => {
+      const message = `Kafka could not ${action} the topic ${this.topic} (${reasonOf(cause)}). Check the brokers`;
+      return new ConcordError("CONCORD_UNREACHABLE", message, { cause });
+    };
+    let timer: NodeJS.Timeout | undefined;
+    const expiry = new Promise<never>((_, reject) => {
+      timer = setTimeout(() => reject(unavailable()), Math.max(1, Math.ceil(deadline - performance.now())));
+    });
+    try {
+      for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, LONGEST_PAUSE_MS)) {
+        try {
+          if (this.#failure !== undefined) throw this.#failure;
+          return await Promise.race([attempt(), expiry]);
+        } catch (error) {
+          if (ConcordError.is(error)) throw error;
+          cause = error;
+          const rejection = error instanceof ResponseError ? (error.errors[0] as unknown) : error;
+          if (rejection instanceof ProtocolError && rejection["canRetry"] === false) throw unavailable();
+        }
+        this.refresh();
+        await Promise.race([sleep(pause), expiry]);
+      }
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#failure = new ConcordError("CONCORD_STOPPED", "The journal is closed");
+    const pools = Object.values(this.#pools);
+    const sockets = pools.flatMap((pool) => [...pool].map(([, { socket }]) => socket));
+    const closing = Promise.all(pools.map((pool) => pool.close()));
+    // An orderly close would wait for a silent broker to read what was sent to it.
+    for (const socket of sockets) socket.destroy();
+    await closing;
+  }
+}
