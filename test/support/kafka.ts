@@ -32,8 +32,8 @@ export interface KafkaClusterOptions {
   readonly brokers?: 1 | 3;
   /** The time after which a silent broker loses its partitions. Kafka's default is 9,000. */
   readonly sessionTimeoutMs?: number;
-  /** The port that each broker announces to clients instead of its own, for a proxy in front of `broker.port`. */
-  readonly advertisedPorts?: readonly number[];
+  /** Returns the port that a broker announces instead of each of its own, for a proxy in front of it. */
+  readonly advertise?: (port: number, id: number) => Promise<number>;
   /** Adds the listeners of `broker.secure`, and turns on ACLs. */
   readonly secure?: boolean;
   /** Broker settings that override all others. */
@@ -182,15 +182,19 @@ export class KafkaCluster implements AsyncDisposable {
   async #start(options: KafkaClusterOptions): Promise<void> {
     const { brokers = 1, secure = false, sessionTimeoutMs = 9000 } = options;
     const names = Object.keys(LISTENERS).slice(0, secure ? undefined : 3) as (keyof Ports)[];
-    const allPorts: Ports[] = [];
-    while (allPorts.length < brokers)
-      allPorts.push(
-        Object.fromEntries(await Promise.all(names.map(async (name) => [name, await freePort()]))) as Ports,
+    const portsBy = (choose: (name: keyof Ports, id: number) => Promise<number> | number): Promise<Ports[]> =>
+      Promise.all(
+        Array.from({ length: brokers }, async (_, id) => {
+          const entries = await Promise.all(names.map(async (name) => [name, await choose(name, id)]));
+          return Object.fromEntries(entries) as Ports;
+        }),
       );
+    const allPorts = await portsBy(freePort);
+    const advertised = await portsBy((name, id) => options.advertise?.(allPorts[id]![name], id) ?? allPorts[id]![name]);
     const listeners = (ports: Ports): string => names.map((name) => `${name}://${loopback(ports[name])}`).join();
     const shared = {
       "process.roles": "broker,controller",
-      "controller.quorum.voters": allPorts.map((ports, id) => `${id}@${loopback(ports.controller)}`).join(),
+      "controller.quorum.voters": advertised.map((ports, id) => `${id}@${loopback(ports.controller)}`).join(),
       "controller.listener.names": "CONTROLLER",
       "inter.broker.listener.name": "REPLICATION",
       "listener.security.protocol.map": names.map((name) => `${name}:${LISTENERS[name]}`).join(),
@@ -213,13 +217,12 @@ export class KafkaCluster implements AsyncDisposable {
       for (const [name, password] of Object.entries(KAFKA_USERS))
         format.push("--add-scram", `${mechanism}=[name=${name},password=${password}]`);
     const formatting = allPorts.map((ports, id) => {
-      const client = options.advertisedPorts?.[id] ?? ports.client;
       const properties = {
         ...shared,
         "node.id": id,
         "log.dirs": join(this.#folder, `data-${id}`),
         listeners: listeners(ports),
-        "advertised.listeners": listeners({ ...ports, client }),
+        "advertised.listeners": listeners(advertised[id]!),
         ...options.properties,
       };
       const file = join(this.#folder, `${id}.properties`);
@@ -227,7 +230,7 @@ export class KafkaCluster implements AsyncDisposable {
         file,
         Object.entries(properties).reduce((text, [key, value]) => `${text}${key}=${value}\n`, ""),
       );
-      this.addresses.push(loopback(client));
+      this.addresses.push(loopback(advertised[id]!.client));
       this.brokers.push(new KafkaBroker(id, ports, [...javaArguments(options.jvmOptions), "kafka.Kafka", file]));
       return promisify(execFile)("java", [...javaArguments(), ...format, "--config", file]);
     });

@@ -2,7 +2,7 @@ import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { Message } from "../../../hub/history/schema.ts";
+import type { Message, MessageEvent } from "../../../hub/history/schema.ts";
 import { IS_DEEP } from "../../support/depth.ts";
 import { runChaos } from "./chaos-run.ts";
 import { check, type Life } from "./ledger.ts";
@@ -30,10 +30,14 @@ function faultless() {
     entries: [["mk1a", "mk1z"], ["mk2z"]].map((marks, at) => ({ ...entry, marks, ids: [`ms${at + 1}`] })),
     shown: ["mk1a", "mk1z", "mk2z"].map((mark) => ({ ...call, marks: [mark] })),
     events: { app: messages.map((data) => ({ ...event, data, webhookId: data.id })) },
+    followers: [] as MessageEvent[][],
+    reads: [{ changed: 2, acknowledged: 2 }],
   };
 }
 
 type Spoil = (conversation: ReturnType<typeof faultless>) => unknown;
+
+const during = (fromMs: number, toMs: number) => ({ fromMs, toMs });
 
 const showAgain =
   (at: number, earlier: Life, fields?: object): Spoil =>
@@ -49,6 +53,8 @@ test.each<[string, string[], Spoil]>([
   ["a duplicate after a lost response", [], showAgain(2, { signal: "SIGTERM" }, { respondedMs: undefined })],
   ["a duplicate after SIGTERM", ["4"], showAgain(2, { signal: "SIGTERM" })],
   ["a duplicate after a much later kill", ["4"], showAgain(2, { endedMs: 60_000 })],
+  ["a duplicate after a pause during its call", [], showAgain(2, { signal: "SIGTERM", stalls: [during(0, 9)] })],
+  ["a duplicate after an earlier pause", ["4"], showAgain(2, { signal: "SIGTERM", stalls: [during(-9, 0)] })],
   ["an earlier part that is sent again", ["3", "4"], ({ shown }) => shown.splice(2, 0, { ...shown[0]!, life: {} })],
   ["a missing part", ["1"], ({ shown }) => shown.shift()],
   ["a message that still waits", ["1"], ({ history }) => (history.messages[0]!.status = "accepted")],
@@ -64,10 +70,19 @@ test.each<[string, string[], Spoil]>([
     ({ events: { app } }) => app.push({ ...app[0]!, life: {}, webhookId: "x" }),
   ],
   ["an event that is repeated without a cause", ["4"], ({ events: { app } }) => app.push(app[0]!)],
+  ["a stale read", ["3"], ({ reads }) => reads.push({ changed: 1, acknowledged: 2 })],
+  ["a follower with every event", [], ({ followers, events }) => followers.push(events.app)],
+  ["a follower that skips a message", ["3"], ({ followers, events }) => followers.push(events.app.slice(1))],
+  ["a follower that stays behind", ["3"], ({ followers, events }) => followers.push(events.app.slice(0, 1))],
+  ["a follower with a repeat", ["3"], ({ followers, events: { app } }) => followers.push([app[0]!, ...app])],
+  ["a copy that its group lacks", ["3"], ({ history }) => (history.messages[0]!.group = "team")],
+  ["a response without the journal", ["1"], ({ entries }) => Object.assign(entries[0]!, { confirmedMs: 1 })],
   ["a message that waited for the repair", ["7"], ({ shown }) => (shown[2]!.atMs = 200)],
 ])("for %s, the ledger reports the rules %j", (_, rules, spoil) => {
   const conversation = faultless();
   spoil(conversation);
-  const { violations } = check({ conversations: [conversation], healthyEndpoint: "app", periods: {}, repairedMs: 100 });
+  const faults = [{ kind: "outage", ...during(0, 9), withoutJournal: during(0, 5) }];
+  const recording = { conversations: [conversation], healthyEndpoint: "app", periods: {}, faults, repairedMs: 100 };
+  const { violations } = check(recording);
   expect(violations.map((violation) => /\d/.exec(violation)?.[0])).toEqual(rules);
 });

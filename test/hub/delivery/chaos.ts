@@ -3,32 +3,51 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { runAtScale, STEPS } from "../scale/scale-run.ts";
 import { runChaos } from "./chaos-run.ts";
 
 // npm run chaos:hub -- [--seconds=60] [--rate=100] [--seed=N]
-// docs/hub/testing.md describes the run and its ledger.
+// npm run chaos:hub -- --scale=kafka|concord [--only=REGEX] [--seconds=20] [--rate=25] [--seed=N]
+// docs/hub/testing.md describes the runs and their ledger.
 
 const VIOLATIONS_SHOWN = 30;
-const text = (fallback: number) => ({ type: "string", default: String(fallback) }) as const;
-const { values } = parseArgs({ options: { seconds: text(60), rate: text(100), seed: text(randomInt(1, 1e6)) } });
-const invalid = Object.entries(values).find(([, value]) => !/^[1-9]\d*$/.test(value));
-if (invalid !== undefined) {
-  console.error(`--${invalid[0]} is "${invalid[1]}". Pass a positive integer`);
+const HEADINGS: Record<string, string> = { gap: "Longest gap in ms", memory: "Resident memory of a hub in MB" };
+
+function exit(message: string): never {
+  console.error(message);
   process.exit(64);
 }
-const options = { seconds: Number(values.seconds), rate: Number(values.rate), seed: Number(values.seed) };
+
+const TEXT = { type: "string" } as const;
+const { values } = parseArgs({ options: { seconds: TEXT, rate: TEXT, seed: TEXT, scale: TEXT, only: TEXT } });
+const { scale: journal, only = "" } = values;
+function integer(name: "seconds" | "rate" | "seed", fallback: number): number {
+  const text = values[name] ?? String(fallback);
+  return /^[1-9]\d*$/.test(text) ? Number(text) : exit(`--${name} is "${text}". Pass a positive integer`);
+}
+const seed = integer("seed", randomInt(1, 1e6));
+const [seconds, rate] = [integer("seconds", journal ? 20 : 60), integer("rate", journal ? 25 : 100)];
+if (journal !== undefined && journal !== "kafka" && journal !== "concord")
+  exit(`--scale is "${journal}". Pass kafka or concord`);
+const steps = STEPS.filter((step) => new RegExp(only).test(step) && (journal === "kafka" || !step.includes("broker")));
+if (steps.length === 0) exit(`--only matches no fault. Choose from: ${STEPS.join(", ")}`);
+
 const directory = mkdtempSync(join(tmpdir(), "concord-chaos-hub-"));
-console.log(`Seed ${options.seed}, ${options.seconds} s of faults, ${options.rate} messages a second, in ${directory}`);
+const faults = journal === undefined ? `${seconds} s of faults` : `${steps.length} faults, journal in ${journal}`;
+console.log(`Seed ${seed}, ${faults}, ${rate} messages a second, in ${directory}`);
+// Exiting ends the servers, also those that are paused.
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
 
 const progress = (line: string) => console.log(`${(performance.now() / 1000).toFixed(1).padStart(7)} s  ${line}`);
-const { figures, violations } = await runChaos({ ...options, directory, progress });
-for (const [heading, rows] of Map.groupBy(
-  Object.entries(figures).sort(([a], [b]) => a.localeCompare(b)),
-  ([label]) => (/^\d/.test(label) ? `Rule ${label[0]}` : "Injected"),
-)) {
-  console.log(`\n${heading}`);
-  for (const [label, value] of rows) console.log(`${String(value).padStart(9)}  ${label.replace(/^\d /, "")}`);
-}
+const options = { seed, seconds, rate, directory, progress };
+const { figures, violations } = await (journal ? runAtScale({ ...options, journal, steps }) : runChaos(options));
+const rows = Object.entries(figures).map(([label, value]) => {
+  const [, first = "", rest] = /^(\S+) (.*)/.exec(label) ?? [];
+  const heading = /\d/.test(first) ? `Rule ${first}` : HEADINGS[first];
+  return { heading: heading ?? "Injected", line: `${String(value).padStart(9)}  ${heading ? rest : label}` };
+});
+for (const [heading, lines] of Map.groupBy(rows, (row) => row.heading))
+  console.log(`\n${heading}\n${lines.map(({ line }) => line).join("\n")}`);
 console.log(`\n${violations.length} violations`);
 for (const violation of violations.slice(0, VIOLATIONS_SHOWN)) console.log(violation);
 if (violations.length === 0) rmSync(directory, { recursive: true });

@@ -6,60 +6,86 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { freePort } from "../../support/free-port.ts";
 
-const COMMAND = join(import.meta.dirname, "../../../node/cli/concord.js");
+export const COMMAND = join(import.meta.dirname, "../../../node/cli/concord.js");
 
-/** Runs `concord hub` on loopback. It can be stopped and started again, with the same port and data. */
-export class HubProcess implements AsyncDisposable {
+export interface ProcessOptions {
+  /** A file descriptor for the output. */
+  readonly log?: number | undefined;
+  /** Variables in addition to those of this process. */
+  readonly env?: Readonly<Record<string, string>> | undefined;
+}
+
+/** Runs a `concord` server on loopback. It can be stopped and started again, with the same port and data. */
+export class ServerProcess implements AsyncDisposable {
   readonly port: number;
   readonly url: string;
-  readonly #dataDir: string;
-  readonly #flags: readonly string[];
-  readonly #log: number | "ignore";
-  #child!: ChildProcess;
-  #exited!: Promise<unknown>;
-  authorization = "";
+  /** The command line of the next start. */
+  readonly words: string[];
+  readonly #options: ProcessOptions;
+  #child: ChildProcess | undefined;
+  #exited: Promise<unknown> | undefined;
 
-  private constructor(port: number, dataDir: string, flags: readonly string[], log: number | "ignore") {
+  constructor(port: number, words: readonly string[], options: ProcessOptions) {
     this.port = port;
     this.url = `http://127.0.0.1:${port}`;
-    this.#dataDir = dataDir;
-    this.#flags = [`--data-dir=${dataDir}`, `--listen=127.0.0.1:${port}`, ...flags];
-    this.#log = log;
-  }
-
-  /** @param log - a file descriptor for the hub's output */
-  static async open(dataDir: string, flags: readonly string[] = [], log?: number): Promise<HubProcess> {
-    const hub = new HubProcess(await freePort(), dataDir, flags, log ?? "ignore");
-    await hub.start();
-    return hub;
+    this.words = [...words];
+    this.#options = options;
   }
 
   get pid(): number {
-    return this.#child.pid!;
+    return this.#child!.pid!;
   }
 
   get isRunning(): boolean {
-    return this.#child.exitCode === null && this.#child.signalCode === null;
+    return this.#child?.exitCode === null && this.#child.signalCode === null;
   }
 
-  /** Resolves when the hub is ready. */
+  async isReady(): Promise<boolean> {
+    return (await fetch(`${this.url}/readyz`).catch(() => undefined))?.ok === true;
+  }
+
+  /** Resolves when the server is ready. */
   async start(): Promise<void> {
-    this.#child = spawn(process.execPath, [COMMAND, "hub", ...this.#flags], {
-      stdio: ["ignore", this.#log, this.#log],
+    const { log = "ignore", env } = this.#options;
+    const child = spawn(process.execPath, [COMMAND, ...this.words], {
+      stdio: ["ignore", log, log],
+      env: { ...process.env, ...env },
     });
-    this.#exited = once(this.#child, "exit");
-    while (!(await fetch(`${this.url}/readyz`).catch(() => undefined))?.ok) {
-      assert.ok(this.isRunning, "The hub exited before it was ready");
+    const kill = (): void => void child.kill("SIGKILL");
+    process.once("exit", kill);
+    this.#child = child;
+    this.#exited = once(child, "exit").finally(() => process.off("exit", kill));
+    while (!(await this.isReady())) {
+      assert.ok(this.isRunning, `concord ${this.words[0]} exited before it was ready`);
       await delay(20);
     }
-    this.authorization = `Bearer ${readFileSync(join(this.#dataDir, "store/root-token"), "utf8").trim()}`;
   }
 
   /** Returns the exit status, or null if the signal ended the process. */
   async stop(signal: "SIGKILL" | "SIGTERM"): Promise<number | null> {
-    this.#child.kill(signal);
+    this.#child?.kill(signal);
     await this.#exited;
-    return this.#child.exitCode;
+    return this.#child?.exitCode ?? null;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop("SIGKILL");
+  }
+}
+
+export class HubProcess extends ServerProcess {
+  authorization = "";
+
+  constructor(port: number, dataDir: string, flags: readonly string[], options: ProcessOptions) {
+    super(port, ["hub", `--data-dir=${dataDir}`, `--listen=127.0.0.1:${port}`, ...flags], options);
+  }
+
+  /** Starts a hub with its own store. */
+  static async open(dataDir: string, flags: readonly string[] = [], options: ProcessOptions = {}): Promise<HubProcess> {
+    const hub = new HubProcess(await freePort(), dataDir, flags, options);
+    await hub.start();
+    hub.authorization = `Bearer ${readFileSync(join(dataDir, "store/root-token"), "utf8").trim()}`;
+    return hub;
   }
 
   /** Sends a request below `/v1/` as root, and rejects unless it succeeds. */
@@ -68,9 +94,5 @@ export class HubProcess implements AsyncDisposable {
     const response = await fetch(`${this.url}/v1/${path}`, { method, headers, body: JSON.stringify(body) });
     if (!response.ok) throw new Error(`${method} ${path}: ${await response.text()}`);
     return (await response.json()) as Result;
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.stop("SIGKILL");
   }
 }

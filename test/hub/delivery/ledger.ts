@@ -1,14 +1,22 @@
+import { isDeepStrictEqual } from "node:util";
 import { type Message, type MessageEvent, SENDING_STATUSES } from "../../../hub/history/schema.ts";
 import { quantile } from "../../support/quantile.ts";
 
 // Checks the rules of delivery against a record of what clients, channels and endpoints saw. It does no I/O.
 
-/** One run of the hub's process. */
+export interface Period {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+/** One run of a hub's process. */
 export interface Life {
   /** The process before this one ended with kill -9. */
-  readonly followsKill?: boolean;
+  followsKill?: boolean;
   signal?: "SIGKILL" | "SIGTERM";
   endedMs?: number;
+  /** The times in which it was paused, or could not reach the store. */
+  stalls?: readonly Period[];
 }
 
 /** A request of the hub on which a channel or an endpoint acted. */
@@ -22,11 +30,13 @@ export interface Call {
 /** A message of the load. Each of its parts contains a mark that occurs nowhere else. */
 export interface Entry {
   readonly marks: readonly string[];
-  readonly direction: "in" | "out";
+  readonly direction: "in" | "out" | "group";
   /** The id in each response to its requests. */
   readonly ids: string[];
   /** When it was first offered to the hub. */
   readonly startedMs: number;
+  /** When a hub first confirmed it. Messages that the hub polls have none. */
+  confirmedMs?: number;
   /** The channel rejected it, or it was given too little time. */
   mayFail: boolean;
 }
@@ -39,7 +49,18 @@ export interface Conversation {
   readonly shown: readonly (Call & { readonly marks: readonly string[] })[];
   /** The arrivals at each endpoint, in order. */
   readonly events: Readonly<Record<string, readonly (Call & MessageEvent & { readonly webhookId: string })[]>>;
+  /** The events of each follower, over all its connections. */
+  readonly followers: readonly (readonly MessageEvent[])[];
+  /** The last change that each read showed, and the last one that was acknowledged before it began. */
+  readonly reads: readonly { readonly changed: number; readonly acknowledged: number }[];
   readonly history: { readonly changed: number; readonly messages: readonly Message[] };
+}
+
+/** The time from a fault until everything has recovered. */
+export interface FaultPeriod extends Period {
+  readonly kind: string;
+  /** Nothing could become durable in this time. */
+  readonly withoutJournal?: Period | undefined;
 }
 
 export interface Recording {
@@ -47,7 +68,8 @@ export interface Recording {
   /** The endpoint that never fails. */
   readonly healthyEndpoint: string;
   /** The periods in which latencies are compared. */
-  readonly periods: Readonly<Record<string, { readonly fromMs: number; readonly toMs: number }>>;
+  readonly periods: Readonly<Record<string, Period>>;
+  readonly faults?: readonly FaultPeriod[];
   readonly repairedMs: number;
 }
 
@@ -60,9 +82,11 @@ export interface Verdict {
 /** Recording a response takes one disk sync. A kill that came later than this cannot explain a duplicate. */
 const RECORDING_MAX_MS = 5000;
 
+const STORED_AS = { in: "received", out: "accepted", group: "of groups and their copies" } as const;
+
 export const marksIn = (text: string): string[] => [...new Set(text.match(/mk\d+[a-z]/g))];
 
-class Findings implements Verdict {
+export class Findings implements Verdict {
   readonly figures: Record<string, number> = {};
   readonly violations: string[] = [];
 
@@ -70,20 +94,26 @@ class Findings implements Verdict {
     this.figures[label] = (this.figures[label] ?? 0) + amount;
   }
 
+  peak(label: string, value: number): void {
+    this.figures[label] = Math.max(this.figures[label] ?? 0, Math.round(value));
+  }
+
   require(holds: boolean, rule: number, violation: string): void {
     if (!holds) this.violations.push(`Rule ${rule}: ${violation}`);
   }
 }
 
-export function check(recording: Recording): Verdict {
-  const findings = new Findings();
+export function check(recording: Recording, findings = new Findings()): Verdict {
   for (const conversation of recording.conversations) {
     const stored = storedByMark(conversation, findings);
     checkOutcomes(conversation, stored, recording.healthyEndpoint, findings);
     checkChannel(conversation, stored, findings);
     for (const endpoint of Object.keys(conversation.events)) checkEndpoint(conversation, endpoint, findings);
+    checkReaders(conversation, recording.healthyEndpoint, findings);
+    checkCopies(conversation, recording.conversations, findings);
   }
-  checkIsolation(recording, findings);
+  const latencies = checkIsolation(recording, findings);
+  checkFaults(recording, latencies, findings);
   const figures = Object.entries(findings.figures).sort(([a], [b]) => a.localeCompare(b));
   return { figures: Object.fromEntries(figures), violations: findings.violations };
 }
@@ -100,9 +130,9 @@ function storedByMark({ person, entries, history }: Conversation, findings: Find
     if (message === undefined) continue;
     findings.require(others.length === 0, 2, `${name} is in the history ${others.length + 1} times`);
     findings.require(!ids.some((id) => id !== message.id), 2, `${name} got the ids ${ids.join(", ")}`);
-    findings.count(`2 messages ${direction === "in" ? "received" : "accepted"}, each stored once`);
+    findings.count(`2 messages ${STORED_AS[direction]}, each stored once`);
     for (const mark of marks) stored.set(mark, message);
-    if (direction === "out") continue;
+    if (direction !== "in") continue;
     findings.require(message.position > lastReceived, 3, `${name} is stored before an earlier delivery`);
     lastReceived = message.position;
   }
@@ -121,7 +151,7 @@ function checkOutcomes(
   const failed = new Set(events[endpoint]?.filter(({ type }) => type === "message.failed").map(({ data }) => data.id));
   for (const { marks, direction, mayFail } of entries) {
     const message = stored.get(marks[0] ?? "");
-    if (direction === "in" || message === undefined) continue;
+    if (direction !== "out" || message === undefined) continue;
     const name = `${marks.at(-1)} of ${person}`;
     if (message.status === "failed") {
       findings.require(failed.has(message.id), 1, `${name} failed without an event`);
@@ -133,6 +163,18 @@ function checkOutcomes(
       findings.count("1 messages that reached the channel");
     }
   }
+}
+
+/** Returns the failure of its hub that can have kept the response to a call from being recorded. */
+function failureDuring({ life, atMs, respondedMs = atMs }: Call): "kill -9" | "a pause or cut" | undefined {
+  const isSoon = (failedMs: number): boolean => failedMs - respondedMs < RECORDING_MAX_MS;
+  if (life.signal === "SIGKILL" && isSoon(life.endedMs!)) return "kill -9";
+  return life.stalls?.some(({ fromMs, toMs }) => isSoon(fromMs) && atMs < toMs) ? "a pause or cut" : undefined;
+}
+
+function timesOf(earlier: Call, later: Call): string {
+  const [first, second] = [earlier, later].map(({ atMs }) => (atMs / 1000).toFixed(1));
+  return `by ${earlier.life === later.life ? "the same" : "another"} process (at ${first} s and ${second} s)`;
 }
 
 /** Rules 3 and 4 for the channel. Bulk messages have an order of their own. */
@@ -155,12 +197,12 @@ function checkChannel({ person, shown }: Conversation, stored: ReadonlyMap<strin
     if (earlierAt !== undefined) {
       findings.require(lastPart.get(message) === mark, 3, `${name} was sent again after a later part`);
       const { life: earlierLife, respondedMs } = shown[earlierAt]!;
-      const wasLastCall = life !== earlierLife && shown[earlierAt + 1]?.life !== earlierLife;
-      const wasKilled =
-        earlierLife.signal === "SIGKILL" && wasLastCall && earlierLife.endedMs! - respondedMs! < RECORDING_MAX_MS;
-      const ending = life === earlierLife ? "by the same process" : `after ${earlierLife.signal}`;
-      findings.require(respondedMs === undefined || wasKilled, 4, `${name} was sent again ${ending}`);
-      findings.count(`4 duplicates after ${respondedMs === undefined ? "a lost response" : "kill -9 during the call"}`);
+      const wasLastCall = earlierAt + 1 === at || shown[earlierAt + 1]?.life !== earlierLife;
+      const failure = wasLastCall ? failureDuring(shown[earlierAt]!) : undefined;
+      const isExplained = failure === "kill -9" ? life !== earlierLife : failure !== undefined;
+      const cause = respondedMs === undefined ? "a lost response" : isExplained && `${failure} during the call`;
+      findings.require(cause !== false, 4, `${name} was sent again ${timesOf(shown[earlierAt]!, shown[at]!)}`);
+      findings.count(`4 duplicates after ${cause || "no fault"}`);
     }
     lastCall.set(mark, at);
     lastPart.set(message, mark);
@@ -186,11 +228,13 @@ function checkEndpoint({ person, events, history }: Conversation, endpoint: stri
       const content = ({ webhookId, type, timestamp, data }: Arrival) =>
         JSON.stringify([webhookId, type, timestamp, data]);
       findings.require(content(earlier) === content(arrival), 4, `${name} was repeated with another id or content`);
-      const isLost = earlier.respondedMs === undefined;
       // A kill during a checkpoint leaves an event in both the journal and the store, so one process can send it twice.
-      const wasKilled = earlier.life === arrival.life ? arrival.life.followsKill : earlier.life.signal === "SIGKILL";
-      findings.require(isLost || wasKilled === true, 4, `${name} was repeated without a lost response or a kill`);
-      findings.count(`4 repeated events with the same webhook-id, after ${isLost ? "a lost response" : "kill -9"}`);
+      const isInherited = earlier.life === arrival.life && arrival.life.followsKill === true;
+      const failure = isInherited ? "kill -9" : failureDuring(earlier);
+      const isExplained = failure !== "kill -9" || isInherited || earlier.life !== arrival.life;
+      const cause = earlier.respondedMs === undefined ? "a lost response" : isExplained ? failure : undefined;
+      findings.require(cause !== undefined, 4, `${name} was repeated ${timesOf(earlier, arrival)}`);
+      findings.count(`4 repeated events with the same webhook-id, after ${cause ?? "no fault"}`);
     }
     arrivals.set(changed, arrival);
   }
@@ -200,19 +244,71 @@ function checkEndpoint({ person, events, history }: Conversation, endpoint: stri
   findings.require(ids.size === arrivals.size, 4, `${name} got different events with one webhook-id`);
 }
 
+/** Rule 3 for reads and followers. A follower may skip a change only if it gets the whole message later. */
+function checkReaders(
+  { person, reads, followers, events, history }: Conversation,
+  endpoint: string,
+  findings: Findings,
+): void {
+  for (const { changed, acknowledged } of reads) {
+    findings.require(changed >= acknowledged, 3, `A read of ${person} showed change ${changed}, not ${acknowledged}`);
+    findings.count("3 reads that showed every acknowledged write");
+  }
+  const changes = new Map(events[endpoint]?.map(({ data }) => [data.changed, data]));
+  for (const follower of followers) {
+    const skipped = new Set<string | undefined>();
+    let last = 0;
+    for (const { type, data } of follower) {
+      const name = `change ${data.changed} of ${person} at a follower`;
+      findings.require(data.changed > last, 3, `${name} came after change ${last}`);
+      findings.require(isDeepStrictEqual(data, changes.get(data.changed)), 3, `${name} differs from the endpoint's`);
+      while (++last < data.changed) skipped.add(changes.get(last)?.id);
+      if (type === "message.stored") skipped.delete(data.id);
+      last = data.changed;
+      findings.count("3 events at followers, in order");
+    }
+    findings.require(skipped.size === 0 && last === history.changed, 3, `A follower of ${person} missed changes`);
+  }
+}
+
+/** Rule 3 for the members of groups. */
+function checkCopies({ person, history }: Conversation, all: readonly Conversation[], findings: Findings): void {
+  const textsOf = (messages: readonly Message[]) =>
+    messages.toSorted((a, b) => a.position - b.position).map(({ text }) => text);
+  for (const [group, copies] of Map.groupBy(history.messages, (message) => message.group)) {
+    if (group === undefined) continue;
+    const originals = all.find((each) => each.person === group)?.history.messages ?? [];
+    findings.require(
+      isDeepStrictEqual(textsOf(copies), textsOf(originals)),
+      3,
+      `${person} has another order than ${group}`,
+    );
+    findings.count("3 copies in the order of their group", copies.length);
+  }
+}
+
+interface Latency {
+  readonly startedMs: number;
+  readonly ms: number;
+  readonly what: string;
+}
+
 /** Rule 7: healthy conversations finish while the broken parts still fail. Their latency is reported, not judged. */
-function checkIsolation({ conversations, healthyEndpoint, periods, repairedMs }: Recording, findings: Findings): void {
-  const latencies: { startedMs: number; ms: number; what: string }[] = [];
+function checkIsolation(
+  { conversations, healthyEndpoint, periods, repairedMs }: Recording,
+  findings: Findings,
+): Latency[] {
+  const latencies: Latency[] = [];
   for (const { person, entries, shown, events } of conversations.filter(({ isHealthy }) => isHealthy)) {
     const arrivals = {
       out: new Map(shown.flatMap(({ marks, atMs }) => marks.map((mark) => [mark, atMs] as const))),
       in: new Map(events[healthyEndpoint]?.map(({ data, atMs }) => [data.text, atMs] as const).reverse()),
     };
     for (const { marks, direction, startedMs } of entries) {
-      const arrivedMs = arrivals[direction].get(marks.at(-1)!) ?? Infinity;
+      const arrivedMs = arrivals[direction === "out" ? "out" : "in"].get(marks.at(-1)!) ?? Infinity;
       findings.require(arrivedMs < repairedMs, 7, `${marks.at(-1)} of ${person} waited for the broken parts`);
       const what = direction === "out" ? "request to channel" : "channel to endpoint";
-      latencies.push({ startedMs, ms: arrivedMs - startedMs, what });
+      if (direction !== "group") latencies.push({ startedMs, ms: arrivedMs - startedMs, what });
     }
   }
   for (const [period, { fromMs, toMs }] of Object.entries(periods)) {
@@ -221,6 +317,29 @@ function checkIsolation({ conversations, healthyEndpoint, periods, repairedMs }:
       const times = list.map(({ ms }) => ms);
       for (const percent of [50, 99])
         findings.count(`7 ${what}, p${percent} in ms, ${period}`, Math.round(quantile(times, percent / 100)));
+    }
+  }
+  return latencies;
+}
+
+/** Rule 1: nothing is confirmed without the journal. The longest wait during each kind of fault is reported. */
+function checkFaults(
+  { conversations, faults = [] }: Recording,
+  latencies: readonly Latency[],
+  findings: Findings,
+): void {
+  const entries = [...new Set(conversations.flatMap((conversation) => conversation.entries))];
+  const waits = entries.flatMap(({ startedMs, confirmedMs }) =>
+    confirmedMs === undefined ? [] : { startedMs, ms: confirmedMs - startedMs, what: "request to response" },
+  );
+  for (const { kind, fromMs, toMs, withoutJournal } of faults) {
+    for (const { startedMs, ms, what } of [...waits, ...latencies])
+      if (startedMs < toMs && startedMs + ms > fromMs) findings.peak(`gap ${kind}: ${what}`, ms);
+    if (withoutJournal === undefined) continue;
+    for (const { marks, startedMs, confirmedMs = Infinity } of entries) {
+      if (startedMs < withoutJournal.fromMs || startedMs > withoutJournal.toMs) continue;
+      findings.require(confirmedMs > withoutJournal.toMs, 1, `${marks.at(-1)} was confirmed without the journal`);
+      findings.count("1 messages offered without a journal, none confirmed before its return");
     }
   }
 }
