@@ -124,7 +124,7 @@ function checked(bytes: Uint8Array): { readonly Body: Uint8Array; readonly Conte
 
 /**
  * The same bytes in pieces of `PART_BYTES`; the last one is shorter, and there is at least one. The first buffer grows
- * on demand, because allocating a whole part for each small object would cause a full garbage collection every few.
+ * on demand, because allocating a whole part for each small object causes frequent full garbage collections.
  */
 async function* partsOf(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array<ArrayBuffer>> {
   let part = new Uint8Array(0);
@@ -134,7 +134,7 @@ async function* partsOf(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8A
     for (let from = 0; from < chunk.length;) {
       const taken = chunk.subarray(from, from + PART_BYTES - filled);
       const needed = filled + taken.length;
-      if (needed > part.length) part = new Uint8Array(part.buffer.transfer(Math.min(PART_BYTES, 2 * needed)));
+      if (needed > part.length) part = Buffer.concat([part], Math.min(PART_BYTES, 2 * needed));
       part.set(taken, filled);
       filled += taken.length;
       from += taken.length;
