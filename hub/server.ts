@@ -67,6 +67,9 @@ export async function startHub(
 ): Promise<RunningHub> {
   const { dataDir, auth, prefix, personRate, userRate, totalRate, publicUrl, allowAddresses } = settings;
   const personIssuer = personIssuerOf(settings, env);
+  const isShared = settings.endpoints !== undefined;
+  if (isShared && settings.advertiseUrl === undefined && ["0.0.0.0", "::"].includes(settings.listen.host))
+    throw invalid("The hub listens on all addresses, so other hubs need to know which to use. Set --advertise-url");
   const connectors = await loadConnectors(settings.connectors ?? []);
   await using parts = new AsyncDisposableStack();
   const tls = parts.adopt(openTls(settings, logger), (source) => source?.close());
@@ -74,19 +77,22 @@ export async function startHub(
   const { store, address, rootTokenFile, failed } = await openStore(settings, logger, parts);
   const engine = closedBy(
     parts,
-    await openEngine({
-      dataDir,
-      store,
-      prefix,
-      env,
-      logger,
-      history: settings.history,
-      encryption: settings.encryption === "on",
-      encryptionKeyFile: settings.encryptionKeyFile,
-      partitions: settings.partitions,
-      flushAfterMs: settings.flushAfter,
-      keepHistoryMs: settings.keepHistory,
-    }),
+    await openEngine(
+      {
+        dataDir,
+        store,
+        prefix,
+        env,
+        logger,
+        history: settings.history,
+        encryption: settings.encryption === "on",
+        encryptionKeyFile: settings.encryptionKeyFile,
+        partitions: settings.partitions,
+        flushAfterMs: settings.flushAfter,
+        keepHistoryMs: settings.keepHistory,
+      },
+      isShared,
+    ),
   );
   const isOnLoopback = openAddress(settings) === undefined;
   const delivery = closedBy(
@@ -101,6 +107,7 @@ export async function startHub(
       store: address,
       prefix,
       secrets: engine,
+      hubs: engine.hubs,
       auditDir,
       personIssuer,
       personRate,
@@ -134,6 +141,10 @@ export async function startHub(
       allowOrigins,
     }),
   );
+  const { ownership } = engine.hubs;
+  // The partitions are handed over first, because other hubs reach this one through the API's port.
+  parts.defer(() => ownership.leave());
+  await ownership.start(settings.advertiseUrl ?? url);
 
   const running = parts.move();
   return {

@@ -4,7 +4,6 @@ import type { Request } from "express";
 import { type WebSocket, WebSocketServer } from "ws";
 import { badRequest } from "../../node/api/http/exchange.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
-import type { Following } from "../history/backend.ts";
 import { ignore } from "../history/mutex.ts";
 import type { HistoryEvent } from "../history/schema.ts";
 import type { Access, Admission } from "./access/access.ts";
@@ -17,8 +16,8 @@ export const TICKS = { blocked: 10, heartbeat: 15, recheck: 60 } as const;
 const CLOSE_CODES = { goingAway: 1001, unexpectedData: 1003, policy: 1008, failure: 1011 } as const;
 const INCOMING_BYTES_MAX = 1024;
 
-/** The events of all people have no `started`, because each person has their own numbers. */
-export type Events = AsyncIterable<HistoryEvent> & Partial<Pick<Following, "started">>;
+/** The events of all people start at no number, because each person has their own numbers. */
+export type Events = AsyncIterable<HistoryEvent> & { readonly started?: Promise<number | undefined> };
 
 /** Delivers events to the clients that follow a history. */
 export class Followers {

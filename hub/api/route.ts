@@ -22,6 +22,7 @@ export interface Services {
   readonly access: Access;
   readonly observer: Observer;
   readonly followers: Followers;
+  readonly status: () => Promise<object>;
 }
 
 type NamesOf<Path> = Path extends `${string}{${infer Name}}${infer Rest}` ? Name | NamesOf<Rest> : never;

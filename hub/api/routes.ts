@@ -8,7 +8,7 @@ import { addMessages, addsMessages, namesIn } from "./batches.ts";
 import { DELIVERY_ROUTES } from "./delivery-routes.ts";
 import { CURL_DEFAULT_TYPE, unsupported } from "./exchange.ts";
 import { HOOK_ROUTES } from "./hook-routes.ts";
-import { hubStatus, Status } from "./observability/status.ts";
+import { Status } from "./observability/status.ts";
 import { openApiDocument } from "./openapi.ts";
 import { readInteger } from "./parameters.ts";
 import {
@@ -283,7 +283,7 @@ export const ROUTES: readonly Route[] = [
     priority: "probe",
     summary: "Reports partitions, backlogs, caches, followers and the problems of delivery",
     response: json(Status),
-    handle: ({ engine, delivery }) => hubStatus(engine, delivery),
+    handle: ({ status }) => status(),
   }),
   route({
     id: "flush",
@@ -308,8 +308,14 @@ export const ROUTES: readonly Route[] = [
       return access.audited(admission, () => engine.backup(target), { location: target });
     },
   }),
-  ...["livez", "readyz", "health", "ready"].map((id) =>
-    publicRoute(id, `/${id}`, "Responds with 200 while the hub accepts requests", () => ({ status: "ok" })),
+  ...["livez", "health"].map((id) =>
+    publicRoute(id, `/${id}`, "Responds with 200 while the hub is running", () => ({ status: "ok" })),
+  ),
+  ...["readyz", "ready"].map((id) =>
+    publicRoute(id, `/${id}`, "Responds with 200 while the hub should get requests", ({ engine }) => {
+      if (engine.hubs.ownership.isActive) return { status: "ok" };
+      throw new ConcordError("CONCORD_UNHEALTHY", "The hub is starting or stopping, or cannot reach its store");
+    }),
   ),
   {
     ...publicRoute("metrics", "/metrics", "Returns Prometheus metrics", async ({ observer, exchange }) => {

@@ -5,6 +5,7 @@ import express, { type Express, type NextFunction, type Request, type Response }
 import { badRequest, printable } from "../../node/api/http/exchange.ts";
 import { refusalText } from "../../node/api/http/problem.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
+import { isPeerRequest } from "../cluster/peers.ts";
 import { ignore } from "../history/mutex.ts";
 import { CONSOLE_ROUTES } from "./console.ts";
 import { dispatch } from "./dispatch.ts";
@@ -12,6 +13,7 @@ import { Exchange } from "./exchange.ts";
 import { Followers } from "./followers.ts";
 import { HOOKS } from "./hook-routes.ts";
 import { listen, type Listener, type ListenOptions } from "./listen.ts";
+import { statusOfAll } from "./observability/status.ts";
 import { Origins } from "./origins.ts";
 import { Overload } from "./overload.ts";
 import { invalidEncoding } from "./parameters.ts";
@@ -40,14 +42,14 @@ const STREAM_URL = new RegExp(`^(${STREAM_PATHS.join("|")})(\\?|$)`);
  * Express replaces the prototype of each request and response, which makes all later code that touches them slow.
  * Instances of these classes have the right prototype from the start.
  */
-function messageClassesOf(app: Express): ServerOptions {
+function messageClassesOf(app: Express, hasPeers: boolean): ServerOptions {
   class Incoming extends IncomingMessage {
     /**
      * Node.js hands over the socket of a request whose `upgrade` is true, and frees its HTTP parser. That saves 8 KiB
      * for each stream of Server-Sent Events too. Any other request is an ordinary one, even if it offers to upgrade.
      */
     get upgrade(): boolean {
-      return this.method === "GET" && STREAM_URL.test(this.url ?? "");
+      return this.method === "GET" && (STREAM_URL.test(this.url ?? "") || (hasPeers && isPeerRequest(this)));
     }
 
     set upgrade(_: boolean) {}
@@ -58,7 +60,7 @@ function messageClassesOf(app: Express): ServerOptions {
   return { IncomingMessage: Incoming, ServerResponse: Outgoing };
 }
 
-export interface ApiOptions extends Omit<Services, "followers">, ListenOptions {
+export interface ApiOptions extends Omit<Services, "followers" | "status">, ListenOptions {
   /** Serves gRPC on this address too. */
   readonly grpc?: Pick<ListenOptions, "host" | "port"> | undefined;
   readonly allowOrigins?: readonly string[] | undefined;
@@ -77,12 +79,13 @@ export interface Api {
 
 export async function serveApi(options: ApiOptions): Promise<Api> {
   const { tls, testing = {} } = options;
+  const { peers } = options.engine.hubs;
   const router = new Router(options);
   const settings = {
     requestTimeout: 0,
     headersTimeout: HEADERS_MS,
     keepAliveTimeout: KEEP_ALIVE_MS,
-    ...messageClassesOf(router.app),
+    ...messageClassesOf(router.app, peers !== undefined),
   };
   const server = tls ? createSecureServer(settings) : createServer(settings);
   server.timeout = testing.stalledMs ?? STALLED_MS;
@@ -94,13 +97,14 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
   server.on("upgrade", (request: IncomingMessage, socket: Socket) => {
     // A stream cannot begin while the response to a pipelined request is using the connection.
     if (hasResponse(socket.on("error", ignore))) return void socket.destroy();
+    if (peers !== undefined && isPeerRequest(request)) return peers.accept(socket);
     // It goes through the same checks as any request, and needs a response for their errors.
     const response = new ServerResponse(request);
     response.shouldKeepAlive = false;
     response.on("finish", () => socket.destroySoon()).assignSocket(socket);
     router.app(request, response);
   });
-  const http = await listen(server, options, "--listen", () => router.close());
+  const http = await listen(server, options, "--listen", () => Promise.all([router.close(), peers?.stopAccepting()]));
   const grpc = await openGrpc(options, router).catch(async (error: unknown) => {
     await http.close();
     throw error;
@@ -139,7 +143,8 @@ class Router {
 
   constructor({ engine, delivery, access, observer, allowOrigins = [], testing = {} }: ApiOptions) {
     this.#origins = new Origins(allowOrigins, access.isOff);
-    this.services = { engine, delivery, access, observer, followers: new Followers(access, testing.tickMs) };
+    const followers = new Followers(access, testing.tickMs);
+    this.services = { engine, delivery, access, observer, followers, status: statusOfAll(engine, delivery) };
     this.overload = testing.overload ?? new Overload();
     this.#stopMonitor = testing.overload === undefined ? this.overload.monitor() : () => undefined;
     // `fetch` turns `DELETE /v1/people/ann/messages/..` into `DELETE /v1/people/ann/`, which must not erase Ann.

@@ -1,11 +1,14 @@
 import { createHmac } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { TSchema } from "typebox";
+import { gathered } from "../cluster/hubs.ts";
 import type { Account, Connector, Limits, Retry } from "../connectors/connector.ts";
 import { invalid } from "../history/input.ts";
-import { type Managed, Registry, type StorageOptions } from "./registry.ts";
+import { OTHER_HUBS_MS } from "./context.ts";
+import { type Managed, Registry, type Scope } from "./registry.ts";
 import { type AccountInfo, AccountRequest } from "./schema.ts";
 import * as rules from "./settings.ts";
+import type { StorageOptions } from "./table.ts";
 import { type Condition, Upkeep, type UpkeepOptions } from "./upkeep.ts";
 
 type Settings = rules.Settings;
@@ -30,6 +33,7 @@ export interface AccountsOptions extends UpkeepOptions, StorageOptions {
   readonly hooks: UpkeepOptions["hooks"] & {
     /** The account was saved, renewed or removed. */
     changed(name: string): void;
+    /** Returns the state of the account's queue at this hub. */
     health(name: string): Promise<Condition & { readonly waiting: number }>;
   };
 }
@@ -41,24 +45,31 @@ interface Row extends Managed {
   readonly renewed?: Settings;
 }
 
+interface Health {
+  readonly waiting: number;
+  readonly conditions: readonly Condition[];
+}
+
 const RESERVED_HEADERS = /^(host|connection|keep-alive|upgrade|expect|te|transfer-encoding|content-(type|length))$/i;
 
 /** The bots, phone numbers and Pages that the hub sends and receives for. */
 export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
   readonly #options: AccountsOptions;
   readonly #types: ReadonlyMap<string, { readonly connector: Connector; readonly schema: TSchema }>;
-  readonly #upkeep: Upkeep;
+  readonly upkeep: Upkeep;
+  readonly #healthAtEach: (name: string) => Promise<Health>[];
 
   private constructor(options: AccountsOptions) {
     super("account", options);
     this.#options = options;
     this.#types = new Map(options.connectors.map((one) => [one.name, { connector: one, schema: schemaOf(one) }]));
-    this.#upkeep = new Upkeep(options, (account, settings) => this.#renew(account, settings));
+    this.upkeep = new Upkeep(options, (account, settings) => this.#renew(account, settings));
+    this.#healthAtEach = options.hubs.atEach("accountHealth", (name) => this.#health(name));
   }
 
   static async open(options: AccountsOptions): Promise<Accounts> {
     const accounts = new Accounts(options);
-    await Promise.all([accounts.load({ sandbox: { given: { type: "sandbox" } } }), accounts.#upkeep.load()]);
+    await accounts.load({ sandbox: { given: { type: "sandbox" } } });
     return accounts;
   }
 
@@ -66,18 +77,11 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
     return this.#options.connectors;
   }
 
-  /** Begins to poll and check the accounts. */
-  start(): void {
-    this.#upkeep.start(this.all());
-  }
-
-  /** Shows a problem that the channel has reported, for a day or until the account is saved. */
-  note(name: string, problem: string): void {
-    this.#upkeep.note(name, problem);
-  }
-
-  close(): Promise<void> {
-    return this.#upkeep.close();
+  /** Begins to poll and check the accounts of this hub's partitions, until the result is disposed of. */
+  start(): Disposable {
+    const keeping = this.#options.hubs.ownership.keep(this.upkeep);
+    this.upkeep.start(this.all());
+    return keeping;
   }
 
   protected rowOf(name: string, body: unknown, old: Row | undefined, managed: boolean): Row {
@@ -125,14 +129,16 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
     };
   }
 
-  protected async infoOf(name: string, row: Row): Promise<AccountInfo> {
+  protected async infoOf(name: string, row: Row, scope?: Scope): Promise<AccountInfo> {
     const { type } = row.given;
     const { schema } = this.#types.get(type) ?? {};
     const account = this.find(name) ?? this.entryOf(name, row);
-    const { waiting, ...sending } = await this.#options.hooks.health(name);
-    const all: Condition[] = [sending, ...this.#upkeep.problems(name)];
+    const reports =
+      scope === "this hub" ? [await this.#health(name)] : await gathered(this.#healthAtEach(name), OTHER_HUBS_MS);
+    const waiting = reports.reduce((sum, report) => sum + report.waiting, 0);
+    const all = reports.flatMap(({ conditions }) => conditions);
     if (schema === undefined) all.unshift({ state: "attention", problem: notLoaded(type) });
-    const [{ state, problem } = sending] = all.sort((a, b) => severityOf(b) - severityOf(a));
+    const [{ state, problem } = { state: "active" } as const] = all.sort((a, b) => severityOf(b) - severityOf(a));
     return {
       ...{ name, type },
       // Without its connector, it is unknown which settings are secret.
@@ -145,9 +151,15 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
   }
 
   protected changed(name: string, old: Row | undefined, row: Row | undefined): void {
-    // A renewal keeps `given`, and must not cause another check.
-    this.#upkeep.update(name, this.find(name), row?.given === old?.given);
+    // A renewal must not cause another check.
+    const isRenewal = isDeepStrictEqual(row?.given, old?.given) && !isDeepStrictEqual(row?.renewed, old?.renewed);
+    this.upkeep.update(name, this.find(name), isRenewal);
     this.#options.hooks.changed(name);
+  }
+
+  async #health(name: string): Promise<Health> {
+    const { waiting, ...sending } = await this.#options.hooks.health(name);
+    return { waiting, conditions: [sending, ...this.upkeep.problems(name)] };
   }
 
   /** Stores the result of a check, unless the account has meanwhile been saved with other settings. */

@@ -1,6 +1,7 @@
 import { op } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { invariant } from "../../node/machine/assert.ts";
+import { type Claim, movedError, writeAsOwner } from "../cluster/ownership.ts";
 import type { Feed, FeedItem } from "../history/feed.ts";
 import { Mutex } from "../history/mutex.ts";
 
@@ -44,12 +45,16 @@ const TXN_BYTES = 800 * 1024;
 /** A row can have half a megabyte, so pages are short. */
 const PAGE_ROWS = 200;
 
-export async function* tasksBelow(
+export const taskKey = (prefix: string, { queue, lane, order }: Task): string =>
+  `${prefix}${queue}/${lane}/${String(order).padStart(16, "0")}`;
+
+export async function* tasksBetween(
   store: KeyValueStore,
-  prefix: string,
+  start: string,
+  to = `${start}\x7f`,
 ): AsyncGenerator<{ readonly key: string; readonly task: Task }> {
-  for (let from: string | undefined = prefix; from !== undefined;) {
-    const { rows } = await store.page({ from, to: `${prefix}\x7f` }, { limit: PAGE_ROWS });
+  for (let from: string | undefined = start; from !== undefined;) {
+    const { rows } = await store.page({ from, to }, { limit: PAGE_ROWS });
     for (const row of rows) yield { key: row.key, task: decodeTask(row.text()) };
     const last: string | undefined = rows.at(-1)?.key;
     from = last === undefined ? undefined : `${last}\0`;
@@ -57,13 +62,14 @@ export async function* tasksBelow(
 }
 
 /**
- * Makes tasks durable. A task starts as a change in the journal, and most finish within a second. A checkpoint saves
- * the others as rows and then moves the feed's positions, so a task is always in the journal or in a row.
+ * Makes the tasks of one partition durable. A task starts as a change in the journal, and most finish within a second. A checkpoint saves
+ * the others as rows and then moves the feed's position, so a task is always in the journal or in a row.
  */
 export class Backlog {
+  readonly claim: Claim;
+  readonly feed: Feed;
   readonly #store: KeyValueStore;
   readonly #prefix: string;
-  readonly #feed: Feed;
   readonly #unsaved = new Set<Task>();
   /** Tasks that a running checkpoint has taken. They leave this set when they finish. */
   readonly #saving = new Set<Task>();
@@ -71,15 +77,16 @@ export class Backlog {
   readonly #writes = new Map<string, string | undefined>();
   readonly #checkpointing = new Mutex();
 
-  constructor(store: KeyValueStore, prefix: string, feed: Feed) {
+  constructor(store: KeyValueStore, prefix: string, claim: Claim, feed: Feed) {
     this.#store = store;
     this.#prefix = prefix;
-    this.#feed = feed;
+    this.claim = claim;
+    this.feed = feed;
   }
 
   /** Yields the saved tasks, each lane in order. */
   async *load(): AsyncGenerator<Task> {
-    for await (const { task } of tasksBelow(this.#store, this.#prefix)) yield { ...task, payload: undefined };
+    for await (const { task } of tasksBetween(this.#store, this.#prefix)) yield { ...task, payload: undefined };
   }
 
   add(task: Task): void {
@@ -89,7 +96,7 @@ export class Backlog {
   finish(task: Task): void {
     if (this.#unsaved.delete(task)) return;
     this.#saving.delete(task);
-    this.#writes.set(this.#keyOf(task), undefined);
+    this.#writes.set(taskKey(this.#prefix, task), undefined);
   }
 
   /** Adds a small row to the next checkpoint, for a result of a change that must not be lost either. */
@@ -99,8 +106,10 @@ export class Backlog {
 
   async payloadOf(task: Task): Promise<Uint8Array> {
     if (task.payload !== undefined) return task.payload;
-    const row = await this.#store.read(this.#keyOf(task));
+    const row = await this.#store.read(taskKey(this.#prefix, task));
     const payload = row && decodeTask(row.text()).payload;
+    // The next owner may have finished the task while this hub was cut off.
+    if (payload === undefined && this.claim.conditions.length > 0) throw movedError();
     invariant(payload !== undefined, "An unfinished task has its payload in memory or in its row");
     return payload;
   }
@@ -108,7 +117,7 @@ export class Backlog {
   /** Resolves when every task that was added is durable. */
   checkpoint(): Promise<void> {
     return this.#checkpointing.run(async () => {
-      const positions = this.#feed.positions();
+      const { position } = this.feed;
       const writes = [...this.#writes];
       // After a failed checkpoint, this set still has the tasks that were not confirmed.
       for (const task of this.#unsaved) this.#saving.add(task);
@@ -117,11 +126,11 @@ export class Backlog {
       while (writes.length > 0) {
         const batch = writes.splice(-TXN_OPERATIONS);
         const then = batch.map(([key, value]) => (value === undefined ? op.delete({ key }) : op.put(key, value)));
-        await this.#store.txn({ then });
+        await writeAsOwner(this.#store, this.claim, then);
         for (const [key] of batch) this.#writes.delete(key);
       }
       await this.#save();
-      await this.#feed.save(positions);
+      await this.feed.save(position);
     });
   }
 
@@ -132,8 +141,8 @@ export class Backlog {
       const tasks = batch.filter((task) => this.#saving.has(task));
       [batch, bytes] = [[], 0];
       if (tasks.length === 0) return;
-      const then = tasks.map((task) => op.put(this.#keyOf(task), encodeTask(task)));
-      await this.#store.txn({ then }, { compress: false });
+      const then = tasks.map((task) => op.put(taskKey(this.#prefix, task), encodeTask(task)));
+      await writeAsOwner(this.#store, this.claim, then);
       for (const task of tasks) if (this.#saving.delete(task)) task.payload = undefined;
     };
     for (const task of this.#saving) {
@@ -142,9 +151,5 @@ export class Backlog {
       bytes += task.bytes;
     }
     await write();
-  }
-
-  #keyOf({ queue, lane, order }: Task): string {
-    return `${this.#prefix}${queue}/${lane}/${String(order).padStart(16, "0")}`;
   }
 }

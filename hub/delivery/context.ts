@@ -2,12 +2,13 @@ import type { KeyValueStore } from "../../node/client/store/store.ts";
 import type { Logger } from "../../node/observability/log.ts";
 import type { Retry } from "../connectors/connector.ts";
 import type { Engine } from "../history/engine.ts";
-import type { Feed } from "../history/feed.ts";
 import type { Person } from "../history/person.ts";
 import { rowAt } from "../history/reads.ts";
 import { isLive, type Row } from "../history/row.ts";
+import type { ForPerson } from "../history/runner.ts";
 import type { Accounts, ActiveAccount } from "./accounts.ts";
-import type { Backlog, Task } from "./backlog.ts";
+import type { Task } from "./backlog.ts";
+import type { Backlogs } from "./backlogs.ts";
 import type { Directory } from "./directory.ts";
 import type { HttpClient } from "./http-client.ts";
 import type { Timing } from "./queue.ts";
@@ -38,23 +39,31 @@ export interface Context {
   readonly store: KeyValueStore;
   /** Every key of the delivery in the store starts with this. */
   readonly prefix: string;
-  readonly feed: Feed;
-  readonly backlog: Backlog;
+  readonly backlogs: Backlogs;
   readonly queues: Queues;
   readonly accounts: Accounts;
   readonly directory: Directory;
   readonly http: HttpClient;
   readonly logger: Logger;
   readonly times: Times;
+  /** `rowFor`, for people of any hub. */
+  readonly findRow: ForPerson<Pointer, Row | undefined>;
+  /** Resolves when the hubs have saved the rows that result from the changes so far. */
+  readonly checkpointAll: () => Promise<unknown>;
   /** Aborts the calls that are still running when the grace period of a shutdown has passed. */
   readonly signal: AbortSignal;
 }
 
+export type Pointer = Pick<Task, "personId" | "position">;
+
+/** Leaves out the rest of a task, which need not travel to another hub. */
+export const pointerTo = ({ personId, position }: Pointer): Pointer => ({ personId, position });
+
+/** How long a request waits for the other hubs when it can do without them. */
+export const OTHER_HUBS_MS = 2000;
+
 /** Returns undefined if the task's message was deleted, or its person erased. */
-export async function rowFor(
-  person: Person,
-  { personId, position }: Pick<Task, "personId" | "position">,
-): Promise<Row | undefined> {
+export async function rowFor(person: Person, { personId, position }: Pointer): Promise<Row | undefined> {
   const row = person.key?.id === personId ? await rowAt(person, position) : undefined;
   return row !== undefined && isLive(row) ? row : undefined;
 }

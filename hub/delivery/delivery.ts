@@ -3,22 +3,27 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import type { Logger } from "../../node/observability/log.ts";
+import { gathered } from "../cluster/hubs.ts";
 import type { Connector, Hook } from "../connectors/connector.ts";
 import type { Appended } from "../history/backend.ts";
 import type { Engine } from "../history/engine.ts";
+import type { FeedItem } from "../history/feed.ts";
 import { ignore } from "../history/mutex.ts";
 import type { Message, Page, PageOptions } from "../history/schema.ts";
-import { accept, type SendOptions, showTyping } from "./accept.ts";
+import { Outbox, type SendOptions } from "./outbox.ts";
 import { Accounts } from "./accounts.ts";
-import { Backlog } from "./backlog.ts";
-import { type Context, TIMES, type Times } from "./context.ts";
+import { Backlogs } from "./backlogs.ts";
+import { type Context, OTHER_HUBS_MS, rowFor, TIMES, type Times } from "./context.ts";
 import { Directory } from "./directory.ts";
 import { Downloads } from "./downloads.ts";
 import { type EndpointHealth, Endpoints } from "./endpoints.ts";
 import { listFailed, noteFailure, pruneFailed } from "./failed-messages.ts";
 import { HttpClient } from "./http-client.ts";
 import { Inbox } from "./inbox.ts";
+import { Paces } from "./pace.ts";
+import type { Health } from "./queue.ts";
 import { Queues } from "./queues.ts";
+import type { Scope } from "./registry.ts";
 import { DELIVERY_LIMITS } from "./schema.ts";
 import { Sender } from "./sender.ts";
 import { Webhooks } from "./webhooks.ts";
@@ -48,9 +53,13 @@ export class Delivery {
   /** Why the queues cannot be saved, if the last attempt failed. */
   problem: string | undefined;
   readonly #context: Context;
+  readonly #paces: Paces;
+  readonly #outbox: Outbox;
   readonly #sender: Sender;
   readonly #inbox: Inbox;
   readonly #downloads: Downloads;
+  readonly #endpointQueues: (name: string) => Promise<Health>[];
+  readonly #keepers = new DisposableStack();
   readonly #stopping = new AbortController();
   readonly #aborting = new AbortController();
   #background: Promise<unknown> | undefined;
@@ -62,9 +71,12 @@ export class Delivery {
     this.accounts = context.accounts;
     this.endpoints = endpoints;
     this.webhooks = new Webhooks(context, endpoints, waitingBytesForEndpoint);
-    this.#sender = new Sender(context);
+    this.#paces = new Paces(context.engine.hubs);
+    this.#outbox = new Outbox(context);
+    this.#sender = new Sender(context, this.#paces);
     this.#inbox = new Inbox(context, this.#sender);
     this.#downloads = new Downloads(context);
+    this.#endpointQueues = context.engine.hubs.atEach("endpointHealth", (name) => this.#health(`webhook/${name}`));
   }
 
   static async open(options: DeliveryOptions): Promise<Delivery> {
@@ -72,12 +84,13 @@ export class Delivery {
     const { waitingBytesForEndpoint = DELIVERY_LIMITS.waitingBytesForEndpoint, ...times } = { ...TIMES, ...testing };
     const prefix = `${options.prefix}data/`;
     const http = new HttpClient(options);
-    const shared = { store, prefix, secrets: engine, http };
+    const { hubs } = engine;
+    const shared = { store, prefix, secrets: engine, hubs, http };
     const accounts = await Accounts.open({
       ...{ ...shared, connectors, publicUrl, logger },
       hooks: {
         changed: (name) => delivery.#accountChanged(name),
-        health: (name) => feed.caughtUp().then(() => queues.get(`send/${name}`).health),
+        health: (name) => delivery.#health(`send/${name}`),
         ingest: (account, received) => delivery.#inbox.ingest(account, received),
       },
     });
@@ -85,26 +98,43 @@ export class Delivery {
       ...shared,
       hooks: {
         changed: (name) => void delivery.#logged("cleanup of an endpoint", () => delivery.webhooks.changed(name)),
-        health: (name) => delivery.#endpointHealth(name),
+        health: (name, scope) => delivery.#endpointHealth(name, scope),
       },
     });
-    const feed = await engine.openFeed();
-    const backlog = new Backlog(store, `${prefix}tasks/`, feed);
-    const queues = new Queues(backlog, times, logger);
+    const backlogs = new Backlogs({
+      ...{ engine, store, prefix: `${prefix}tasks/`, logger, graceMs: times.graceMs },
+      hooks: {
+        refresh: () => delivery.#refresh(),
+        loaded: (task) => void queues.get(task.queue).add(task),
+        consume: (item) => delivery.#consume(item),
+        evict: (number, finished) => queues.evict(({ pseudonym }) => hubs.partitionOf(pseudonym) === number, finished),
+      },
+    });
+    const queues: Queues = new Queues(backlogs, times, logger);
     const directory = new Directory(engine, store, `${prefix}aliases/`);
-    const parts = { engine, store, prefix, feed, backlog, queues, accounts, directory, http, logger, times };
+    const checkpointEach = hubs.atEach("checkpoint", (_: undefined) =>
+      backlogs.caughtUp().then(() => backlogs.checkpoint()),
+    );
+    const parts = {
+      ...{ engine, store, prefix, backlogs, queues, accounts, directory, http, logger, times },
+      findRow: engine.runner.defineRead("findRow", rowFor),
+      checkpointAll: () => gathered(checkpointEach(undefined), OTHER_HUBS_MS),
+    };
     const delivery: Delivery = new Delivery(parts, endpoints, waitingBytesForEndpoint);
-    await delivery.#start();
+    await delivery.#start().catch(async (error: unknown) => {
+      await delivery.close();
+      throw error;
+    });
     return delivery;
   }
 
   /** Validates the messages and records them as `accepted`. They are sent afterwards. */
   send(requests: readonly unknown[], options: SendOptions = {}): Promise<Appended> {
-    return accept(this.#context, requests, options);
+    return this.#outbox.accept(requests, options);
   }
 
   typing(request: unknown): Promise<void> {
-    return showTyping(this.#context, request);
+    return this.#outbox.showTyping(request);
   }
 
   /**
@@ -136,56 +166,78 @@ export class Delivery {
   }
 
   async #start(): Promise<void> {
-    const { feed, backlog, queues, times } = this.#context;
-    // Saved tasks are older than those that are only in the journal, so they go first.
-    for await (const task of backlog.load()) queues.get(task.queue).add(task);
-    feed.start((item) => {
-      this.#sender.consume(item);
-      this.#downloads.consume(item);
-      this.webhooks.consume(item);
-      noteFailure(this.#context, item);
-    });
+    const { engine, backlogs, directory, times } = this.#context;
+    const { hubs } = engine;
+    await backlogs.regroup();
+    const aliases = { take: () => directory.forget(), release: () => Promise.resolve() };
+    for (const keeper of [aliases, backlogs]) this.#keepers.use(hubs.ownership.keep(keeper));
+    await backlogs.opened();
+    const isOwn = ({ name }: { readonly name: string }): boolean => hubs.owns(hubs.partitionOfName(name));
     this.#background = Promise.all([
       this.#repeat(times.checkpointMs, async () => {
         this.problem = await this.#logged("checkpoint of the queues", async () => {
           this.#sender.sweep();
-          await backlog.checkpoint();
+          await Promise.all([backlogs.checkpoint(), this.#refresh()]);
           await this.webhooks.sweep();
         });
       }),
       this.#repeat(PRUNE_MS, async () => {
-        for (const { name } of this.accounts.all()) await this.#prune(name);
-        for (const { name } of this.endpoints.all())
+        for (const { name } of this.accounts.all().filter(isOwn)) await this.#prune(name);
+        for (const { name } of this.endpoints.all().filter(isOwn))
           await this.#logged("cleanup of failed events", () => this.webhooks.prune(name));
       }),
     ]);
-    this.accounts.start();
+    this.#keepers.use(this.accounts.start());
   }
 
   async #close(): Promise<void> {
-    const { feed, backlog, queues, http, times } = this.#context;
+    const { backlogs, queues, http, times } = this.#context;
     this.#stopping.abort();
+    this.#keepers.dispose();
     const timer = setTimeout(() => this.#aborting.abort(), times.graceMs);
-    await Promise.all([this.accounts.close(), queues.stop(), this.#background]);
+    await Promise.all([this.accounts.upkeep.close(), queues.stop(), this.#background]);
     clearTimeout(timer);
     this.#aborting.abort();
-    await this.#logged("last checkpoint of the queues", async () => {
-      await feed.caughtUp().finally(() => feed.stop());
-      await backlog.checkpoint();
-    });
+    await this.#logged("last checkpoint of the queues", () => backlogs.close());
     await http.close();
   }
 
+  #consume(item: FeedItem): void {
+    this.#sender.consume(item);
+    this.#downloads.consume(item);
+    this.webhooks.consume(item);
+    noteFailure(this.#context, item);
+  }
+
+  async #refresh(): Promise<void> {
+    if (this.#context.engine.hubs.isShared) await Promise.all([this.accounts.refresh(), this.endpoints.refresh()]);
+  }
+
   #accountChanged(name: string): void {
+    this.#paces.forget(name);
     for (const kind of ["send", "download"]) this.#context.queues.find(`${kind}/${name}`)?.reset();
     if (this.accounts.find(name) === undefined) void this.#prune(name);
   }
 
-  async #endpointHealth(name: string): Promise<EndpointHealth> {
-    await this.#context.feed.caughtUp();
-    const failed = await this.webhooks.countFailed(name);
-    const { state, ...health } = this.#context.queues.get(`webhook/${name}`).health;
-    return { state: state === "active" ? state : "paused", ...health, failed };
+  async #health(queue: string): Promise<Health> {
+    await this.#context.backlogs.caughtUp();
+    return this.#context.queues.get(queue).health;
+  }
+
+  async #endpointHealth(name: string, scope: Scope | undefined): Promise<EndpointHealth> {
+    const { hubs } = this.#context.engine;
+    const isAll = scope !== "this hub";
+    const all = isAll
+      ? await gathered(this.#endpointQueues(name), OTHER_HUBS_MS)
+      : [await this.#health(`webhook/${name}`)];
+    const problem = all.find((each) => each.problem !== undefined)?.problem;
+    return {
+      state: all.every(({ state }) => state === "active") ? "active" : "paused",
+      waiting: all.reduce((sum, { waiting }) => sum + waiting, 0),
+      ...(problem !== undefined && { problem }),
+      // One hub reports the events that were set aside, so that a sum over all hubs is right.
+      failed: isAll || hubs.owns(hubs.partitionOfName(name)) ? await this.webhooks.countFailed(name) : 0,
+    };
   }
 
   #prune(name: string): Promise<unknown> {

@@ -1,8 +1,11 @@
 import { LRUCache } from "lru-cache";
+import { op } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
+import { writeAsOwner } from "../cluster/ownership.ts";
 import { decrypt, encrypt } from "../history/cipher.ts";
 import type { Engine } from "../history/engine.ts";
 import type { PersonKey } from "../history/keys.ts";
+import type { ForPerson } from "../history/runner.ts";
 import type { ActiveAccount } from "./accounts.ts";
 
 /** The row of an address. It is void once the person has been erased. */
@@ -29,13 +32,26 @@ export class Directory {
   readonly #engine: Engine;
   readonly #store: KeyValueStore;
   readonly #prefix: string;
-  /** Rows by pseudonym. Most addresses have none, and every message would otherwise read the store to find that out. */
+  /**
+   * Rows by pseudonym. Most addresses have none, and every message would otherwise read the store to find that out.
+   * Only the owner of a pseudonym reads and writes its row, so the cache is never stale.
+   */
   readonly #rows = new LRUCache<string, Promise<Alias | undefined>>({ max: CACHED_ADDRESSES });
+  readonly #read: ForPerson<undefined, Alias | undefined>;
+  readonly #write: ForPerson<Alias, void>;
 
   constructor(engine: Engine, store: KeyValueStore, prefix: string) {
     this.#engine = engine;
     this.#store = store;
     this.#prefix = prefix;
+    const routing = { isRepeatable: true };
+    this.#read = engine.runner.define("alias", (pseudonym) => this.#row(pseudonym), routing);
+    this.#write = engine.runner.define("saveAlias", (pseudonym, alias) => this.#put(pseudonym, alias), routing);
+  }
+
+  /** Call this when the hub gets a partition, whose rows another hub may have changed. */
+  forget(): void {
+    this.#rows.clear();
   }
 
   /** Returns the person of the first address that is known. If none is, the first address names a new person. */
@@ -79,7 +95,7 @@ export class Directory {
   }
 
   async #alias(name: string): Promise<Resolved | undefined> {
-    const alias = await this.#row(this.#engine.pseudonymOf(name));
+    const alias = await this.#read(this.#engine.pseudonymOf(name), undefined);
     if (alias === undefined) return undefined;
     const { pseudonym, personId, movedTo } = alias;
     const key = await this.#engine.keyOf(pseudonym);
@@ -92,8 +108,15 @@ export class Directory {
     if (key === undefined) return;
     const movedTo = to && encrypt(key.cipher, "address", to).toString("base64");
     const alias: Alias = { pseudonym: this.#engine.pseudonymOf(person), personId: key.id, movedTo };
-    const pseudonym = this.#engine.pseudonymOf(name);
-    await this.#store.put(this.#prefix + pseudonym, JSON.stringify(alias)).finally(() => this.#rows.delete(pseudonym));
+    await this.#write(this.#engine.pseudonymOf(name), alias);
+  }
+
+  async #put(pseudonym: string, alias: Alias): Promise<void> {
+    const { hubs } = this.#engine;
+    const put = op.put(this.#prefix + pseudonym, JSON.stringify(alias));
+    await writeAsOwner(this.#store, hubs.claimOf(hubs.partitionOf(pseudonym)), [put]).finally(() =>
+      this.#rows.delete(pseudonym),
+    );
   }
 
   #row(pseudonym: string): Promise<Alias | undefined> {

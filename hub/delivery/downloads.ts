@@ -6,8 +6,6 @@ import { isNotFound } from "../history/attachments.ts";
 import type { UploadOptions } from "../history/backend.ts";
 import type { FeedItem } from "../history/feed.ts";
 import { MEDIA_TYPE } from "../history/input.ts";
-import type { PersonKey } from "../history/keys.ts";
-import type { Person } from "../history/person.ts";
 import { messageOf } from "../history/row.ts";
 import type { FileInfo, MessageFile } from "../history/schema.ts";
 import type { ActiveAccount } from "./accounts.ts";
@@ -46,7 +44,7 @@ export class Downloads {
   /** Downloads the first pending file. If the message has more, its change becomes the next task. */
   async #run(name: string, task: Task, { failures }: Attempt): Promise<Outcome> {
     const { engine, accounts } = this.#context;
-    const row = await engine.read(task.pseudonym, (person) => rowFor(person, task));
+    const row = await engine.runner.read(task.pseudonym, (person) => rowFor(person, task));
     const file = row && messageOf(row).files?.find(({ pending }) => pending);
     if (file === undefined) return SKIPPED;
     const account = accounts.find(name);
@@ -75,10 +73,6 @@ export class Downloads {
     const { engine, http, signal } = this.#context;
     if (account?.connector.download === undefined)
       return { result: "rejected", reason: "account_removed", detail: "The account was removed before the download" };
-    const keyOf = ({ key }: Person): PersonKey => {
-      if (key?.id === task.personId) return key;
-      throw new ConcordError("CONCORD_NOT_FOUND", "The person was erased during the download");
-    };
     try {
       const located = await http.run(account.connector.download(file.channelId ?? "", account), { account, signal });
       if (located.result !== "located") return located;
@@ -86,7 +80,10 @@ export class Downloads {
       try {
         if (response.status !== 200) return linkFailure(response.status, failures);
         const options = describe(file, located, response.headers["content-type"]);
-        return { result: "stored", info: await engine.attach(task.pseudonym, keyOf, response.body, options) };
+        const key = await engine.keyOf(task.pseudonym);
+        if (key?.id !== task.personId)
+          throw new ConcordError("CONCORD_NOT_FOUND", "The person was erased during the download");
+        return { result: "stored", info: await engine.transfers.attach(key, response.body, options) };
       } finally {
         response.discard();
       }
@@ -98,7 +95,7 @@ export class Downloads {
   }
 
   async #record(task: Task, { channelId }: MessageFile, result: MessageFile): Promise<void> {
-    await this.#context.engine.write(task.pseudonym, async (person) => {
+    await this.#context.engine.runner.write(task.pseudonym, async (person) => {
       const row = await rowFor(person, task);
       const message = row && messageOf(row);
       const file = message?.files?.find((each) => each.pending === true && each.channelId === channelId);

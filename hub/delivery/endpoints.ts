@@ -1,9 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { checked, invalid } from "../history/input.ts";
 import type { HttpClient } from "./http-client.ts";
-import { type Managed, Registry, type StorageOptions } from "./registry.ts";
+import { type Managed, Registry, type Scope } from "./registry.ts";
 import { type EndpointInfo, EndpointRequest } from "./schema.ts";
 import { normalized, originOf, shown } from "./settings.ts";
+import type { StorageOptions } from "./table.ts";
 
 interface Row extends EndpointRequest, Managed {
   readonly secret: string;
@@ -28,7 +29,7 @@ export interface EndpointsOptions extends StorageOptions {
   readonly hooks: {
     /** The endpoint was saved, disabled or removed. */
     changed(name: string): void;
-    health(name: string): Promise<EndpointHealth>;
+    health(name: string, scope?: Scope): Promise<EndpointHealth>;
   };
 }
 
@@ -79,8 +80,8 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
     return { name, ...row };
   }
 
-  protected async infoOf(name: string, { url, types, managed, isDisabled }: Row): Promise<EndpointInfo> {
-    const { problem, ...health } = await this.#options.hooks.health(name);
+  protected async infoOf(name: string, { url, types, managed, isDisabled }: Row, scope?: Scope): Promise<EndpointInfo> {
+    const { problem, ...health } = await this.#options.hooks.health(name, scope);
     return {
       name,
       ...(shown(EndpointRequest, { url, types }) as EndpointRequest),

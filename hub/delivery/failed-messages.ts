@@ -4,7 +4,7 @@ import { mapInParallel } from "../history/mutex.ts";
 import { messageOf } from "../history/row.ts";
 import { type Message, type Page, PageOptions } from "../history/schema.ts";
 import { decodeTask, encodeTask, taskFor } from "./backlog.ts";
-import { type Context, newestFirst, rowFor } from "./context.ts";
+import { type Context, newestFirst, pointerTo } from "./context.ts";
 
 // Each account has a list of its failed messages. The rows point to the messages, so they reveal nothing.
 
@@ -17,14 +17,16 @@ export function noteFailure(context: Context, item: FeedItem): void {
   const { type, timeMs, message } = item.change;
   if (type !== "failed" || context.accounts.find(message.conversation) === undefined) return;
   const key = `${newestFirst(timeMs)}-${item.personId}-${newestFirst(message.changed)}`;
-  context.backlog.put(prefixOf(context, message.conversation) + key, encodeTask(taskFor("", item)));
+  context.backlogs
+    .find(item.pseudonym)
+    ?.put(prefixOf(context, message.conversation) + key, encodeTask(taskFor("", item)));
 }
 
 /** Leaves out messages that have been delivered or deleted since, so a page can be shorter than its limit. */
 export async function listFailed(context: Context, account: string, options: PageOptions): Promise<Page<Message>> {
   const { items, cursor } = await pageOfRows(context, prefixOf(context, account), options);
   const messages = await mapInParallel(items.map(decodeTask), async (task) => {
-    const row = await context.engine.read(task.pseudonym, (person) => rowFor(person, task));
+    const row = await context.findRow(task.pseudonym, pointerTo(task));
     return row?.status === "failed" ? [messageOf(row)] : [];
   });
   return { items: messages.flat(), ...(cursor !== undefined && { cursor }) };
@@ -40,8 +42,7 @@ export async function pruneFailed(context: Context, account: string): Promise<vo
 /** Returns the values below a prefix, after saving the rows that are waiting for a checkpoint. */
 export async function pageOfRows(context: Context, prefix: string, options: PageOptions): Promise<Page<string>> {
   const { limit = PAGE_ITEMS, cursor = "" } = checked("options", PageOptions, options);
-  await context.feed.caughtUp();
-  await context.backlog.checkpoint();
+  await context.checkpointAll();
   const page = await context.store.page({ from: `${prefix}${cursor}\0`, to: `${prefix}~` }, { limit });
   const last = page.cursor === undefined ? undefined : page.rows.at(-1)?.key.slice(prefix.length);
   return { items: page.rows.map((row) => row.text()), ...(last !== undefined && { cursor: last }) };

@@ -1,12 +1,14 @@
 import type { KeyObject } from "node:crypto";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { invariant } from "../../node/machine/assert.ts";
+import { gathered } from "../cluster/hubs.ts";
 import type { ChannelEvent, Hook, Notice, Received } from "../connectors/connector.ts";
 import { decrypt, encrypt } from "../history/cipher.ts";
 import { ignore } from "../history/mutex.ts";
+import type { ForPerson } from "../history/runner.ts";
 import type { ActiveAccount } from "./accounts.ts";
 import type { Task } from "./backlog.ts";
-import type { Context } from "./context.ts";
+import { type Context, OTHER_HUBS_MS } from "./context.ts";
 import { parseJson } from "./http-client.ts";
 import { Conversation } from "./incoming.ts";
 import { type Outcome, SKIPPED } from "./queue.ts";
@@ -30,17 +32,51 @@ interface Routed {
   readonly isBack: boolean;
 }
 
+/**
+ * Says which running sends an event may have to wait for. `unknown` assumes that another hub has one, so that the
+ * others are asked only about the few events for which that matters.
+ */
+type Sends = "ignored" | "here" | "elsewhere" | "unknown";
+
+/** The events for one person. */
+interface Batch {
+  readonly account: string;
+  readonly name: string;
+  readonly routed: readonly Routed[];
+  readonly sends: Sends;
+}
+
+interface Question {
+  readonly account: string;
+  readonly pseudonym: string;
+  readonly events: readonly ChannelEvent[];
+}
+
 /** Makes the events of channels durable. */
 export class Inbox {
   readonly #context: Context;
   readonly #sender: Sender;
   readonly #key: KeyObject;
+  /** Returns how many of the events were handled. The rest depends on the sends of other hubs. */
+  readonly #applyAtOwner: ForPerson<Batch, number>;
+  readonly #hasSends: (question: Question) => Promise<boolean>[];
+  readonly #awaitSends: (question: Question) => Promise<void>[];
   #lastOrder = 0;
 
   constructor(context: Context, sender: Sender) {
     this.#context = context;
     this.#sender = sender;
     this.#key = context.engine.secret("early-events");
+    const { runner, hubs } = context.engine;
+    const sendsFor = ({ account, pseudonym, events }: Question): Call[] =>
+      events.flatMap((event) => this.#sendsBefore(account, pseudonym, event));
+    this.#applyAtOwner = runner.define("receive", (pseudonym, batch) => this.#applyTo(pseudonym, batch), {
+      isRepeatable: true,
+    });
+    this.#hasSends = hubs.atEach("hasSends", (question) => Promise.resolve(sendsFor(question).length > 0));
+    this.#awaitSends = hubs.atEach("awaitSends", async (question) => {
+      await Promise.allSettled(sendsFor(question).map(({ recorded }) => recorded));
+    });
     context.queues.register("early", { parallel: PARALLEL_EARLY_EVENTS, run: (name, task) => this.#retry(name, task) });
   }
 
@@ -80,7 +116,7 @@ export class Inbox {
   async ingest(account: ActiveAccount, { events, requests = [] }: Received): Promise<void> {
     const { http, signal } = this.#context;
     const startedMs = performance.now();
-    await this.#apply(account, events, true);
+    await this.#apply(account, events, this.#context.engine.hubs.isShared ? "unknown" : "here");
     for (const request of requests) http.request(request, { account, signal }).catch(ignore);
     const report = { step: "receive", target: account.name, result: "ok" } as const;
     for (const { kind } of events)
@@ -98,13 +134,13 @@ export class Inbox {
     return this.#context.accounts.all().find(isOwner);
   }
 
-  async #apply(account: ActiveAccount, events: readonly ChannelEvent[], mayDefer: boolean): Promise<void> {
+  async #apply(account: ActiveAccount, events: readonly ChannelEvent[], sends: Sends): Promise<void> {
     // An event can introduce an address that a later one uses, so aliases are saved in between.
     for (let rest = [...events]; rest.length > 0;) {
       const count = rest.findIndex(({ kind }) => kind === "moved") + 1 || rest.length;
       const routed = await Promise.all(rest.slice(0, count).map((event) => this.#route(account, event)));
       const byPerson = [...Map.groupBy(routed, ({ person }) => person)];
-      await Promise.all(byPerson.map(([person, group]) => this.#applyTo(account, person, group, mayDefer)));
+      await Promise.all(byPerson.map(([person, group]) => this.#applyFor(account, person, group, sends)));
       rest = rest.slice(count);
     }
   }
@@ -124,21 +160,37 @@ export class Inbox {
     return { event, person, reference, isBack: movedTo !== undefined && event.kind === "message" };
   }
 
-  async #applyTo(account: ActiveAccount, name: string, routed: readonly Routed[], mayDefer: boolean): Promise<void> {
-    const { engine, directory, accounts, queues, backlog } = this.#context;
-    const pseudonym = engine.pseudonymOf(name);
+  async #applyFor(account: ActiveAccount, name: string, routed: readonly Routed[], sends: Sends): Promise<void> {
+    const pseudonym = this.#context.engine.pseudonymOf(name);
+    const handled = await this.#applyAtOwner(pseudonym, { account: account.name, name, routed, sends });
+    const events = routed.slice(handled).map(({ event }) => event);
+    if (events.length === 0) return;
+    const responses = await gathered(this.#hasSends({ account: account.name, pseudonym, events }), OTHER_HUBS_MS);
+    // The events are routed again, because a send that has just finished may have revealed an alias.
+    await this.#apply(account, events, responses.includes(true) ? "elsewhere" : "here");
+  }
+
+  async #applyTo(pseudonym: string, { name, routed, sends, ...batch }: Batch): Promise<number> {
+    const { engine, directory, accounts, queues, backlogs } = this.#context;
+    const account = accounts.require(batch.account);
     const early: ChannelEvent[] = [];
-    const { receipts, lane } = await engine.write(pseudonym, async (person) => {
+    let handled = 0;
+    const { receipts, lane } = await engine.runner.write(pseudonym, async (person) => {
       const conversation = new Conversation(person, name, account);
       for (const { event, reference } of routed) {
-        const isSending =
-          mayDefer && reference === undefined && this.#sendsBefore(account.name, pseudonym, event).length > 0;
-        if (!(await conversation.apply(event, reference, isSending))) early.push(event);
+        const mayWait = sends !== "ignored" && reference === undefined;
+        const isHere = mayWait && this.#sendsBefore(account.name, pseudonym, event).length > 0;
+        const isElsewhere = mayWait && sends !== "here" && mayConcernOthers(event) && isDeferrable(event);
+        if (!(await conversation.apply(event, reference, isHere || isElsewhere))) {
+          if (!isHere && sends === "unknown") break;
+          early.push(event);
+        }
+        handled += 1;
       }
       return { receipts: conversation.receipts, lane: person.key?.id ?? "" };
     });
-    for (const { event, isBack } of routed) {
-      if (event.kind === "notice" && event.problem !== undefined) accounts.note(account.name, event.problem);
+    for (const { event, isBack } of routed.slice(0, handled)) {
+      if (event.kind === "notice" && event.problem !== undefined) accounts.upkeep.note(account.name, event.problem);
       if (!isAddress(account, event.address) || early.includes(event)) continue;
       await directory.link(account, name, [event.address, ...(event.aliases ?? [])]);
       if (isBack) await directory.move(account, name, event.address);
@@ -152,21 +204,20 @@ export class Inbox {
       const report = { step: "receipt", target: account.name, durationMs: 0, traceparent } as const;
       DELIVERIES.publish({ ...report, result, reason: error?.reason, code: error?.code });
     }
-    if (early.length === 0) return;
     for (const event of early) queues.add(this.#deferred(account.name, pseudonym, event));
-    await backlog.checkpoint();
+    if (early.length > 0) await backlogs.of(pseudonym).checkpoint();
+    return handled;
   }
 
   /** Returns the running sends that the event may be about. */
   #sendsBefore(account: string, pseudonym: string, event: ChannelEvent): Call[] {
     if (event.kind === "notice" || event.kind === "moved") return [];
-    // Only the response reveals an alias. Until then, a receipt can be for anybody, and a reply from a similar number.
     const matches = (call: Call): boolean =>
       event.kind === "message"
         ? call.pseudonym !== pseudonym && call.address.slice(-SAME_DIGITS) === event.address.slice(-SAME_DIGITS)
-        : call.pseudonym === pseudonym || (event.kind === "receipt" && event.upToMs === undefined);
+        : call.pseudonym === pseudonym || mayConcernOthers(event);
     const calls = this.#sender.running(account).filter(matches);
-    return calls.length > 0 && JSON.stringify(event).length > EARLY_EVENT_CHARACTERS ? [] : calls;
+    return calls.length > 0 && !isDeferrable(event) ? [] : calls;
   }
 
   /** The channel may wait for our 200 before it responds to the send, so the event waits in a queue instead. */
@@ -179,15 +230,21 @@ export class Inbox {
   }
 
   async #retry(name: string, task: Task): Promise<Outcome> {
-    const json = decrypt(this.#key, "event", await this.#context.backlog.payloadOf(task));
+    const json = decrypt(this.#key, "event", await this.#context.backlogs.of(task.pseudonym).payloadOf(task));
     invariant(json !== undefined, "The hub can decrypt an event that it has deferred");
     const event = JSON.parse(json) as ChannelEvent;
-    await Promise.allSettled(this.#sendsBefore(name, task.pseudonym, event).map(({ recorded }) => recorded));
+    await Promise.allSettled(this.#awaitSends({ account: name, pseudonym: task.pseudonym, events: [event] }));
     const account = this.#context.accounts.find(name);
-    if (account !== undefined) await this.#apply(account, [event], false);
+    if (account !== undefined) await this.#apply(account, [event], "ignored");
     return SKIPPED;
   }
 }
+
+/** Only the response reveals an alias. Until then, a receipt can be for anybody, and a reply from a similar number. */
+const mayConcernOthers = (event: ChannelEvent): boolean =>
+  event.kind === "message" || (event.kind === "receipt" && event.upToMs === undefined);
+
+const isDeferrable = (event: ChannelEvent): boolean => JSON.stringify(event).length <= EARLY_EVENT_CHARACTERS;
 
 const UNKNOWN_ACCOUNT =
   "The hook got an event for a number, Page or user that no account has. Check the account's id, or add an account";

@@ -1,6 +1,7 @@
 import type { Limits, Retry } from "../connectors/connector.ts";
 import { firstIndex } from "../history/parquet/layout.ts";
 import type { Task } from "./backlog.ts";
+import { PACE_SLACK_MS, type SharedPace, TIMER_MAX_MS } from "./pace.ts";
 
 /** Delays a lane until `release` names the id, or the time has passed. */
 export interface Hold {
@@ -36,6 +37,8 @@ export interface QueueOptions extends Timing {
   readonly parallel: number;
   /** @default no limit */
   readonly perSecond?: () => number;
+  /** Keeps the pace together with the queues of other hubs. */
+  readonly sharedPace?: SharedPace | undefined;
   /** It must not reject. */
   readonly run: (task: Task, attempt: Attempt) => Promise<Outcome>;
   readonly finished: (task: Task) => void;
@@ -48,8 +51,6 @@ export interface Health {
 }
 
 const FAILURES_BEFORE_PAUSE = 10;
-/** Timers are late by a few milliseconds. A queue may make up for this much, so that it reaches its pace. */
-const PACE_SLACK_MS = 20;
 
 class Lane {
   readonly normal: Task[] = [];
@@ -68,6 +69,8 @@ class Lane {
   restedAtMs = 0;
   timer: NodeJS.Timeout | undefined;
   line: Line | undefined;
+  /** Is set when the lane has left its queue, and gets the end of its running task. */
+  evicted: ((finished?: Task) => void) | undefined;
   readonly name: string;
 
   constructor(name: string) {
@@ -87,6 +90,11 @@ class Line {
   push(lane: Lane): void {
     if (lane.line !== this) this.#in.push(lane);
     lane.line = this;
+  }
+
+  /** It may count lanes that have left. */
+  get length(): number {
+    return this.#in.length + this.#out.length;
   }
 
   get first(): Lane | undefined {
@@ -191,6 +199,26 @@ export class Queue {
     return expired;
   }
 
+  /**
+   * Removes the lanes whose tasks match, without finishing them. Resolves when their running tasks have ended.
+   *
+   * @param finished - gets those of the running tasks that finish
+   */
+  async evict(matches: (task: Task) => boolean, finished: (task: Task) => void): Promise<void> {
+    const running: Promise<Task | undefined>[] = [];
+    for (const lane of this.#lanes.values()) {
+      const first = lane.normal[0] ?? lane.bulk[0];
+      if (first === undefined || !matches(first)) continue;
+      this.#lanes.delete(lane.name);
+      clearTimeout(lane.timer);
+      lane.line = undefined;
+      this.size -= lane.size;
+      for (const { bytes } of [...lane.normal, ...lane.bulk]) this.bytes -= bytes;
+      if (lane.running !== undefined) running.push(new Promise((resolve) => (lane.evicted = resolve)));
+    }
+    await Promise.all(running.map((ended) => ended.then((task) => task && finished(task))));
+  }
+
   release(name: string, id: string): void {
     const lane = this.#lanes.get(name);
     if (lane?.running !== undefined) lane.released = id;
@@ -202,6 +230,7 @@ export class Queue {
   /** Forgets all failures and pauses, because the settings have changed. */
   reset(): void {
     this.#recovered();
+    this.#options.sharedPace?.cancel();
     this.#nextStartMs = this.#throttledUntilMs = 0;
     for (const lane of this.#lanes.values()) {
       lane.failures = lane.retryAtMs = lane.pacedUntilMs = lane.restedAtMs = 0;
@@ -213,6 +242,7 @@ export class Queue {
   /** Starts no more tasks, and resolves when the running ones have ended. */
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.#options.sharedPace?.cancel();
     clearTimeout(this.#timer);
     for (const { timer } of this.#lanes.values()) clearTimeout(timer);
     await Promise.all(this.#running);
@@ -263,8 +293,9 @@ export class Queue {
       const nowMs = performance.now();
       const waitMs = Math.max(this.#nextStartMs, this.#throttledUntilMs, this.#isPaused ? this.#probeAtMs : 0) - nowMs;
       if (waitMs > 0) return void (this.#timer = setTimeout(() => this.#pump(), Math.min(waitMs, TIMER_MAX_MS)));
-      line.shift();
       const intervalMs = 1000 / (this.#options.perSecond?.() ?? Infinity);
+      if (this.#options.sharedPace?.take(line.length, intervalMs, () => this.#pump()) === false) return;
+      line.shift();
       this.#nextStartMs = Math.max(this.#nextStartMs, nowMs - PACE_SLACK_MS) + intervalMs;
       this.#probeAtMs = nowMs + this.#options.retryMs;
       this.#started += 1;
@@ -275,8 +306,10 @@ export class Queue {
       const running = this.#options.run(task, attempt).then((outcome) => {
         this.#running.delete(running);
         lane.running = undefined;
-        this.#settle(lane, task, outcome, intervalMs);
-        this.#schedule(lane, false);
+        if (lane.evicted === undefined) {
+          this.#settle(lane, task, outcome, intervalMs);
+          this.#schedule(lane, false);
+        } else lane.evicted(isFinal(outcome) ? task : undefined);
         this.#pump();
       });
       this.#running.add(running);
@@ -291,6 +324,7 @@ export class Queue {
     }
     if (outcome.result === "skipped") {
       this.#nextStartMs -= intervalMs;
+      this.#options.sharedPace?.refund();
       this.#probeAtMs = 0;
     } else {
       this.#recovered();
@@ -301,12 +335,14 @@ export class Queue {
       if (outcome.limits !== undefined) {
         const { perSecond, perSecondInConversation, burstInConversation } = outcome.limits;
         const pauseMs = 1000 / perSecondInConversation;
-        this.#nextStartMs += Math.max(0, 1000 / perSecond - intervalMs);
+        const extraMs = Math.max(0, 1000 / perSecond - intervalMs);
+        this.#nextStartMs += extraMs;
+        this.#options.sharedPace?.delay(extraMs);
         lane.restedAtMs = Math.max(lane.restedAtMs, nowMs) + pauseMs;
         lane.pacedUntilMs = lane.restedAtMs - (burstInConversation - 1) * pauseMs;
       }
-      if (outcome.more === true) return;
     }
+    if (!isFinal(outcome)) return;
     this.#remove(lane, task);
     this.#options.finished(task);
   }
@@ -319,6 +355,7 @@ export class Queue {
       // Calls that were in flight together are rejected together, and count once.
       const pauseMs = nowMs < this.#throttledUntilMs ? 0 : backoffMs(this.#throttles++);
       this.#throttledUntilMs = Math.max(this.#throttledUntilMs, nowMs + Math.max(pauseMs, afterMs ?? 0));
+      this.#options.sharedPace?.delay(0, this.#throttledUntilMs - nowMs);
     } else {
       if (lane.failures === 0) lane.failingSinceMs = nowMs;
       lane.failedMs = nowMs;
@@ -337,8 +374,8 @@ export class Queue {
   }
 }
 
-/** Node.js runs a longer timer at once. */
-const TIMER_MAX_MS = 2 ** 31 - 1;
+const isFinal = (outcome: Outcome): boolean =>
+  outcome.result === "skipped" || (outcome.result === "done" && outcome.more !== true);
 
 const indexOf = (tasks: readonly Task[], order: number): number =>
   firstIndex(tasks.length, (at) => (tasks[at]?.order ?? 0) >= order);

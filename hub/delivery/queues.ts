@@ -1,8 +1,11 @@
 import { ConcordError } from "../../node/contract/errors.ts";
 import { InvariantError } from "../../node/machine/assert.ts";
 import type { Logger } from "../../node/observability/log.ts";
+import { isMoved } from "../cluster/ownership.ts";
 import { STORAGE_CODES } from "../history/telemetry.ts";
-import type { Backlog, Task } from "./backlog.ts";
+import type { Task } from "./backlog.ts";
+import type { Backlogs } from "./backlogs.ts";
+import type { SharedPace } from "./pace.ts";
 import { type Attempt, type Outcome, Queue, type Timing } from "./queue.ts";
 
 /** One kind of work. */
@@ -11,19 +14,20 @@ export interface Worker {
   /** @param name - of the account or endpoint */
   run(name: string, task: Task, attempt: Attempt): Promise<Outcome>;
   perSecond?(name: string): number;
+  sharedPace?(name: string): SharedPace | undefined;
 }
 
-/** The queues of all accounts and endpoints, named `<kind>/<name>`. Their tasks are kept in the backlog. */
+/** The queues of all accounts and endpoints, named `<kind>/<name>`. Their tasks are kept in the backlogs. */
 export class Queues {
-  readonly #backlog: Backlog;
+  readonly #backlogs: Backlogs;
   readonly #timing: Timing;
   readonly #logger: Logger;
   readonly #workers = new Map<string, Worker>();
   readonly #queues = new Map<string, Queue>();
   #isStopped = false;
 
-  constructor(backlog: Backlog, timing: Timing, logger: Logger) {
-    this.#backlog = backlog;
+  constructor(backlogs: Backlogs, timing: Timing, logger: Logger) {
+    this.#backlogs = backlogs;
     this.#timing = timing;
     this.#logger = logger;
   }
@@ -34,7 +38,17 @@ export class Queues {
 
   /** Adds a new task. It is durable after the next checkpoint. */
   add(task: Task): void {
-    if (this.get(task.queue).add(task)) this.#backlog.add(task);
+    const backlog = this.#backlogs.of(task.pseudonym);
+    if (this.get(task.queue).add(task)) backlog.add(task);
+  }
+
+  finish(task: Task): void {
+    this.#backlogs.find(task.pseudonym)?.finish(task);
+  }
+
+  /** See `Queue.evict`. */
+  async evict(matches: (task: Task) => boolean, finished: (task: Task) => void): Promise<void> {
+    await Promise.all([...this.#queues.values()].map((queue) => queue.evict(matches, finished)));
   }
 
   get(key: string): Queue {
@@ -44,12 +58,18 @@ export class Queues {
     const worker = this.#workers.get(kind);
     if (worker === undefined)
       throw new ConcordError("CONCORD_DATA_NEWER", `The hub has queued work of the kind "${kind}". Upgrade Concord`);
+    const run = async (task: Task, attempt: Attempt): Promise<Outcome> => {
+      // After a pause of the process, a timer can fire before the hub has noticed that it lost the partition.
+      this.#backlogs.of(task.pseudonym);
+      return worker.run(name, task, attempt);
+    };
     const queue = new Queue({
       ...this.#timing,
       parallel: worker.parallel,
       perSecond: () => worker.perSecond?.(name) ?? Infinity,
-      run: (task, attempt) => worker.run(name, task, attempt).catch((error: unknown) => this.#retry(key, error)),
-      finished: (task) => this.#backlog.finish(task),
+      sharedPace: worker.sharedPace?.(name),
+      run: (task, attempt) => run(task, attempt).catch((error: unknown) => this.#retry(key, error)),
+      finished: (task) => this.finish(task),
     });
     if (this.#isStopped) void queue.stop();
     this.#queues.set(key, queue);
@@ -77,7 +97,7 @@ export class Queues {
     const code = ConcordError.is(error) ? error.code : "CONCORD_INTERNAL";
     // Other messages can quote content, which must stay out of the log.
     const detail = STORAGE_CODES.has(code) ? (error as Error).message : stackOf(error);
-    this.#logger.error("A task failed and will be retried", { queue, code, detail });
+    if (!isMoved(error)) this.#logger.error("A task failed and will be retried", { queue, code, detail });
     return { result: "retry", cause: "conversation", code, detail };
   }
 }

@@ -1,63 +1,12 @@
-import type { KeyObject } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import { op, when } from "../../node/client/store/operations.ts";
-import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
-import { decrypt, encrypt } from "../history/cipher.ts";
 import { checked, invalid } from "../history/input.ts";
 import { mapInParallel, Mutex } from "../history/mutex.ts";
 import { type Page, PageOptions } from "../history/schema.ts";
+import { type StorageOptions, type Stored, Table } from "./table.ts";
 
-export interface StorageOptions {
-  readonly store: KeyValueStore;
-  /** The prefix of the hub's rows, such as `hub/data/`. */
-  readonly prefix: string;
-  readonly secrets: { secret(purpose: string): KeyObject };
-}
-
-/** JSON values by name. They are encrypted in the store, and cached in memory. */
-export class Table<Row> {
-  readonly rows = new Map<string, Row>();
-  readonly #store: KeyValueStore;
-  readonly #prefix: string;
-  readonly #key: KeyObject;
-
-  constructor(folder: string, { store, prefix, secrets }: StorageOptions) {
-    this.#store = store;
-    this.#prefix = `${prefix}${folder}/`;
-    this.#key = secrets.secret(folder);
-  }
-
-  /** @param initial - the rows of a new table. A marker keeps them from coming back after they were deleted. */
-  async load(initial?: Readonly<Record<string, Row>>): Promise<void> {
-    if (initial !== undefined) {
-      const marker = this.#prefix.slice(0, -1);
-      const puts = Object.entries(initial).map(([name, row]) => op.put(this.#prefix + name, this.#encode(name, row)));
-      await this.#store.txn({ if: [when.missing(marker)], then: [op.put(marker, ""), ...puts] });
-    }
-    for (const { key, value } of await this.#store.list({ prefix: this.#prefix })) {
-      const name = key.slice(this.#prefix.length);
-      const json = decrypt(this.#key, name, value);
-      const damage = `The key "${key}" in the store cannot be decrypted. Restore it from a backup, or delete it`;
-      if (json === undefined) throw new ConcordError("CONCORD_STORAGE_DAMAGED", damage);
-      this.rows.set(name, JSON.parse(json) as Row);
-    }
-  }
-
-  async set(name: string, row: Row): Promise<void> {
-    await this.#store.put(this.#prefix + name, this.#encode(name, row));
-    this.rows.set(name, row);
-  }
-
-  async delete(name: string): Promise<void> {
-    await this.#store.delete(this.#prefix + name);
-    this.rows.delete(name);
-  }
-
-  #encode(name: string, row: Row): Buffer {
-    return encrypt(this.#key, name, JSON.stringify(row));
-  }
-}
+/** Metrics describe one hub, and the API describes all of them together. */
+export type Scope = "this hub" | "all hubs";
 
 /** The settings of accounts or endpoints, by name. */
 type Config = Readonly<Record<string, unknown>>;
@@ -71,18 +20,23 @@ export interface Managed {
 export abstract class Registry<Row extends Managed, Entry, Info> {
   readonly #kind: string;
   readonly #table: Table<Row>;
+  readonly #rows = new Map<string, Stored<Row>>();
   readonly #entries = new Map<string, Entry>();
   readonly #changing = new Mutex();
+  readonly #refreshEach: (_: undefined) => Promise<void>[];
+  /** The revision of the table when it was last read. */
+  #revision = 0;
 
   protected constructor(kind: "account" | "endpoint", options: StorageOptions) {
     this.#kind = kind;
     this.#table = new Table(`${kind}s`, options);
+    this.#refreshEach = options.hubs.atEach(`refresh ${kind}s`, () => this.refresh());
   }
 
   /** Validates a request and merges it with the present row. */
   protected abstract rowOf(name: string, body: unknown, old: Row | undefined, managed: boolean): Row;
   protected abstract entryOf(name: string, row: Row): Entry;
-  protected abstract infoOf(name: string, row: Row): Promise<Info>;
+  protected abstract infoOf(name: string, row: Row, scope?: Scope): Promise<Info>;
   protected abstract changed(name: string, old: Row | undefined, row: Row | undefined): void;
 
   find(name: string): Entry | undefined {
@@ -98,13 +52,13 @@ export abstract class Registry<Row extends Managed, Entry, Info> {
   }
 
   async get(name: string): Promise<Info> {
-    return this.infoOf(name, this.#table.rows.get(name) ?? this.#missing(name));
+    return this.infoOf(name, this.#rows.get(name)?.row ?? this.#missing(name));
   }
 
-  async list(options: PageOptions = {}): Promise<Page<Info>> {
+  async list(options: PageOptions = {}, scope?: Scope): Promise<Page<Info>> {
     const { cursor = "", limit = 50 } = checked("options", PageOptions, options);
-    const rows = [...this.#table.rows].filter(([name]) => name > cursor).sort(([a], [b]) => (a < b ? -1 : 1));
-    const items = await mapInParallel(rows.slice(0, limit), ([name, row]) => this.infoOf(name, row));
+    const rows = [...this.#rows].filter(([name]) => name > cursor).sort(([a], [b]) => (a < b ? -1 : 1));
+    const items = await mapInParallel(rows.slice(0, limit), ([name, { row }]) => this.infoOf(name, row, scope));
     const last = rows.length > limit ? rows[limit - 1] : undefined;
     return { items, ...(last && { cursor: last[0] }) };
   }
@@ -119,19 +73,35 @@ export abstract class Registry<Row extends Managed, Entry, Info> {
 
   /** Throws if `applyConfig` would reject an entry. */
   checkConfig(entries: Config = {}): void {
-    for (const name of Object.keys(entries)) this.#configured(entries, name, this.#table.rows.get(name));
+    for (const name of Object.keys(entries)) this.#configured(entries, name, this.#rows.get(name)?.row);
   }
 
   /** Makes the managed entries match `--config-file`. It changes nothing if one of them is invalid. */
   async applyConfig(entries: Config = {}): Promise<void> {
     this.checkConfig(entries);
-    for (const name of new Set([...Object.keys(entries), ...this.#table.rows.keys()]))
+    for (const name of new Set([...Object.keys(entries), ...this.#rows.keys()]))
       await this.change(name, (old) => this.#configured(entries, name, old));
   }
 
-  protected async load(initial?: Readonly<Record<string, Row>>): Promise<void> {
-    await this.#table.load(initial);
-    for (const [name, row] of this.#table.rows) this.#entries.set(name, this.entryOf(name, row));
+  /** Takes over the changes that other hubs have made. */
+  async refresh(): Promise<void> {
+    const revision = await this.#table.revision();
+    if (revision === this.#revision) return;
+    await this.#changing.run(async () => {
+      if (revision === this.#revision) return;
+      const rows = await this.#table.all();
+      for (const name of new Set([...this.#rows.keys(), ...rows.keys()])) this.#adopt(name, rows.get(name));
+      this.#revision = revision;
+    });
+  }
+
+  protected async load(initial: Readonly<Record<string, Row>> = {}): Promise<void> {
+    await this.#table.initialize(initial);
+    this.#revision = await this.#table.revision();
+    for (const [name, stored] of await this.#table.all()) {
+      this.#rows.set(name, stored);
+      this.#entries.set(name, this.entryOf(name, stored.row));
+    }
   }
 
   protected save(name: string, body: unknown): Promise<{ old: Row | undefined; row: Row }> {
@@ -139,20 +109,34 @@ export abstract class Registry<Row extends Managed, Entry, Info> {
   }
 
   /** Replaces a row atomically. `next` returns undefined to remove it, or its argument to leave it alone. */
-  protected change<Next extends Row | undefined>(
+  protected async change<Next extends Row | undefined>(
     name: string,
     next: (old: Row | undefined) => Next,
   ): Promise<{ old: Row | undefined; row: Next }> {
-    return this.#changing.run(async () => {
-      const old = this.#table.rows.get(name);
-      const row = next(old);
-      if (row === old) return { old, row };
-      await (row === undefined ? this.#table.delete(name) : this.#table.set(name, row));
-      if (row === undefined) this.#entries.delete(name);
-      else this.#entries.set(name, this.entryOf(name, row));
-      this.changed(name, old, row);
-      return { old, row };
+    const result = await this.#changing.run(async () => {
+      for (;;) {
+        const stored = this.#rows.get(name);
+        const [old, row] = [stored?.row, next(stored?.row)];
+        if (row === old) return { old, row };
+        const revision = await this.#table.replace(name, stored, row);
+        this.#adopt(name, revision === undefined ? await this.#table.get(name) : row && { row, revision });
+        if (revision !== undefined) return { old, row };
+      }
     });
+    // The caller's next request may go to any hub. One that cannot be reached refreshes by itself within a second.
+    if (result.row !== result.old) await Promise.allSettled(this.#refreshEach(undefined));
+    return result;
+  }
+
+  #adopt(name: string, stored: Stored<Row> | undefined): void {
+    const old = this.#rows.get(name);
+    if (old?.revision === stored?.revision) return;
+    if (stored === undefined) for (const map of [this.#rows, this.#entries]) map.delete(name);
+    else {
+      this.#rows.set(name, stored);
+      this.#entries.set(name, this.entryOf(name, stored.row));
+    }
+    this.changed(name, old?.row, stored?.row);
   }
 
   #configured(entries: Config, name: string, old: Row | undefined): Row | undefined {

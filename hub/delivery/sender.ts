@@ -6,11 +6,13 @@ import { isNotFound } from "../history/attachments.ts";
 import type { Person } from "../history/person.ts";
 import { findRow } from "../history/reads.ts";
 import { isLive, messageOf, partsOf } from "../history/row.ts";
+import type { ForPerson } from "../history/runner.ts";
 import type { Failure, Message } from "../history/schema.ts";
 import { STORAGE_CODES } from "../history/telemetry.ts";
 import type { ActiveAccount } from "./accounts.ts";
 import { type Task, taskFor } from "./backlog.ts";
-import { type Context, retryAfter, rowFor } from "./context.ts";
+import { type Context, type Pointer, pointerTo, retryAfter, rowFor } from "./context.ts";
+import type { Paces } from "./pace.ts";
 import { commitProgress, type Progress } from "./progress.ts";
 import { type Outcome, SKIPPED } from "./queue.ts";
 import { referenceTo } from "./reference.ts";
@@ -28,16 +30,22 @@ export interface Call {
   readonly recorded: Promise<unknown>;
 }
 
+type News = Pointer & { readonly progress: Progress };
+
 /** Hands accepted messages to their channels, and records each result before the conversation's next message. */
 export class Sender {
   readonly #context: Context;
   readonly #calls = new Map<string, Set<Call>>();
+  /** A result reaches the history even if its partition has moved during the call. */
+  readonly #progress: ForPerson<News, Message | undefined>;
 
-  constructor(context: Context) {
+  constructor(context: Context, paces: Paces) {
     this.#context = context;
+    this.#progress = context.engine.runner.defineWrite("progress", recordProgress, { isRepeatable: true });
     context.queues.register("send", {
       parallel: PARALLEL_CALLS,
       perSecond: (name) => context.accounts.find(name)?.limits.perSecond ?? Infinity,
+      sharedPace: (name) => paces.of(name),
       run: (name, task) => this.#run(name, task),
     });
     context.queues.register("expire", { parallel: PARALLEL_EXPIRIES, run: (name, task) => this.#expire(name, task) });
@@ -54,10 +62,10 @@ export class Sender {
 
   /** Moves expired messages to a queue of their own, because theirs may be paused. They keep their rows. */
   sweep(): void {
-    const { queues, backlog } = this.#context;
+    const { queues } = this.#context;
     for (const name of queues.names("send"))
       for (const task of queues.get(`send/${name}`).takeExpired(Date.now()))
-        if (!queues.get(`expire/${name}`).add(task)) backlog.finish(task);
+        if (!queues.get(`expire/${name}`).add(task)) queues.finish(task);
   }
 
   running(account: string): Call[] {
@@ -66,7 +74,7 @@ export class Sender {
 
   async #run(name: string, task: Task): Promise<Outcome> {
     if ((task.expiresMs ?? Infinity) <= Date.now()) return this.#expire(name, task);
-    const message = await this.#context.engine.read(task.pseudonym, (person) => outgoingFor(person, task));
+    const message = await this.#context.engine.runner.read(task.pseudonym, (person) => outgoingFor(person, task));
     if (message === undefined) return SKIPPED;
     const account = this.#context.accounts.find(name);
     if (account === undefined) return this.#giveUp(name, task, { reason: "account_removed" });
@@ -144,10 +152,7 @@ export class Sender {
   }
 
   #record(task: Task, progress: Progress): Promise<Message | undefined> {
-    return this.#context.engine.write(task.pseudonym, async (person) => {
-      const row = await rowFor(person, task);
-      return row && commitProgress(person, row, progress);
-    });
+    return this.#progress(task.pseudonym, { ...pointerTo(task), progress });
   }
 
   #expire(name: string, task: Task): Promise<Outcome> {
@@ -156,7 +161,7 @@ export class Sender {
   }
 
   async #giveUp(name: string, task: Task, error: Failure): Promise<Outcome> {
-    const failed = await this.#context.engine.write(task.pseudonym, async (person) => {
+    const failed = await this.#context.engine.runner.write(task.pseudonym, async (person) => {
       const row = await rowFor(person, task);
       return row?.status === "accepted" ? commitProgress(person, row, { status: "failed", error }) : undefined;
     });
@@ -164,6 +169,11 @@ export class Sender {
     if (failed !== undefined) DELIVERIES.publish({ ...report, traceparent: failed.traceparent });
     return SKIPPED;
   }
+}
+
+async function recordProgress(person: Person, news: News): Promise<Message | undefined> {
+  const row = await rowFor(person, news);
+  return row && commitProgress(person, row, news.progress);
 }
 
 /** Returns undefined unless the message still has to be sent. This check makes it safe to repeat a task. */

@@ -1,13 +1,14 @@
 import { pause } from "../../node/client/store/timers.ts";
 import type { Logger } from "../../node/observability/log.ts";
+import type { Claim, Keeper } from "../cluster/ownership.ts";
 import type { Received, Retry } from "../connectors/connector.ts";
 import { ignore } from "../history/mutex.ts";
 import type { ActiveAccount } from "./accounts.ts";
 import { retryAfter } from "./context.ts";
 import type { HttpClient } from "./http-client.ts";
-import { type StorageOptions, Table } from "./registry.ts";
 import type { AccountInfo } from "./schema.ts";
 import type { Settings } from "./settings.ts";
+import { type StorageOptions, Table } from "./table.ts";
 import { DELIVERIES } from "./telemetry.ts";
 
 const DAY_MS = 86_400_000;
@@ -33,19 +34,26 @@ export interface UpkeepOptions extends StorageOptions {
   readonly hooks: { ingest(account: ActiveAccount, received: Received): Promise<void> };
 }
 
-/** The loops of an account, from one save to the next. */
+/** A cursor of one bot would skip the updates of another, so each is stored with its `source`. */
+interface Cursor {
+  readonly source: string;
+  readonly after: string;
+}
+
+/** The loops of an account, until it is saved or moves to another hub. */
 interface Run {
   account: ActiveAccount;
+  cursor?: Cursor | undefined;
   readonly stop: AbortController;
   readonly problems: Map<Step | "notice", Condition & { readonly untilMs?: number }>;
 }
 
-/** Polls and checks accounts in the background. */
-export class Upkeep {
+/** Polls and checks accounts in the background. The name of an account decides which hub does that. */
+export class Upkeep implements Keeper {
   readonly #options: UpkeepOptions;
   readonly #renew: Renew;
-  /** A cursor of one bot would skip the updates of another, so each is stored with its `source`. */
-  readonly #cursors: Table<{ readonly source: string; readonly after: string }>;
+  readonly #cursors: Table<Cursor>;
+  readonly #owned = new Set<number>();
   readonly #runs = new Map<string, Run>();
   /** A run begins when the previous one has ended, so an account never has two polls or two writers of its cursor. */
   readonly #ends = new Map<string, Promise<unknown>>();
@@ -57,8 +65,15 @@ export class Upkeep {
     this.#cursors = new Table("cursors", options);
   }
 
-  load(): Promise<void> {
-    return this.#cursors.load();
+  take({ number }: Claim): void {
+    this.#owned.add(number);
+    this.#restart(number);
+  }
+
+  release({ number }: Claim): Promise<void> {
+    this.#owned.delete(number);
+    this.#restart(number);
+    return Promise.resolve();
   }
 
   start(accounts: readonly ActiveAccount[]): void {
@@ -82,6 +97,7 @@ export class Upkeep {
     this.#ends.set(name, Promise.resolve(this.#ends.get(name)).then(begin));
   }
 
+  /** Shows a problem that the channel has reported, for a day or until the account is saved. */
   note(name: string, problem: string): void {
     this.#runs.get(name)?.problems.set("notice", { state: "attention", problem, untilMs: Date.now() + DAY_MS });
   }
@@ -98,13 +114,19 @@ export class Upkeep {
     await Promise.all(this.#ends.values());
   }
 
+  #restart(partition: number): void {
+    for (const [name, { account }] of [...this.#runs])
+      if (this.#options.hubs.partitionOfName(name) === partition) this.update(name, account, false);
+  }
+
   async #repeat(run: Run, step: Step): Promise<void> {
+    if (!this.#owned.has(this.#options.hubs.partitionOfName(run.account.name))) return;
     if (run.account.connector[step] === undefined || (step === "poll" && run.account.hookUrl !== undefined)) return;
     const { signal } = run.stop;
     for (let failures = 0, waitMs = 0; await pause(waitMs, signal);) {
       const { account } = run;
       const startMs = performance.now();
-      const attempt = step === "poll" ? this.#poll(account, signal) : this.#check(account, signal);
+      const attempt = step === "poll" ? this.#poll(run) : this.#check(account, signal);
       const outcome = await attempt.catch(retryAfter);
       if (signal.aborted) return;
       const event = { step, target: account.name, durationMs: performance.now() - startMs };
@@ -128,18 +150,20 @@ export class Upkeep {
   }
 
   /** Like `#check`, it returns the time from its start to that of the next one. */
-  async #poll(account: ActiveAccount, signal: AbortSignal): Promise<number | Retry> {
+  async #poll(run: Run): Promise<number | Retry> {
+    const [{ account }, { signal }] = [run, run.stop];
     const { name, connector, settings } = account;
     if (connector.poll === undefined) return DAY_MS;
     const source = JSON.stringify([connector.name, account.origin, connector.idOf?.(settings) ?? settings]);
-    const cursor = this.#cursors.rows.get(name);
-    const after = cursor?.source === source ? cursor.after : "";
+    const cursor = (run.cursor ??= (await this.#cursors.get(name))?.row ?? { source, after: "" });
+    const after = cursor.source === source ? cursor.after : "";
     const polled = await this.#options.http.run(connector.poll(account, after), { account, signal });
     if (polled.result === "retry") return polled;
     if (polled.events.length > 0 || (polled.requests ?? []).length > 0)
       await this.#options.hooks.ingest(account, polled);
     if (polled.after === after) return EMPTY_POLL_MS;
     await this.#cursors.set(name, { source, after: polled.after });
+    run.cursor = { source, after: polled.after };
     return polled.events.length > 0 ? 0 : EMPTY_POLL_MS;
   }
 

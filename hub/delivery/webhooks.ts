@@ -1,3 +1,4 @@
+import { type AtOwner, gathered } from "../cluster/hubs.ts";
 import type { Retry } from "../connectors/connector.ts";
 import { signedHeaders } from "../connectors/signature.ts";
 import { changeIn, type FeedItem } from "../history/feed.ts";
@@ -5,8 +6,8 @@ import { checked } from "../history/input.ts";
 import { deletedMessage } from "../history/messages.ts";
 import { mapInParallel } from "../history/mutex.ts";
 import type { MessageEvent, Page, PageOptions } from "../history/schema.ts";
-import { decodeTask, encodeTask, type Task, taskFor, tasksBelow } from "./backlog.ts";
-import { type Context, newestFirst, retryAfter, rowFor } from "./context.ts";
+import { decodeTask, encodeTask, type Task, taskFor, tasksBetween } from "./backlog.ts";
+import { type Context, newestFirst, OTHER_HUBS_MS, pointerTo, retryAfter } from "./context.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import { pageOfRows } from "./failed-messages.ts";
 import { type Attempt, DONE, type Outcome, SKIPPED } from "./queue.ts";
@@ -24,11 +25,18 @@ export class Webhooks {
   readonly #context: Context;
   readonly #endpoints: Endpoints;
   readonly #waitingBytesMax: number;
+  readonly #requeue: AtOwner<readonly string[], void>;
+  readonly #resume: (name: string) => Promise<void>[];
 
   constructor(context: Context, endpoints: Endpoints, waitingBytesMax: number) {
     this.#context = context;
     this.#endpoints = endpoints;
     this.#waitingBytesMax = waitingBytesMax;
+    const { hubs } = context.engine;
+    this.#requeue = hubs.atOwner("requeue", (keys) => this.#requeueHere(keys), { isRepeatable: true });
+    this.#resume = hubs.atEach("resume", (name: string) =>
+      Promise.resolve(context.queues.get(`webhook/${name}`).reset()),
+    );
     const run = (name: string, task: Task, attempt: Attempt): Promise<Outcome> => this.#run(name, task, attempt);
     context.queues.register("webhook", { parallel: PARALLEL_CALLS, run });
   }
@@ -46,8 +54,9 @@ export class Webhooks {
 
   /** Disables the endpoints whose events would fill the store. */
   async sweep(): Promise<void> {
+    const bytesMax = this.#context.engine.hubs.shareOf(this.#waitingBytesMax);
     for (const { name, isDisabled } of this.#endpoints.all()) {
-      if (isDisabled || this.#context.queues.get(`webhook/${name}`).bytes <= this.#waitingBytesMax) continue;
+      if (isDisabled || this.#context.queues.get(`webhook/${name}`).bytes <= bytesMax) continue;
       this.#context.logger.error("An endpoint was disabled, because too many events were waiting", { endpoint: name });
       await this.#endpoints.disable(name);
     }
@@ -55,10 +64,10 @@ export class Webhooks {
 
   /** Reacts to an endpoint that was saved, disabled or removed. */
   async changed(name: string): Promise<void> {
-    const { queues, backlog, store } = this.#context;
+    const { queues, store } = this.#context;
     const queue = queues.get(`webhook/${name}`);
     const endpoint = this.#endpoints.find(name);
-    if (endpoint?.isDisabled !== false) for (const task of queue.takeExpired(Infinity)) backlog.finish(task);
+    if (endpoint?.isDisabled !== false) for (const task of queue.takeExpired(Infinity)) queues.finish(task);
     queue.reset();
     if (endpoint === undefined) await store.delete({ prefix: this.#failedPrefix(name) });
   }
@@ -83,17 +92,31 @@ export class Webhooks {
 
   /** Puts events that were set aside back into the queue, and ends the pauses of the others. */
   async retry(name: string, given: unknown): Promise<RetryReport> {
-    const { store, queues, backlog } = this.#context;
     this.#endpoints.require(name);
     const { ids } = checked("request", RetryRequest, given);
     const wanted = ids && new Set(ids);
-    const rows: { readonly key: string; readonly task: Task }[] = [];
-    for await (const row of this.#failedRows(name)) if (wanted?.has(idOf(row.task)) !== false) rows.push(row);
-    for (const { task } of rows.sort((a, b) => a.task.order - b.task.order)) queues.add(task);
-    queues.get(`webhook/${name}`).reset();
-    await backlog.checkpoint();
-    await mapInParallel(rows, ({ key }) => store.delete(key));
+    const rows: { readonly key: string; readonly partition: number }[] = [];
+    for await (const { key, task } of this.#failedRows(name))
+      if (wanted?.has(idOf(task)) !== false)
+        rows.push({ key, partition: this.#context.engine.hubs.partitionOf(task.pseudonym) });
+    await mapInParallel([...Map.groupBy(rows, ({ partition }) => partition)], ([partition, group]) =>
+      this.#requeue(
+        partition,
+        group.map(({ key }) => key),
+      ),
+    );
+    await gathered(this.#resume(name), OTHER_HUBS_MS);
     return { retried: rows.length };
+  }
+
+  /** @param keys - of the events of one partition */
+  async #requeueHere(keys: readonly string[]): Promise<void> {
+    const { store, queues, backlogs } = this.#context;
+    const rows = await mapInParallel(keys, (key) => store.read(key));
+    const tasks = rows.flatMap((row) => (row === undefined ? [] : decodeTask(row.text())));
+    for (const task of tasks.sort((a, b) => a.order - b.order)) queues.add(task);
+    if (tasks[0] !== undefined) await backlogs.of(tasks[0].pseudonym).checkpoint();
+    await mapInParallel(keys, (key) => store.delete(key));
   }
 
   /** Removes the events that were set aside long ago, and those of people who have been erased. */
@@ -106,7 +129,7 @@ export class Webhooks {
   }
 
   #failedRows(name: string): AsyncIterable<{ readonly key: string; readonly task: Task }> {
-    return tasksBelow(this.#context.store, this.#failedPrefix(name));
+    return tasksBetween(this.#context.store, this.#failedPrefix(name));
   }
 
   #failedKey(name: string, task: Task): string {
@@ -114,12 +137,13 @@ export class Webhooks {
   }
 
   async #isDeleted(task: Task): Promise<boolean> {
-    return (await this.#context.engine.read(task.pseudonym, (person) => rowFor(person, task))) === undefined;
+    return (await this.#context.findRow(task.pseudonym, pointerTo(task))) === undefined;
   }
 
   async #run(name: string, task: Task, { failingAloneMs }: Attempt): Promise<Outcome> {
-    const { backlog, store, times } = this.#context;
-    const event = await this.#eventOf(task);
+    const { backlogs, store, times } = this.#context;
+    const payload = await backlogs.of(task.pseudonym).payloadOf(task);
+    const event = await this.#eventOf(task, payload);
     const endpoint = this.#endpoints.find(name);
     if (event === undefined || endpoint?.isDisabled !== false) return SKIPPED;
     // A retried event comes after later ones, so it must not bring back a message that has been deleted since.
@@ -141,7 +165,7 @@ export class Webhooks {
     if (failure === undefined) return DONE;
     if (!isSetAside) return failure;
     const failed: FailedTask = { ...task, problem: failure.detail };
-    await store.put(this.#failedKey(name, task), encodeTask(failed, await backlog.payloadOf(task)));
+    await store.put(this.#failedKey(name, task), encodeTask(failed, payload));
     return SKIPPED;
   }
 
@@ -164,10 +188,9 @@ export class Webhooks {
   }
 
   /** Returns undefined if the person was erased. */
-  async #eventOf(task: Task): Promise<MessageEvent | undefined> {
-    const { engine, backlog } = this.#context;
-    const key = await engine.keyOf(task.pseudonym);
-    const change = key?.id === task.personId ? changeIn(key, await backlog.payloadOf(task)) : undefined;
+  async #eventOf(task: Task, payload = task.payload): Promise<MessageEvent | undefined> {
+    const key = await this.#context.engine.keyOf(task.pseudonym);
+    const change = key?.id === task.personId && payload !== undefined ? changeIn(key, payload) : undefined;
     if (change === undefined) return undefined;
     return { type: `message.${change.type}`, timestamp: new Date(change.timeMs).toISOString(), data: change.message };
   }

@@ -11,7 +11,7 @@ const DAY_MS = 86_400_000;
 
 /** Runs the periodic work of a history until the signal is aborted. Each job runs at once, and never overlaps itself. */
 export async function runBackgroundJobs(people: People, flusher: Flusher, signal: AbortSignal): Promise<void> {
-  const { settings, logger, cleanup, keys } = people.services;
+  const { settings, logger, cleanup, keys, hubs } = people.services;
   const repeat = async (name: string, pauseMs: number, job: () => Promise<void>): Promise<void> => {
     while (!signal.aborted) {
       await job().catch((error: unknown) => {
@@ -26,6 +26,7 @@ export async function runBackgroundJobs(people: People, flusher: Flusher, signal
       let failure: Error | undefined;
       await keys.forEachPseudonym(async (pseudonym) => {
         signal.throwIfAborted();
+        if (!hubs.owns(hubs.partitionOf(pseudonym))) return;
         // One person's problem must not keep the messages of the others from expiring.
         await people
           .use(pseudonym, (person) => expire(person, flusher))
@@ -37,9 +38,15 @@ export async function runBackgroundJobs(people: People, flusher: Flusher, signal
       if (failure !== undefined) throw failure;
     });
   const { flushAfterMs, interruptAfterMs, keepHistoryMs } = settings;
+  const expiryMs = Math.max(TICK_MS, Math.min(DAY_MS, keepHistoryMs / 10));
+  const repeatExpiry = async (): Promise<void> => {
+    // A hub that has just started has no partitions yet, and would skip a whole round.
+    if (hubs.isShared) await sleep(Math.min(expiryMs, CLEANUP_MS), undefined, { signal, ref: false }).catch(ignore);
+    await repeat("expiry", expiryMs, expireAll);
+  };
   await Promise.all([
     repeat("flush", Math.max(10, Math.min(TICK_MS, flushAfterMs / 2, interruptAfterMs / 2)), () => flusher.tick()),
     repeat("cleanup", CLEANUP_MS, () => cleanup.finishAll()),
-    keepHistoryMs < Infinity && repeat("expiry", Math.max(TICK_MS, Math.min(DAY_MS, keepHistoryMs / 10)), expireAll),
+    keepHistoryMs < Infinity && repeatExpiry(),
   ]);
 }

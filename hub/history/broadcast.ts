@@ -17,13 +17,17 @@ export class Broadcast {
   /** The unread bytes of each follower. */
   readonly #followers = new Map<Readable, number>();
 
+  get hasFollowers(): boolean {
+    return this.#followers.size > 0;
+  }
+
   notify(notice: Notice, person: string, durable: Promise<void>): void {
-    if (this.#followers.size === 0) return;
-    durable.then(() => this.#push({ event: eventOf(notice, person), bytes: notice.row.json.length }), ignore);
+    if (!this.hasFollowers) return;
+    durable.then(() => this.publish(eventOf(notice, person), notice.row.json.length), ignore);
   }
 
   notifyErased(person: string): void {
-    this.#push({ event: erasedEvent(person), bytes: 0 });
+    this.publish(erasedEvent(person), 0);
   }
 
   /** Subscribes at once, not at the first iteration. */
@@ -57,14 +61,19 @@ export class Broadcast {
     for (const queue of this.#followers.keys()) this.#end(queue);
   }
 
+  fail(error: Error): void {
+    for (const queue of this.#followers.keys()) queue.destroy(error);
+    this.#followers.clear();
+  }
+
   #end(queue: Readable): void {
     if (this.#followers.delete(queue)) queue.push(null);
   }
 
-  #push(queued: Queued): void {
+  publish(event: HistoryEvent, bytes: number): void {
     for (const [queue, unread] of this.#followers) {
-      this.#followers.set(queue, unread + queued.bytes);
-      if (unread < QUEUE_BYTES) queue.push(queued);
+      this.#followers.set(queue, unread + bytes);
+      if (unread < QUEUE_BYTES) queue.push({ event, bytes } satisfies Queued);
       else {
         this.#followers.delete(queue);
         const message = "The follower reads too slowly and has missed events. Use an endpoint to get every event";

@@ -1,7 +1,9 @@
 import type { Folder } from "../../node/backup/place.ts";
-import { op } from "../../node/client/store/operations.ts";
+import { op, when } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
 import type { PutOperation } from "../../node/contract/wire/types.ts";
+import type { Ownership } from "../cluster/ownership.ts";
 import { ignore, mapInParallel } from "./mutex.ts";
 import { writeBytes } from "./parquet/files.ts";
 import { attachmentsFolder, ERASED, messagesFolder } from "./parquet/layout.ts";
@@ -9,14 +11,17 @@ import { attachmentsFolder, ERASED, messagesFolder } from "./parquet/layout.ts";
 /**
  * Removes files that must not outlive a crash: those of an erased person, and those of an unfinished upload. A key in
  * the store names each task until it is done: `<id of the history>` or `<id of the history>/<id of the attachment>`.
+ * With several hubs, the value of an upload is the key of its hub's registration.
  */
 export class Cleanup {
   readonly #store: KeyValueStore;
   readonly #prefix: string;
   readonly #folder: Folder;
+  readonly #ownership: Ownership;
   readonly #uploading = new Set<string>();
 
-  constructor(store: KeyValueStore, prefix: string, folder: Folder) {
+  constructor(store: KeyValueStore, prefix: string, folder: Folder, ownership: Ownership) {
+    this.#ownership = ownership;
     this.#store = store;
     this.#prefix = prefix;
     this.#folder = folder;
@@ -31,11 +36,13 @@ export class Cleanup {
   async upload<Result>(personId: string, id: string, work: () => Promise<Result>): Promise<Result> {
     const task = `${personId}/${id}`;
     this.#uploading.add(task);
+    const [key, { registration = "" }] = [this.#prefix + task, this.#ownership];
     try {
-      await this.#store.put(this.#prefix + task, "");
+      await this.#store.put(key, registration);
       const result = await work();
-      await this.#store.delete(this.#prefix + task);
-      return result;
+      const conditions = [key, registration].filter((each) => each !== "").map((each) => when.exists(each));
+      if ((await this.#store.txn({ if: conditions, then: [op.delete(key)] })).succeeded) return result;
+      throw new ConcordError("CONCORD_UNHEALTHY", "The hub lost contact with its store during the upload. Try again");
     } catch (error) {
       // `finishAll` tries again later, and the caller needs the first error.
       await this.finish(task).catch(ignore);
@@ -60,7 +67,12 @@ export class Cleanup {
     for (const { key } of await this.#store.list({ prefix: this.#prefix }, { keysOnly: true })) {
       const task = key.slice(this.#prefix.length);
       // An upload may have succeeded since the list was read. Its key is then gone.
-      if (!this.#uploading.has(task) && (await this.#store.read(key)) !== undefined) await this.finish(task);
+      const uploader = this.#uploading.has(task) ? undefined : (await this.#store.read(key))?.text();
+      if (uploader === undefined) continue;
+      const isOwn = uploader === "" || uploader === this.#ownership.registration;
+      if (!isOwn && (await this.#store.read(uploader)) !== undefined) continue;
+      // The other hub may have finished the upload just before it stopped.
+      if (isOwn || (await this.#store.read(key)) !== undefined) await this.finish(task);
     }
   }
 

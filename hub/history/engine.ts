@@ -1,6 +1,7 @@
 import { createHmac, type KeyObject } from "node:crypto";
-import { ConcordError } from "../../node/contract/errors.ts";
-import { isNotFound, newAttachmentId, unknownFile } from "./attachments.ts";
+import type { Hubs } from "../cluster/hubs.ts";
+import type { Claim } from "../cluster/ownership.ts";
+import { type AllEvents, allEventsOf } from "./all-events.ts";
 import type {
   Appended,
   AppendOptions,
@@ -14,48 +15,53 @@ import type {
 import { runBackgroundJobs } from "./background.ts";
 import { backUp } from "./backup.ts";
 import { Feed } from "./feed.ts";
+import { FileTransfers } from "./file-transfers.ts";
 import { Flusher } from "./flusher.ts";
 import { Followers } from "./followers.ts";
-import { copyToMembers } from "./groups.ts";
+import { Groups } from "./groups.ts";
 import { checked, checkedMessages, checkedName, checkedPatch, checkedUpload, invalid } from "./input.ts";
 import type { PersonKey } from "./keys.ts";
 import { ignore } from "./mutex.ts";
-import { listConversations, listMessages, listPeople } from "./pages.ts";
+import { defineOperations, type Operations } from "./operations.ts";
+import { listPeople } from "./pages.ts";
 import { closedError, type People } from "./people.ts";
-import type { Person } from "./person.ts";
-import { findRow, lacksConversation, sourceOf } from "./reads.ts";
-import { deleteMatching, erase } from "./removal.ts";
-import { isLive, messageOf } from "./row.ts";
+import { Runner } from "./runner.ts";
 import * as schema from "./schema.ts";
 import { SqlRunner } from "./sql/runner.ts";
-import { exportArchive } from "./transfer/export.ts";
-import { appendMessages, deleteMessage, keyForWriting, removeReleased, updateMessage } from "./writes.ts";
 
 /** Changes that are not flushed in this time stay in the journal until the next start. */
 const CLOSING_FLUSH_MS = 10_000;
 
-/** Runs a history in this process. It checks arguments, and responds only with what is durable. */
+/** Runs a history in this process. It checks arguments, and passes each operation to the person's owner. */
 export class Engine implements Backend {
+  readonly hubs: Hubs;
+  readonly runner: Runner;
+  readonly transfers: FileTransfers;
+  /** Follows the changes of all people from now on. The iteration fails if its reader falls behind. */
+  readonly followAll: (signal?: AbortSignal) => AllEvents;
   readonly #people: People;
   readonly #parts: AsyncDisposable;
   readonly #flusher: Flusher;
   readonly #followers: Followers;
+  readonly #owner: Operations;
   readonly #sql = new SqlRunner();
   readonly #stopping = new AbortController();
   readonly #background: Promise<void>;
-  readonly #running = new Set<Promise<unknown>>();
-  /** The error of a write that was acknowledged before it was durable. */
-  #lostWrite: Error | undefined;
-  #feed: Feed | undefined;
   #closed: Promise<void> | undefined;
 
   /** Use `openEngine`. @param parts - is disposed of last */
   constructor(people: People, parts: AsyncDisposable) {
+    const groups = new Groups(people);
+    const flusher = (this.#flusher = new Flusher(people, groups));
+    const runner = (this.runner = new Runner(people, flusher, groups));
+    this.hubs = people.services.hubs;
+    this.transfers = new FileTransfers(people, runner);
+    this.followAll = allEventsOf(people.services);
     this.#people = people;
     this.#parts = parts;
-    this.#flusher = new Flusher(people);
-    this.#followers = new Followers((name) => people.acquire(this.pseudonymOf(name)));
-    this.#background = runBackgroundJobs(people, this.#flusher, this.#stopping.signal);
+    this.#followers = new Followers(people, runner);
+    this.#owner = defineOperations({ people, runner, flusher, groups, sql: this.#sql, transfers: this.transfers });
+    this.#background = runBackgroundJobs(people, flusher, this.#stopping.signal);
   }
 
   async append(name: string, given: readonly schema.NewMessage[], options: AppendOptions = {}): Promise<Appended> {
@@ -64,66 +70,46 @@ export class Engine implements Backend {
     if (idempotencyKey !== undefined) checkedName("idempotencyKey", idempotencyKey);
     if (messages.some(({ copyTo }) => copyTo?.includes(name)))
       throw invalid("copyTo names the person whose history gets the message anyway. List only the other members");
-    return this.write(this.pseudonymOf(name), (person) =>
-      appendMessages(person, name, messages, { idempotencyKey, onConflict }),
-    );
+    return this.#owner.append(this.pseudonymOf(name), { name, messages, idempotencyKey, onConflict });
   }
 
   async update(name: string, id: string, given: schema.MessagePatch): Promise<schema.Message> {
-    const patch = checkedPatch(given);
-    checkedName("id", id);
-    return this.write(this.pseudonymOf(name), (person) => updateMessage(person, id, patch));
+    const change = { patch: checkedPatch(given), id: checkedName("id", id) };
+    return this.#owner.update(this.pseudonymOf(name), change);
   }
 
   async delete(name: string, id: string): Promise<void> {
-    checkedName("id", id);
-    await this.write(this.pseudonymOf(name), (person) => deleteMessage(person, id));
+    await this.#owner.delete(this.pseudonymOf(name), checkedName("id", id));
   }
 
   async deleteConversation(name: string, conversation: string): Promise<void> {
-    checkedName("conversation", conversation);
-    await this.#use(this.pseudonymOf(name), async (person) => {
-      const skips = lacksConversation(person, conversation);
-      try {
-        await deleteMatching(person, this.#flusher, skips, (row) => row.conversation === conversation && isLive(row));
-      } finally {
-        await this.#finishWrite(person, false);
-      }
-    });
+    await this.#owner.deleteConversation(this.pseudonymOf(name), checkedName("conversation", conversation));
   }
 
   async get(name: string, id: string): Promise<schema.Message | undefined> {
-    checkedName("id", id);
-    const row = await this.read(this.pseudonymOf(name), (person) => findRow(person, id));
-    return row !== undefined && isLive(row) ? messageOf(row) : undefined;
+    return this.#owner.get(this.pseudonymOf(name), checkedName("id", id));
   }
 
   async list(name: string, given: schema.ListOptions = {}): Promise<schema.MessagePage> {
-    const options = checked("options", schema.ListOptions, given);
-    return this.read(this.pseudonymOf(name), (person) => listMessages(person, options));
+    return this.#owner.list(this.pseudonymOf(name), checked("options", schema.ListOptions, given));
   }
 
   async conversations(name: string, given: schema.PageOptions = {}): Promise<schema.Page<schema.Conversation>> {
-    const options = checked("options", schema.PageOptions, given);
-    return this.read(this.pseudonymOf(name), (person) => listConversations(person, options));
+    return this.#owner.conversations(this.pseudonymOf(name), checked("options", schema.PageOptions, given));
   }
 
   async people(given: schema.PageOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
-    return listPeople(this.#people, checked("options", schema.PageOptions, given));
+    const options = checked("options", schema.PageOptions, given);
+    return listPeople(this.#people.services.keys, (pseudonym) => this.#owner.describe(pseudonym, undefined), options);
   }
 
   follow(name: string, options: FollowOptions = {}): Following {
-    return this.#followers.follow(name, options);
+    return this.#followers.follow((person) => this.pseudonymOf(person), name, options);
   }
 
-  /** Follows the changes of all people from now on. The iteration fails if its reader falls behind. */
-  followAll(signal?: AbortSignal): AsyncIterable<schema.HistoryEvent> {
-    return this.#people.services.broadcast.follow(signal);
-  }
-
-  /** Opens the one durable reader of all changes. Stop it before closing the engine. */
-  async openFeed(): Promise<Feed> {
-    return (this.#feed = await Feed.open(this.#people));
+  /** Opens the one durable reader of a partition's changes. Stop it before closing the engine. */
+  openFeed(claim: Claim): Promise<Feed> {
+    return Feed.open(this.#people, claim);
   }
 
   keyOf(pseudonym: string): Promise<PersonKey | undefined> {
@@ -132,82 +118,38 @@ export class Engine implements Backend {
 
   async sql(name: string, given: schema.SqlQuery, format: SqlFormat, signal?: AbortSignal): Promise<Uint8Array> {
     const query = checked("query", schema.SqlQuery, given);
-    return this.#use(this.pseudonymOf(name), (person) => this.#sql.query(sourceOf(person), query, format, signal));
+    return this.#owner.sql(this.pseudonymOf(name), { query, format }, signal);
   }
 
   async upload(name: string, content: AsyncIterable<Uint8Array>, given: UploadOptions): Promise<schema.FileInfo> {
-    const keyOf = (person: Person): Promise<PersonKey> => person.writing.run(() => keyForWriting(person, name));
-    return this.attach(this.pseudonymOf(name), keyOf, content, checkedUpload(given));
-  }
-
-  /** Stores an attachment. `keyOf` decides whether an unknown person is created or rejected. */
-  attach(
-    pseudonym: string,
-    keyOf: (person: Person) => PersonKey | Promise<PersonKey>,
-    content: AsyncIterable<Uint8Array>,
-    options: UploadOptions,
-  ): Promise<schema.FileInfo> {
-    const { attachments, cleanup } = this.#people.services;
-    // An upload takes as long as its caller wants, so closing does not wait for it.
-    return this.#people.use(pseudonym, async (person) => {
-      const key = await keyOf(person);
-      const id = newAttachmentId();
-      return cleanup.upload(key.id, id, async () => {
-        const info = await attachments.write(key, id, content, options);
-        if (person.key === key) return info;
-        throw new ConcordError("CONCORD_NOT_FOUND", "The person was erased during the upload");
-      });
-    });
+    return this.transfers.upload(checkedName("person", name), content, checkedUpload(given));
   }
 
   async download(name: string, id: string): Promise<Download> {
-    const { attachments } = this.#people.services;
-    const find = (holder: string) =>
-      this.#use(this.pseudonymOf(holder), async ({ key }) => ({
-        key,
-        ...(await attachments.find(key, checkedName("id", id))),
-      }));
-    const { owner, ...own } = await find(name);
-    const { key, info } = owner === undefined ? own : await find(owner);
-    if (key === undefined) throw unknownFile(id);
-    return { ...info, content: attachments.read(key, id) };
+    return this.transfers.download(checkedName("person", name), checkedName("id", id));
   }
 
   async deleteFile(name: string, id: string): Promise<void> {
-    const { attachments } = this.#people.services;
-    await this.#use(this.pseudonymOf(name), (person) =>
-      person.writing.run(async () => {
-        await attachments.find(person.key, checkedName("id", id));
-        await attachments.remove(person.existingKey, id);
-      }),
-    );
+    await this.#owner.deleteFile(this.pseudonymOf(name), checkedName("id", id));
   }
 
   async *export(name: string): AsyncGenerator<Uint8Array> {
-    const person = await this.#people.acquire(this.pseudonymOf(name));
-    try {
-      yield* exportArchive(sourceOf(person), this.#downloads(person));
-    } finally {
-      person.partition.release(person);
-    }
+    yield* await this.#owner.export(this.pseudonymOf(name), undefined);
   }
 
   async importSalt(name: string): Promise<string> {
-    return this.#use(this.pseudonymOf(name), () =>
-      Promise.resolve(createHmac("sha256", this.secret("imports")).update(name).digest("hex")),
-    );
+    // Loading the person reports a storage problem before the import begins.
+    await this.#owner.describe(this.pseudonymOf(name), undefined);
+    return createHmac("sha256", this.secret("imports")).update(name).digest("hex");
   }
 
   async erase(name: string): Promise<void> {
-    await this.#use(this.pseudonymOf(name), async (person) => {
-      const { cacheKey } = person;
-      await erase(this.#people, person).finally(() => this.#sql.forget(cacheKey));
-    });
+    await this.#owner.erase(this.pseudonymOf(name), undefined);
   }
 
   /** Writes all waiting changes to Parquet files, and trims the journal. */
   async flush(): Promise<void> {
-    await this.#flusher.flushAll();
+    await this.hubs.forEachPartition(this.#owner.flush);
   }
 
   async backup(target: string): Promise<schema.BackupReport> {
@@ -220,20 +162,28 @@ export class Engine implements Backend {
     return this.#people.services.keys.derive(`secret ${purpose}`);
   }
 
+  /** Describes this process alone. */
   status(): schema.Status {
     const { partitions, services } = this.#people;
+    const { ownership, isShared, unreachable } = this.hubs;
     const retaining = partitions.flatMap((partition) => [...partition.retaining]);
     const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
+    const hubs = ownership.hubs();
     return {
-      partitions: partitions.length,
-      failedPartitions: partitions.filter(({ isRunning }) => !isRunning).length,
+      partitions: ownership.partitions,
+      failedPartitions: this.#people.numbers.length - partitions.filter(({ isRunning }) => isRunning).length,
       waitingPeople: retaining.length,
       waitingMessages: sum(retaining.map(({ tail, recovered }) => recovered?.length ?? tail.rows.size)),
       journalBytes: sum(partitions.map(({ journalBytes }) => journalBytes)),
       cachedPeople: sum(partitions.map(({ cachedPeople }) => cachedPeople)),
-      followers: this.#followers.count,
+      followers: this.#followers.all.size,
       flushFailing: this.#flusher.failure !== undefined,
       damagedFiles: [...services.files.damaged],
+      hubs,
+      ownedPartitions: ownership.claims.size,
+      unownedPartitions: isShared ? ownership.partitions - sum(hubs.map((hub) => hub.partitions)) : 0,
+      unreachableHubs: unreachable,
+      registered: !isShared || ownership.registration !== undefined,
     };
   }
 
@@ -242,93 +192,26 @@ export class Engine implements Backend {
   }
 
   async #close(): Promise<void> {
+    const { broadcast, feeds } = this.#people.services;
     this.#stopping.abort();
     this.#followers.close();
-    this.#people.services.broadcast.close();
-    await Promise.allSettled([this.#sql.close(), ...this.#running, this.#background]);
+    broadcast.close();
+    await this.hubs.stopRouting();
+    await Promise.allSettled([this.#sql.close(), this.runner.stop(), this.#background]);
     await Promise.allSettled(this.#people.partitions.map(({ writer }) => writer.durable));
-    await this.#feed?.release().catch(ignore);
+    await Promise.allSettled([...feeds.values()].map((feed) => feed.release()));
     // The journal has whatever cannot be flushed now, and the failure is in the log.
-    await this.#flusher.flushAll(Date.now() + CLOSING_FLUSH_MS).catch(ignore);
+    await this.#people
+      .allRunning()
+      .then((partitions) => this.#flusher.flushAll(partitions, Date.now() + CLOSING_FLUSH_MS))
+      .catch(ignore);
     await this.#people.stop();
     await this.#parts[Symbol.asyncDispose]();
-    if (this.#lostWrite !== undefined) throw unknownOutcome(this.#lostWrite);
+    this.runner.checkNoneLost();
   }
 
   pseudonymOf(name: string): string {
     if (this.#stopping.signal.aborted) throw closedError();
     return this.#people.services.keys.pseudonymOf(checkedName("person", name));
   }
-
-  async #use<Result>(pseudonym: string, work: (person: Person) => Promise<Result>): Promise<Result> {
-    if (this.#stopping.signal.aborted) throw closedError();
-    const running = this.#people.use(pseudonym, work);
-    this.#running.add(running);
-    try {
-      return await running;
-    } finally {
-      this.#running.delete(running);
-    }
-  }
-
-  /** Runs a read, and resolves when everything that it saw is durable. */
-  read<Result>(pseudonym: string, read: (person: Person) => Promise<Result>): Promise<Result> {
-    return this.#use(pseudonym, async (person) => {
-      const result = await read(person);
-      await person.settled();
-      return result;
-    });
-  }
-
-  /** Runs a write under the person's lock, and resolves when it is durable. */
-  write<Result>(pseudonym: string, write: (person: Person) => Promise<Result>): Promise<Result> {
-    return this.#use(pseudonym, async (person) => {
-      // Backpressure comes first and has its own queue, so that writes keep their order while flushes go on.
-      await person.admitting.run(() => this.#flusher.admit(person.partition));
-      const result = await person.writing
-        .run(() => write(person))
-        .catch(async (error: unknown) => {
-          // A rejection reveals the state of the history too.
-          await person.settled();
-          throw error;
-        });
-      await this.#finishWrite(person, !this.#people.services.settings.sync);
-      return result;
-    });
-  }
-
-  /** Waits until a write is durable and has reached the members of a group and the attachments. */
-  async #finishWrite(person: Person, mayReturnEarly: boolean): Promise<void> {
-    this.#flusher.afterWrite(person);
-    const hasEffects = person.tail.copies.length > 0 || person.tail.released.size > 0;
-    if (mayReturnEarly && !hasEffects) {
-      person.durable.catch((error: unknown) => (this.#lostWrite ??= error as Error));
-      return;
-    }
-    await person.durable.catch((cause: unknown) => {
-      throw unknownOutcome(cause as Error);
-    });
-    // The write has succeeded. If one of these steps fails, the next flush repeats it and reports the error.
-    if (hasEffects) await Promise.allSettled([copyToMembers(this.#people, person), removeReleased(person)]);
-  }
-
-  async *#downloads({ key }: Person): AsyncGenerator<Download> {
-    if (key === undefined) return;
-    for (const id of await this.#people.services.attachments.ids(key))
-      yield* await this.download(key.name, id).then(
-        (download) => [download],
-        (error: unknown) => {
-          // The attachment was deleted meanwhile, or belonged to a group that was erased.
-          if (isNotFound(error)) return [];
-          throw error;
-        },
-      );
-  }
 }
-
-const unknownOutcome = (cause: Error): ConcordError =>
-  new ConcordError(
-    "CONCORD_OUTCOME_UNKNOWN",
-    `The journal did not confirm a write: ${cause.message}. Repeat it with the same id or idempotency key`,
-    { cause },
-  );

@@ -1,19 +1,20 @@
-import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { op } from "../../node/client/store/operations.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
+import { type Claim, isMoved, movedError, writeAsOwner } from "../cluster/ownership.ts";
+import type { JournalEntry } from "../journal/journal.ts";
 import { recordsOf } from "../journal/writer.ts";
 import { decrypt } from "./cipher.ts";
 import type { PersonKey } from "./keys.ts";
 import { ignore } from "./mutex.ts";
 import { isDamaged } from "./parquet/files.ts";
-import { boundsOf, feedKey, type FeedPosition, feedPositionOf, partsOf } from "./partition.ts";
+import { partsOf } from "./partition.ts";
 import type { People } from "./people.ts";
+import { holdForFeed, partitionName, putFeedPosition, startOf } from "./positions.ts";
 import type { Change, JournalRecord } from "./tail.ts";
 
 const RETRY_MS = 1000;
-/** Stays below the store's limit for the operations of one transaction. */
-const POSITIONS_IN_TXN = 256;
+/** A feed that falls further behind than this reads the entries back from the journal. */
+const RECENT_BYTES = 256 * 1024;
 
 /** A durable change to a message. */
 export interface FeedItem {
@@ -25,14 +26,6 @@ export interface FeedItem {
   readonly encrypted: Uint8Array;
 }
 
-interface Reader {
-  readonly name: string;
-  /** The first entry that has not been consumed. */
-  at: number;
-  saved: number;
-  waiting: { readonly at: number; readonly settle: (error?: Error) => void }[];
-}
-
 /** Returns undefined for a record that is no event with a whole message. */
 export function changeIn(key: PersonKey, encrypted: Uint8Array): Change | undefined {
   const json = decrypt(key.cipher, "journal", encrypted);
@@ -42,116 +35,121 @@ export function changeIn(key: PersonKey, encrypted: Uint8Array): Change | undefi
 }
 
 /**
- * Reads the changes of all people from the journal, in each person's order. The journal keeps everything after the
- * saved positions, so after a crash the consumer gets some changes again and misses none.
+ * Reads the changes of one partition, in each person's order. The journal keeps everything after the saved position,
+ * so after a crash the consumer gets some changes again and misses none.
  */
 export class Feed {
+  /** The first entry that has not been consumed. */
+  position: number;
   readonly #people: People;
-  readonly #readers: readonly Reader[];
+  readonly #claim: Claim;
   readonly #stopping = new AbortController();
-  #running: Promise<unknown> | undefined;
+  readonly #waiting: { readonly at: number; readonly settle: (error?: Error) => void }[] = [];
+  /** The entries that this process has just appended, oldest first. */
+  readonly #recent: JournalEntry[] = [];
+  #recentBytes = 0;
+  #saved: number;
+  #end = 0;
+  #wake: (() => void) | undefined;
+  #running: Promise<void> | undefined;
 
-  private constructor(people: People, readers: readonly Reader[]) {
+  private constructor(people: People, claim: Claim, saved: number, position: number) {
     this.#people = people;
-    this.#readers = readers;
-    setMaxListeners(0, this.#stopping.signal);
+    this.#claim = claim;
+    this.#saved = saved;
+    this.position = position;
   }
 
-  /** A feed that is opened for the first time starts at the end of the journal. */
-  static async open(people: People): Promise<Feed> {
-    const { services, partitions } = people;
-    const readers = await Promise.all(
-      partitions.map(async (_, number): Promise<Reader> => {
-        const { name, end } = await boundsOf(services, number);
-        return { name, at: (await feedPositionOf(services, name))?.at ?? end, saved: -1, waiting: [] };
-      }),
-    );
-    const feed = new Feed(people, readers);
-    await feed.save(feed.positions());
+  static async open(people: People, claim: Claim): Promise<Feed> {
+    const { services } = people;
+    const saved = await holdForFeed(services, claim, (await people.running(claim.number)).writer.durableEnd.at);
     // Entries may have been trimmed while the feed was closed. Waiting for a running trim makes the start final.
-    for (const [number, reader] of readers.entries()) {
-      await partitions[number]?.trim();
-      reader.at = Math.max(reader.at, (await boundsOf(services, number)).start);
-    }
+    await (await people.running(claim.number)).trim();
+    const feed = new Feed(people, claim, saved, Math.max(saved, await startOf(services, claim.number)));
+    const { writer } = await people.running(claim.number);
+    if (!claim.isValid) throw movedError();
+    services.feeds.set(claim.number, feed);
+    feed.extend(writer.durableEnd.at);
     return feed;
   }
 
   start(consume: (item: FeedItem) => void): void {
-    this.#running = Promise.all(this.#readers.map((reader) => this.#read(reader, consume)));
+    this.#running = this.#read(consume);
   }
 
-  /** Resolves when everything that is durable now has been consumed, for one person's partition or for all. */
-  async caughtUp(pseudonym?: string): Promise<void> {
-    const numbers = pseudonym === undefined ? this.#readers.keys() : [this.#people.numberOf(pseudonym)];
-    for (const number of numbers) {
-      const reader = this.#readers[number];
-      const at = this.#people.partitions[number]?.writer.durableEnd.at ?? 0;
-      if (reader === undefined || reader.at >= at || this.#stopping.signal.aborted) continue;
-      await new Promise<void>((resolve, reject) => {
-        reader.waiting.push({ at, settle: (error) => (error === undefined ? resolve() : reject(error)) });
-      });
+  /** Announces that the entries before `end` are durable. Passing the last one saves reading it from the journal. */
+  extend(end: number, entry?: Uint8Array): void {
+    this.#end = Math.max(this.#end, end);
+    if (entry !== undefined && this.#recentBytes < RECENT_BYTES) {
+      this.#recent.push({ at: end - 1, entry });
+      this.#recentBytes += entry.length;
     }
+    this.#wake?.();
   }
 
-  positions(): readonly number[] {
-    return this.#readers.map(({ at }) => at);
+  /** Resolves when everything that is durable now has been consumed. */
+  async caughtUp(): Promise<void> {
+    if (this.position >= this.#end || this.#stopping.signal.aborted) return;
+    await new Promise<void>((resolve, reject) => {
+      this.#waiting.push({ at: this.#end, settle: (error) => (error === undefined ? resolve() : reject(error)) });
+    });
   }
 
-  /** Call this when the consumer no longer needs the entries before these positions. */
-  async save(positions: readonly number[]): Promise<void> {
-    const moves = this.#readers.map((reader, number) => ({ reader, at: positions[number] ?? 0 }));
-    await this.#write(
-      moves.filter(({ reader, at }) => at !== reader.saved),
-      true,
-    );
+  /** Call this when the consumer no longer needs the entries before a position. */
+  async save(position: number): Promise<void> {
+    if (position !== this.#saved) await this.#write(position, true);
   }
 
-  /** Lets a library that opens the history later trim the partitions in which the consumer needs nothing. */
+  /** Lets a library that opens the history later trim the partition, if the consumer needs nothing in it. */
   async release(): Promise<void> {
-    const { partitions } = this.#people;
-    const done = this.#readers.filter(({ saved }, number) => saved === partitions[number]?.writer.durableEnd.at);
-    await this.#write(
-      done.map((reader) => ({ reader, at: reader.saved })),
-      false,
-    );
-  }
-
-  async #write(moved: { readonly reader: Reader; readonly at: number }[], isOpen: boolean): Promise<void> {
-    const { services } = this.#people;
-    while (moved.length > 0) {
-      const batch = moved.splice(0, POSITIONS_IN_TXN);
-      const then = batch.map(({ reader, at }) =>
-        op.put(feedKey(services, reader.name), JSON.stringify({ at, isOpen } satisfies FeedPosition)),
-      );
-      await services.store.txn({ then });
-      for (const { reader, at } of batch) reader.saved = at;
-    }
+    if (this.#saved === this.#end && this.#claim.isValid) await this.#write(this.#saved, false);
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
+    this.#wake?.();
     await this.#running;
   }
 
-  async #read(reader: Reader, consume: (item: FeedItem) => void): Promise<void> {
+  async #write(at: number, isOpen: boolean): Promise<void> {
+    const { services } = this.#people;
+    await writeAsOwner(services.store, this.#claim, [putFeedPosition(services, this.#claim.number, { at, isOpen })]);
+    this.#saved = at;
+  }
+
+  async #read(consume: (item: FeedItem) => void): Promise<void> {
     const { journal, logger } = this.#people.services;
     const { signal } = this.#stopping;
+    const partition = partitionName(this.#claim.number);
+    const isRecent = (): boolean => this.#recent[0]?.at === this.position;
     while (!signal.aborted) {
       try {
-        for await (const { at, entry } of journal.read(reader.name, reader.at, signal)) {
-          for (const item of await this.#itemsIn(entry)) consume(item);
-          reader.at = at + 1;
-          while ((reader.waiting[0]?.at ?? Infinity) <= reader.at) reader.waiting.shift()?.settle();
-        }
+        if (this.position >= this.#end) await new Promise<void>((wake) => (this.#wake = wake));
+        else
+          for await (const entry of isRecent()
+            ? this.#recent.slice(0, 1)
+            : journal.read(partition, this.position, signal)) {
+            const items = await this.#itemsIn(entry.entry);
+            if (this.#stopping.signal.aborted) break;
+            for (const item of items) consume(item);
+            this.#advance(entry.at + 1);
+            if (this.position >= this.#end || isRecent()) break;
+          }
       } catch (cause) {
         const detail = (cause as Error).message;
-        logger?.error("Reading the journal failed and will be retried", { partition: reader.name, detail });
+        if (!isMoved(cause)) logger?.error("Reading the journal failed and will be retried", { partition, detail });
         const error = new ConcordError("CONCORD_UNHEALTHY", `Cannot read the journal: ${detail}. Try again`, { cause });
-        for (const { settle } of reader.waiting.splice(0)) settle(error);
+        for (const { settle } of this.#waiting.splice(0)) settle(error);
         await sleep(RETRY_MS, undefined, { signal }).catch(ignore);
       }
     }
-    for (const { settle } of reader.waiting.splice(0)) settle();
+    for (const { settle } of this.#waiting.splice(0)) settle();
+  }
+
+  #advance(position: number): void {
+    this.position = position;
+    while ((this.#recent[0]?.at ?? Infinity) < position) this.#recentBytes -= this.#recent.shift()?.entry.length ?? 0;
+    while ((this.#waiting[0]?.at ?? Infinity) <= position) this.#waiting.shift()?.settle();
   }
 
   async #itemsIn(entry: Uint8Array): Promise<FeedItem[]> {

@@ -1,5 +1,5 @@
 import { targetOfPartial } from "../../node/backup/file-place.ts";
-import { copyToMembers } from "./groups.ts";
+import type { Groups } from "./groups.ts";
 import { rewriteInWorker } from "./parquet/encoder.ts";
 import { isDamaged } from "./parquet/files.ts";
 import {
@@ -12,8 +12,8 @@ import {
   resolveFiles,
   type Size,
   type StoredFile,
+  storedFile,
 } from "./parquet/layout.ts";
-import type { People } from "./people.ts";
 import type { Person } from "./person.ts";
 import { summaryOf } from "./reads.ts";
 import type { Row } from "./row.ts";
@@ -24,20 +24,22 @@ import { removeReleased } from "./writes.ts";
  * Moves a person's tail into files, merges small files, and then lets the journal forget the changes. A crash at any
  * point leaves the journal with everything that the files may lack. The caller holds `person.filing`.
  */
-export async function flush(people: People, person: Person): Promise<void> {
+export async function flush(groups: Groups, person: Person): Promise<void> {
   const { rows, changed } = person.startFlush();
   await person.settled();
-  await copyToMembers(people, person);
+  await groups.copyToMembers(person);
   await despiteDamage(person, () => removeReleased(person));
   await person.partition.changeFiles(async () => {
-    if (person.hasLeftovers) await removeLeftovers(person);
+    const hasPieces = person.hasLeftovers && (await removeLeftovers(person));
     const unfiled = rows.filter((row) => row.changed > person.filed(row.position));
     let isComplete = true;
     for (const [file, changes] of Map.groupBy(unfiled, ({ position }) => fileAt(person.files, position))) {
       const range = file ?? { first: (person.files.at(-1)?.last ?? 0) + 1, last: changed };
       const write = (tally: Tally): Promise<void> => replace(person, range, changed, changes, tally);
-      if (!(await despiteDamage(person, () => observed(people.services.logger, "flush", write)))) isComplete = false;
+      if (!(await despiteDamage(person, () => observed(person.partition.services.logger, "flush", write))))
+        isComplete = false;
     }
+    if (hasPieces) await removeLeftovers(person);
     // A merged file claims all changes up to its number, which is true only if none was left in the tail.
     if (isComplete && mayNeedMerge(person.files)) await despiteDamage(person, () => merge(person));
   });
@@ -76,9 +78,12 @@ async function replace(
   });
   person.hasLeftovers = true;
   for (const { file, bytes } of result.files) {
-    await files.write(key, file, bytes);
+    const write = (): Promise<void> => files.write(key, file, bytes);
+    await (old.length > 1 ? person.partition.merges.record(person, file.name, write) : write());
     tally.bytes += bytes.length;
   }
+  // If this hub is still the owner, the next one will list the new files, and so will not miss the old ones.
+  person.partition.checkRunning();
   tally.rows += result.rows;
   const kept = person.files.filter((file) => !overlaps(file, range));
   adopt(
@@ -114,19 +119,30 @@ async function merge(person: Person): Promise<void> {
   for (const group of packed(small, ({ size }) => size).filter(({ length }) => length > 1)) {
     const range = { first: group[0]?.file.first ?? 0, last: group.at(-1)?.file.last ?? 0 };
     const changed = Math.max(...group.map(({ file }) => file.changed));
+    // The removal of a leftover with this name may still be on its way.
+    if (unconfirmedOf(person).includes(storedFile(range, changed).name)) continue;
     await observed(logger, "merge", (tally) => replace(person, range, changed, [], tally));
   }
 }
 
-/** Finds out how far an interrupted flush came, and removes the files that no longer count. */
-async function removeLeftovers(person: Person): Promise<void> {
+const unconfirmedOf = ({ partition, pseudonym, existingKey }: Person): string[] =>
+  partition.merges.unconfirmed(pseudonym, existingKey.id);
+
+/**
+ * Finds out how far an interrupted flush came, and removes the files that no longer count. Returns true if it has kept
+ * the pieces of an unfinished split: the flush may write the same names again, and a late removal would then lose them.
+ */
+async function removeLeftovers(person: Person): Promise<boolean> {
   const { files } = person.partition.services;
   const key = person.existingKey;
   const names = await files.list(key);
-  const resolved = resolveFiles(names);
+  person.partition.checkRunning();
+  const resolved = resolveFiles(names, unconfirmedOf(person));
+  const isPiece = (leftover: StoredFile): boolean =>
+    leftover.changed > person.filed(leftover.first) && !unconfirmedOf(person).includes(leftover.name);
   adopt(person, resolved.files);
   person.renewCacheKey();
-  for (const leftover of resolved.leftovers)
+  for (const leftover of resolved.leftovers.filter((file) => !isPiece(file)))
     await despiteDamage(person, async () => {
       // If its successor is damaged, a leftover is the only good copy.
       const successors = resolved.files.filter((file) => overlaps(file, leftover) && !file.isLost);
@@ -134,5 +150,5 @@ async function removeLeftovers(person: Person): Promise<void> {
       await files.remove(key, leftover.name);
     });
   for (const name of names) if (targetOfPartial(name) !== undefined) await files.remove(key, name);
-  person.hasLeftovers = false;
+  return (person.hasLeftovers = resolved.leftovers.some(isPiece));
 }

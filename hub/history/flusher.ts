@@ -2,6 +2,7 @@ import { EventEmitter, once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { flush } from "./flush.ts";
+import type { Groups } from "./groups.ts";
 import { ignore, mapInParallel } from "./mutex.ts";
 import { isDamaged } from "./parquet/files.ts";
 import type { Partition } from "./partition.ts";
@@ -23,6 +24,7 @@ const UNSYNCED_BYTES = 256 * 1024;
 /** Decides when people are flushed, and slows writers down when flushes fall behind. */
 export class Flusher {
   readonly #people: People;
+  readonly #groups: Groups;
   /** The people who wait for a slot or have one. */
   readonly #scheduled = new Set<Person>();
   readonly #queue = new Set<Person>();
@@ -31,15 +33,16 @@ export class Flusher {
   /** The error of the last flush, if it failed. */
   failure: Error | undefined;
 
-  constructor(people: People) {
+  constructor(people: People, groups: Groups) {
     this.#people = people;
+    this.#groups = groups;
   }
 
   /** Starts the flushes that are due, and trims the journal. */
   async tick(): Promise<void> {
     const nowMs = Date.now();
     await Promise.allSettled(
-      this.#people.partitions.map(async (_, number) => {
+      this.#people.numbers.map(async (number) => {
         const partition = await this.#people.running(number);
         for (const person of partition.retaining) if (this.#isDue(person, nowMs)) this.#schedule(person);
         await partition.trim();
@@ -70,9 +73,8 @@ export class Flusher {
     this.#relieve(person.partition);
   }
 
-  /** Flushes everybody who has changes now, unless the deadline passes first. */
-  async flushAll(deadlineMs = Infinity): Promise<void> {
-    const partitions = await this.#people.allRunning();
+  /** Flushes everybody in these partitions who has changes now, unless the deadline passes first. */
+  async flushAll(partitions: readonly Partition[], deadlineMs = Infinity): Promise<void> {
     await mapInParallel(
       partitions.flatMap(({ retaining }) => [...retaining]),
       async (person) => (Date.now() < deadlineMs ? this.flush(person) : undefined),
@@ -87,7 +89,7 @@ export class Flusher {
       await person.filing.run(async () => {
         if (person.needs === undefined) return;
         await this.#interruptAbandoned(person);
-        await flush(this.#people, person);
+        await flush(this.#groups, person);
       });
     } finally {
       partition.release(person);

@@ -1,5 +1,6 @@
+import type { AtOwner } from "../cluster/hubs.ts";
 import type { PersonKey } from "./keys.ts";
-import { mapInParallel } from "./mutex.ts";
+import { ignore, mapInParallel } from "./mutex.ts";
 import { isDamaged } from "./parquet/files.ts";
 import type { People } from "./people.ts";
 import type { Person } from "./person.ts";
@@ -10,48 +11,86 @@ import type { PendingCopy } from "./tail.ts";
 import { observed } from "./telemetry.ts";
 import { commitDeletion, keyForWriting } from "./writes.ts";
 
-/**
- * Copies a group's pending changes into the histories of its members, in the group's order. The group keeps the
- * changes in the journal until the copies are durable, and each copy records its origin, so a repeat adds nothing.
- */
-export async function copyToMembers(people: People, group: Person): Promise<void> {
-  if (group.tail.copies.length === 0) return;
-  const { keys, logger } = people.services;
-  // Waiting for the repair of one member's file would stop the whole group, so that member misses the change.
-  const skipDamaged = (error: unknown): void => {
-    if (!isDamaged(error)) throw error;
-    logger?.error("A group's message was not copied", { detail: (error as Error).message });
-  };
-  await group.copying.run(async () => {
-    const pending = [...group.tail.copies];
-    const last = pending.at(-1);
-    if (last === undefined) return;
-    await observed(logger, "copy", async (tally) => {
-      const byMember = Map.groupBy(
-        pending.flatMap((copy) => copy.members.map((name) => ({ ...copy, name }))),
-        ({ name }) => name,
-      );
-      tally.rows = pending.length;
-      await group.settled();
-      await mapInParallel([...byMember], ([name, copies]) =>
-        people
-          .use(keys.pseudonymOf(name), async (member) => {
-            await member.writing.run(() => applyCopies(group.existingKey, member, name, copies));
-            await member.settled();
-          })
-          .catch(skipDamaged),
-      );
-      group.confirmCopies(last.row.changed);
-    });
-  });
+/** Changes of a group for one member. */
+interface Copies {
+  readonly group: Pick<PersonKey, "name" | "id">;
+  readonly name: string;
+  readonly copies: readonly Omit<PendingCopy, "members">[];
 }
 
-async function applyCopies(
-  group: PersonKey,
-  member: Person,
-  name: string,
-  copies: readonly PendingCopy[],
-): Promise<void> {
+/**
+ * Copies the changes of groups into the histories of their members, in each group's order. A group keeps the changes
+ * in the journal until the copies are durable, and each copy records its origin, so a repeat adds nothing.
+ */
+export class Groups {
+  readonly #people: People;
+  readonly #copy: AtOwner<Copies, void>;
+  readonly #finishCopies: AtOwner<number, void>;
+
+  constructor(people: People) {
+    this.#people = people;
+    const { hubs, keys } = people.services;
+    const copy = (copies: Copies): Promise<void> =>
+      people.use(keys.pseudonymOf(copies.name), async (member) => {
+        await member.writing.run(() => applyCopies(people, member, copies));
+        await member.settled();
+      });
+    this.#copy = hubs.atOwner("copy", copy, { isRepeatable: true });
+    this.#finishCopies = hubs.atOwner("finishCopies", (number) => this.#finishIn(number), { isRepeatable: true });
+  }
+
+  async copyToMembers(group: Person): Promise<void> {
+    if (group.tail.copies.length === 0) return;
+    const { hubs, keys, logger } = this.#people.services;
+    // Waiting for the repair of one member's file would stop the whole group, so that member misses the change.
+    const skipDamaged = (error: unknown): void => {
+      if (!isDamaged(error)) throw error;
+      logger?.error("A group's message was not copied", { detail: (error as Error).message });
+    };
+    await group.copying.run(async () => {
+      const pending = [...group.tail.copies];
+      const last = pending.at(-1);
+      if (last === undefined) return;
+      await observed(logger, "copy", async (tally) => {
+        const byMember = Map.groupBy(
+          pending.flatMap(({ members, ...copy }) => members.map((name) => ({ ...copy, name }))),
+          ({ name }) => name,
+        );
+        tally.rows = pending.length;
+        await group.settled();
+        const source = { name: group.existingKey.name, id: group.existingKey.id };
+        await mapInParallel([...byMember], ([name, copies]) =>
+          this.#copy(hubs.partitionOf(keys.pseudonymOf(name)), { group: source, name, copies }).catch(skipDamaged),
+        );
+        group.confirmCopies(last.row.changed);
+      });
+    });
+  }
+
+  /** Resolves when no group will make or repeat a copy of a change that it has now. */
+  finishCopies(): Promise<void> {
+    return this.#people.services.hubs.forEachPartition(this.#finishCopies);
+  }
+
+  async #finishIn(number: number): Promise<void> {
+    const partition = await this.#people.running(number);
+    const groups = [...partition.retaining].filter(
+      ({ recovered, tail }) => recovered !== undefined || tail.copies.length > 0,
+    );
+    await mapInParallel(groups, ({ pseudonym }) =>
+      this.#people
+        .use(pseudonym, (group) => this.copyToMembers(group))
+        .catch((error: unknown) => {
+          // One damaged history must not keep everybody else from being erased.
+          if (!isDamaged(error)) throw error;
+        }),
+    );
+    await partition.writer.durable.catch(ignore);
+    partition.checkRunning();
+  }
+}
+
+async function applyCopies(people: People, member: Person, { group, name, copies }: Copies): Promise<void> {
   // An edit in the group must not bring back a member who was erased.
   if (member.key === undefined && !copies.some(({ isNew }) => isNew)) return;
   const key = await keyForWriting(member, name);
@@ -72,7 +111,10 @@ async function applyCopies(
     if (old === undefined) {
       if (!isNew || !isLive(source)) continue;
       const message = copy(rows.has(source.id) ? otherId : source.id, changed);
-      await mapInParallel(attachmentsOf(message), (id) => member.partition.services.attachments.share(group, key, id));
+      await mapInParallel(attachmentsOf(message), async (id) => {
+        const groupKey = await people.keyOf(people.services.keys.pseudonymOf(group.name));
+        if (groupKey?.id === group.id) await people.services.attachments.share(groupKey, key, id);
+      });
       member.commit({ type: "stored", message, origin, timeMs });
     } else if (isLive(old) && Number(old.origin?.slice(fromGroup.length)) < source.changed) {
       const message = copy(old.id, old.position);

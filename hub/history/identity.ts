@@ -12,7 +12,7 @@ import { readBytes, writeBytes } from "./parquet/files.ts";
 
 // Checks that a store, a folder and a key file belong together. With a wrong one, people would silently look empty.
 
-const FORMAT = 1;
+export const FORMAT = 1;
 /** Engines that read a folder of Parquet files skip names that start with an underscore. */
 export const ID_FILE = "_history-id";
 

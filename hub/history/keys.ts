@@ -3,6 +3,7 @@ import { op, when } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import type { PutOperation } from "../../node/contract/wire/types.ts";
+import { type Claim, writeAsOwner } from "../cluster/ownership.ts";
 import { decrypt, encrypt } from "./cipher.ts";
 import { mapInParallel } from "./mutex.ts";
 
@@ -86,8 +87,8 @@ export class Keys {
   }
 
   /** @param reminder - is stored in the same transaction, so that the person's files are removed even after a crash */
-  async delete(pseudonym: string, reminder: PutOperation): Promise<void> {
-    await this.#store.txn({ then: [op.delete({ key: this.#prefix + pseudonym }), reminder] });
+  async delete(claim: Claim, pseudonym: string, reminder: PutOperation): Promise<void> {
+    await writeAsOwner(this.#store, claim, [op.delete({ key: this.#prefix + pseudonym }), reminder]);
   }
 
   /** Returns the pseudonyms that sort after the given one. */

@@ -7,18 +7,22 @@ import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { Concord } from "../../node/index.ts";
 import type { Logger } from "../../node/observability/log.ts";
+import { Hubs } from "../cluster/hubs.ts";
+import { Membership } from "../cluster/membership.ts";
+import { soleOwnership } from "../cluster/ownership.ts";
+import { LEASE_SECONDS, registeredHubs } from "../cluster/registration.ts";
 import { ConcordJournal } from "../journal/concord-journal.ts";
 import { Attachments } from "./attachments.ts";
 import { Broadcast } from "./broadcast.ts";
 import { Cleanup } from "./cleanup.ts";
 import { Engine } from "./engine.ts";
-import { openIdentity } from "./identity.ts";
+import { FORMAT, openIdentity } from "./identity.ts";
 import { Keys } from "./keys.ts";
 import { ignore } from "./mutex.ts";
 import { type OpenOptions, settingsOf } from "./options.ts";
 import { ParquetFiles } from "./parquet/files.ts";
-import { isJournalEmpty } from "./partition.ts";
 import { People } from "./people.ts";
+import { isJournalEmpty } from "./positions.ts";
 
 /** Trimmed entries and erased keys stay in the store's memory until it compacts, so it does that early. */
 export const STORE_SETTINGS = {
@@ -26,10 +30,12 @@ export const STORE_SETTINGS = {
   autoCompaction: { mode: "periodic", retentionMs: 20_000 },
 } as const;
 
-const LOCK_SECONDS = 8;
-
-/** Opens the parts of a history. They close in reverse order, also if one of them fails to open. */
-export async function openEngine(options: OpenOptions): Promise<Engine> {
+/**
+ * Opens the parts of a history. They close in reverse order, also if one of them fails to open.
+ *
+ * @param isShared - other hubs may use the same store. The engine then gets no partition before `ownership.start`.
+ */
+export async function openEngine(options: OpenOptions, isShared = false): Promise<Engine> {
   const settings = settingsOf(options);
   const { logger, memory = false } = options;
   await using parts = new AsyncDisposableStack();
@@ -44,8 +50,10 @@ export async function openEngine(options: OpenOptions): Promise<Engine> {
     });
   const store = options.store ?? parts.use(await openStore(memory ? undefined : join(dataDir, "store"), logger));
   const prefix = `${options.prefix ?? "hub/"}data/`;
-  const lock = isStandalone(store) ? undefined : await lockOf(store, `${prefix}owner`);
+  // A library holds this lock while it is open. A hub among others holds it until it has registered.
+  const lock = isStandalone(store) && !isShared ? undefined : await lockOf(store, `${prefix}owner`);
   parts.defer(() => lock?.release().catch(ignore));
+  if (lock !== undefined && !isShared && (await registeredHubs(store, prefix)).length > 0) throw lockedError();
 
   const { history = join(dataDir, "history"), env = process.env, wrapFolder } = options;
   const opened = await folderOf(history.startsWith("s3://") ? history : resolve(history), env);
@@ -55,14 +63,22 @@ export async function openEngine(options: OpenOptions): Promise<Engine> {
   const root = await openIdentity({
     ...{ store, prefix, folder, partitions: settings.partitions },
     keyFile: { path: encryptionKeyFile ?? join(dataDir, "encryption.key"), mayCreate: encryptionKeyFile === undefined },
-    isJournalEmpty: (partitions) => isJournalEmpty({ store, prefix, journal }, partitions),
+    isJournalEmpty: (partitions) => isJournalEmpty({ store, journalPrefix: prefix, journal }, partitions),
   });
+  const keys = new Keys(store, `${prefix}people/`, root);
+  const { partitions } = settings;
+  const membership = isShared ? await Membership.join({ store, prefix, partitions, reads: FORMAT, logger }) : undefined;
+  parts.defer(() => membership?.close());
+  if (isShared) await lock?.release();
+  const hubs = new Hubs(membership ?? soleOwnership(partitions), membership && keys.derive("peers"), logger);
   const people = await People.open({
-    ...{ settings, logger, store, prefix, journal, folder, env },
-    keys: new Keys(store, `${prefix}people/`, root),
+    ...{ settings, logger, store, prefix, hubs, journal, folder, env, keys },
+    journalPrefix: prefix,
+    isFenced: isShared,
+    feeds: new Map(),
     files: new ParquetFiles(folder),
     attachments: new Attachments(folder),
-    cleanup: new Cleanup(store, `${prefix}cleanup/`, folder),
+    cleanup: new Cleanup(store, `${prefix}cleanup/`, folder, hubs.ownership),
     broadcast: new Broadcast(),
   });
   void lock?.lost.then(({ message }) => {
@@ -82,9 +98,12 @@ const isStandalone = (store: KeyValueStore): boolean => store instanceof Concord
 
 /** Waits long enough for the lock of a process that was killed to expire. */
 function lockOf(store: KeyValueStore, name: string): ReturnType<KeyValueStore["lock"]> {
-  return store.lock(name, { ttlSeconds: LOCK_SECONDS, waitMs: 1000 * (LOCK_SECONDS + 2) }).catch((cause: unknown) => {
-    if (!ConcordError.is(cause) || cause.code !== "CONCORD_LOCK_HELD") throw cause;
-    const message = "Another process has this history open. Run `concord hub` and use History.connect to share it";
-    throw new ConcordError("CONCORD_DATA_DIR_LOCKED", message, { cause });
+  return store.lock(name, { ttlSeconds: LEASE_SECONDS, waitMs: 1000 * (LEASE_SECONDS + 2) }).catch((cause: unknown) => {
+    throw ConcordError.is(cause) && cause.code === "CONCORD_LOCK_HELD" ? lockedError(cause) : cause;
   });
+}
+
+function lockedError(cause?: unknown): ConcordError {
+  const message = "Another process has this history open. Run `concord hub` and use History.connect to share it";
+  return new ConcordError("CONCORD_DATA_DIR_LOCKED", message, { cause });
 }

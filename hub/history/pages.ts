@@ -1,8 +1,8 @@
 import { invalid } from "./input.ts";
+import type { Keys } from "./keys.ts";
 import { LIMITS } from "./limits.ts";
 import { mapInParallel } from "./mutex.ts";
 import { isDamaged } from "./parquet/files.ts";
-import type { People } from "./people.ts";
 import type { Person } from "./person.ts";
 import { newestRows, tallyAll } from "./reads.ts";
 import { messageOf } from "./row.ts";
@@ -55,17 +55,15 @@ export async function listConversations(person: Person, options: PageOptions): P
 }
 
 /** Lists people in the order of their pseudonyms, because their names are stored only in encrypted form. */
-export async function listPeople(people: People, options: PageOptions): Promise<Page<PersonInfo>> {
+export async function listPeople(
+  keys: Keys,
+  describe: (pseudonym: string) => Promise<PersonInfo[]>,
+  options: PageOptions,
+): Promise<Page<PersonInfo>> {
   const { cursor = "", limit = DEFAULT_LIMIT } = options;
   if (!/^([0-9a-f]{32})?$/.test(cursor)) throw unknownCursor();
-  const pseudonyms = await people.services.keys.pseudonyms(cursor, limit + 1);
-  const found = await mapInParallel(pseudonyms.slice(0, limit), (pseudonym) =>
-    people.use(pseudonym, async (person) => {
-      const items = person.key === undefined ? [] : [{ name: person.key.name, changed: person.tail.changed }];
-      await person.settled();
-      return items;
-    }),
-  );
+  const pseudonyms = await keys.pseudonyms(cursor, limit + 1);
+  const found = await mapInParallel(pseudonyms.slice(0, limit), describe);
   const last = pseudonyms.length > limit ? pseudonyms[limit - 1] : undefined;
   return { items: found.flat(), ...(last === undefined ? {} : { cursor: last }) };
 }

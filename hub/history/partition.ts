@@ -1,12 +1,16 @@
 import { LRUCache } from "lru-cache";
 import { ConcordError } from "../../node/contract/errors.ts";
-import { JournalWriter, type Mark, type Receipt, recordsOf } from "../journal/writer.ts";
+import { type Claim, movedError, writeAsOwner } from "../cluster/ownership.ts";
+import { FENCE, JournalWriter, type Mark, type Receipt, recordsOf } from "../journal/writer.ts";
+import type { Feed } from "./feed.ts";
 import { ID_BYTES } from "./keys.ts";
+import { Merges } from "./merges.ts";
 import { Mutex } from "./mutex.ts";
 import { Person, type RecoveredRecord } from "./person.ts";
+import { feedPositionOf, holdForFeed, partitionName, putStart, startOf } from "./positions.ts";
 import type { Services } from "./services.ts";
 
-// These three limits are for all partitions together. They bound memory however many people there are.
+// These three limits are for all partitions of a hub together. They bound memory however many people there are.
 const IDLE_PEOPLE = 10_000;
 const WAITING_PEOPLE = 16_000;
 const JOURNAL_BYTES = 128 * 1024 * 1024;
@@ -19,6 +23,8 @@ const JOURNAL_BYTES = 128 * 1024 * 1024;
  */
 export class Partition {
   readonly services: Services;
+  readonly claim: Claim;
+  readonly merges: Merges;
   readonly writer: JournalWriter;
   /** The people who need journal entries, roughly from the oldest entry to the newest. */
   readonly retaining = new Set<Person>();
@@ -32,17 +38,31 @@ export class Partition {
   #trimmed: number;
   #failure: ConcordError | undefined;
 
-  private constructor(services: Services, name: string, start: number, end: Mark) {
+  private constructor(services: Services, claim: Claim, merges: Merges, start: number, end: Mark) {
     this.services = services;
-    this.#name = name;
+    this.claim = claim;
+    this.merges = merges;
+    this.#name = partitionName(claim.number);
     this.#trimmed = start;
-    this.#idle = new LRUCache({ max: Math.ceil(IDLE_PEOPLE / services.settings.partitions) });
-    this.writer = new JournalWriter(services.journal, name, end, (error) => this.fail(error));
+    const { ownership } = services.hubs;
+    const expected = Math.ceil(ownership.partitions / Math.max(1, ownership.hubs().length));
+    this.#idle = new LRUCache({ max: Math.ceil(IDLE_PEOPLE / expected) });
+    this.writer = new JournalWriter(services.journal, this.#name, end, {
+      appended: (at, entry) => this.#feed?.extend(at + 1, entry),
+      failed: (error) => this.fail(error),
+    });
   }
 
   /** Sorts the journal's records by person. They are decrypted when the person is first needed. */
-  static async open(services: Services, number: number): Promise<Partition> {
-    const { name, start, end } = await boundsOf(services, number);
+  static async open(services: Services, claim: Claim): Promise<Partition> {
+    const name = partitionName(claim.number);
+    const end = await takeOver(services, claim);
+    const [start, merges] = await Promise.all([startOf(services, claim.number), Merges.open(services, claim)]);
+    if (services.isFenced && start >= end)
+      throw new ConcordError(
+        "CONCORD_STORAGE_DAMAGED",
+        `The journal partition ${name} ends at ${end}, but the store has read it up to ${start}. Check that the journal is the right one`,
+      );
     const records: (Mark & { readonly record: Buffer })[] = [];
     let offset = 0;
     for await (const { at, entry } of start < end ? services.journal.read(name, start, NEVER) : []) {
@@ -50,7 +70,9 @@ export class Partition {
       offset += entry.length;
       if (at >= end - 1) break;
     }
-    const partition = new Partition(services, name, start, { at: end, offset });
+    const partition = new Partition(services, claim, merges, start, { at: end, offset });
+    // An append whose outcome was unknown may have added an entry.
+    partition.#feed?.extend(end);
     for (const { record, ...mark } of records) {
       const { pseudonym, ...recovered } = partsOf(record);
       const person = partition.#activate(pseudonym);
@@ -63,7 +85,11 @@ export class Partition {
   }
 
   get isRunning(): boolean {
-    return this.#failure === undefined;
+    return this.#failure === undefined && this.claim.isValid;
+  }
+
+  get #feed(): Feed | undefined {
+    return this.claim.isValid ? this.services.feeds.get(this.claim.number) : undefined;
   }
 
   get cachedPeople(): number {
@@ -79,10 +105,11 @@ export class Partition {
   /** Above 1, the oldest people must be flushed early. */
   get pressure(): number {
     const share = Math.max(this.journalBytes / JOURNAL_BYTES, this.#waiting.size / WAITING_PEOPLE);
-    return share * this.services.settings.partitions;
+    return share * this.services.hubs.ownership.claims.size;
   }
 
   checkRunning(): void {
+    if (!this.claim.isValid) throw movedError();
     if (this.#failure !== undefined) throw this.#failure;
   }
 
@@ -107,7 +134,8 @@ export class Partition {
   }
 
   add(pseudonym: string, personId: string, encrypted: Uint8Array): Receipt {
-    this.checkRunning();
+    // The journal itself rejects a former owner. Checking the claim here could split the records of one write.
+    if (this.#failure !== undefined) throw this.#failure;
     return this.writer.add(Buffer.concat([Buffer.from(pseudonym + personId, "hex"), encrypted]));
   }
 
@@ -136,10 +164,10 @@ export class Partition {
       let before = this.writer.durableEnd.at;
       for (const { needs } of this.retaining) before = Math.min(before, needs?.at ?? before);
       if (before <= this.#trimmed || !this.isRunning) return;
-      const feed = await feedPositionOf(this.services, this.#name);
+      const feed = await feedPositionOf(this.services, this.claim.number);
       if (feed?.isOpen === true) before = Math.min(before, feed.at);
       if (before <= this.#trimmed) return;
-      await this.services.store.put(positionKey(this.services, this.#name), String(before));
+      await writeAsOwner(this.services.store, this.claim, [putStart(this.services, this.claim.number, before)]);
       await this.services.journal.trim(this.#name, before);
       this.#trimmed = before;
     });
@@ -169,6 +197,19 @@ export class Partition {
   }
 }
 
+/** Returns the end of the partition, after which no former owner can append. */
+async function takeOver(services: Services, claim: Claim): Promise<number> {
+  const { journal, store, hubs } = services;
+  const name = partitionName(claim.number);
+  if (!services.isFenced) return journal.end(name);
+  const end = (await journal.append(name, FENCE)) + 1;
+  // If the claim still holds now, the fence of any later owner comes after this one.
+  await writeAsOwner(store, claim, []);
+  // Requests can arrive before this hub's feed is open.
+  if (hubs.isShared) await holdForFeed(services, claim, end);
+  return end;
+}
+
 export function partsOf(record: Buffer): RecoveredRecord & { readonly pseudonym: string } {
   return {
     pseudonym: record.toString("hex", 0, ID_BYTES),
@@ -178,33 +219,3 @@ export function partsOf(record: Buffer): RecoveredRecord & { readonly pseudonym:
 }
 
 const NEVER = new AbortController().signal;
-type Storage = Pick<Services, "store" | "prefix" | "journal">;
-const positionKey = ({ prefix }: Storage, partition: string): string => `${prefix}positions/${partition}`;
-
-export const feedKey = ({ prefix }: Storage, partition: string): string => `${prefix}feed/${partition}`;
-
-/** How far the `Feed` has come. It holds back trimming unless it was released, so that a library alone can trim. */
-export interface FeedPosition {
-  readonly at: number;
-  readonly isOpen: boolean;
-}
-
-export async function feedPositionOf(storage: Storage, partition: string): Promise<FeedPosition | undefined> {
-  const row = await storage.store.read(feedKey(storage, partition));
-  return row && (JSON.parse(row.text()) as FeedPosition);
-}
-
-/** The position is kept in the store, because a journal may keep entries that were trimmed. */
-export async function boundsOf(
-  storage: Storage,
-  number: number,
-): Promise<{ name: string; start: number; end: number }> {
-  const name = `history-${number}`;
-  const start = Number((await storage.store.read(positionKey(storage, name)))?.text() ?? 0);
-  return { name, start, end: await storage.journal.end(name) };
-}
-
-export async function isJournalEmpty(storage: Storage, length: number): Promise<boolean> {
-  const bounds = await Promise.all(Array.from({ length }, (_, number) => boundsOf(storage, number)));
-  return bounds.every(({ start, end }) => start >= end);
-}

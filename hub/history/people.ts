@@ -1,40 +1,65 @@
 import { ConcordError } from "../../node/contract/errors.ts";
+import { type Claim, isMoved, movedError } from "../cluster/ownership.ts";
+import { within } from "../cluster/within.ts";
 import type { PersonKey } from "./keys.ts";
+import { ignore } from "./mutex.ts";
 import { Partition } from "./partition.ts";
 import type { Person } from "./person.ts";
 import type { Services } from "./services.ts";
 
+/** A handover waits this long for running writes. Those that come later cannot harm the next owner. */
+const HANDOVER_MS = 2000;
+
 export const closedError = (): ConcordError => new ConcordError("CONCORD_STOPPED", "The history is closed");
 
-/** Finds the partition of a person, and replaces a partition that has failed. */
+interface Slot {
+  readonly claim: Claim;
+  partition?: Partition;
+  opening?: Promise<Partition> | undefined;
+}
+
+/** Opens the partitions that this process owns, finds the one of a person, and replaces one that has failed. */
 export class People {
   readonly services: Services;
-  readonly partitions: Partition[];
-  readonly #recovering = new Map<number, Promise<Partition>>();
+  readonly #slots = new Map<number, Slot>();
   #isStopped = false;
 
-  private constructor(services: Services, partitions: Partition[]) {
+  private constructor(services: Services) {
     this.services = services;
-    this.partitions = partitions;
   }
 
   static async open(services: Services): Promise<People> {
-    const { partitions: length } = services.settings;
-    return new People(services, await Promise.all(Array.from({ length }, (_, at) => Partition.open(services, at))));
+    const people = new People(services);
+    services.hubs.ownership.keep({
+      take(claim) {
+        people.#slots.set(claim.number, { claim });
+        people.running(claim.number).catch(ignore);
+      },
+      release: (claim) => people.#release(claim),
+    });
+    await people.allRunning();
+    return people;
   }
 
-  numberOf(pseudonym: string): number {
-    return Number.parseInt(pseudonym.slice(0, 8), 16) % this.partitions.length;
+  /** The numbers of the partitions that this process owns. */
+  get numbers(): number[] {
+    return [...this.#slots.keys()];
   }
 
-  /** Returns a person's key without loading their history. */
+  /** The owned partitions that have been opened. Some may have failed since. */
+  get partitions(): Partition[] {
+    return [...this.#slots.values()].flatMap(({ partition }) => partition ?? []);
+  }
+
+  /** Returns a person's key without loading their history. It works at any hub. */
   async keyOf(pseudonym: string): Promise<PersonKey | undefined> {
-    return this.partitions[this.numberOf(pseudonym)]?.peek(pseudonym)?.key ?? this.services.keys.find(pseudonym);
+    const { hubs, keys } = this.services;
+    return this.#slots.get(hubs.partitionOf(pseudonym))?.partition?.peek(pseudonym)?.key ?? keys.find(pseudonym);
   }
 
   /** Returns the loaded person. The caller passes it to `partition.release` afterwards. */
   async acquire(pseudonym: string): Promise<Person> {
-    const partition = await this.running(this.numberOf(pseudonym));
+    const partition = await this.running(this.services.hubs.partitionOf(pseudonym));
     const person = partition.acquire(pseudonym);
     try {
       await person.load();
@@ -54,31 +79,45 @@ export class People {
     }
   }
 
+  /** @throws ConcordError that `isMoved` recognizes, if this process does not own the partition */
   async running(number: number): Promise<Partition> {
-    const partition = this.partitions[number];
-    if (partition === undefined || this.#isStopped) throw closedError();
-    if (partition.isRunning) return partition;
-    const recovering = this.#recovering.get(number) ?? this.#recover(number, partition);
-    this.#recovering.set(number, recovering);
-    return recovering;
+    if (this.#isStopped) throw closedError();
+    const slot = this.#slots.get(number);
+    if (slot?.claim.isValid !== true) throw movedError();
+    if (slot.partition?.isRunning === true) return slot.partition;
+    return (slot.opening ??= this.#open(slot).finally(() => (slot.opening = undefined)));
   }
 
   allRunning(): Promise<Partition[]> {
-    return Promise.all(this.partitions.map((_, number) => this.running(number)));
+    return Promise.all(this.numbers.map((number) => this.running(number)));
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    await Promise.allSettled(this.#recovering.values());
+    await Promise.allSettled([...this.#slots.values()].flatMap(({ opening }) => opening ?? []));
     await Promise.all(this.partitions.map((partition) => partition.stop(closedError())));
   }
 
-  async #recover(number: number, failed: Partition): Promise<Partition> {
-    try {
-      await failed.stop(closedError());
-      return (this.partitions[number] = await Partition.open(this.services, number));
-    } finally {
-      this.#recovering.delete(number);
-    }
+  async #open(slot: Slot): Promise<Partition> {
+    await slot.partition?.stop(closedError());
+    const partition = await Partition.open(this.services, slot.claim).catch((cause: unknown) => {
+      if (isMoved(cause) || !this.services.isFenced) throw cause;
+      const detail = (cause as Error).message;
+      this.services.logger?.error("A partition cannot be opened", { partition: slot.claim.number, detail });
+      // Even if the outcome of the fence is unknown, the requests that waited for it have changed nothing.
+      if (!ConcordError.is(cause) || cause.outcome !== "unknown") throw cause;
+      throw new ConcordError("CONCORD_UNHEALTHY", `The journal is unavailable: ${detail}. Try again`, { cause });
+    });
+    if (this.#slots.get(slot.claim.number) !== slot) throw movedError();
+    return (slot.partition = partition);
+  }
+
+  async #release({ number }: Claim): Promise<void> {
+    const { partition } = this.#slots.get(number) ?? {};
+    this.#slots.delete(number);
+    this.services.feeds.delete(number);
+    if (partition === undefined) return;
+    const stopped = Promise.allSettled([partition.stop(movedError()), partition.writer.durable]);
+    await within(HANDOVER_MS, stopped);
   }
 }

@@ -107,10 +107,10 @@ export class Person {
     const names = key === undefined ? [] : await files.list(key);
     if (key !== undefined && names.includes(ERASED)) {
       // A restore has brought back the key of a person who was erased.
-      await keys.delete(this.pseudonym, cleanup.erasure(key.id));
+      await keys.delete(this.partition.claim, this.pseudonym, cleanup.erasure(key.id));
       await cleanup.finish(key.id);
     } else if (key !== undefined) {
-      const resolved = resolveFiles(names);
+      const resolved = resolveFiles(names, this.partition.merges.unconfirmed(this.pseudonym, key.id));
       this.files = resolved.files;
       this.hasLeftovers = resolved.files.length !== names.length || resolved.leftovers.length > 0;
       this.tail = this.#replayed(key);

@@ -1,9 +1,7 @@
 import type { Flusher } from "./flusher.ts";
-import { copyToMembers } from "./groups.ts";
+import type { Groups } from "./groups.ts";
 import type { PersonKey } from "./keys.ts";
-import { mapInParallel } from "./mutex.ts";
 import { isDamaged } from "./parquet/files.ts";
-import type { People } from "./people.ts";
 import type { Person } from "./person.ts";
 import { blockAt, type FileFilter, summaryOf } from "./reads.ts";
 import { messageOf, type Row } from "./row.ts";
@@ -58,11 +56,12 @@ export async function expire(person: Person, flusher: Flusher): Promise<number> 
 }
 
 /** Deletes the person's key, which makes the erasure final, and then the files. */
-export async function erase(people: People, person: Person): Promise<void> {
-  const { cleanup } = people.services;
+export async function erase(groups: Groups, person: Person): Promise<void> {
+  const { cleanup } = person.partition.services;
   const deleteWhenCopied = async (): Promise<PersonKey | undefined> => {
     for (;;) {
-      await finishCopies(people);
+      // A copy that a group made or repeated after the erasure would bring the person back.
+      await groups.finishCopies();
       const result = await person.copying.run(() =>
         // A change that this group has accepted meanwhile must still reach its members.
         person.writing.run(async () => (person.tail.copies.length > 0 ? "again" : deleteKey(person))),
@@ -76,23 +75,6 @@ export async function erase(people: People, person: Person): Promise<void> {
   await (erased === undefined ? cleanup.finishAll() : cleanup.finish(erased.id));
 }
 
-/** A copy that a group made or repeated after the erasure would bring the person back. */
-async function finishCopies(people: People): Promise<void> {
-  const partitions = await people.allRunning();
-  const retaining = partitions.flatMap((partition) => [...partition.retaining]);
-  const groups = retaining.filter(({ recovered, tail }) => recovered !== undefined || tail.copies.length > 0);
-  await mapInParallel(groups, ({ pseudonym }) =>
-    people
-      .use(pseudonym, (group) => copyToMembers(people, group))
-      .catch((error: unknown) => {
-        // One damaged history must not keep everybody else from being erased.
-        if (!isDamaged(error)) throw error;
-      }),
-  );
-  await Promise.allSettled(partitions.map(({ writer }) => writer.durable));
-  for (const partition of partitions) partition.checkRunning();
-}
-
 async function deleteKey(person: Person): Promise<PersonKey | undefined> {
   const { pseudonym, partition } = person;
   const { keys, files, cleanup } = partition.services;
@@ -100,7 +82,7 @@ async function deleteKey(person: Person): Promise<PersonKey | undefined> {
   const key = person.key ?? (await keys.find(pseudonym));
   if (key === undefined) return undefined;
   await partition.changeFiles(() =>
-    keys.delete(pseudonym, cleanup.erasure(key.id)).catch((error: unknown) => {
+    keys.delete(partition.claim, pseudonym, cleanup.erasure(key.id)).catch((error: unknown) => {
       partition.fail(error);
       throw error;
     }),

@@ -310,6 +310,14 @@ export const BackupReport = Type.Object({
 });
 export type BackupReport = Static<typeof BackupReport>;
 
+export const HubInfo = Type.Object({
+  id: text("Changes each time that the hub registers."),
+  url: optional(text("Where other hubs reach it.")),
+  version: Type.String(),
+  state: Type.Enum(["starting", "active", "leaving"]),
+  partitions: count("The number of partitions that it owns."),
+});
+
 export const Status = Type.Object({
   partitions: count("The number of journal partitions."),
   failedPartitions: count("Partitions whose last write failed, and that have not recovered yet."),
@@ -320,6 +328,11 @@ export const Status = Type.Object({
   followers: count("Open subscriptions."),
   flushFailing: Type.Boolean({ description: "Whether the last flush failed." }),
   damagedFiles: Type.Array(Type.String(), { description: "Parquet files in which a read has found damage." }),
+  hubs: Type.Array(HubInfo, { description: "The hubs that share the history. Without `--endpoints`, there are none." }),
+  ownedPartitions: count("Partitions that have an owner."),
+  unownedPartitions: count("Partitions that wait for an owner."),
+  unreachableHubs: count("Other hubs to which the last attempt to connect has failed."),
+  registered: Type.Boolean({ description: "False while the hub has no lease in its cluster." }),
 });
 export type Status = Static<typeof Status>;
 

@@ -1,10 +1,12 @@
 import type { Folder } from "../../node/backup/place.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import type { Logger } from "../../node/observability/log.ts";
+import type { Hubs } from "../cluster/hubs.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { Attachments } from "./attachments.ts";
 import type { Broadcast } from "./broadcast.ts";
 import type { Cleanup } from "./cleanup.ts";
+import type { Feed } from "./feed.ts";
 import type { Keys } from "./keys.ts";
 import type { Settings } from "./options.ts";
 import type { ParquetFiles } from "./parquet/files.ts";
@@ -16,7 +18,14 @@ export interface Services {
   readonly store: KeyValueStore;
   /** Every key of the history in the store starts with this. */
   readonly prefix: string;
+  readonly hubs: Hubs;
   readonly journal: Journal;
+  /** The keys of the positions in the journal start with this. */
+  readonly journalPrefix: string;
+  /** The journal is outside this process, so an append of a former owner may still arrive. */
+  readonly isFenced: boolean;
+  /** The open feeds, by the number of their partition. */
+  readonly feeds: Map<number, Feed>;
   readonly folder: Folder;
   /** The variables for reaching buckets. */
   readonly env: Readonly<Record<string, string | undefined>>;

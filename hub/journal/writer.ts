@@ -7,6 +7,16 @@ const ENTRY_BYTES = 1400 * 1024;
 /** Records that belong together are written atomically up to this size. */
 const ATOMIC_BYTES = 1200 * 1024;
 
+/** A new owner appends this entry without records. The next append of any former owner then has the wrong number. */
+export const FENCE: Uint8Array = Uint8Array.of(FORMAT);
+
+export interface WriterListener {
+  /** Is called for each entry, before the writes that wait for it continue. */
+  appended(at: number, entry: Uint8Array): void;
+  /** Is called once, when an append fails. The writer must not be used afterwards. */
+  failed(error: Error): void;
+}
+
 /** A point in a partition. */
 export interface Mark {
   readonly at: number;
@@ -32,17 +42,16 @@ interface Batch extends Receipt {
 export class JournalWriter {
   readonly #journal: Journal;
   readonly #partition: string;
-  readonly #onFailure: (error: Error) => void;
+  readonly #listener: WriterListener;
   readonly #queue: Batch[] = [];
   #open: Batch | undefined;
   #at: number;
   #offset: number;
 
-  /** @param onFailure - called once, when an append fails. The writer must not be used afterwards. */
-  constructor(journal: Journal, partition: string, end: Mark, onFailure: (error: Error) => void) {
+  constructor(journal: Journal, partition: string, end: Mark, listener: WriterListener) {
     this.#journal = journal;
     this.#partition = partition;
-    this.#onFailure = onFailure;
+    this.#listener = listener;
     this.#at = end.at;
     this.#offset = end.offset;
   }
@@ -83,7 +92,7 @@ export class JournalWriter {
     const durable = new Promise<void>((resolve, reject) => {
       settle = (error) => (error === undefined ? resolve() : reject(error));
     });
-    // Not every record has a caller that waits for it. `onFailure` reports the error.
+    // Not every record has a caller that waits for it. The listener gets the error.
     durable.catch(() => undefined);
     const batch = { at: this.#at, offset: this.#offset, durable, parts: [Uint8Array.of(FORMAT)], settle };
     this.#at += 1;
@@ -94,15 +103,17 @@ export class JournalWriter {
   async #drain(): Promise<void> {
     for (let batch = this.#queue[0]; batch !== undefined; batch = this.#queue[0]) {
       if (batch === this.#open) this.#open = undefined;
+      const entry = Buffer.concat(batch.parts.splice(0));
       try {
-        await this.#journal.append(this.#partition, Buffer.concat(batch.parts.splice(0)), batch.at);
+        await this.#journal.append(this.#partition, entry, batch.at);
       } catch (cause) {
         const error = cause instanceof Error ? cause : new Error(String(cause));
         for (const each of this.#queue) each.settle(error);
-        this.#onFailure(error);
+        this.#listener.failed(error);
         return;
       }
       this.#queue.shift();
+      this.#listener.appended(batch.at, entry);
       batch.settle();
     }
   }

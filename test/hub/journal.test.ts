@@ -77,6 +77,7 @@ const IMPLEMENTATIONS = [
   { name: "Kafka", isAvailable: HAS_KAFKA, restarts: IS_DEEP, create: inKafka },
 ];
 
+const failing = (failed: (error: Error) => void) => ({ appended: () => undefined, failed });
 const bytes = (text: string) => Buffer.from(text);
 const numbers = (count: number) => Array.from({ length: count }, (_, at) => at);
 
@@ -191,7 +192,12 @@ describe.each(IMPLEMENTATIONS)("$name", ({ create, isAvailable, restarts }) => {
 
   test("a writer keeps records in order, and splits them into entries that the journal accepts", async () => {
     const journal = await (await create()).connect();
-    const writer = new JournalWriter(journal, P0, { at: 0, offset: 0 }, (error) => expect.fail(error.message));
+    const writer = new JournalWriter(
+      journal,
+      P0,
+      { at: 0, offset: 0 },
+      failing((error) => expect.fail(error.message)),
+    );
     const records = numbers(12).map((each) => Buffer.alloc(300_000, each));
     const receipts = records.map((record) => writer.add(record));
     await writer.durable;
@@ -205,14 +211,24 @@ describe.each(IMPLEMENTATIONS)("$name", ({ create, isAvailable, restarts }) => {
     const subject = await create();
     const failures: Error[] = [];
     const writer = async () =>
-      new JournalWriter(await subject.connect(), P0, { at: 0, offset: 0 }, (error) => failures.push(error));
+      new JournalWriter(
+        await subject.connect(),
+        P0,
+        { at: 0, offset: 0 },
+        failing((error) => failures.push(error)),
+      );
     const [slow, fast] = [await writer(), await writer()];
     await fast.add(bytes("fast")).durable;
     await fast.add(bytes("next")).durable;
     await expect(slow.add(bytes("slow")).durable).rejects.toMatchObject({ code: "CONCORD_CONDITION_FAILED" });
     const journal = await subject.connect();
     const end = { at: await journal.end(P0), offset: 0 };
-    await new JournalWriter(journal, P0, end, (error) => failures.push(error)).add(bytes("last")).durable;
+    await new JournalWriter(
+      journal,
+      P0,
+      end,
+      failing((error) => failures.push(error)),
+    ).add(bytes("last")).durable;
     const stored = (await take(journal, P0, 0, 3)).flatMap(({ entry }) => [...recordsOf(entry)]);
     expect(stored.map(String)).toEqual(["fast", "next", "last"]);
     expect(failures).toHaveLength(1);

@@ -13,7 +13,7 @@ const MODEL = ["model.test.ts", "agrees with the model"] as const;
 export const MUTANTS: readonly Mutant[] = [
   {
     name: "a response before the append",
-    file: "hub/history/engine.ts",
+    file: "hub/history/runner.ts",
     find: "!this.#people.services.settings.sync)",
     replace: "true)",
     foundBy: rule("acknowledged only after the journal has it"),
@@ -132,7 +132,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a read returns changes that are not durable",
-    file: "hub/history/engine.ts",
+    file: "hub/history/runner.ts",
     find: "await read(person);\n      await person.settled();",
     replace: "await read(person);",
     foundBy: rule("see only what is durable"),
@@ -210,7 +210,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "an erasure does not wait for the copies of groups",
     file: "hub/history/removal.ts",
-    find: "await finishCopies(people);",
+    find: "await groups.finishCopies();",
     replace: "",
     foundBy: rule("when a group repeats its copies"),
   },
@@ -288,14 +288,14 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a 200 before the hook is durable",
     file: "hub/delivery/inbox.ts",
-    find: "await this.#apply(account, events, true);",
-    replace: "void this.#apply(account, events, true);",
+    find: "await this.#apply(account, events, this.#context",
+    replace: "void this.#apply(account, events, this.#context",
     foundBy: delivery("receiving", "only when the message is durable"),
   },
   {
     name: "a 200 before an early echo is durable",
     file: "hub/delivery/inbox.ts",
-    find: "await backlog.checkpoint();",
+    find: "if (early.length > 0) await backlogs.of(pseudonym).checkpoint();",
     replace: "",
     foundBy: delivery("receiving", "confirmed during a send survives a crash"),
   },
@@ -309,8 +309,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "the feed's positions are saved before the tasks",
     file: "hub/delivery/backlog.ts",
-    find: "await this.#save();\n      await this.#feed.save(positions);",
-    replace: "await this.#feed.save(positions);\n      await this.#save();",
+    find: "await this.#save();\n      await this.feed.save(position);",
+    replace: "await this.feed.save(position);\n      await this.#save();",
     foundBy: delivery("recovery", "a checkpoint that is cut short"),
   },
   {
@@ -322,9 +322,9 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a restart ignores the saved tasks",
-    file: "hub/delivery/delivery.ts",
-    find: "queues.get(task.queue).add(task);",
-    replace: "queues.get(task.queue);",
+    file: "hub/delivery/backlogs.ts",
+    find: "hooks.loaded(task);",
+    replace: "void task;",
     foundBy: delivery("recovery", "a backlog survives a flush"),
   },
   {
@@ -337,7 +337,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a stop releases changes that the feed has not read",
     file: "hub/history/feed.ts",
-    find: "saved === partitions[number]?.writer.durableEnd.at",
+    find: "this.#saved === this.#end",
     replace: "true",
     foundBy: delivery("recovery", "a request that races with a stop"),
   },

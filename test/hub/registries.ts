@@ -2,6 +2,8 @@ import { createSecretKey, hash } from "node:crypto";
 import { Type } from "typebox";
 import { onTestFinished } from "vitest";
 import type { Connector } from "../../hub/connectors/connector.ts";
+import { Hubs } from "../../hub/cluster/hubs.ts";
+import { soleOwnership } from "../../hub/cluster/ownership.ts";
 import { BUILT_IN } from "../../hub/connectors/index.ts";
 import { sandbox } from "../../hub/connectors/sandbox.ts";
 import { Accounts, type AccountsOptions } from "../../hub/delivery/accounts.ts";
@@ -36,7 +38,7 @@ export function registriesIn(store: KeyValueStore) {
   const http = new HttpClient({ isOnLoopback: true });
   onTestFinished(() => http.close());
   const secrets = { secret: (purpose: string) => createSecretKey(hash("sha256", purpose, "buffer")) };
-  const common = { store, prefix: `hub${++hubs}/`, secrets, http };
+  const common = { hubs: new Hubs(soleOwnership(1)), store, prefix: `hub${++hubs}/`, secrets, http };
   const changes: string[] = [];
   const hooks = {
     changed: (name: string) => void changes.push(name),
@@ -54,7 +56,7 @@ export function registriesIn(store: KeyValueStore) {
       const connectors = [...BUILT_IN, ...own];
       const options = { ...common, connectors, logger: SILENT_LOGGER, ...more, hooks: { ...hooks, ...more.hooks } };
       const accounts = await Accounts.open(options);
-      onTestFinished(() => accounts.close());
+      onTestFinished(() => accounts.upkeep.close());
       return accounts;
     },
   };

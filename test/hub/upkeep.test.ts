@@ -57,6 +57,8 @@ async function inFakeTime(methods: Partial<Connector>, publicUrl?: string) {
   const accounts = await registriesIn(own).accounts([pager(methods)], { publicUrl });
   await accounts.put("bot", PAGER);
   await own.close();
+  // The first poll looks for a saved cursor.
+  vi.spyOn(own, "read").mockResolvedValue(undefined);
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date", "performance"], now: 0 });
   const steps: DeliveryEvent[] = [];
   const record = (event: unknown) => void steps.push(event as DeliveryEvent);
@@ -75,13 +77,13 @@ describe("polling", () => {
     await first.put("bot", PAGER);
     (await next("/first-token/")).respond({ result: "polled", events: EVENTS, after: "7" });
     await expect.poll(() => first.get("bot"), QUICKLY).toMatchObject({ problem: "The disk is full" });
-    await first.close();
+    await first.upkeep.close();
 
     const second = await hub.accounts(connectors, { hooks: { ingest } });
     second.start();
     (await next("/first-token/")).respond({ result: "polled", events: EVENTS, after: "7" });
     const longPoll = await next("/first-token/7");
-    await second.close();
+    await second.upkeep.close();
     await longPoll.closed;
     expect(ingest).toHaveBeenLastCalledWith(second.require("bot"), expect.objectContaining({ events: EVENTS }));
 
@@ -102,7 +104,7 @@ describe("polling", () => {
     await accounts.put("bot", { ...PAGER, id: "2" });
     const last = await next("/first-token/");
     await accounts.remove("bot");
-    await Promise.all([last.closed, accounts.close()]);
+    await Promise.all([last.closed, accounts.upkeep.close()]);
     expect((await hub.rows()).filter(({ key }) => key.includes("bot"))).toEqual([]);
   });
 
@@ -152,7 +154,7 @@ describe("checks", () => {
     accounts.start();
     await vi.advanceTimersByTimeAsync(1);
     expect(await accounts.get("bot")).toMatchObject({ problem: "A bug with ***" });
-    accounts.note("bot", "The channel has restricted the account");
+    accounts.upkeep.note("bot", "The channel has restricted the account");
     await vi.advanceTimersByTimeAsync(DAY_MS - 1000);
     expect(check).toHaveBeenCalledTimes(2);
     expect(await accounts.get("bot")).toMatchObject({
@@ -173,7 +175,7 @@ describe("checks", () => {
     (await next("/first-token/")).respond(RENEWED);
     await expect.poll(() => first.require("bot"), QUICKLY).toMatchObject(token("renewed-token"));
     expect(first.require("bot").redact("first-token renewed-token")).toBe("*** ***");
-    await first.close();
+    await first.upkeep.close();
 
     const second = await hub.accounts(connectors);
     await second.applyConfig({ bot: { ...PAGER, perSecond: 1 } });

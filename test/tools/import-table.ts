@@ -309,6 +309,12 @@ export const ROOMS: readonly Room[] = [
     packages: [ANY],
   })),
   {
+    folder: "hub/cluster/",
+    what: "Which hub owns each partition, and the connections over which hubs pass work to the owner.",
+    imports: [...HUB_BASE, "node/package.ts"],
+    packages: ["node:"],
+  },
+  {
     folder: "hub/journal/",
     what: "`Journal`: numbered entries in partitions, which hold every change until it is in a file.",
     imports: HUB_BASE,
@@ -319,7 +325,7 @@ export const ROOMS: readonly Room[] = [
     what:
       "The export `concord-kv/history`: people, keys, following and attachments. `parquet/` has the files, `sql/` the " +
       "queries, and `transfer/` export and import.",
-    imports: ["hub/journal/", ...HUB_BASE, "node/backup/", "node/api/http/schema-check.ts"],
+    imports: ["hub/cluster/", "hub/journal/", ...HUB_BASE, "node/backup/", "node/api/http/schema-check.ts"],
     packages: [ANY],
   },
   {
@@ -331,7 +337,14 @@ export const ROOMS: readonly Room[] = [
   {
     folder: "hub/delivery/",
     what: "Accounts, endpoints and their queues: sending, receiving, webhooks and the HTTP client.",
-    imports: ["hub/connectors/", "hub/history/", ...HUB_BASE, "node/api/http/schema-check.ts", "node/package.ts"],
+    imports: [
+      "hub/cluster/",
+      "hub/connectors/",
+      "hub/history/",
+      ...HUB_BASE,
+      "node/api/http/schema-check.ts",
+      "node/package.ts",
+    ],
     packages: [ANY],
   },
   {
@@ -340,6 +353,7 @@ export const ROOMS: readonly Room[] = [
       "REST, Server-Sent Events, WebSocket and gRPC. `access/` has tokens, permissions, rate limits and the audit log, and " +
       "`observability/` the request log, metrics and traces.",
     imports: [
+      "hub/cluster/",
       "hub/console/about.ts",
       "hub/delivery/",
       "hub/history/",

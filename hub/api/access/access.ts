@@ -2,6 +2,7 @@ import type { KeyObject } from "node:crypto";
 import { ConcordError } from "../../../node/contract/errors.ts";
 import type { Logger } from "../../../node/observability/log.ts";
 import { isAuthRefusal } from "../../../node/service/access/denials.ts";
+import type { Hubs } from "../../cluster/hubs.ts";
 import type { Message } from "../../history/schema.ts";
 import { type Action, Audit } from "./audit.ts";
 import { accountKey, ADMIN_KEY, type Caller, type Permission, personKey, type Verb, VERBS } from "./caller.ts";
@@ -19,6 +20,8 @@ export interface AccessOptions {
   readonly secrets: { secret(purpose: string): KeyObject };
   readonly auditDir: string;
   readonly personIssuer?: PersonIssuer | undefined;
+  /** The hubs that share the rate limits. */
+  readonly hubs?: Hubs | undefined;
   /** Requests a minute. 0 or undefined means no limit. */
   readonly personRate?: number | undefined;
   readonly userRate?: number | undefined;
@@ -61,9 +64,9 @@ export class Access {
     this.#users = new Users(options.store, options.prefix);
     this.#personTokens = new PersonTokens(secrets.secret("person-tokens"), options.personIssuer, logger);
     this.#rates = {
-      person: new Rate("--person-rate", options.personRate),
-      user: new Rate("--user-rate", options.userRate),
-      total: new Rate("--total-rate", options.totalRate),
+      person: new Rate("--person-rate", options.personRate, options.hubs),
+      user: new Rate("--user-rate", options.userRate, options.hubs),
+      total: new Rate("--total-rate", options.totalRate, options.hubs),
     };
   }
 

@@ -1,26 +1,43 @@
 import { RateLimiterMemory, RateLimiterRes } from "rate-limiter-flexible";
 import { ConcordError } from "../../../node/contract/errors.ts";
+import type { Hubs } from "../../cluster/hubs.ts";
+import { within } from "../../cluster/within.ts";
 
-/** One limit of requests a minute, counted separately for each key. */
+/** A hub that fails must not delay the requests that it only counts. After this time, they are counted here. */
+const OWNER_MS = 500;
+
+/** One limit of requests a minute, for all hubs together. Each key is counted at one of them. */
 export class Rate {
   readonly #flag: string;
   readonly #limiter: RateLimiterMemory | undefined;
+  readonly #countAtOwner: ((key: string) => Promise<number | undefined>) | undefined;
 
   /** @param perMinute - 0 or undefined for no limit */
-  constructor(flag: string, perMinute: number | undefined) {
+  constructor(flag: string, perMinute: number | undefined, hubs: Hubs | undefined) {
     this.#flag = flag;
     this.#limiter = perMinute ? new RateLimiterMemory({ points: perMinute, duration: 60 }) : undefined;
+    if (hubs?.isShared !== true) return;
+    const consume = hubs.atOwner(`count ${flag}`, (key: string) => this.#consume(key), { waitMs: 0 });
+    this.#countAtOwner = (key) => within(OWNER_MS, consume(hubs.partitionOfName(key), key)).catch(() => undefined);
   }
 
   /** @throws ConcordError `CONCORD_TOO_MANY_REQUESTS` with `details.retryAfterSeconds` */
   async count(key: string): Promise<void> {
+    if (this.#limiter === undefined) return;
+    const retryAfterSeconds = (await this.#countAtOwner?.(key)) ?? (await this.#consume(key));
+    if (retryAfterSeconds === 0) return;
+    const message = `The limit of ${this.#limiter.points} requests a minute (${this.#flag}) is reached. Retry in ${retryAfterSeconds} s`;
+    throw new ConcordError("CONCORD_TOO_MANY_REQUESTS", message, { details: { retryAfterSeconds } });
+  }
+
+  /** Returns the seconds until the next request is allowed, or 0 if this one is. */
+  async #consume(key: string): Promise<number> {
     try {
       await this.#limiter?.consume(key);
+      return 0;
     } catch (rejection) {
       if (!(rejection instanceof RateLimiterRes)) throw rejection;
-      const retryAfterSeconds = Math.max(1, Math.ceil(rejection.msBeforeNext / 1000));
-      const message = `The limit of ${this.#limiter?.points} requests a minute (${this.#flag}) is reached. Retry in ${retryAfterSeconds} s`;
-      throw new ConcordError("CONCORD_TOO_MANY_REQUESTS", message, { details: { retryAfterSeconds } });
+      return Math.max(1, Math.ceil(rejection.msBeforeNext / 1000));
     }
   }
 }

@@ -81,7 +81,7 @@ export class DeliveryMetrics {
 
   /** Reads the state of the queues once for all gauges of a scrape. */
   async refresh(): Promise<void> {
-    this.#health = await healthOf(this.#delivery);
+    this.#health = await healthOf(this.#delivery, "this hub");
   }
 
   stepFinished({ step, target, result, reason = "", code = "", durationMs, waitedMs }: DeliveryEvent): void {

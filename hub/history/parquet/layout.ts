@@ -32,25 +32,46 @@ export function storedFile({ first, last }: Range, changed: number): StoredFile 
 export const overlaps = (a: Range, b: Range): boolean => a.first <= b.last && b.first <= a.last;
 const length = ({ first, last }: Range): number => last - first + 1;
 
-/** The files that count, in order and without a gap, and those that an interrupted flush or merge left behind. */
-export function resolveFiles(names: readonly string[]): { files: StoredFile[]; leftovers: StoredFile[] } {
+/**
+ * Returns the files that count, in order and without a gap, and those that an interrupted flush or merge left behind.
+ *
+ * @param unconfirmed - names that do not count while other files have their range. See `Merges`.
+ */
+export function resolveFiles(
+  names: readonly string[],
+  unconfirmed: readonly string[] = [],
+): { files: StoredFile[]; leftovers: StoredFile[] } {
   const all = names.flatMap((name) => {
     const [, first, last, changed, lost] = NAME.exec(name) ?? [];
     const file = { name, first: Number(first), last: Number(last), changed: Number(changed) };
     return first === undefined ? [] : [{ ...file, isLost: lost !== undefined }];
   });
   all.sort((a, b) => b.changed - a.changed || length(b) - length(a) || Number(a.isLost) - Number(b.isLost));
+  const isConfirmed = ({ name }: StoredFile): boolean => !unconfirmed.includes(name);
+  const others = counting(all.filter(isConfirmed));
+  // A backup can have the row of a merge that was confirmed before the files were copied. Its inputs are then gone.
+  const isNeeded = (file: StoredFile): boolean => isConfirmed(file) || !covers([...others], file);
+  const live = all.every(isConfirmed) ? others : counting(all.filter(isNeeded));
+  const files = [...live].sort((a, b) => a.first - b.first);
+  return { files: withMissingFiles(files), leftovers: all.filter((file) => !live.has(file) && !file.isLost) };
+}
+
+/** The files must not overlap each other. */
+function covers(files: readonly Range[], range: Range): boolean {
+  const shared = (file: Range): number => Math.min(range.last, file.last) - Math.max(range.first, file.first) + 1;
+  return files.reduce((sum, file) => sum + Math.max(0, shared(file)), 0) >= length(range);
+}
+
+function counting(newestFirst: readonly StoredFile[]): Set<StoredFile> {
   const live = new Set<StoredFile>();
-  for (const file of all) {
+  for (const file of newestFirst) {
     const newer = [...live].filter((other) => overlaps(file, other));
-    const shared = (other: Range): number => Math.min(file.last, other.last) - Math.max(file.first, other.first) + 1;
-    if (newer.reduce((sum, other) => sum + shared(other), 0) >= length(file)) continue;
+    if (covers(newer, file)) continue;
     // Newer files that cover only a part of this one are an unfinished split. The journal still has their changes.
     for (const piece of newer) live.delete(piece);
     live.add(file);
   }
-  const files = [...live].sort((a, b) => a.first - b.first);
-  return { files: withMissingFiles(files), leftovers: all.filter((file) => !live.has(file) && !file.isLost) };
+  return live;
 }
 
 /** A gap means that a file was removed. Listing it anyway makes reads fail, where they would look complete. */

@@ -1,0 +1,274 @@
+import type { LiveMap } from "../../node/client/store/live-map.ts";
+import { op, when } from "../../node/client/store/operations.ts";
+import type { KeyValueStore } from "../../node/client/store/store.ts";
+import type { Logger } from "../../node/observability/log.ts";
+import { VERSION } from "../../node/package.ts";
+import { assign } from "./assignment.ts";
+import type { Claim, HubInfo, Keeper, Ownership } from "./ownership.ts";
+import { clusterPrefix, type HubRow, HUBS, Registration } from "./registration.ts";
+
+const TICK_MS = 250;
+/** Running calls to channels get 10 seconds, and the rest of a stop must fit into Kubernetes' 30. */
+const LEAVE_MS = 13_000;
+const OWNERS = "owners/";
+
+/** The row `<prefix>cluster/owners/<partition>`, on the owner's lease. */
+interface Lock {
+  readonly hub: string;
+  /** Differs for each claim of a hub, so that a late write of an earlier claim fails. */
+  readonly serial: number;
+}
+
+interface OwnClaim extends Claim {
+  readonly lock: Lock;
+  /** The revision at which the lock was written. */
+  readonly revision: number;
+  isReleased: boolean;
+}
+
+export interface MembershipOptions {
+  readonly store: KeyValueStore;
+  readonly prefix: string;
+  readonly partitions: number;
+  /** See `HubRow.reads`. */
+  readonly reads: number;
+  readonly logger: Logger | undefined;
+}
+
+/** Registers this hub in the store, and keeps locking and handing over partitions until it has its share. */
+export class Membership implements Ownership {
+  readonly partitions: number;
+  readonly claims = new Map<number, OwnClaim>();
+  readonly #options: MembershipOptions;
+  readonly #keepers: Keeper[] = [];
+  /** The steps that are running. Each partition has at most one, and so have the registration and the view. */
+  readonly #steps = new Map<number | string, Promise<void>>();
+  readonly #timer: NodeJS.Timeout;
+  #view: LiveMap<HubRow | Lock>;
+  #registration: Registration;
+  #row: HubRow;
+  #assignment: { readonly ids: string; readonly owners: readonly (string | undefined)[] } = { ids: "", owners: [] };
+  #changed = Promise.withResolvers<undefined>();
+  #serial = 0;
+  #lastProblem: string | undefined;
+  #isClosed = false;
+
+  private constructor(options: MembershipOptions, view: LiveMap<HubRow | Lock>, own: Registration, row: HubRow) {
+    this.#options = options;
+    this.partitions = options.partitions;
+    this.#view = view;
+    this.#registration = own;
+    this.#row = row;
+    this.#timer = setInterval(() => this.#reconcile(), TICK_MS);
+    void this.#follow(view);
+  }
+
+  /** The hub is then `starting`, and gets no partition before `start`. */
+  static async join(options: MembershipOptions): Promise<Membership> {
+    const row: HubRow = { version: VERSION, reads: options.reads, state: "starting" };
+    using opened = new DisposableStack();
+    const view = opened.use(await openView(options));
+    const registration = await Registration.open(options.store, options.prefix, row);
+    await view.waitFor(registration.revision).catch(() => undefined);
+    opened.move();
+    return new Membership(options, view, registration, row);
+  }
+
+  get registration(): string | undefined {
+    return this.#registration.isValid ? this.#registration.key : undefined;
+  }
+
+  get url(): string | undefined {
+    return this.#row.url;
+  }
+
+  get isActive(): boolean {
+    return this.#row.state === "active" && this.#registration.isValid;
+  }
+
+  async start(url: string): Promise<void> {
+    await this.#announce({ ...this.#row, url, state: "active" }, () => true);
+  }
+
+  async leave(): Promise<void> {
+    const isDone = (): boolean => this.#activeIds().length === 0 || this.claims.size + this.#steps.size === 0;
+    await this.#announce({ ...this.#row, state: "leaving" }, isDone);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    clearInterval(this.#timer);
+    await this.#steps.get("registration");
+    await this.#registration.end();
+    this.#view.close();
+    this.#changed.resolve(undefined);
+  }
+
+  hubs(): HubInfo[] {
+    const locks = Map.groupBy(this.#rowsBelow<Lock>(OWNERS), ([, { hub }]) => hub);
+    return this.#rowsBelow<HubRow>(HUBS).map(([id, { url, version, state }]) => ({
+      ...{ id, ...(url !== undefined && { url }), version, state },
+      partitions: locks.get(id)?.length ?? 0,
+    }));
+  }
+
+  ownerOf(number: number): string | undefined {
+    return this.#hub(this.#lockOf(number)?.hub ?? "")?.url;
+  }
+
+  changed(): Promise<void> {
+    return this.#changed.promise;
+  }
+
+  keep(keeper: Keeper): Disposable {
+    this.#keepers.push(keeper);
+    for (const claim of this.claims.values()) keeper.take(claim);
+    return { [Symbol.dispose]: () => void this.#keepers.splice(this.#keepers.indexOf(keeper), 1) };
+  }
+
+  async #announce(row: HubRow, isDone: () => boolean): Promise<void> {
+    this.#row = row;
+    this.#reconcile();
+    const deadlineMs = performance.now() + LEAVE_MS;
+    const isSeen = (): boolean => this.#hub(this.#registration.id)?.state === row.state;
+    while (this.#registration.isValid && performance.now() < deadlineMs && !(isSeen() && isDone()))
+      await this.changed();
+  }
+
+  async #follow(view: LiveMap<HubRow | Lock>): Promise<void> {
+    try {
+      const updates = view.changes();
+      while ((await updates.next()).done !== true) this.#reconcile();
+    } catch (error) {
+      // `#reconcile` opens a new view.
+      this.#report(error);
+    }
+  }
+
+  /** Compares what is with what should be, and starts the steps in between. A step that fails is tried again. */
+  #reconcile(): void {
+    if (this.#isClosed) return;
+    const registration = this.#registration;
+    const { id, isValid } = registration;
+    const isSaved = this.#view.revision < registration.revision || this.#hub(id)?.state === this.#row.state;
+    if (this.#view.status === "failed") this.#step("view", () => this.#reopenView());
+    if (!isValid) this.#step("registration", () => this.#registerAgain());
+    else if (!isSaved) this.#step("registration", () => registration.save(this.#row));
+    const owners = this.#owners();
+    for (let number = 0; number < this.partitions; number += 1) {
+      const [claim, lock, owner = id] = [this.claims.get(number), this.#lockOf(number), owners[number]];
+      if (claim !== undefined) {
+        // An administrator may have deleted the lock.
+        if (
+          this.#view.revision >= claim.revision &&
+          (lock?.hub !== claim.lock.hub || lock.serial !== claim.lock.serial)
+        )
+          claim.isReleased = true;
+        if (!claim.isValid || owner !== id) this.#step(number, () => this.#release(claim));
+      } else if (lock?.hub === id) this.#step(number, () => this.#unlock(number, lock));
+      else if (lock === undefined && owners[number] === id && this.isActive)
+        this.#step(number, () => this.#lock(number));
+    }
+    this.#notify();
+  }
+
+  #notify(): void {
+    this.#changed.resolve(undefined);
+    this.#changed = Promise.withResolvers();
+  }
+
+  #step(name: number | string, work: () => Promise<void>): void {
+    if (this.#steps.has(name)) return;
+    const running = work().catch((error: unknown) => this.#report(error));
+    this.#steps.set(
+      name,
+      running.finally(() => this.#steps.delete(name)),
+    );
+  }
+
+  #report(error: unknown): void {
+    const detail = (error as Error).message;
+    if (detail !== this.#lastProblem && !this.#isClosed)
+      this.#options.logger?.error("The hub cannot coordinate with the other hubs, and keeps trying", { detail });
+    this.#lastProblem = detail;
+  }
+
+  async #reopenView(): Promise<void> {
+    this.#view = await openView(this.#options);
+    if (this.#isClosed) this.#view.close();
+    else void this.#follow(this.#view);
+  }
+
+  async #registerAgain(): Promise<void> {
+    const { store, prefix, logger } = this.#options;
+    await this.#registration.end();
+    this.#registration = await Registration.open(store, prefix, this.#row);
+    this.#lastProblem = undefined;
+    logger?.warn("The hub lost its lease and its partitions, and has registered again", { id: this.#registration.id });
+  }
+
+  async #lock(number: number): Promise<void> {
+    const registration = this.#registration;
+    const key = this.#lockKey(number);
+    const lock: Lock = { hub: registration.id, serial: ++this.#serial };
+    const value = JSON.stringify(lock);
+    const put = op.put(key, value, { lease: registration.lease.id });
+    const { succeeded, revision } = await this.#options.store.txn({ if: [when.missing(key)], then: [put] });
+    if (!succeeded || this.#isClosed) return;
+    const claim = {
+      ...{ number, lock, revision, conditions: [when.value(key, value)], isReleased: false },
+      get isValid(): boolean {
+        return !this.isReleased && registration.isValid;
+      },
+    };
+    this.claims.set(number, claim);
+    for (const keeper of this.#keepers) keeper.take(claim);
+    this.#notify();
+  }
+
+  async #release(claim: OwnClaim): Promise<void> {
+    for (const keeper of this.#keepers.toReversed()) await keeper.release(claim);
+    claim.isReleased = true;
+    this.claims.delete(claim.number);
+    await this.#options.store.txn({ if: claim.conditions, then: [op.delete(this.#lockKey(claim.number))] });
+  }
+
+  /** Removes a lock without a claim, which a transaction with an unknown outcome has left. */
+  async #unlock(number: number, lock: Lock): Promise<void> {
+    const key = this.#lockKey(number);
+    await this.#options.store.txn({ if: [when.value(key, JSON.stringify(lock))], then: [op.delete(key)] });
+  }
+
+  #owners(): readonly (string | undefined)[] {
+    const active = this.#activeIds();
+    const ids = active.join();
+    if (ids !== this.#assignment.ids) this.#assignment = { ids, owners: assign(active, this.partitions) };
+    return this.#assignment.owners;
+  }
+
+  #activeIds(): string[] {
+    return this.#rowsBelow<HubRow>(HUBS).flatMap(([id, { state }]) => (state === "active" ? id : []));
+  }
+
+  #rowsBelow<Row extends HubRow | Lock>(folder: string): [name: string, row: Row][] {
+    return [...this.#view].flatMap(([key, row]) =>
+      key.startsWith(folder) ? [[key.slice(folder.length), row as Row]] : [],
+    );
+  }
+
+  #hub(id: string): HubRow | undefined {
+    return this.#view.get(HUBS + id) as HubRow | undefined;
+  }
+
+  #lockOf(number: number): Lock | undefined {
+    return this.#view.get(OWNERS + String(number)) as Lock | undefined;
+  }
+
+  #lockKey(number: number): string {
+    return clusterPrefix(this.#options.prefix) + OWNERS + String(number);
+  }
+}
+
+function openView({ store, prefix }: MembershipOptions): Promise<LiveMap<HubRow | Lock>> {
+  return store.live(clusterPrefix(prefix), { relativeKeys: true, decode: (row) => row.json() as HubRow | Lock });
+}

@@ -1,0 +1,95 @@
+import type { KeyValueStore } from "../../node/client/store/store.ts";
+import { ConcordError } from "../../node/contract/errors.ts";
+import type { Compare, DeleteOperation, PutOperation } from "../../node/contract/wire/types.ts";
+
+/** A hub's right to one partition, from the moment that it gets the partition until it loses it. */
+export interface Claim {
+  readonly number: number;
+  /** A transaction with these conditions fails once the claim has ended. */
+  readonly conditions: readonly Compare[];
+  /** False from the moment at which another hub may own the partition. */
+  readonly isValid: boolean;
+}
+
+/** A part of a hub that keeps state for each of its partitions. */
+export interface Keeper {
+  take(claim: Claim): void;
+  /** Must not reject. If the claim is still valid, the next owner waits until this resolves. */
+  release(claim: Claim): Promise<void>;
+}
+
+export interface HubInfo {
+  readonly id: string;
+  /** Absent while the hub is starting. */
+  readonly url?: string;
+  readonly version: string;
+  readonly state: "starting" | "active" | "leaving";
+  /** The number of partitions that it owns. */
+  readonly partitions: number;
+}
+
+/** Knows which hub owns each partition. */
+export interface Ownership {
+  readonly partitions: number;
+  /** The partitions of this process. */
+  readonly claims: ReadonlyMap<number, Claim>;
+  /** The key in the store that exists while this process is registered. Undefined without a lease, or when alone. */
+  readonly registration: string | undefined;
+  /** Where the others reach this hub. */
+  readonly url: string | undefined;
+  /** False while this hub is starting or leaving, or has no lease. */
+  readonly isActive: boolean;
+  /** Asks for a share of the partitions. Other hubs must be able to reach the URL. */
+  start(url: string): Promise<void>;
+  /** Hands all partitions over. The last hub keeps them, so that it can flush them. */
+  leave(): Promise<void>;
+  /** Is empty if this process is alone. */
+  hubs(): HubInfo[];
+  /** Returns the URL of the hub that has locked a partition. */
+  ownerOf(number: number): string | undefined;
+  /** Resolves when the owners may have changed, and at least four times a second. */
+  changed(): Promise<void>;
+  /** Calls `take` for the present claims and for later ones. Keepers are released in reverse order. */
+  keep(keeper: Keeper): Disposable;
+}
+
+/** A process that has the history to itself owns every partition for good. */
+export function soleOwnership(partitions: number): Ownership {
+  const claims = Array.from({ length: partitions }, (_, number): Claim => ({ number, conditions: [], isValid: true }));
+  return {
+    partitions,
+    claims: new Map(claims.entries()),
+    registration: undefined,
+    url: undefined,
+    isActive: true,
+    start: () => Promise.resolve(),
+    leave: () => Promise.resolve(),
+    hubs: () => [],
+    ownerOf: () => undefined,
+    changed: () => Promise.resolve(),
+    keep(keeper) {
+      for (const claim of claims) keeper.take(claim);
+      return { [Symbol.dispose]: () => undefined };
+    },
+  };
+}
+
+/** Means that the work can be repeated at the partition's next owner. */
+export const movedError = (): ConcordError =>
+  new ConcordError("CONCORD_UNHEALTHY", "The partition is moving to another hub. Try again", {
+    details: { isMoved: true },
+  });
+
+export const isMoved = (error: unknown): boolean => ConcordError.is(error) && error.details["isMoved"] === true;
+
+/** Changes a partition's rows, unless the claim has ended. Without operations, it only confirms the claim. */
+export async function writeAsOwner(
+  store: KeyValueStore,
+  { conditions }: Claim,
+  operations: readonly (PutOperation | DeleteOperation)[],
+): Promise<void> {
+  if (conditions.length + operations.length === 0) return;
+  // The rows are small or encrypted, so they do not compress.
+  const { succeeded } = await store.txn({ if: conditions, then: operations }, { compress: false });
+  if (!succeeded) throw movedError();
+}

@@ -1,0 +1,112 @@
+import { pause } from "../../node/client/store/timers.ts";
+import type { AtOwner, Hubs } from "../cluster/hubs.ts";
+import { ignore } from "../history/mutex.ts";
+
+/** Timers are late by a few milliseconds. A queue may make up for this much, so that it reaches its pace. */
+export const PACE_SLACK_MS = 20;
+/** A hub reserves the turns of at most this time at once, and may be late with them by as much. */
+const BATCH_MS = 50;
+/** During a pause, hubs ask again this often, because saving the account ends it early. */
+const PAUSED_MS = 1000;
+const RETRY_MS = 250;
+
+interface Reservation {
+  readonly account: string;
+  /** The time that the calls take up at the account's pace. */
+  readonly spanMs: number;
+  /** The channel has asked for no call within this time. */
+  readonly pauseMs?: number;
+}
+
+interface Grant {
+  readonly waitMs: number;
+  readonly isGranted: boolean;
+}
+
+/** Keeps one schedule for each account at one hub, from which all hubs reserve their turns. */
+export class Paces {
+  readonly #hubs: Hubs;
+  readonly #schedules = new Map<string, { nextMs: number; pausedUntilMs: number }>();
+  readonly #reserve: AtOwner<Reservation, Grant>;
+
+  constructor(hubs: Hubs) {
+    this.#hubs = hubs;
+    const grant = (reservation: Reservation): Promise<Grant> => Promise.resolve(this.#grant(reservation));
+    this.#reserve = hubs.atOwner("pace", grant, { isRepeatable: true });
+  }
+
+  /** Returns undefined for a hub that is alone, because the pace of its queue is then enough. */
+  of(account: string): SharedPace | undefined {
+    if (!this.#hubs.isShared) return undefined;
+    const partition = this.#hubs.partitionOfName(account);
+    return new SharedPace((request) => this.#reserve(partition, { account, ...request }));
+  }
+
+  forget(account: string): void {
+    this.#schedules.delete(account);
+  }
+
+  #grant({ account, spanMs, pauseMs = 0 }: Reservation): Grant {
+    const nowMs = performance.now();
+    const schedule = this.#schedules.get(account) ?? { nextMs: 0, pausedUntilMs: 0 };
+    this.#schedules.set(account, schedule);
+    schedule.pausedUntilMs = Math.max(schedule.pausedUntilMs, nowMs + pauseMs);
+    if (schedule.pausedUntilMs > nowMs)
+      return { waitMs: Math.min(PAUSED_MS, schedule.pausedUntilMs - nowMs), isGranted: false };
+    const startMs = Math.max(schedule.nextMs, nowMs - PACE_SLACK_MS);
+    schedule.nextMs = startMs + spanMs;
+    return { waitMs: startMs - nowMs, isGranted: true };
+  }
+}
+
+type Reserve = (request: Omit<Reservation, "account">) => Promise<Grant>;
+
+/** The turns that one queue has reserved. */
+export class SharedPace {
+  readonly #reserve: Reserve;
+  #turns = 0;
+  #expiresMs = 0;
+  #reserving: AbortController | undefined;
+
+  constructor(reserve: Reserve) {
+    this.#reserve = reserve;
+  }
+
+  /** Uses a turn. If there is none, it reserves up to `wanted`, and calls `resume` when it is worth trying again. */
+  take(wanted: number, intervalMs: number, resume: () => void): boolean {
+    if (intervalMs === 0) return true;
+    if (this.#turns > 0 && performance.now() < this.#expiresMs) return this.#turns-- > 0;
+    if (this.#reserving === undefined)
+      void this.#wait(Math.min(wanted, Math.ceil(BATCH_MS / intervalMs)), intervalMs).then(resume);
+    return false;
+  }
+
+  /** Returns a turn for which no call was made. */
+  refund(): void {
+    this.#turns += 1;
+  }
+
+  /** Delays all hubs, because a call was of a slower kind, or because the channel asked for a pause. */
+  delay(spanMs: number, pauseMs = 0): void {
+    if (pauseMs > 0) this.#turns = 0;
+    if (spanMs + pauseMs > 0) this.#reserve({ spanMs, pauseMs }).catch(ignore);
+  }
+
+  /** Gives up a running reservation. */
+  cancel(): void {
+    this.#reserving?.abort();
+  }
+
+  async #wait(turns: number, intervalMs: number): Promise<void> {
+    const { signal } = (this.#reserving = new AbortController());
+    const spanMs = turns * intervalMs;
+    const { waitMs, isGranted } = await this.#reserve({ spanMs }).catch(() => ({ waitMs: RETRY_MS, isGranted: false }));
+    const isDue = waitMs <= 0 || (await pause(Math.min(waitMs, TIMER_MAX_MS), signal));
+    this.#turns = isDue && isGranted ? turns : 0;
+    this.#expiresMs = performance.now() + spanMs - intervalMs + BATCH_MS;
+    this.#reserving = undefined;
+  }
+}
+
+/** Node.js runs a longer timer at once. */
+export const TIMER_MAX_MS = 2 ** 31 - 1;

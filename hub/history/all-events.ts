@@ -1,0 +1,45 @@
+import { ConcordError } from "../../node/contract/errors.ts";
+import { Stream } from "../cluster/stream.ts";
+import { Broadcast } from "./broadcast.ts";
+import { ignore } from "./mutex.ts";
+import type { HistoryEvent } from "./schema.ts";
+import type { Services } from "./services.ts";
+
+export interface AllEvents extends AsyncIterable<HistoryEvent> {
+  /** Resolves when no later change is missed. */
+  readonly started?: Promise<undefined>;
+}
+
+/** Returns a function that follows the changes of all people, at all hubs. */
+export function allEventsOf({ hubs, broadcast }: Services): (signal?: AbortSignal) => AllEvents {
+  if (!hubs.isShared) return (signal) => broadcast.follow(signal);
+  const followEach = hubs.atEach("followAll", (_: undefined) =>
+    Promise.resolve(new Stream(undefined, broadcast.follow()[Symbol.asyncIterator]())),
+  );
+  const activeHubs = (): string =>
+    hubs.ownership
+      .hubs()
+      .flatMap(({ id, state }) => (state === "active" ? id : []))
+      .sort()
+      .join();
+  return (signal) => {
+    const merged = new Broadcast();
+    const events = merged.follow(signal);
+    const opened = followEach(undefined);
+    const pump = async (stream: Promise<Stream<undefined, HistoryEvent>>): Promise<void> => {
+      for await (const event of await stream) merged.publish(event, JSON.stringify(event).length);
+      merged.close();
+    };
+    for (const stream of opened) pump(stream).catch((error: unknown) => merged.fail(error as Error));
+    const watchHubs = async (before = activeHubs()): Promise<void> => {
+      while (merged.hasFollowers && activeHubs() === before) await hubs.ownership.changed();
+      // The stream would miss the events of a new hub, and could reorder those of a partition that moves.
+      merged.fail(new ConcordError("CONCORD_UNHEALTHY", "A hub has joined or left. Connect again"));
+      for (const stream of opened) stream.then(({ items }) => items.return?.()).catch(ignore);
+    };
+    void watchHubs();
+    const started = Promise.all(opened).then(() => undefined);
+    started.catch(ignore);
+    return { ...events, started };
+  };
+}

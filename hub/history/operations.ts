@@ -1,0 +1,99 @@
+import { Stream } from "../cluster/stream.ts";
+import type { AppendOptions, SqlFormat } from "./backend.ts";
+import type { FileTransfers } from "./file-transfers.ts";
+import type { Flusher } from "./flusher.ts";
+import type { Groups } from "./groups.ts";
+import type { MessageInput } from "./messages.ts";
+import { listConversations, listMessages } from "./pages.ts";
+import type { People } from "./people.ts";
+import { findRow, lacksConversation, sourceOf } from "./reads.ts";
+import { deleteMatching, erase } from "./removal.ts";
+import { isLive, messageOf } from "./row.ts";
+import type { Runner } from "./runner.ts";
+import type { MessagePatch, SqlQuery } from "./schema.ts";
+import type { SqlRunner } from "./sql/runner.ts";
+import { exportArchive } from "./transfer/export.ts";
+import { appendMessages, deleteMessage, updateMessage } from "./writes.ts";
+
+export interface OperationParts {
+  readonly people: People;
+  readonly runner: Runner;
+  readonly flusher: Flusher;
+  readonly groups: Groups;
+  readonly sql: SqlRunner;
+  readonly transfers: FileTransfers;
+}
+
+interface Append extends AppendOptions {
+  readonly name: string;
+  readonly messages: readonly MessageInput[];
+}
+
+export type Operations = ReturnType<typeof defineOperations>;
+
+/** Defines the part of each operation that runs at the person's owner. The arguments have been validated. */
+// eslint-disable-next-line @typescript-eslint/explicit-module-boundary-types -- the type would repeat every signature
+export function defineOperations({ people, runner, flusher, groups, sql, transfers }: OperationParts) {
+  const { hubs, attachments } = people.services;
+  const flush = async (number: number): Promise<void> => flusher.flushAll([await people.running(number)]);
+  return {
+    append: runner.defineWrite("append", (person, { name, messages, ...options }: Append) =>
+      appendMessages(person, name, messages, options),
+    ),
+    update: runner.defineWrite("update", (person, { id, patch }: { id: string; patch: MessagePatch }) =>
+      updateMessage(person, id, patch),
+    ),
+    delete: runner.defineWrite("delete", deleteMessage, { isRepeatable: true }),
+    deleteConversation: runner.defineUse("deleteConversation", async (person, conversation: string) => {
+      const skips = lacksConversation(person, conversation);
+      try {
+        await deleteMatching(person, flusher, skips, (row) => row.conversation === conversation && isLive(row));
+      } finally {
+        await runner.finishWrite(person, false);
+      }
+    }),
+    get: runner.defineRead("get", async (person, id: string) => {
+      const row = await findRow(person, id);
+      return row !== undefined && isLive(row) ? messageOf(row) : undefined;
+    }),
+    list: runner.defineRead("list", listMessages),
+    conversations: runner.defineRead("conversations", listConversations),
+    describe: runner.defineRead("describe", ({ key, tail }, _: undefined) =>
+      Promise.resolve(key === undefined ? [] : [{ name: key.name, changed: tail.changed }]),
+    ),
+    sql: runner.defineUse("sql", (person, { query, format }: { query: SqlQuery; format: SqlFormat }, signal) =>
+      sql.query(sourceOf(person), query, format, signal),
+    ),
+    deleteFile: runner.defineUse("deleteFile", (person, id: string) =>
+      person.writing.run(async () => {
+        await attachments.find(person.key, id);
+        await attachments.remove(person.existingKey, id);
+      }),
+    ),
+    export: runner.define(
+      "export",
+      async (pseudonym, _: undefined) => {
+        const chunks = (async function* (): AsyncGenerator<Uint8Array> {
+          const person = await people.acquire(pseudonym);
+          try {
+            yield NO_BYTES;
+            yield* exportArchive(sourceOf(person), transfers.downloadAll(person.key));
+          } finally {
+            person.partition.release(person);
+          }
+        })();
+        // The first step loads the person, so that the export can still move to another hub if that fails.
+        await chunks.next();
+        return new Stream(undefined, chunks);
+      },
+      { isRepeatable: true },
+    ),
+    erase: runner.defineUse("erase", async (person, _: undefined) => {
+      const { cacheKey } = person;
+      await erase(groups, person).finally(() => sql.forget(cacheKey));
+    }),
+    flush: hubs.atOwner("flush", flush, { isRepeatable: true }),
+  };
+}
+
+const NO_BYTES = new Uint8Array();

@@ -1,0 +1,136 @@
+import { expect, test } from "vitest";
+import { MockService } from "../channels/webhook-mock.ts";
+import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
+import { MockEndpoint } from "../delivery/endpoint-mock.ts";
+import { ALWAYS, started, until } from "../delivery/rig.ts";
+import { type ClusterHub, HubCluster, type HubOptions } from "./rig.ts";
+
+/** Two hubs with the account `shop`, and an address that each of them owns. */
+async function twoHubs(settings?: object, options?: HubOptions) {
+  const cluster = await HubCluster.open(options);
+  const [a, b, channel] = [await cluster.join(), await cluster.join(), await started(new MockService())];
+  await a.delivery.accounts.put("shop", { ...channel.account, perSecondInConversation: 1e6, ...settings });
+  const [ann = "", bob = ""] = [a, b].map((hub) => hub.own("p", (address) => `shop:${address}`));
+  return { cluster, a, b, channel, ann, bob };
+}
+
+const send = (hub: ClusterHub, to: string, ...texts: string[]) =>
+  hub.delivery.send(texts.map((text) => ({ account: "shop", to, text })));
+
+test("accounts and endpoints apply at every hub as soon as they are saved", async () => {
+  const { a, b, channel, ann, bob } = await twoHubs();
+  const app = await started(new MockEndpoint());
+  await b.delivery.endpoints.put("app", app.endpoint);
+  await b.delivery.send([ann, bob].map((to) => ({ account: "shop", to, text: "Hello" })));
+  for (const address of [ann, bob]) {
+    await until(() => app.events(`shop:${address}`).map(({ type }) => type)).toEqual([
+      "message.accepted",
+      "message.sent",
+    ]);
+    expect(channel.texts(address)).toEqual(["Hello"]);
+  }
+  await b.delivery.accounts.remove("shop");
+  await expect(send(a, ann, "Hello")).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
+});
+
+test("two hubs that create one endpoint at once agree on its secret", async () => {
+  const { a, b } = await twoHubs();
+  const created = await Promise.all(
+    [a, b].map((hub) => hub.delivery.endpoints.put("app", { url: "http://127.0.0.1:1" })),
+  );
+  const secrets = created.flatMap(({ secret }) => secret ?? []);
+  expect([a, b].map((hub) => [hub.delivery.endpoints.require("app").secret])).toEqual([secrets, secrets]);
+});
+
+test("the same delivery at two hubs makes one message", async () => {
+  const { a, b, channel, ann } = await twoHubs();
+  const hook = channel.hook({ messages: ["one", "two"].map((text) => ({ from: ann, channelId: text, text })) });
+  await Promise.all([a.receive("shop", hook), b.receive("shop", hook)]);
+  expect((await b.engine.list(`shop:${ann}`)).items.map(({ text }) => text)).toEqual(["two", "one"]);
+});
+
+test("a hub that leaves waits for its running call, and the next owner sends the rest once", async () => {
+  const { a, b, channel, ann } = await twoHubs();
+  const release = channel.hold();
+  await send(b, ann, "1", "2", "3");
+  await until(() => channel.texts(ann)).toEqual(["1"]);
+  expect((await b.delivery.accounts.get("shop")).waiting).toBe(3);
+  const left = a.leave();
+  await until(() => a.engine.status().ownedPartitions).toBe(1);
+  await send(b, ann, "4");
+  release();
+  await left;
+  await until(async () => (await b.delivery.accounts.get("shop")).waiting).toBe(0);
+  await until(() => channel.texts(ann)).toEqual(["1", "2", "3", "4"]);
+});
+
+test("waiting messages and events survive the loss of their hub", async () => {
+  const { cluster, a, b, channel, ann } = await twoHubs();
+  const app = await started(new MockEndpoint());
+  await a.delivery.endpoints.put("app", { ...app.endpoint, types: ["message.accepted"] });
+  const repairs = [channel, app].map((mock) => mock.fault("fail", ALWAYS));
+  await send(b, ann, "1", "2");
+  await until(() => cluster.store.count({ prefix: "hub/data/tasks/" })).toBe(4);
+  await b.engine.flush();
+  await a.expire();
+  for (const repair of repairs) repair();
+  await until(() => [channel.texts(ann), app.events(`shop:${ann}`).map(({ data }) => data.text)]).toEqual([
+    ["1", "2"],
+    ["1", "2"],
+  ]);
+});
+
+test("an account's pace holds for all hubs together", async () => {
+  const { a, b, channel } = await twoHubs({ perSecond: 40 });
+  const addresses = [a, b].flatMap((hub) =>
+    Array.from({ length: 16 }, (_, at) => hub.own(`p${at}-`, (to) => `shop:${to}`)),
+  );
+  const startedMs = performance.now();
+  await a.delivery.send(addresses.map((to) => ({ account: "shop", to, text: "Hello" })));
+  await until(() => channel.requests.length).toBe(32);
+  // This is a lower bound, so a slow machine cannot fail it. Two separate paces would take half as long.
+  expect(performance.now() - startedMs).toBeGreaterThan(30 * 25 - 100);
+});
+
+test("a channel's request for a pause holds at every hub, until the account is saved", async () => {
+  const { a, b, channel, ann, bob } = await twoHubs({ perSecond: 1000 });
+  channel.fault({ retryAfterSeconds: 3600 });
+  await send(a, ann, "1");
+  await until(async () => (await b.delivery.accounts.get("shop")).problem).toBeDefined();
+  await b.delivery.accounts.put("other", channel.account);
+  await send(b, bob, "2");
+  // A later message of another account shows that the hub has had time to send.
+  await b.delivery.send([{ account: "other", to: "eve", text: "3" }]);
+  await until(() => channel.texts("eve")).toEqual(["3"]);
+  expect([channel.texts(ann), channel.texts(bob)]).toEqual([[], []]);
+  await b.delivery.accounts.put("shop", channel.account);
+  await until(() => [channel.texts(ann), channel.texts(bob)]).toEqual([["1"], ["2"]]);
+});
+
+test("a rate limit holds for all hubs together", async () => {
+  const { a, b } = await twoHubs({}, { access: { totalRate: 4 } });
+  const statuses = [];
+  for (const hub of [a, b, a, b, a, b]) statuses.push((await hub.call("GET /v1/people")).status);
+  expect(statuses).toEqual([200, 200, 200, 200, 429, 429]);
+});
+
+test("a reply from a number's other form finds its history while another hub is still sending", async () => {
+  const { a, b } = await twoHubs();
+  const whatsapp = await started(new MockWhatsApp());
+  await a.delivery.accounts.put("wa", whatsapp.account);
+  const forms = (at: number) => [`55119876543${at + 10}`, `5511876543${at + 10}`] as const;
+  const at = Array.from({ length: 90 }, (_, each) => each).find((each) => {
+    const [typed, real] = forms(each);
+    return a.owns(`whatsapp:${typed}`) && b.owns(`whatsapp:${real}`);
+  })!;
+  const [typed, real] = forms(at);
+  whatsapp.waIds.set(typed, real);
+  const release = whatsapp.hold();
+  await b.delivery.send([{ account: "wa", to: typed, text: "Hello" }]);
+  await until(() => whatsapp.requests.some(({ path }) => path.endsWith("/messages"))).toBe(true);
+  await b.receive("wa", whatsapp.hook(whatsapp.message(real, "Hi")));
+  release();
+  const texts = async () => (await b.engine.list(`whatsapp:${typed}`)).items.map(({ text }) => text);
+  await until(texts).toEqual(["Hi", "Hello"]);
+  expect((await a.engine.people()).items).toHaveLength(1);
+});

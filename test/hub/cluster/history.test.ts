@@ -1,0 +1,228 @@
+import { randomBytes } from "node:crypto";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { ReadableStream } from "node:stream/web";
+import { setImmediate as nextIteration } from "node:timers/promises";
+import { expect, test } from "vitest";
+import type { Engine } from "../../../hub/history/engine.ts";
+import { openEngine } from "../../../hub/history/open.ts";
+import type { HistoryEvent } from "../../../hub/history/schema.ts";
+import { until } from "../delivery/rig.ts";
+import { HubCluster } from "./rig.ts";
+
+const textsOf = async (engine: Engine, person: string) =>
+  (await engine.list(person, { limit: 1000 })).items.map(({ text }) => text).toReversed();
+
+async function twoHubs() {
+  const cluster = await HubCluster.open();
+  const [a, b] = [await cluster.join(), await cluster.join()];
+  return { cluster, a, b };
+}
+
+/** Collects events in the background. */
+function collected(source: AsyncIterable<HistoryEvent>) {
+  const events: HistoryEvent[] = [];
+  const ended = (async () => {
+    for await (const event of source) events.push(event);
+  })().catch((error: unknown) => error);
+  return { events, ended, texts: () => events.map(({ data }) => (data as { text?: string }).text) };
+}
+
+test("a hub serves every operation for a person whom another hub owns", async () => {
+  const { a, b } = await twoHubs();
+  const [ann, { engine }] = [b.own(), a];
+  const content = randomBytes(300_000);
+  const file = await engine.upload(ann, ReadableStream.from([content]), { name: "photo.bin" });
+  await engine.append(ann, [
+    { id: "1", text: "one", files: [{ id: file.id }] },
+    { id: "2", text: "two" },
+  ]);
+  await expect(engine.append(ann, [{ id: "1", text: "x" }])).rejects.toMatchObject({
+    code: "CONCORD_IDEMPOTENCY_CONFLICT",
+  });
+  await engine.update(ann, "1", { text: "uno" });
+  await engine.delete(ann, "2");
+  await engine.flush();
+  expect([a, b].map((hub) => hub.engine.status().waitingPeople)).toEqual([0, 0]);
+  expect([await engine.get(ann, "1"), await engine.get(ann, "2")]).toMatchObject([{ text: "uno" }, undefined]);
+  expect((await engine.conversations(ann)).items).toMatchObject([{ name: "default", count: 1 }]);
+  expect((await engine.people()).items).toEqual([{ name: ann, changed: 4 }]);
+  expect((await a.call(`POST /v1/people/${ann}/sql`, { sql: "select text from messages" })).json).toMatchObject({
+    rows: [{ text: "uno" }],
+  });
+  expect((await buffer((await engine.download(ann, file.id)).content)).equals(content)).toBe(true);
+  const [far, near] = [await buffer(engine.export(ann)), await buffer(b.engine.export(ann))];
+  expect([far.length, far.length > content.length]).toEqual([near.length, true]);
+  await engine.erase(ann);
+  expect([await textsOf(engine, ann), (await b.engine.people()).items]).toEqual([[], []]);
+  await expect(engine.download(ann, file.id)).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
+});
+
+test("a group's messages and attachments reach members at other hubs", async () => {
+  const { a, b } = await twoHubs();
+  const [group, ann, bob] = [a.own("g"), a.own("a"), b.own("b")];
+  const { id } = await b.engine.upload(group, ReadableStream.from([Buffer.from("hello")]), { name: "a.txt" });
+  await b.engine.append(group, [{ id: "m", text: "one", files: [{ id }], copyTo: [ann, bob] }]);
+  await b.engine.update(group, "m", { text: "two" });
+  expect([await textsOf(a.engine, bob), await textsOf(b.engine, ann)]).toEqual([["two"], ["two"]]);
+  expect(String(await buffer((await a.engine.download(bob, id)).content))).toBe("hello");
+});
+
+test("writes and followers continue without an error or a gap while hubs join and leave", async () => {
+  const cluster = await HubCluster.open();
+  const front = await cluster.join();
+  const people = Array.from({ length: 12 }, (_, number) => `p${number}`);
+  const followings = people.map((person) => front.engine.follow(person));
+  await Promise.all(followings.map(({ started }) => started));
+  const followers = followings.map(collected);
+  const stop = new AbortController();
+  const written = people.map(async (person) => {
+    const texts: string[] = [];
+    while (!stop.signal.aborted) {
+      texts.push(String(texts.length));
+      await front.engine.append(person, [{ text: texts.at(-1)! }]);
+      // A store in memory never yields to the network.
+      await nextIteration();
+    }
+    return texts;
+  });
+  const [second, third] = [await cluster.join(), await cluster.join()];
+  await second.leave();
+  await third.leave();
+  stop.abort();
+  for (const [at, texts] of (await Promise.all(written)).entries()) {
+    expect((await front.engine.list(people[at]!)).changed).toBe(texts.length);
+    await until(() => followers[at]!.texts()).toEqual(texts);
+  }
+});
+
+test("a follower at another hub gets more than one window, and frees the person when it ends", async () => {
+  const { a, b } = await twoHubs();
+  const ann = b.own();
+  await b.engine.append(
+    ann,
+    Array.from({ length: 40 }, () => ({ text: "x".repeat(10_000) })),
+  );
+  const followers = () =>
+    b.engine.runner.use(b.engine.pseudonymOf(ann), (person) => Promise.resolve(person.followers.size));
+  for await (const { data } of a.engine.follow(ann, { after: 0 })) {
+    expect([await followers(), a.engine.status().followers]).toEqual([1, 1]);
+    if (data.changed === 40) break;
+  }
+  await until(followers).toBe(0);
+  expect(a.engine.status().followers).toBe(0);
+});
+
+test("the events of all people come from all hubs, and end when a hub joins", async () => {
+  const { cluster, a, b } = await twoHubs();
+  const all = a.engine.followAll();
+  await all.started;
+  const { texts, ended } = collected(all);
+  await a.engine.append(a.own(), [{ text: "near" }]);
+  await a.engine.append(b.own(), [{ text: "far" }]);
+  await until(texts).toEqual(["near", "far"]);
+  await cluster.join();
+  expect(await ended).toMatchObject({ code: "CONCORD_UNHEALTHY" });
+});
+
+test("a former owner's append fails, even if the new owner has only read", async () => {
+  const { a, b } = await twoHubs();
+  const ann = a.own();
+  await a.engine.append(ann, [{ text: "one" }]);
+  const { reached, release } = a.hold(/journal.append/);
+  const late = a.engine.append(ann, [{ text: "late" }]).catch((error: unknown) => error);
+  await reached;
+  await a.expire();
+  expect(await textsOf(b.engine, ann)).toEqual(["one"]);
+  release();
+  expect(await late).toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
+  await b.engine.append(ann, [{ text: "two" }]);
+  expect(await textsOf(b.engine, ann)).toEqual(["one", "two"]);
+});
+
+test("a former owner's merged file does not hide the changes of the new owner", async () => {
+  const { cluster, a, b } = await twoHubs();
+  const ann = a.own();
+  const { reached, release } = a.hold(/folder.write .*\/1-17-17/);
+  for (let number = 1; number <= 16; number++) {
+    await a.engine.append(ann, [{ id: `m${number}`, text: "old" }]);
+    await a.engine.flush();
+  }
+  await a.engine.append(ann, [{ text: "old" }]);
+  const merging = a.engine.flush().catch(() => undefined);
+  await reached;
+  await a.expire();
+  // The new owner's own merge would cover the late file, so it must not finish.
+  const own = b.hold(/folder.write .*\/1-17-1[89]/);
+  await b.engine.update(ann, "m3", { text: "new" });
+  void b.engine.flush().catch(() => undefined);
+  await own.reached;
+  release();
+  await merging;
+  const names = readdirSync(join(cluster.directory, "history/messages"), { recursive: true }).join();
+  expect([names.includes("1-17-17.parquet"), names.includes("3-3-18.parquet")]).toEqual([true, true]);
+  // Without the journal, the next owner depends on the files alone.
+  const { partition } = await b.engine.runner.use(b.engine.pseudonymOf(ann), (person) => Promise.resolve(person));
+  await cluster.store.put(
+    `hub/data/positions/history-${partition.claim.number}`,
+    String(partition.writer.durableEnd.at),
+  );
+  const c = await cluster.join();
+  await b.expire();
+  expect(await c.engine.get(ann, "m3")).toMatchObject({ text: "new" });
+  own.release();
+});
+
+test("a hub whose lease has ended registers again, and one whose rows were deleted writes them again", async () => {
+  const { cluster, a, b } = await twoHubs();
+  const ann = a.own();
+  await a.engine.append(ann, [{ text: "one" }]);
+  const { ownership } = a.engine.hubs;
+  const before = ownership.registration!;
+  await cluster.store.leaseOf((await cluster.store.read(before))!.lease!, 8).revoke();
+  await until(() => ownership.registration ?? before).not.toBe(before);
+  await cluster.balanced();
+  await cluster.store.delete({ prefix: "hub/data/cluster/" });
+  await until(() => cluster.store.count({ prefix: "hub/data/cluster/" })).toBe(2 + 4);
+  await cluster.balanced();
+  await b.engine.append(ann, [{ text: "two" }]);
+  await b.engine.flush();
+  expect(await textsOf(a.engine, ann)).toEqual(["one", "two"]);
+});
+
+test("a hub that starts leaves another hub's running upload alone", async () => {
+  const cluster = await HubCluster.open();
+  const a = await cluster.join();
+  const { reached, release } = a.hold(/folder.write .*\.info/);
+  const uploading = a.engine.upload("ann", ReadableStream.from([Buffer.from("hello")]), { name: "a.txt" });
+  await reached;
+  // Erasing an unknown person finishes all cleanups that are due.
+  const b = await cluster.join();
+  await b.engine.erase(b.own());
+  release();
+  expect(String(await buffer((await b.engine.download("ann", (await uploading).id)).content))).toBe("hello");
+});
+
+test("the status adds up all hubs, and the last hub to stop leaves an empty journal", async () => {
+  const { cluster, a, b } = await twoHubs();
+  for (const person of [a.own(), b.own()]) await a.engine.append(person, [{ text: "one" }]);
+  const active = { state: "active", partitions: 2 };
+  expect((await b.call("GET /v1/status")).json).toMatchObject({
+    ...{ partitions: 4, ownedPartitions: 4, unownedPartitions: 0, waitingMessages: 2, registered: true },
+    hubs: [
+      { ...active, url: a.url },
+      { ...active, url: b.url },
+    ],
+  });
+  expect((await b.call("GET /metrics")).text).toContain("\nconcord_hub_owned_partitions 2\n");
+  await a.engine.hubs.ownership.leave();
+  expect([(await a.call("GET /readyz")).status, (await a.call("GET /livez")).status]).toEqual([503, 200]);
+  await a.close();
+  await cluster.balanced();
+  const ann = b.own();
+  await b.leave();
+  const library = await openEngine({ dataDir: cluster.directory, store: cluster.store, partitions: 7 });
+  expect(await textsOf(library, ann)).toEqual(["one"]);
+  await library.close();
+});
