@@ -51,7 +51,8 @@ let proxy: FaultProxy;
 beforeAll(async () => {
   if (!HAS_KAFKA) return;
   proxy = await FaultProxy.open(() => kafka.brokers[0]!.port);
-  kafka = await KafkaCluster.start({ advertisedPorts: [Number(new URL(proxy.url).port)] });
+  const proxyPort = Number(new URL(proxy.url).port);
+  kafka = await KafkaCluster.start({ advertise: (port, _, listener) => (listener === "client" ? proxyPort : port) });
 });
 afterAll(() => HAS_KAFKA && Promise.all([kafka.close(), proxy.close()]));
 

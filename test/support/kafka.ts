@@ -33,7 +33,7 @@ export interface KafkaClusterOptions {
   /** The time after which a silent broker loses its partitions. Kafka's default is 9,000. */
   readonly sessionTimeoutMs?: number;
   /** Returns the port that a broker announces instead of each of its own, for a proxy in front of it. */
-  readonly advertise?: (port: number, id: number) => Promise<number>;
+  readonly advertise?: (port: number, id: number, listener: keyof Ports) => Promise<number> | number;
   /** Adds the listeners of `broker.secure`, and turns on ACLs. */
   readonly secure?: boolean;
   /** Broker settings that override all others. */
@@ -190,7 +190,9 @@ export class KafkaCluster implements AsyncDisposable {
         }),
       );
     const allPorts = await portsBy(freePort);
-    const advertised = await portsBy((name, id) => options.advertise?.(allPorts[id]![name], id) ?? allPorts[id]![name]);
+    const advertised = await portsBy(
+      (name, id) => options.advertise?.(allPorts[id]![name], id, name) ?? allPorts[id]![name],
+    );
     const listeners = (ports: Ports): string => names.map((name) => `${name}://${loopback(ports[name])}`).join();
     const shared = {
       "process.roles": "broker,controller",
