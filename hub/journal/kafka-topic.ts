@@ -88,7 +88,7 @@ export async function prepareTopic(
   async function change(what: string, done: string, send: () => Promise<unknown>): Promise<never> {
     try {
       await send();
-      logger.info(`Changed the Kafka topic`, { topic: name, change: what, partitions });
+      logger.info("Changed the Kafka topic", { topic: name, change: what, partitions });
     } catch (error) {
       const code = kafkaCodeOf(error);
       if (code === undefined || protocolErrors[code]?.canRetry === true) throw error;
@@ -108,11 +108,17 @@ export async function prepareTopic(
     if (topic.errorCode === protocolErrors["TOPIC_AUTHORIZATION_FAILED"]?.code)
       throw lacking(Object.keys(PERMISSIONS).join(", "));
     if (topic.errorCode === protocolErrors["UNKNOWN_TOPIC_OR_PARTITION"]?.code) {
-      const replicationFactor = replicas ?? Math.min(REPLICAS, metadata.brokers.length);
-      const configs = settingsFor(replicationFactor);
-      const request = { name, numPartitions: partitions, replicationFactor, assignments: [], configs };
+      const create = (replicationFactor: number): Promise<unknown> => {
+        const configs = settingsFor(replicationFactor);
+        const request = { name, numPartitions: partitions, replicationFactor, assignments: [], configs };
+        return createTopicsV7.api.async(connection, [request], BROKER_MS, false);
+      };
+      // The metadata omits a broker that is down, but Kafka assigns replicas to it, so the full number is tried first.
       return change("create", "TOPIC_ALREADY_EXISTS", () =>
-        createTopicsV7.api.async(connection, [request], BROKER_MS, false),
+        create(replicas ?? REPLICAS).catch((error: unknown) => {
+          if (replicas !== undefined || kafkaCodeOf(error) !== "INVALID_REPLICATION_FACTOR") throw error;
+          return create(Math.min(REPLICAS, metadata.brokers.length));
+        }),
       );
     }
     if (topic.errorCode !== 0) throw new ProtocolError(topic.errorCode);
