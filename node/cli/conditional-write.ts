@@ -4,9 +4,9 @@ import type { Client } from "../client/connect.ts";
 import { bytesOf } from "../client/store/checks.ts";
 import { when } from "../client/store/operations.ts";
 import { ConcordError } from "../contract/errors.ts";
+import { quotedText } from "../contract/text.ts";
 import type { Compare, Operation, OperationReply } from "../contract/wire/types.ts";
 import { type ClientOptions, optionalNumber, withStore } from "./context.ts";
-import { quoted } from "./output.ts";
 import type { RowFlags } from "./row-flags.ts";
 
 export interface WriteFlags extends ClientOptions, RowFlags {
@@ -56,7 +56,7 @@ function conditionsOf(key: string, { ifAbsent, ifRevision }: WriteFlags): readon
 /** The key is read separately, because an else branch would change the request that an idempotency key stands for. */
 async function conditionFailed(store: Client, key: string, { ifRevision }: WriteFlags): Promise<ConcordError> {
   const failure = (state: string): ConcordError =>
-    new ConcordError("CONCORD_CONDITION_FAILED", `${quoted(key)} ${state}`);
+    new ConcordError("CONCORD_CONDITION_FAILED", `${quotedText(key)} ${state}`);
   if (ifRevision === undefined) return failure("already exists. To change it, omit --if-absent");
   const page = await store.page({ key }, { keysOnly: true }).catch(() => undefined);
   const actual = page?.rows[0]?.modRevision;

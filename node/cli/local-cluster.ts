@@ -35,7 +35,7 @@ export function localMembers(options: {
   if (!Number.isInteger(port) || port < 1 || port + 1 + (members - 1) * portStep > 65_535)
     throw new ConcordError(
       "CONCORD_USAGE",
-      `--port is ${port}, expected a port that leaves room for ${members} members. Use a lower one, or --port-step 2`,
+      `--port is ${port}, but all ports of the members must be from 1 to 65535. Change it, or lower --port-step`,
     );
   return Array.from({ length: members }, (_, position) => {
     const name = `n${position + 1}`;

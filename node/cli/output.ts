@@ -2,6 +2,7 @@ import { type Command, Option } from "commander";
 import type { ConcordError } from "../contract/errors.ts";
 import { keyJson, rowJson as wireRowJson } from "../contract/rest-row.ts";
 import type { HistoryRow, Row, WatchChange } from "../contract/rest.ts";
+import { quotedText } from "../contract/text.ts";
 import type { Change, Row as StoreRow } from "../client/store/row.ts";
 import type { CommandIo, OutputFormat } from "./context.ts";
 
@@ -47,16 +48,7 @@ export function shownText(text: string): string {
 /** The same for a table or a list, where text of several lines is quoted to keep it on one. */
 export function shownLine(row: Partial<Row>, field: "key" | "value"): string {
   const text = shown(row, field);
-  return text.includes("\n") ? quoted(text) : text;
-}
-
-/** Quotes text as JSON does, and also escapes the control characters that JSON allows. */
-export function quoted(text: string): string {
-  return JSON.stringify(text).replace(/\p{Cc}/gu, (control) => `\\u00${control.charCodeAt(0).toString(16)}`);
-}
-
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+  return text.includes("\n") ? quotedText(text) : text;
 }
 
 export function timeText(timeMs: number): string {

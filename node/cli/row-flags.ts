@@ -4,9 +4,9 @@ import type { Client } from "../client/connect.ts";
 import type { Selection } from "../client/store/operations.ts";
 import type { Path } from "../client/store/where.ts";
 import { ConcordError } from "../contract/errors.ts";
+import { counted, quotedText } from "../contract/text.ts";
 import { parseJson } from "../text/json-text.ts";
 import { type ClientOptions, type CommandIo, withStore } from "./context.ts";
-import { counted, quoted } from "./output.ts";
 
 export interface RowFlags {
   readonly prefix?: boolean;
@@ -74,7 +74,7 @@ export async function warnIfNotJson(
   const row = sample?.rows.find((each) => each.value.length === each.valueBytes && !isJson(each.text()));
   if (row === undefined) return;
   io.stderr(
-    `Warning: The paths in --where match only JSON, and the value of ${quoted(row.key)} is not JSON. ` +
+    `Warning: The paths in --where match only JSON, and the value of ${quotedText(row.key)} is not JSON. ` +
       `To search text, use {"value": {"contains": "..."}}\n`,
   );
 }

@@ -5,6 +5,11 @@ export function listText(names: readonly string[]): string {
   return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1) ?? ""}`;
 }
 
+/** `1 key`, `2 keys` */
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
 /** 16 hex digits, as `etcdctl` prints them; a negative id is shown as its two's complement. */
 export function leaseText(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16).padStart(16, "0");

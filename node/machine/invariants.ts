@@ -48,7 +48,7 @@ export function checkStore(store: Store): void {
 function checkTenants(store: Store): void {
   for (const [{ tenant }, counted] of atOnce(countTenants(store, store.access.all("tenant"), Budget.endless()))) {
     const { keys, bytes } = store.access.usageOf(tenant);
-    invariant(keys === counted.usage.keys && bytes === counted.usage.bytes, "What a tenant uses is miscounted");
+    invariant(keys === counted.usage.keys && bytes === counted.usage.bytes, "The usage of a tenant is miscounted");
     invariant(store.access.historyOf(tenant).bytes === counted.historyBytes, "The history of a tenant is miscounted");
   }
 }

@@ -11,6 +11,7 @@ import { SplitPages } from "./pages/split-pages.ts";
 import { RowMaker } from "./row-maker.ts";
 import { KEY_OVERHEAD_BYTES, LEASE_BYTES, ROW_END_BYTES, VERSION_OVERHEAD_BYTES } from "./sizes.ts";
 import { STAMP_GRAIN_MS } from "./stamp-grain.ts";
+import { Sweeper } from "./sweeper.ts";
 import { KeyHints } from "./tables/key-hints.ts";
 import { KeyTable } from "./tables/keys.ts";
 import { Leases } from "./tables/leases.ts";
@@ -65,6 +66,7 @@ export class Store {
   readonly pins = new Pins();
   readonly splitPages: SplitPages;
   readonly decompress: Decompress;
+  readonly sweeper = new Sweeper(this);
   readonly #rowMaker = new RowMaker(this);
   #committed: View;
   #committedPages: number;
@@ -76,8 +78,6 @@ export class Store {
   #sub = 0;
   /** Cluster time of the newest command, the one at work included, ms. */
   nowMs = 0;
-  /** Keys out of the tree whose slots older roots may still name. */
-  readonly #deadKeys: { readonly slot: number; readonly epoch: number }[] = [];
 
   constructor(decompress: Decompress, pageBytesMax?: number) {
     this.splitPages = new SplitPages(pageBytesMax);
@@ -315,25 +315,12 @@ export class Store {
     this.changes.compact(revision);
   }
 
-  /**
-   * Frees versions that compaction made unreachable, at most `units` changes further. Every compacted change says which
-   * versions died by it: the ones before it, and itself when it is a tombstone. A tombstone at the compacted revision
-   * stays until the next compaction, for watches that begin there. What a pin may read stays.
-   *
-   * @returns whether nothing is left to do. False also while a pin is in the way.
-   */
+  /** Continues the sweep, unless a writer is at work. @returns whether nothing is left to free. */
   sweep(units: number): boolean {
     if (this.#writerEpoch !== 0) return false;
-    const { changes, versions } = this;
-    const upTo = this.pins.oldestRevision;
-    for (let left = units; left > 0 && changes.swept < changes.compacted; left -= 1) {
-      const version = changes.at(changes.swept);
-      if (versions.modRevision(version) > upTo) break;
-      this.#sweepVersion(version, changes.sweep());
-    }
+    const isDone = this.sweeper.sweep(units);
     this.#setCommitted(viewOf(this.tree.root, this.revision));
-    this.#freeDeadKeys(units);
-    return changes.swept === changes.compacted && this.#deadKeys.length === 0;
+    return isDone;
   }
 
   /** After the tables were filled from a checkpoint. */
@@ -341,28 +328,6 @@ export class Store {
     this.#compactRevision = compactRevision;
     this.#liveBytes = liveBytes;
     this.#setCommitted(viewOf(this.tree.root, revision));
-  }
-
-  /**
-   * For a store that is being loaded: frees what is compacted. `version` is the newest compacted version of the key (0
-   * for none), `newer` the oldest one that is not.
-   *
-   * @returns whether something of the key is left; else its slot is free.
-   */
-  dropCompacted(slot: number, newer: number, version: number, compactRevision: number): boolean {
-    if (version === 0) return true;
-    let freed = this.#freeFrom(this.versions.previous(version));
-    this.versions.setPrevious(version, 0);
-    if (this.versions.isTombstone(version) && this.versions.modRevision(version) < compactRevision) {
-      freed += this.#freeFrom(version);
-      if (newer === 0) {
-        this.keys.free(slot);
-        return false;
-      }
-      this.versions.setPrevious(newer, 0);
-    }
-    this.keys.addWeight(slot, -freed);
-    return true;
   }
 
   /** Bytes that a live key counts for, besides its value. */
@@ -400,51 +365,5 @@ export class Store {
     this.changes.commit();
     this.#committedPages = this.tree.pageCount;
     this.#committedLiveBytes = this.#liveBytes;
-  }
-
-  /** `leaves`: nobody can ask for the change itself any more. */
-  #sweepVersion(version: number, leaves: boolean): void {
-    const slot = this.versions.key(version);
-    let freed = this.#freeFrom(this.versions.previous(version));
-    this.versions.setPrevious(version, 0);
-    const gone = leaves && this.versions.isTombstone(version) && this.keys.head(slot) === version;
-    if (gone) {
-      freed += this.#freeFrom(version);
-      this.keys.setHead(slot, 0);
-    }
-    if (freed === 0) return;
-    this.tree.seek(this.keys.read(slot));
-    if (gone) {
-      this.tree.remove(this.keys.weight(slot));
-      this.#deadKeys.push({ slot, epoch: this.tree.epoch });
-    } else {
-      this.keys.addWeight(slot, -freed);
-      this.tree.touch(-freed, 0);
-    }
-  }
-
-  /** Frees a version and all before it. @returns the bytes they took in a page. */
-  #freeFrom(version: number): number {
-    let bytes = 0;
-    for (let at = version; at !== 0;) {
-      const previous = this.versions.previous(at);
-      bytes += PAGE_VERSION_BYTES + this.versions.contentLength(at);
-      if (!this.access.ledger.isEmpty) this.access.ledger.release(this, at);
-      this.versions.free(at);
-      at = previous;
-    }
-    return bytes;
-  }
-
-  /** Oldest first, as their epochs are in order. */
-  #freeDeadKeys(units: number): void {
-    const oldest = this.pins.oldestEpoch;
-    let freed = 0;
-    for (const { slot, epoch } of this.#deadKeys) {
-      if (freed === units || epoch > oldest) break;
-      this.keys.free(slot);
-      freed += 1;
-    }
-    if (freed > 0) this.#deadKeys.splice(0, freed);
   }
 }

@@ -1,4 +1,6 @@
-/** From this share of the quota on, free space limits a tenant too, because limits may add up to more than the quota. */
+/**
+ * From this share of the quota on, free space limits a tenant too, because limits may add up to more than the quota.
+ */
 const NEARLY_FULL_SHARE = 0.9;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Compares and merges JSON by field. Values stay text throughout, because `JSON.parse` would round long integers, rewrite
- * `1.10` and drop repeated names. An array is one value, since its elements have no identity to match them by.
+ * Compares and merges JSON by field. Values stay text throughout, because `JSON.parse` would round long integers,
+ * rewrite `1.10` and drop repeated names. An array is one value, since its elements have no identity to match them by.
  */
 
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
@@ -114,11 +114,11 @@ export interface FieldConflict {
 }
 
 /**
- * Applies the changes from `base` to `mine` to the text of `theirs`, which keeps its layout. New fields go last. Returns
- * undefined unless all three texts are JSON.
+ * Applies the changes from `base` to `mine` to the text of `theirs`, which keeps its layout. New fields go last.
+ * Returns undefined unless all three texts are JSON.
  *
- * A conflict keeps the side that `choices` has for its path. The default is mine, unless I edited inside an array or object:
- * taking all of it would undo their changes to the parts that I did not touch.
+ * A conflict keeps the side that `choices` has for its path. The default is mine, unless I edited inside an array or
+ * object: taking all of it would undo their changes to the parts that I did not touch.
  */
 export function mergeFields(
   texts: Readonly<Record<"base" | Side, string>>,

@@ -24,8 +24,8 @@ export function durationMs(text: string): number | undefined {
 const SIZE = /^(\d{1,16}(?:\.\d+)?) ?(?:B|([KMGT])(?:(i)B?|B))$/i;
 
 /**
- * Parses a size such as `512KiB`, `1.5GB` or `2Gi` into whole bytes. A bare `K`, `M` or `G` is not a size, because tools
- * disagree on whether it is a power of 1000 or of 1024.
+ * Parses a size such as `512KiB`, `1.5GB` or `2Gi` into whole bytes. A bare `K`, `M` or `G` is not a size, because
+ * tools disagree on whether it is a power of 1000 or of 1024.
  */
 export function sizeBytes(text: string): number | undefined {
   const [, amount, prefix = " ", binary] = SIZE.exec(text) ?? [];

@@ -1,7 +1,8 @@
 import { fromBase64, toBase64 } from "../client/store/base64.ts";
-import { textOf } from "../client/store/bytes.ts";
 import { utf8Of } from "../client/store/row.ts";
 import { ConcordError } from "../contract/errors.ts";
+import { counted, quotedText } from "../contract/text.ts";
+import { textOf } from "../text/utf8.ts";
 
 /** The part of a row that an export holds. */
 export interface Entry {
@@ -84,17 +85,14 @@ export function encodeText(text: string, at: number, locate: Locate): Uint8Array
 /** Quotes a key or a piece of input for a message. */
 export function quote(what: string | Uint8Array): string {
   const text = typeof what === "string" ? what : formatKey(what);
-  const quoted = JSON.stringify(text.length > QUOTED_MAX ? `${text.slice(0, QUOTED_MAX)}…` : text);
-  return quoted.replace(/\p{Cc}/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return quotedText(text.length > QUOTED_MAX ? `${text.slice(0, QUOTED_MAX)}…` : text);
 }
-
-export const countKeys = (count: number): string => `${count} ${count === 1 ? "key" : "keys"}`;
 
 /** Returns one warning for all of these keys, or none if there are none. */
 export function warningFor(keys: readonly Uint8Array[], sentence: (keys: string) => string): string[] {
   const [first] = keys;
   if (first === undefined) return [];
-  return [sentence(`${countKeys(keys.length)} (${quote(first)}${keys.length > 1 ? ", …" : ""})`)];
+  return [sentence(`${counted(keys.length, "key")} (${quote(first)}${keys.length > 1 ? ", …" : ""})`)];
 }
 
 export function sizeError(location: string, key: Uint8Array, bytes: number, bytesMax: number): ConcordError {

@@ -1,5 +1,5 @@
+import { textOf } from "../text/utf8.ts";
 import { createHash } from "node:crypto";
-import { textOf } from "../client/store/bytes.ts";
 
 const SLASH = 0x2f;
 /** Longer and deeper keys become one file, so that every path stays below the 1024 bytes that macOS allows. */

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { localMembers, type LocalMember, startMember } from "../../node/cli/local-cluster.ts";
+import { localMembers, type LocalMember, PORT_STEP, startMember } from "../../node/cli/local-cluster.ts";
 import { reservePort } from "../support/free-port.ts";
 import { EtcdClient, type EndpointStatus } from "./etcd-client.ts";
 
@@ -133,10 +133,10 @@ export class ProcessCluster {
 }
 
 /** Ports below what systems hand out by themselves; another process may hold some, so several places are tried. */
-export async function freeMembers(directory: string, size: number): Promise<LocalMember[]> {
+export async function freeMembers(directory: string, size: number, portStep = PORT_STEP): Promise<LocalMember[]> {
   for (let tries = 1; ; tries += 1) {
     const port = PORT_MIN + 2 * Math.floor((Math.random() * PORT_RANGE) / 2);
-    const members = localMembers({ directory, members: size, port });
+    const members = localMembers({ directory, members: size, port, portStep });
     const urls = members.flatMap(({ clientUrl, peerUrl }) => [clientUrl, peerUrl]);
     const reserved = await Promise.all(urls.map(async (url) => reservePort(Number(new URL(url).port))));
     if (!reserved.includes(false)) return members;

@@ -6,15 +6,26 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { registerDev } from "../../node/cli/commands/dev.ts";
 import { freeMembers } from "../chaos/cluster.ts";
+import { runCommand } from "../support/command.ts";
 
 const LAUNCHER = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.url));
 
-test("a member of the local cluster that is killed is started again, and Ctrl-C ends all", async () => {
+test("members listen --port-step apart, a killed one is restarted, and Ctrl-C stops all", async () => {
   const directory = mkdtempSync(join(tmpdir(), "concord-local-"));
-  const first = (await freeMembers(directory, 3))[0];
+  const first = (await freeMembers(directory, 3, 2))[0];
   const port = new URL(first?.clientUrl ?? "").port;
-  const child = spawn(process.execPath, [LAUNCHER, "dev", "--directory", directory, "--port", port]);
+  const child = spawn(process.execPath, [
+    LAUNCHER,
+    "dev",
+    "--directory",
+    directory,
+    "--port",
+    port,
+    "--port-step",
+    "2",
+  ]);
   const ended = once(child, "exit") as Promise<[number | null]>;
   let output = "";
   child.stdout.on("data", (chunk: Buffer) => (output += chunk.toString()));
@@ -24,6 +35,7 @@ test("a member of the local cluster that is killed is started again, and Ctrl-C 
   };
   try {
     await said("A cluster of 3 is ready");
+    expect(output).toContain([0, 2, 4].map((step) => `http://127.0.0.1:${Number(port) + step}`).join(","));
     const holder = readFileSync(join(directory, "n2", "lock-holder"), "latin1");
     process.kill(Number(holder.split(" ")[0]), "SIGKILL");
     await said("Member n2 was ended by SIGKILL; it is started again");
@@ -67,4 +79,15 @@ test("Ctrl-C ends a local cluster that is still starting, and other members than
     child.kill("SIGTERM");
     rmSync(directory, { recursive: true, force: true });
   }
+});
+
+test.each([
+  ["1", "expected an integer of at least 2"],
+  ["2.5", "expected an integer of at least 2"],
+  ["40000", "must be from 1 to 65535. Change it, or lower --port-step"],
+])("--port-step %s is rejected", async (step, message) => {
+  const result = await runCommand(["dev", "--port-step", step], {
+    program: { groups: [{ names: ["dev"], load: () => Promise.resolve(registerDev) }] },
+  });
+  expect(result).toMatchObject({ status: 64, err: expect.stringContaining(message) });
 });

@@ -298,7 +298,7 @@ describe("what cannot be restored", () => {
         64,
         "Give all of them --to-time=20",
       ],
-      [["--to-revision", "x"], 64, "expected a whole number"],
+      [["--to-revision", "x"], 64, "expected an integer of at least 1"],
       [["--to-revision", "5", "--to-time", "2026-12-17T10:00:00Z"], 64, "not given together"],
       [["--initial-cluster", "default=http://localhost:2380,b=http://127.0.0.1:2"], 64, `${to.revision} is the last`],
     ] as const) {

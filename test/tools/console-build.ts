@@ -47,7 +47,8 @@ async function buildPages(source: string, outDir: string): Promise<void> {
       reportCompressedSize: false,
       rolldownOptions: {
         output: {
-          // Each group takes its modules and their imports from those that are left. Few files compress better than many.
+          // Each group takes its modules and their imports from those that are left. Few files compress better than
+          // many.
           codeSplitting: {
             groups: [
               { name: "frame", tags: ["$initial"] },

@@ -220,7 +220,7 @@ export const ROOMS: readonly Room[] = [
   {
     folder: "node/console/text/",
     what: "Bytes, numbers, times, addresses and failures as the console shows them.",
-    imports: ["node/client/", "node/contract/"],
+    imports: ["node/client/", "node/contract/", "node/text/utf8.ts"],
     packages: [],
   },
   {

@@ -7,7 +7,8 @@ export const isPreflight = ({ method, headers }: Pick<HttpRequest, "method" | "h
 
 /**
  * Lets the page that sent a request read the response. The caller must have checked its origin.
- * `Access-Control-Allow-Credentials` is never sent, so a page cannot use its visitor's client certificate or proxy login.
+ * `Access-Control-Allow-Credentials` is never sent, so a page cannot use its visitor's client certificate or proxy
+ * login.
  *
  * @param exposedHeaders - the response headers that the page may read, separated by commas
  */

@@ -251,7 +251,9 @@ class Components {
   }
 }
 
-/** Generators misread `default`: openapi-typescript makes the field required, and openapi-python-client always sends it. */
+/**
+ * Generators misread `default`: openapi-typescript makes the field required, and openapi-python-client always sends it.
+ */
 function withDescribedDefault(schema: Json): Json {
   const { default: value, ...others } = schema;
   // An object is the schema of a field that is named `default`.

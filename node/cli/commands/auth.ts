@@ -22,7 +22,7 @@ const NOT_ALLOWED = 1;
 const MODE_TEXT: Readonly<Record<AuthMode, string>> = {
   off: "Auth is off: everybody who can connect may use all keys\n",
   observe:
-    "Auth is in dry-run mode: everybody may use all keys, and members record the requests that they would reject\n",
+    "Auth is in dry-run mode: all clients may use all keys, and members record the requests that they would reject\n",
   on: "Auth is on\n",
 };
 

@@ -2,10 +2,11 @@ import type { Command } from "commander";
 import type { AdminClient } from "../../client/admin-client.ts";
 import type { MembersAnswer, MemberStatus } from "../../contract/admin.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import { counted } from "../../contract/text.ts";
 import { commaList } from "../access.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
 import { addClientOptions, atAnyEndpoint, type ClientOptions, type CommandIo } from "../context.ts";
-import { counted, print, shownText, table } from "../output.ts";
+import { print, shownText, table } from "../output.ts";
 
 const load = async (): Promise<typeof AdminClient> => (await import("../../client/admin-client.ts")).AdminClient;
 

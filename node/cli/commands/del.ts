@@ -2,11 +2,12 @@ import type { Command } from "commander";
 import { keyRange, op, type Selection } from "../../client/store/operations.ts";
 import type { Deleted } from "../../client/store/writes.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import { counted, quotedText } from "../../contract/text.ts";
 import type { Operation } from "../../contract/wire/types.ts";
 import { addWriteOptions, CONDITIONS, write, type WriteFlags } from "../conditional-write.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, LISTED_MAX, type Plan, unlessDenied } from "../confirm.ts";
 import { addClientOptions, type CommandIo, withStore } from "../context.ts";
-import { counted, examples, print, quoted, shownLine } from "../output.ts";
+import { examples, print, shownLine } from "../output.ts";
 import { reportUnread, selectionOf, toOption, warnIfNotJson, whereOption } from "../row-flags.ts";
 import { revertCommand } from "../undo-command.ts";
 import { listing } from "./read.ts";
@@ -94,9 +95,9 @@ async function planOf(key: string, selection: Selection, options: DeleteFlags, i
 
 function scopeOf(key: string, { prefix, to, where }: DeleteFlags): string {
   const filter = where === undefined ? "" : ", filtered by --where";
-  if (to !== undefined) return `everything from ${quoted(key)} up to ${quoted(to)}${filter}`;
-  if (prefix !== true) return quoted(key) + filter;
-  return (key === "" ? "THE ENTIRE STORE" : `everything under ${quoted(key)}`) + filter;
+  if (to !== undefined) return `everything from ${quotedText(key)} up to ${quotedText(to)}${filter}`;
+  if (prefix !== true) return quotedText(key) + filter;
+  return (key === "" ? "THE ENTIRE STORE" : `everything under ${quotedText(key)}`) + filter;
 }
 
 /**

@@ -1,8 +1,9 @@
 import type { Command } from "commander";
 import type { Row } from "../../contract/rest.ts";
+import { counted, quotedText } from "../../contract/text.ts";
 import { type FieldChange, fieldChanges } from "../../text/json-fields.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, withStore } from "../context.ts";
-import { counted, examples, print, quoted, rowJson, shown, shownText } from "../output.ts";
+import { examples, print, rowJson, shown, shownText } from "../output.ts";
 import { revisionOf } from "../revision-argument.ts";
 import { exactOption, reportUnread, type RowFlags, selectionOf, whereOption } from "../row-flags.ts";
 
@@ -62,7 +63,7 @@ function differenceLines({ before, after, fields }: Item): string {
 }
 
 function fieldLines({ path, before, after }: FieldChange): string {
-  const name = /\p{Cc}/u.test(path) ? quoted(path) : path;
+  const name = /\p{Cc}/u.test(path) ? quotedText(path) : path;
   const line = (sign: string, json: string | undefined): string =>
     json === undefined ? "" : `${sign} ${name}: ${shownText(json)}\n`;
   return line("-", before) + line("+", after);

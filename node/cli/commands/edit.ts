@@ -6,11 +6,12 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import type { Row } from "../../client/store/row.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import { quotedText } from "../../contract/text.ts";
 import { decodeText, variable } from "../../text/file-text.ts";
 import { parseJson } from "../../text/json-text.ts";
 import { promptYesNo } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, readInput, withStore } from "../context.ts";
-import { examples, print, quoted, rowJson } from "../output.ts";
+import { examples, print, rowJson } from "../output.ts";
 import { commandLine } from "../undo-command.ts";
 
 interface EditFlags extends ClientOptions {
@@ -68,7 +69,7 @@ function editorOf(io: CommandIo): string {
 function textOf(row: Row): string {
   const { valueText = row.value.length === 0 ? "" : undefined } = rowJson(row);
   if (valueText !== undefined && !valueText.includes("\0")) return valueText;
-  const message = `The value of ${quoted(row.key)} is not text. Use concord get --raw and concord put --file`;
+  const message = `The value of ${quotedText(row.key)} is not text. Use concord get --raw and concord put --file`;
   throw new ConcordError("CONCORD_USAGE", message);
 }
 
@@ -117,7 +118,7 @@ async function runEditor(editor: string, path: string, io: CommandIo): Promise<v
     const [status, signal] = (await once(child, "exit")) as [number | null, string | null];
     if (status === 0) return;
     const reason = `exited with ${signal ?? `status ${status ?? 0}`}`;
-    throw new ConcordError("CONCORD_CANCELLED", `The editor ${quoted(editor)} ${reason}, so nothing was saved`);
+    throw new ConcordError("CONCORD_CANCELLED", `The editor ${quotedText(editor)} ${reason}, so nothing was saved`);
   } finally {
     process.off("SIGINT", ignore);
   }
@@ -132,7 +133,10 @@ function save(
     if (current?.modRevision === row?.modRevision) return text;
     const event = current === undefined ? "deleted" : `written at revision ${current.modRevision}`;
     const next = `Review that with ${commandLine(io, options, ["history", key])}, then edit it again`;
-    throw new ConcordError("CONCORD_CONDITION_FAILED", `${quoted(key)} was ${event} while you were editing. ${next}`);
+    throw new ConcordError(
+      "CONCORD_CONDITION_FAILED",
+      `${quotedText(key)} was ${event} while you were editing. ${next}`,
+    );
   };
   return withStore(options, (store) => store.update(key, replace));
 }

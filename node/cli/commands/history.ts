@@ -7,6 +7,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import type { HistoryRow } from "../../contract/rest.ts";
 import type { ChangeOrigins, Origin } from "../../contract/rest-inspection.ts";
 import { BULK_ITEMS_MAX } from "../../contract/rest-limits.ts";
+import { quotedText } from "../../contract/text.ts";
 import {
   addClientOptions,
   atAnyEndpoint,
@@ -16,7 +17,7 @@ import {
   wholeNumber,
   withStore,
 } from "../context.ts";
-import { examples, historyJson, print, quoted, shownLine, table, timeText } from "../output.ts";
+import { examples, historyJson, print, shownLine, table, timeText } from "../output.ts";
 import { pastChanges } from "../past-changes.ts";
 import { prefixHint } from "../row-flags.ts";
 
@@ -65,7 +66,7 @@ export function registerHistory(program: Command, io: CommandIo): void {
         );
       print(io, options.output, { items, ...(more && { more }) }, () => historyTable(items, prefix));
       const hint = items.length === 0 && !prefix ? await prefixHint(io, options, key) : undefined;
-      if (hint !== undefined) io.stderr(`The key ${quoted(key)} has no changes. ${hint}\n`);
+      if (hint !== undefined) io.stderr(`The key ${quotedText(key)} has no changes. ${hint}\n`);
     });
 }
 

@@ -1,9 +1,10 @@
 import type { Command } from "commander";
 import { ConcordError } from "../../contract/errors.ts";
+import { quotedText } from "../../contract/text.ts";
 import type { IndexStatus } from "../../contract/wire/query-types.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan, unlessDenied } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, withStore } from "../context.ts";
-import { examples, print, quoted, shownText, table } from "../output.ts";
+import { examples, print, shownText, table } from "../output.ts";
 import { isPath } from "../row-flags.ts";
 import { commandLine } from "../undo-command.ts";
 
@@ -19,7 +20,7 @@ export function registerIndexes(program: Command, io: CommandIo): void {
     )
     .action(async (name: string, prefix: string, path: string, options: ClientOptions) => {
       if (!isPath(path))
-        throw new ConcordError("CONCORD_USAGE", `<path> is ${quoted(path)}, but must start with a slash: /${path}`);
+        throw new ConcordError("CONCORD_USAGE", `<path> is ${quotedText(path)}, but must start with a slash: /${path}`);
       const { revision } = await withStore(options, (store) => store.createIndex(name, { prefix, path }));
       print(io, options.output, { revision }, () => `OK, revision ${revision}\n`);
     });
@@ -43,7 +44,7 @@ export function registerIndexes(program: Command, io: CommandIo): void {
 async function deletionPlan(name: string, options: ClientOptions, io: CommandIo): Promise<Plan> {
   const indexes = await unlessDenied(withStore(options, (store) => store.indexes()));
   const index = indexes?.find((each) => each.name === name);
-  const action = `delete the index ${quoted(name)}. No key is deleted, but queries that used the index will scan`;
+  const action = `delete the index ${quotedText(name)}. No key is deleted, but queries that used the index will scan`;
   if (indexes === undefined) return { action, undo: "To undo it afterwards: concord index create", json: {} };
   if (index === undefined) throw noSuchIndex(name);
   const create = commandLine(io, options, ["index create", name, index.prefix, index.path]);

@@ -6,6 +6,7 @@ import type { TxnAnswer, TxnRequest, TxnResult } from "../../contract/rest.ts";
 import { TXN_OPERATIONS_MAX } from "../../contract/rest-limits.ts";
 import { bytesOf } from "../../client/store/checks.ts";
 import { op } from "../../client/store/operations.ts";
+import { quotedText } from "../../contract/text.ts";
 import { decodeText } from "../../text/file-text.ts";
 import { parseJson } from "../../text/json-text.ts";
 import { addIdempotencyOption, addWriteOptions, CONDITIONS, write, type WriteFlags } from "../conditional-write.ts";
@@ -19,7 +20,7 @@ import {
   withStore,
 } from "../context.ts";
 import { secondsOf } from "../flag-units.ts";
-import { examples, print, quoted, shown } from "../output.ts";
+import { examples, print, shown } from "../output.ts";
 import { whereOption } from "../row-flags.ts";
 
 interface PutFlags extends WriteFlags {
@@ -80,7 +81,7 @@ export function registerKv(program: Command, io: CommandIo): void {
       const ttlMs = MS_PER_SECOND * secondsOf("<duration>", duration, 0);
       const { revision, reply } = await write(key, op.touch(key, ttlMs), options);
       if (reply?.type !== "touch" || !reply.touched)
-        throw new ConcordError("CONCORD_KEY_NOT_FOUND", `key not found: ${quoted(key)}`);
+        throw new ConcordError("CONCORD_KEY_NOT_FOUND", `key not found: ${quotedText(key)}`);
       print(io, options.output, { revision }, () => `OK, revision ${revision}\n`);
     });
 

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { ConcordError } from "../../contract/errors.ts";
 import type { LeasePage } from "../../contract/rest-inspection.ts";
 import { keyJson } from "../../contract/rest-row.ts";
-import { leaseText, oneLine } from "../../contract/text.ts";
+import { counted, leaseText, oneLine } from "../../contract/text.ts";
 import type { Lease, LeaseTime } from "../../client/store/lease.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, leaseId, withStore } from "../context.ts";
@@ -87,7 +87,7 @@ async function revocationPlan(lease: Lease): Promise<Plan> {
   const undo = "This cannot be undone. A program that holds a lock on this lease loses it, but keeps running.";
   try {
     const keys = present(await lease.timeToLive({ keys: true })).keys.map(keyJson);
-    const action = `revoke the lease ${id} and delete ${keys.length} ${keys.length === 1 ? "key" : "keys"}`;
+    const action = `revoke the lease ${id} and delete ${counted(keys.length, "key")}`;
     const affected = keys.map((key) => oneLine(shown(key, "key")));
     return { action, affected, undo, json: { id, deleted: keys.length, keys } };
   } catch (error) {

@@ -4,9 +4,10 @@ import { keyRange, type Selection } from "../../client/store/operations.ts";
 import type { Page, PageOptions } from "../../client/store/index.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Row } from "../../contract/rest.ts";
+import { quotedText } from "../../contract/text.ts";
 import type { Explanation } from "../../contract/wire/query-types.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, optionalNumber, withStore } from "../context.ts";
-import { examples, print, quoted, rowJson, shown, shownText, table } from "../output.ts";
+import { examples, print, rowJson, shown, shownText, table } from "../output.ts";
 import {
   isPath,
   prefixHint,
@@ -122,10 +123,10 @@ async function withReadableKeys(error: unknown, options: ReadFlags): Promise<unk
   const caller = await withAdmin(options, ({ access }) => access.me()).catch(() => undefined);
   if (caller?.auth !== "on" || caller.user === undefined) return error;
   const prefixes = caller.permissions.flatMap(({ verbs, prefix, keyText }) =>
-    prefix === true && keyText !== undefined && verbs.includes("read") ? [quoted(keyText)] : [],
+    prefix === true && keyText !== undefined && verbs.includes("read") ? [quotedText(keyText)] : [],
   );
   const next = prefixes.length === 0 ? "See its permissions: concord whoami" : `It can list ${prefixes.join(", ")}`;
-  return new ConcordError(error.code, `permission denied: ${quoted(caller.user)} may not list all keys. ${next}`);
+  return new ConcordError(error.code, `permission denied: ${quotedText(caller.user)} may not list all keys. ${next}`);
 }
 
 function addReadOptions(command: Command): Command {
@@ -174,7 +175,7 @@ async function getOne(key: string, options: ReadFlags, io: CommandIo): Promise<v
       options.where === undefined
         ? await prefixHint(io, options, key)
         : "It may exist but not match --where. Add --prefix to search many keys";
-    const message = `key not found at revision ${revision}: ${quoted(key)}`;
+    const message = `key not found at revision ${revision}: ${quotedText(key)}`;
     throw new ConcordError("CONCORD_KEY_NOT_FOUND", hint === undefined ? message : `${message}. ${hint}`);
   }
   if (options.raw === true) {

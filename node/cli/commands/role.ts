@@ -2,12 +2,13 @@ import type { Command } from "commander";
 import { type PermittedKeys, permittedKeys } from "../../client/permitted-keys.ts";
 import type { Capability, Permission, RoleInfo, RoleRequest, Verb } from "../../contract/access.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import { counted, quotedText } from "../../contract/text.ts";
 import { CAPABILITIES, ROOT, VERBS } from "../../machine/access/objects.ts";
 import { changeAccess, commaList, creating, listCell, oneOf, updating, withAdmin } from "../access.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo } from "../context.ts";
 import { addKeyFlags, type KeyFlags, rangeOfArguments } from "../key-arguments.ts";
-import { counted, print, quoted, table } from "../output.ts";
+import { print, table } from "../output.ts";
 import { permissionsText } from "../permissions-text.ts";
 
 type KeyOptions = ClientOptions & KeyFlags;
@@ -60,8 +61,8 @@ function deletionPlan(name: string, options: ClientOptions): Promise<Plan> {
     const role = await access.role(name);
     const users = (await access.users()).filter(({ roles }) => roles.includes(name)).map((user) => user.name);
     return {
-      action: `delete the role ${quoted(name)} and remove it from ${counted(users.length, "user")}`,
-      affected: users.map(quoted),
+      action: `delete the role ${quotedText(name)} and remove it from ${counted(users.length, "user")}`,
+      affected: users.map(quotedText),
       undo: `To undo it, you must add and grant the role again. ${roleText(role).trimEnd()}`,
       json: { role, users },
     };

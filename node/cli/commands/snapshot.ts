@@ -169,10 +169,10 @@ const placeOf = async (name: string, { env }: CommandIo, seal: Seal | undefined)
 
 function addTargetOptions(command: Command): Command {
   return command
-    .option("--to-revision <number>", "of a continuous backup: restore the state at this revision")
+    .option("--to-revision <number>", "restore a continuous backup to this revision")
     .option(
       "--to-time <time>",
-      "of a continuous backup: restore the last state before this time, or this long ago (10m); default: the newest",
+      "restore a continuous backup to the last state before this time, or this long ago (10m); default: the newest",
     )
     .option(
       "--shipped-by <uid>",

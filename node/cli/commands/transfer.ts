@@ -8,8 +8,9 @@ import { restCall } from "../../client/rest-call.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { StoreStatus } from "../../contract/rest.ts";
 import { keyJson } from "../../contract/rest-row.ts";
+import { counted } from "../../contract/text.ts";
 import { checkInput } from "../../transfer/check.ts";
-import { countKeys, type Entry, formatKey, type Input, inputError, quote } from "../../transfer/entry.ts";
+import { type Entry, formatKey, type Input, inputError, quote } from "../../transfer/entry.ts";
 import { readFolder, writeFolder } from "../../transfer/folder.ts";
 import { FILE_BYTES_MAX, type FileFormat, formatOfName, FORMATS, readFile, WRITERS } from "../../transfer/formats.ts";
 import { readExported } from "../../transfer/read-keys.ts";
@@ -141,7 +142,7 @@ function confirmationOf(plan: ImportPlan, { dryRun }: ImportFlags): Plan {
   const counts = countsOf(plan);
   const { created, changed, deleted, unchanged } = counts;
   return {
-    action: `create ${countKeys(created)}, change ${changed} and delete ${deleted}, leaving ${unchanged} unchanged`,
+    action: `create ${counted(created, "key")}, change ${changed} and delete ${deleted}, leaving ${unchanged} unchanged`,
     affected: (dryRun === true ? plan.steps : withAction(plan.steps, "delete")).map(stepLine),
     undo: "concord revert can undo an import until its history is compacted.",
     json: { ...counts, items: itemsOf(plan.steps) },
@@ -187,7 +188,7 @@ async function exportKeys(
     throw new ConcordError("CONCORD_USAGE", "A folder cannot go to standard output. Give its path after the prefix");
   const read = {
     revision: optionalNumber("--revision", options.revision, 1) ?? 0,
-    onProgress: (keys: number) => io.progress(`${countKeys(keys)} read`),
+    onProgress: (keys: number) => io.progress(`${counted(keys, "key")} read`),
   };
   const { entries, revision, warnings } = await withSession(options, (store) =>
     readExported(store, prefix, [{ prefix }], read),

@@ -1,11 +1,12 @@
 import type { Command } from "commander";
 import type { UserInfo, UserRequest } from "../../contract/access.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import { counted, quotedText } from "../../contract/text.ts";
 import { issuerOf, ROOT } from "../../machine/access/objects.ts";
 import { changeAccess, commaList, creating, isOrdinaryUser, listCell, updating, withAdmin } from "../access.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, wholeNumber } from "../context.ts";
-import { counted, print, quoted, table } from "../output.ts";
+import { print, table } from "../output.ts";
 import { readPassword } from "../password-input.ts";
 
 interface PasswordOptions extends ClientOptions {
@@ -71,9 +72,9 @@ function deletionPlan(name: string, options: ClientOptions): Promise<Plan> {
     const user = await access.user(name);
     const tokens = await access.tokens.list(name);
     return {
-      action: `delete the user ${quoted(name)} (roles: ${listCell(user.roles)}) and revoke its logins and ${counted(tokens.length, "token")}`,
+      action: `delete the user ${quotedText(name)} (roles: ${listCell(user.roles)}) and revoke its logins and ${counted(tokens.length, "token")}`,
       affected: tokens.map(({ id, description }) =>
-        `token ${id} ${description === "" ? "" : quoted(description)}`.trim(),
+        `token ${id} ${description === "" ? "" : quotedText(description)}`.trim(),
       ),
       undo: "This cannot be undone. To block the user only for a while: concord user disable",
       json: { user, tokens },

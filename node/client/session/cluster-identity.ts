@@ -20,7 +20,9 @@ export class ClusterIdentity {
     if (revision > this.#revisionSeen) this.#revisionSeen = revision;
   }
 
-  /** Returns the reason why the client must not use this member. Otherwise its cluster is the current one from now on. */
+  /**
+   * Returns the reason why the client must not use this member. Otherwise its cluster is the current one from now on.
+   */
   admit({
     url,
     clusterId,

@@ -11,8 +11,8 @@ const EXPECTED = "a string, a finite number, a bigint, a boolean, null, an array
  *
  * @param name - of the argument, for the message
  * @param options.safeNumbersOnly - rejects a number beyond ±(2^53 − 1), which JavaScript may already have rounded
- * @param options.isDocument - for a value that `JSON.parse` will read back: leaves out undefined fields and calls `toJSON`,
- * as `JSON.stringify` does, and rejects a bigint
+ * @param options.isDocument - for a value that `JSON.parse` will read back: leaves out undefined fields and calls
+ * `toJSON`, as `JSON.stringify` does, and rejects a bigint
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` with the place
  */
 export function exactJson(name: string, whole: unknown, { safeNumbersOnly = false, isDocument = false } = {}): string {

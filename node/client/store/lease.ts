@@ -69,7 +69,8 @@ export class Lease implements AsyncDisposable {
   /**
    * Renews the lease, restarting its full TTL.
    *
-   * @throws ConcordError `CONCORD_LEASE_NOT_FOUND` if it has ended, or if the cluster was restored since it was granted.
+   * @throws ConcordError `CONCORD_LEASE_NOT_FOUND` if it has ended, or if the cluster was restored since it was
+   * granted.
    */
   async renew(options: RequestOptions = {}): Promise<void> {
     const settings = lenientOptions("renew", options, REQUEST_OPTIONS);

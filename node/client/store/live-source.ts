@@ -77,7 +77,7 @@ export class LiveSource {
   }
 
   /**
-   * A watch is silent about writes that do not concern it, so two counts prove that none did.
+   * A watch is silent about writes that do not concern it, so two counts show that none did.
    *
    * @param size - the number of matching rows at `revision`
    * @returns the current revision if the matching rows are the same as at `revision`, otherwise undefined.

@@ -9,7 +9,7 @@ export const JOBS = "jobs/";
  * that delays the job. Both expire by the cluster's clock, so the workers' clocks do not matter.
  */
 export const CLAIMS = "claims/";
-export const VALUES = "values/";
+const VALUES = "values/";
 export const FAILED = "failed/";
 
 export interface JobKeys {

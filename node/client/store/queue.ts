@@ -45,7 +45,9 @@ export class Queue<T, Input = T> {
     return { id, added: succeeded };
   }
 
-  /** Returns the operations that add a job, for a txn or `job.complete`: the job is added only if the other writes are. */
+  /**
+   * Returns the operations that add a job, for a txn or `job.complete`: the job is added only if the other writes are.
+   */
   async prepare(value: Input, options?: Pick<AddOptions, "delayMs">): Promise<Operation[]> {
     const { delayMs } = optionsOf("prepare", options, { delayMs: true });
     return this.#operations(jobKeys(this.prefix, crypto.randomUUID()), value, delayMs);
@@ -79,7 +81,11 @@ export class Queue<T, Input = T> {
     return (await this.#store.txn({ if: [when.exists(failed)], then }, options)).succeeded;
   }
 
-  /** Deletes a job in any state. A worker that is running it can no longer complete it. @returns false if there is none. */
+  /**
+   * Deletes a job in any state. A worker that is running it can no longer complete it.
+   *
+   * @returns false if there is none.
+   */
   async delete(id: string, options?: RequestOptions): Promise<boolean> {
     const { job, claim, value, failed } = jobKeys(this.prefix, id);
     const then = [job, claim, value, failed].map((key) => op.delete(key));

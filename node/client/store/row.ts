@@ -1,11 +1,14 @@
 import type { Match } from "../../contract/wire/query-types.ts";
 import type { Change as WireChange, KeyValue } from "../../contract/wire/types.ts";
+import { textOf } from "../../text/utf8.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const SHORT_KEY_BYTES = 64;
 const ASCII_MAX = 0x7f;
-/** Node.js calls the method of this name for `console.log`. Importing it from `node:util` would not work in browsers. */
+/**
+ * Node.js calls the method of this name for `console.log`. Importing it from `node:util` would not work in browsers.
+ */
 const INSPECT: unique symbol = Symbol.for("nodejs.util.inspect.custom");
 
 type Inspect = (value: unknown, options: object) => string;
@@ -79,7 +82,7 @@ export class Row {
     const { keyBytes, value, ...metadata }: Record<string, unknown> = Object.fromEntries(Object.entries(this));
     return {
       key: this.key,
-      valueText: exactText(this.value),
+      valueText: textOf(this.value),
       ...metadata,
       lease: this.lease?.toString(),
       keyBytes,
@@ -90,19 +93,10 @@ export class Row {
   /** @internal */
   [INSPECT](depth: number, options: object, inspect: Inspect): string {
     const { keyBytes, value, valueBytes, createRevision, modRevision, version, lease, ttlMs, contentType } = this;
-    const text = { key: exactText(keyBytes) ?? keyBytes, value: exactText(value) ?? value };
+    const text = { key: textOf(keyBytes) ?? keyBytes, value: textOf(value) ?? value };
     const cut = { valueBytes: value.length < valueBytes ? valueBytes : undefined };
     const fields = { ...text, ...cut, createRevision, modRevision, version, lease, ttlMs, contentType };
     return printed(this.constructor.name, fields, { ...options, depth }, inspect);
-  }
-}
-
-/** Returns undefined for bytes that are not UTF-8. */
-function exactText(bytes: Uint8Array): string | undefined {
-  try {
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch {
-    return undefined;
   }
 }
 
@@ -183,7 +177,7 @@ class KeyChange implements Change {
   }
 
   [INSPECT](depth: number, options: object, inspect: Inspect): string {
-    const keyBytes = exactText(this.keyBytes) === undefined ? this.keyBytes : undefined;
+    const keyBytes = textOf(this.keyBytes) === undefined ? this.keyBytes : undefined;
     return printed("Change", { ...Object.fromEntries(Object.entries(this)), keyBytes }, { ...options, depth }, inspect);
   }
 }

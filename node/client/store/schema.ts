@@ -62,8 +62,8 @@ export class JsonCodec<T> {
   }
 
   /**
-   * Returns the text to store, and the value that reading it will return. The text is validated instead of the argument,
-   * because the two can differ, as they do for a `Date`.
+   * Returns the text to store, and the value that reading it will return. The text is validated instead of the
+   * argument, because the two can differ, as they do for a `Date`.
    *
    * @throws ConcordError `CONCORD_INVALID_ARGUMENT`
    */

@@ -75,8 +75,8 @@ export abstract class KeyValueStore implements AsyncDisposable {
   }
 
   /**
-   * Reads one key from a member's memory, without a quorum, so the result may be stale. It is synchronous in an embedded
-   * store and returns a promise in a client: `await` it in code that takes either. If in doubt, use `read`.
+   * Reads one key from a member's memory, without a quorum, so the result may be stale. It is synchronous in an
+   * embedded store and returns a promise in a client: `await` it in code that takes either. If in doubt, use `read`.
    */
   abstract get(key: Bytes, options?: { readonly revision?: number }): Row | undefined | Promise<Row | undefined>;
 
@@ -222,7 +222,9 @@ export abstract class KeyValueStore implements AsyncDisposable {
     return new JsonView(this, prefix, options);
   }
 
-  /** Returns the work queue that is stored under a prefix. Its jobs are JSON values, typed and validated as in `json`. */
+  /**
+   * Returns the work queue that is stored under a prefix. Its jobs are JSON values, typed and validated as in `json`.
+   */
   queue<T, Input>(prefix: string, options: { readonly schema: StandardSchema<T, Input> }): Queue<T, Input>;
   queue<T = unknown>(prefix: string, options?: SchemaOption<T>): Queue<T>;
   queue<T>(prefix: string, options?: SchemaOption<T>): Queue<T> {

@@ -21,12 +21,12 @@ const HIDDEN_STATUS_MS = 30_000;
 const LOST_AFTER_MS = 2000;
 const RETRY_MS = 250;
 const PERMISSIONS_MS = 10_000;
-/** Browsers run the timers of a hidden tab once a minute, so the answers to its requests come no more often. */
+/** Browsers run the timers of a hidden tab once a minute, so responses may be a minute apart. */
 const PATIENCE = { connectTimeoutMs: 3000, silenceMs: 150_000 };
 
 export type Status = Awaited<ReturnType<Client["status"]>>;
 
-/** Of the member at the other end, as it last answered. */
+/** The latest status of the connected member. */
 export const status = signal<Status | undefined>(undefined);
 effect(() => void (isLeaderless.value = status.value?.leaderId === ""));
 
@@ -38,13 +38,13 @@ export function currentLink(): SessionLink {
   return current;
 }
 
-/** For a page that knows something has changed, before the next regular look. */
+/** Reads the status now, for a page that knows it has changed. */
 export function refreshStatus(): void {
   wake.abort();
 }
 
 const isWanted = computed(() => me.value !== undefined && !mustSignIn.value && attention.value !== "asleep");
-/** How often another cluster has answered at this address, as after `concord dev` was started with empty data. */
+/** How often another cluster has responded at this address, as after `concord dev` was started with empty data. */
 const replacements = signal(0);
 
 effect(() => {
@@ -86,7 +86,7 @@ async function readStatus(link: SessionLink): Promise<Status> {
   throw new ConcordError("CONCORD_INTERNAL", `The response to a status request is a ${reply.type}`);
 }
 
-/** Browsers hide pings, so these requests are also what proves that the member is alive. */
+/** Browsers hide pings, so these requests also show that the member is alive. */
 async function keepInTouch(link: SessionLink, stop: AbortSignal): Promise<void> {
   let answeredAt = clusterTime();
   let askedAt = performance.now();
@@ -106,7 +106,7 @@ async function keepInTouch(link: SessionLink, stop: AbortSignal): Promise<void> 
       replacements.value += 1;
       return;
     } else if (!isRefusal(answer.code)) lostAt.value ??= answeredAt;
-    // Browsers also hide why a handshake was refused. REST tells whether it is the token.
+    // Browsers also hide why a handshake was rejected. A REST request shows whether the token is the cause.
     if ((hasFailed && isRefusal(answer.code)) || performance.now() - askedAt > PERMISSIONS_MS) {
       askedAt = performance.now();
       askWhoIAm().catch(() => undefined);

@@ -2,7 +2,7 @@ import type { VNode } from "preact";
 import { barsOf, pathsOf, type Point, type Scale } from "../text/series.ts";
 
 export interface ChartProps extends Omit<Scale, "top"> {
-  /** What is measured: `Writes` */
+  /** The name of the metric, such as `Writes`. */
   name: string;
   points: readonly Point[];
   /** Drawn as a dashed line. */

@@ -1,6 +1,7 @@
 /** Keys and values are bytes that other people chose. Here they become text that shows what is there. */
 import { fromBase64, toBase64 } from "../../client/store/base64.ts";
-import { compareBytes, joinBytes, startsWith, textOf } from "../../client/store/bytes.ts";
+import { compareBytes, joinBytes, startsWith } from "../../client/store/bytes.ts";
+import { textOf } from "../../text/utf8.ts";
 
 export { compareBytes, joinBytes, startsWith, textOf };
 

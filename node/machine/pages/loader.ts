@@ -179,7 +179,7 @@ export class StoreLoader {
       if (version !== 0 && versions.modRevision(version) === meta.compactRevision) changed.add(version);
       if (version === 0 && (versions.isTombstone(newer) || versions.version(newer) !== 1))
         throw new CorruptPageError(`Page ${number} lacks what was before revision ${versions.modRevision(newer)}`);
-      if (!this.#store.dropCompacted(slot, newer, version, meta.compactRevision)) continue;
+      if (!this.#store.sweeper.dropCompacted(slot, newer, version, meta.compactRevision)) continue;
       kept.push(slot);
       weight += keys.weight(slot);
       if (!this.#store.isLive(slot)) continue;

@@ -174,7 +174,7 @@ function TenantDialog({ base, form }: Editing<TenantInfo, TenantForm>): VNode {
         {...bind("history")}
         hint={`Bytes of old versions, which compaction frees.${Number(history) > 0 ? ` That is ${size(Number(history))}.` : ""}`}
       />
-      <LimitField label="Requests per second" {...bind("rate")} hint="Of all its users together, at each member." />
+      <LimitField label="Requests per second" {...bind("rate")} hint="Shared by all its users, at each member." />
     </EditDialog>
   );
 }

@@ -13,8 +13,8 @@ export interface CodeFieldProps {
 }
 
 /**
- * A text field with line numbers and colours. The `textarea` lies with transparent text over a coloured copy that wraps in the
- * same places, so selection, undo, input methods and screen readers remain the browser's own.
+ * A text field with line numbers and colours. The `textarea` lies with transparent text over a coloured copy that wraps
+ * in the same places, so selection, undo, input methods and screen readers remain the browser's own.
  */
 export function CodeField({ text, isJson, isInvalid, describedBy, onInput }: CodeFieldProps): VNode {
   const lines = text.split("\n");

@@ -50,9 +50,7 @@ export function KeyHistory({ path }: { path: Uint8Array }): VNode {
       </Loading>
       <footer class="row wrap">
         <span class="quiet small">
-          {compacted > 0
-            ? `What was overwritten before revision ${compacted} is gone. `
-            : "All changes are still kept. "}
+          {compacted > 0 ? `History before revision ${compacted} was compacted. ` : "All changes are still kept. "}
           <a href={link("settings", "", { find: "compact" })}>How long history is kept</a>
         </span>
         <div class="row end">

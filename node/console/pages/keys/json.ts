@@ -34,7 +34,8 @@ export function formatted(json: string): string {
 export const isOneLine = (text: string): boolean => !/[\r\n]/.test(text.trim());
 
 /**
- * Writes valid JSON on one line, spaced like `model`. If only the layout differs from a one-line model, the result is the model.
+ * Writes valid JSON on one line, spaced like `model`. If only the layout differs from a one-line model, the result is
+ * the model.
  *
  * @param model - valid JSON, or empty for no spaces
  */

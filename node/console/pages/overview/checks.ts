@@ -2,7 +2,9 @@ import type { ClusterStatus } from "../../../contract/cluster/status.ts";
 import type { FindingCode, MemberHealth } from "../../../contract/health/health.ts";
 import { membersOf } from "./members.ts";
 
-/** The manual calls a sync below this good. Members report a slow disk only when it is far slower, or slow for minutes. */
+/**
+ * The manual calls a sync below this good. Members report a slow disk only when it is far slower, or slow for minutes.
+ */
 export const FAST_SYNC_MS = 10;
 
 /** What holds, the findings that would deny it, and the fact without which nobody has looked. */

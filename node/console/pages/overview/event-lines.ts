@@ -19,7 +19,10 @@ const ENDED_BY: Partial<Record<ClusterEvent["type"], readonly ClusterEvent["type
   alarmRaised: ["alarmCleared", "memberRemoved"],
 };
 
-/** Describes events, oldest first. A member that stopped responding, started and responded again gets one line for its restart. */
+/**
+ * Describes events, oldest first. A member that stopped responding, started and responded again gets one line for its
+ * restart.
+ */
 export function eventLines(events: readonly ClusterEvent[]): EventLine[] {
   const folded = new Set<ClusterEvent>();
   const lines = events.map((event, at) => {

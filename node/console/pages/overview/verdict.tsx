@@ -117,7 +117,7 @@ export function Steps({ steps }: { steps: readonly Step[] }): VNode {
 
 function LargestFolders(): VNode | null {
   const load = async (signal: AbortSignal): Promise<Folder> => {
-    // The verdict should not wait for the client library.
+    // The health summary should not wait for the client library.
     const { store } = await import("../../cluster/session.ts");
     return store().folder("", { ...LOCAL, limit: 1000, signal });
   };
