@@ -27,7 +27,9 @@ async function started(names: string[], quotaBytes: number) {
   }
   const credentials = (name: string) => ({ credentials: { token: tokens[name]! }, ...PATIENT });
   const admins = cluster.urls.map((url) => new AdminClient(url, credentials("root")));
-  onTestFinished(async () => void (await Promise.all(admins.map((each) => each.close()))));
+  onTestFinished(async () => {
+    await Promise.all(admins.map((each) => each.close()));
+  });
   const admin = admins[0]!;
   await admin.access.setAuth({ mode: "on" });
   const storeOf = async (name: string, at = 0, transport: "session" | "rest" = "session") => {
@@ -110,7 +112,7 @@ describe("the history of a tenant", () => {
     const steps: string[] = [];
     const note = (event: unknown) => void steps.push((event as { step: string }).step);
     CHANNELS.snapshot.subscribe(note);
-    onTestFinished(() => void CHANNELS.snapshot.unsubscribe(note));
+    onTestFinished(() => CHANNELS.snapshot.unsubscribe(note));
     await cluster.restart(2);
     await expect.poll(() => historyAt(2)).toBe(history);
     expect(steps).toContain("received");

@@ -44,7 +44,7 @@ export default tseslint.config(
       // An import of nothing but inline types stays an import when the types are gone, and loads what nobody needs.
       "@typescript-eslint/no-import-type-side-effects": "error",
       "@typescript-eslint/unbound-method": ["error", { ignoreStatic: true }],
-      "@typescript-eslint/no-unused-vars": ["error", { ignoreUsingDeclarations: true }],
+      "@typescript-eslint/no-unused-vars": ["error", { ignoreUsingDeclarations: true, ignoreRestSiblings: true }],
       "no-restricted-syntax": ["error", ...EVERYWHERE],
       eqeqeq: "error",
     },

@@ -30,7 +30,8 @@ export const SHARED = {
   // Many tests wait for members, more than they compute.
   maxWorkers: availableParallelism() + 3,
   // Node.js runs the sources as they are, and a file finds the modules that the files before it have loaded: a third of the time.
-  experimental: { viteModuleRunner: false },
+  // No test mocks a module, so the loader that would parse every test file for `vi.mock` is off.
+  experimental: { viteModuleRunner: false, nodeLoader: false },
   isolate: false,
   env: { CONCORD_TEST_RIGHTS: rights, NODE_COMPILE_CACHE, ...WITHOUT_AWS },
   setupFiles: [tool("file-setup.ts")],

@@ -205,7 +205,8 @@ export class QueueWorker<T> {
 
   async #complete(claim: Claim, operations: readonly Operation[]): Promise<void> {
     const { keys } = claim;
-    if (!Array.isArray(operations)) throw unexpected("operations", operations, "an array such as [op.put(…)]");
+    const given: unknown = operations;
+    if (!Array.isArray(given)) throw unexpected("operations", given, "an array such as [op.put(…)]");
     const removal = [keys.job, keys.claim, keys.value].map((key) => op.delete(key));
     if (await this.#ifClaimed(claim, [...removal, ...operations])) return;
     const message = `Job ${JSON.stringify(claim.id)} was not completed: its claim expired, or the job was deleted. If the worker was only slow, raise ttlSeconds`;
