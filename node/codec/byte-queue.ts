@@ -1,13 +1,8 @@
 /** Bytes that came in chunks and are read in records: what is not read yet, in one piece. */
 export class ByteQueue {
-  #buffer: Uint8Array;
+  #buffer = new Uint8Array(0);
   #start = 0;
   #end = 0;
-
-  /** @param capacity - bytes that are there from the beginning */
-  constructor(capacity: number) {
-    this.#buffer = new Uint8Array(capacity);
-  }
 
   /** Valid until the next `push`. */
   get bytes(): Uint8Array {

@@ -69,7 +69,7 @@ export const isLogMark = (piece: Uint8Array): boolean => piece[0] === MARK_TAG;
 
 /** Chunks in, records out. */
 export class LogStreamDecoder {
-  readonly #queue = new ByteQueue(64 << 10);
+  readonly #queue = new ByteQueue();
   #header: LogStreamHeader | undefined;
   #lastIndex = 0;
   #mark: LogMark | undefined;

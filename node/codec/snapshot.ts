@@ -174,7 +174,7 @@ export class SnapshotDecoder {
   readonly #restBytesMax: number;
   readonly #pageBytesMax: number;
   readonly #sum = new PageSum();
-  readonly #queue = new ByteQueue(2 * SNAPSHOT_CHUNK_BYTES);
+  readonly #queue = new ByteQueue();
   #header: SnapshotHeader | undefined;
   #long: { readonly record: PageRecord; readonly splitter: PageSplitter } | undefined;
   #ended = false;

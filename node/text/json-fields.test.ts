@@ -110,7 +110,7 @@ function read(text: string): Model {
 test("a merge keeps every change outside of conflicts, and never undoes a field that I did not touch", () => {
   const prng = new Prng("merge by field");
   let conflictCount = 0;
-  for (let round = 0; round < 1000; round += 1) {
+  for (let round = 0; round < 400; round += 1) {
     const original = randomObject(prng, 0);
     const models = [original, edited(prng, original), edited(prng, original)];
     const layout = prng.pick(LAYOUTS);

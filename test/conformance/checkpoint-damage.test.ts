@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { LevelCheckpoints } from "../../node/storage/level/checkpoints.ts";
 import { OPEN_ATTEMPTS_MAX } from "../../node/storage/level/guard.ts";
+import { sized } from "../support/depth.ts";
 import { Prng } from "../support/prng.ts";
 import { close, open, write } from "./checkpoint-calls.ts";
 
@@ -114,7 +115,7 @@ describe("checkpoint files that something damaged", () => {
     const random = new Prng(SEED + 1);
     const files = filesOf(original);
     expect(files.filter((file) => file.endsWith(".ldb")).length).toBeGreaterThan(1);
-    const trials = Array.from({ length: 15 }, (_, round) =>
+    const trials = Array.from({ length: sized(5, 15) }, (_, round) =>
       files.map((file, i) => trial(round * files.length + i, file, random)),
     ).flat();
     let pending = trials;

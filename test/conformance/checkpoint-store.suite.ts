@@ -33,7 +33,7 @@ const DIRECTORY = "checkpoint-1";
 const SEED = 20_260_103;
 
 /** The contract of CheckpointStore, CheckpointWriter and CheckpointFactory. */
-export function checkpointStoreSuite(name: string, create: () => Promise<CheckpointWorld>): void {
+export function checkpointStoreSuite(name: string, numRuns: number, create: () => Promise<CheckpointWorld>): void {
   describe(`checkpoint store: ${name}`, () => {
     let world: CheckpointWorld;
     let store: CheckpointStore;
@@ -270,7 +270,7 @@ export function checkpointStoreSuite(name: string, create: () => Promise<Checkpo
             await check();
           }
         }),
-        { seed: SEED, numRuns: 25 },
+        { seed: SEED, numRuns },
       );
     });
   });

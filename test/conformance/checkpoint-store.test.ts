@@ -3,9 +3,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { LevelCheckpoints } from "../../node/storage/level/checkpoints.ts";
 import { MemoryCheckpoints } from "../../node/storage/memory/checkpoint-store.ts";
+import { sized } from "../support/depth.ts";
 import { checkpointStoreSuite } from "./checkpoint-store.suite.ts";
 
-checkpointStoreSuite("memory", () => {
+checkpointStoreSuite("memory", 25, () => {
   const checkpoints = new MemoryCheckpoints((run) => setImmediate(run));
   return Promise.resolve({
     factory: () => checkpoints.factory(),
@@ -21,7 +22,7 @@ checkpointStoreSuite("memory", () => {
   });
 });
 
-checkpointStoreSuite("classic-level", () => {
+checkpointStoreSuite("classic-level", sized(8, 25), () => {
   const root = mkdtempSync(join(tmpdir(), "concord-checkpoint-"));
   let life = 0;
   const data = (): string => join(root, String(life));

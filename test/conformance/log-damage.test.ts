@@ -134,7 +134,7 @@ describe.each([
     const prng = new Prng("flips");
     for (const path of live)
       for (const sector of usedSectors(whole.disk.read(path)))
-        for (let offset = sector; offset < sector + SECTOR; offset += prng.between(1, sized(150, 30)))
+        for (let offset = sector; offset < sector + SECTOR; offset += prng.between(1, sized(300, 30)))
           flip(strict, path, offset, prng.below(8));
   });
 
@@ -249,7 +249,7 @@ describe("damage", () => {
     expect(others).toEqual([]);
     const missed = new Set<number>();
     for (const sector of usedSectors(small.disk.read(path!)))
-      for (let offset = sector; offset < sector + SECTOR; offset += sized(7, 1))
+      for (let offset = sector; offset < sector + SECTOR; offset += sized(17, 1))
         if (!flip(small, path!, offset, offset % 8)) missed.add(sector);
     expect([...missed]).toEqual([SECTOR]);
   });

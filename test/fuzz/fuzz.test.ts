@@ -13,7 +13,7 @@ import { sized } from "../support/depth.ts";
 // A small `npm run fuzz`: always the same inputs.
 
 const SEED = 1;
-const INPUTS = 600;
+const INPUTS = sized(300, 600);
 
 test.each(TARGETS.map((target) => ({ name: target.name, target })))("$name", async ({ target }) => {
   const { defect, inputs } = await fuzz(target, { seed: SEED, inputs: INPUTS, guided: false });

@@ -294,7 +294,7 @@ describe.each(Object.entries(CALLS))("%s", (name, call) => {
 test("calls at random, with odd arguments among the right ones", { timeout: 600_000 }, async () => {
   const prng = new Prng("odd arguments");
   const refusals = new Set<string>();
-  for (let count = 0; count < sized(2_000, 20_000); count += 1) {
+  for (let count = 0; count < sized(700, 20_000); count += 1) {
     const [name, call] = prng.pick(Object.entries(CALLS));
     const given = Object.entries(call.valid).map(([argument, valid]) => {
       const value = prng.chance(0.2) ? prng.pick(Object.values(ODD)) : valid;

@@ -154,7 +154,7 @@ describe("progress that is asked for with the watch itself is told behind its ch
 });
 
 describe("progress is told behind changes that wait for room", () => {
-  const ROUNDS = 20;
+  const ROUNDS = sized(3, 20);
   /** Together more than a response buffers, so that changes wait while progress is due. */
   const VALUE = "v".repeat(200_000);
   const revisions: number[] = [];

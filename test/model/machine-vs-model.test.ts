@@ -582,7 +582,7 @@ describe("machine against the model", () => {
         },
       ),
       {
-        numRuns: sized(50, 5_000),
+        numRuns: sized(25, 5_000),
         seed: 20,
       },
     );

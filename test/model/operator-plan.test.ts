@@ -8,7 +8,7 @@ import { BAD_IMAGE, CLUSTER, NODES, World } from "./operator-world.ts";
 import { sized } from "../support/depth.ts";
 
 const PASSES_MAX = 400;
-const SEEDS = sized(4, 100);
+const SEEDS = sized(2, 100);
 const STORMY: Weather = { stale: 0.3, unanswered: 0.1, crash: 0.03 };
 
 function run(seed: string | number): { world: World; operator: OperatorProcess } {

@@ -5,13 +5,13 @@ import { hunt } from "./mutation.ts";
 
 /** Seeds move a little with every change of the product: the known one is where the hunt begins. */
 const SEEDS_MAX = 40;
-/** One that breaks consensus, one that breaks the disk, one that breaks what clients are told: those found soonest. */
-const QUICK = ["commits-older-terms", "installed-snapshot-without-log", "forwarded-key-forgotten"];
+/** This one is found soonest, and shows that the hunt works. The deep tests hunt all of them. */
+const QUICK = "installed-snapshot-without-log";
 
 // Those without a known seed are hunted with `npm run simulate -- --mutants` only.
 const known = MUTANTS.filter(({ seed }) => seed !== undefined);
 
-test.each(known.filter(({ name }) => sized(QUICK.includes(name), true)))(
+test.each(known.filter(({ name }) => sized(name === QUICK, true)))(
   "mutant $name is found: $why",
   async (mutant) => {
     const { violation } = await hunt(mutant, mutant.seed ?? 1, SEEDS_MAX);

@@ -107,10 +107,13 @@ describe("a request is tried again", () => {
     else
       bucket.answers = (request) =>
         failsFirst(request) ? (failure === "SlowDown" ? [503, slowDown] : [failure, ""]) : undefined;
-    const place = await s3Place("s3://bucket/large", bucket.env);
-    await place.write(bytes(17 * MIB));
-    expect(bucket.objects.get("large")).toHaveLength(17 * MIB);
-    expect([...failed]).toEqual(["UPLOADS ", "BEGIN large", "PUT large", "COMPLETE large"]);
+    // All requests share one retry policy, so two kinds of failure are enough for those of a multipart upload.
+    const isMultipart = failure === 503 || failure === "cut";
+    const length = isMultipart ? 17 * MIB : 100;
+    const place = await s3Place("s3://bucket/b", bucket.env);
+    await place.write(bytes(length));
+    expect(bucket.objects.get("b")).toHaveLength(length);
+    expect([...failed]).toEqual(isMultipart ? ["UPLOADS ", "BEGIN b", "PUT b", "COMPLETE b"] : ["PUT b"]);
   });
 
   test("for some time, and for a short one when nothing ever answered", async () => {

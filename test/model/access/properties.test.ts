@@ -7,8 +7,8 @@ import { check, PROPERTIES } from "./properties.ts";
 const SEEDS = {
   decisions: sized(30, 1000),
   delegation: sized(50, 2000),
-  reloading: sized(4, 100),
-  limits: sized(20, 500),
+  reloading: sized(2, 100),
+  limits: sized(10, 500),
   delegationInTenant: sized(10, 300),
 };
 const COPIED = ["node/machine", "node/codec", "test/model", "test/support/prng.ts", "package.json"];

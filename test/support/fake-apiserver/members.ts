@@ -2,6 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import type http from "node:http";
 import https from "node:https";
 import { TLSSocket } from "node:tls";
+import { isDeepStrictEqual } from "node:util";
 import { parseCertificate, splitBundle } from "../../../node/certificates/certificate.ts";
 import { ERROR_TABLE, type ErrorCode } from "../../../node/client/index.ts";
 import type { AddLearnerRequest, GrantRequest, MemberStatus } from "../../../node/client/index.ts";
@@ -121,7 +122,7 @@ export class FakeMembers {
   /** New certificates reach a running member without a restart. */
   reload(pod: string, tls: MemberFiles): void {
     const running = this.#running.get(pod);
-    if (running === undefined) return;
+    if (running === undefined || isDeepStrictEqual(running.files, tls)) return;
     running.files = tls;
     running.server.setSecureContext(secureContext(tls));
   }
@@ -369,10 +370,16 @@ export class FakeMembers {
   }
 }
 
+/** The operator requests a status many times a second, and parsing certificates would be most of the work. */
+const fingerprintsByBundle = new Map<string, readonly string[]>();
+
 function tlsStatus(certificate: string, authorities: string): NonNullable<NonNullable<MemberStatus["tls"]>["client"]> {
-  const [shown = "", ...trusted] = [certificate, ...splitBundle(authorities)].map(
-    (pem) => parseCertificate(pem).fingerprint,
-  );
+  const key = certificate + authorities;
+  const fingerprints =
+    fingerprintsByBundle.get(key) ??
+    [certificate, ...splitBundle(authorities)].map((pem) => parseCertificate(pem).fingerprint);
+  fingerprintsByBundle.set(key, fingerprints);
+  const [shown = "", ...trusted] = fingerprints;
   return { certificate: shown, trusted };
 }
 
