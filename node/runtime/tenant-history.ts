@@ -1,6 +1,4 @@
-/**
- * From this share of the quota on, free space limits a tenant too, because limits may add up to more than the quota.
- */
+/** From this share of the quota on, free space limits a tenant too, because limits may add up to over 100 %. */
 const NEARLY_FULL_SHARE = 0.9;
 
 /**

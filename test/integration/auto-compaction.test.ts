@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { historyLimitName } from "../../node/machine/access/tenants.ts";
 import { tenant } from "../model/access/fixture.ts";
 import { named, put } from "../model/machine-fixture.ts";
 import { IS_DEEP } from "../support/depth.ts";
@@ -92,7 +93,8 @@ test.runIf(IS_DEEP)("the write that fills a tenant is not rejected when it is re
   replica.propose({ type: "raiseVersion", version: 2 }, 5_000, () => undefined);
   write(1);
   const { epoch } = replica.machine.access;
-  replica.propose({ type: "access", epoch, puts: [tenant("shop", "shop/")], deletes: [] }, 5_000, () => undefined);
+  const limit = { kind: "setting", name: historyLimitName("shop"), value: String(QUOTA_BYTES) } as const;
+  replica.propose({ type: "access", epoch, puts: [tenant("shop", "shop/"), limit], deletes: [] }, 5_000, () => undefined);
   const large = put("shop/k", "x".repeat(QUOTA_BYTES / 64));
   while (replica.machine.stats().bytes < (0.9 - 1 / 64) * QUOTA_BYTES) {
     replica.propose(large, 5_000, () => undefined);

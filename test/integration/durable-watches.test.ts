@@ -66,7 +66,7 @@ const MUTANTS = [
   ["a position is written before done()", "saved-position", "this.#given = revision;", "void this.#save(revision);"],
   ["done() needs no lock", "saved-position", "compares: [stillHolds(this.#lock)]", "compares: []"],
   ["a position serves any where", "saved-position", "position?.of === of", "position"],
-  ["a batch ends within a revision", "consume", "!watch.isPartial && ", ""],
+  ["a batch ends within a revision", "backend", "!watch.isPartial && ", ""],
 ] as const;
 
 test.each(IS_DEEP ? MUTANTS : [])("finds the mutant in which %s", async (name, file, find, replace) => {

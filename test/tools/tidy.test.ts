@@ -3,6 +3,8 @@ import { existsSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { MUTANTS as ACCESS_MUTANTS } from "../model/access/mutants.ts";
+import { MUTANTS as QUERY_MUTANTS } from "../model/query/mutants.ts";
 import { MUTANTS } from "../simulation/mutants.ts";
 import { DOCUMENTS, fencedExamples } from "./documents.ts";
 import { importedPath, mayImport, ROOMS } from "./import-table.ts";
@@ -147,8 +149,9 @@ test("every source file is used", () => {
   expect(SOURCES.filter((path) => !used.has(path) && !roots.includes(path))).toEqual([]);
 });
 
-test("every mutant of the simulator finds the place that it breaks", () => {
-  const places = MUTANTS.map(({ name, file, find }) => [name, text(file).split(find).length - 1]);
+test("every mutant of the simulator and the models finds the place that it breaks", () => {
+  const mutants = [...MUTANTS, ...QUERY_MUTANTS, ...Object.values(ACCESS_MUTANTS).flat()];
+  const places = mutants.map(({ name, file, find }) => [name, text(file).split(find).length - 1]);
   expect(places.filter(([, count]) => count !== 1)).toEqual([]);
 });
 
