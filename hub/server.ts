@@ -3,17 +3,21 @@ import { isOfThisMachine } from "../node/config/values.ts";
 import { ConcordError } from "../node/contract/errors.ts";
 import type { Logger } from "../node/observability/log.ts";
 import { TlsSource } from "../node/security/tls.ts";
+import { openDataDirectory } from "../node/storage/data-directory.ts";
 import { Access } from "./api/access/access.ts";
 import type { PersonIssuer } from "./api/access/person-tokens.ts";
 import { Observer } from "./api/observability/observer.ts";
 import { serveApi } from "./api/server.ts";
+import { type KafkaFlags, kafkaOpener } from "./cli/kafka-options.ts";
 import { loadConnectors } from "./connectors/load.ts";
 import { Delivery } from "./delivery/delivery.ts";
 import { openEngine } from "./history/open.ts";
 import { openStore, type StoreSettings } from "./store.ts";
 
+const KAFKA_PARTITIONS = 256;
+
 /** The flags of `concord hub`, which `cli/serve.ts` describes. Durations are in milliseconds. */
-export interface HubSettings extends StoreSettings {
+export interface HubSettings extends StoreSettings, KafkaFlags {
   readonly listen: { readonly host: string; readonly port: number };
   readonly listenGrpc?: { readonly host: string; readonly port: number };
   readonly certFile?: string;
@@ -30,7 +34,9 @@ export interface HubSettings extends StoreSettings {
   readonly keepHistory?: number;
   readonly encryption: "on" | "off";
   readonly encryptionKeyFile?: string;
-  readonly partitions: number;
+  readonly partitions?: number;
+  readonly abandonJournal?: string;
+  readonly auditSink?: "file" | "stdout";
   readonly personIssuer?: string;
   readonly personAudience?: string;
   readonly personRate: number;
@@ -70,6 +76,7 @@ export async function startHub(
   const isShared = settings.endpoints !== undefined;
   if (isShared && settings.advertiseUrl === undefined && ["0.0.0.0", "::"].includes(settings.listen.host))
     throw invalid("The hub listens on all addresses, so other hubs need to know which to use. Set --advertise-url");
+  const openKafka = kafkaOpener(settings, logger);
   const connectors = await loadConnectors(settings.connectors ?? []);
   await using parts = new AsyncDisposableStack();
   const tls = parts.adopt(openTls(settings, logger), (source) => source?.close());
@@ -87,7 +94,9 @@ export async function startHub(
         history: settings.history,
         encryption: settings.encryption === "on",
         encryptionKeyFile: settings.encryptionKeyFile,
-        partitions: settings.partitions,
+        partitions: settings.partitions ?? (openKafka && KAFKA_PARTITIONS),
+        openKafka,
+        abandonJournal: settings.abandonJournal,
         flushAfterMs: settings.flushAfter,
         keepHistoryMs: settings.keepHistory,
       },
@@ -99,7 +108,7 @@ export async function startHub(
     parts,
     await Delivery.open({ engine, store, prefix, connectors, publicUrl, allowAddresses, isOnLoopback, logger }),
   );
-  const auditDir = join(dataDir, "audit");
+  const auditDir = settings.auditSink === "stdout" ? undefined : await auditDirOf(settings, parts);
   const access = closedBy(
     parts,
     new Access({
@@ -160,6 +169,18 @@ export async function startHub(
 
 function closedBy<Part extends { close(): Promise<void> }>(parts: AsyncDisposableStack, part: Part): Part {
   return parts.adopt(part, () => part.close());
+}
+
+/** Hubs on a cluster may share a data directory, but an audit log has one writer. So each hub locks a folder. */
+async function auditDirOf({ dataDir, endpoints }: HubSettings, parts: AsyncDisposableStack): Promise<string> {
+  if (endpoints === undefined) return join(dataDir, "audit");
+  for (let number = 1; ; number++)
+    try {
+      const directory = await openDataDirectory(join(dataDir, number === 1 ? "audit" : `audit-${number}`));
+      return parts.adopt(directory, () => directory.close()).path;
+    } catch (error) {
+      if (!ConcordError.is(error) || error.code !== "CONCORD_DATA_DIR_LOCKED") throw error;
+    }
 }
 
 /** Returns an address of the hub that other machines can reach. */

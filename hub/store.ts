@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { clientTlsFromFiles } from "../node/client/client-tls.ts";
+import { type ClientTls, clientTlsFromFiles } from "../node/client/client-tls.ts";
 import { type Client, connect } from "../node/client/connect.ts";
 import { readTokenFile } from "../node/client/credentials.ts";
 import { prefixRange } from "../node/client/store/prefix-range.ts";
@@ -45,6 +45,7 @@ export interface HubStore {
 
 /** The client leaves a silent member after this time. It must do so well before the hub's lease expires. */
 const MEMBER_TIMEOUT_MS = 2_000;
+const TLS_FRESH_MS = 1_000;
 const QUOTA_BYTES_MIN = 1024 ** 3;
 const COMPACTION_CHECK_MS = 15 * 60_000;
 
@@ -75,11 +76,11 @@ export async function openCluster(
   settings: StoreSettings & StoreAddress,
   logger: Logger,
   parts: AsyncDisposableStack,
-): Promise<HubStore> {
+): Promise<HubStore & { readonly store: Client }> {
   const { endpoints, tokenFile, storeCacert: ca, storeCert: cert, storeKey: key } = settings;
   if ((cert === undefined) !== (key === undefined))
     throw misconfigured("A client certificate needs both --store-cert and --store-key");
-  const address = { endpoints, tls: clientTlsFromFiles({ ca, cert, key }) };
+  const address = { endpoints, tls: reloadingTls({ ca, cert, key }) };
   const token = tokenFile === undefined ? undefined : readTokenFile(tokenFile);
   const members = parts.adopt(new Members(address), (each) => each.close());
   const explain = (error: unknown): never => {
@@ -94,6 +95,23 @@ export async function openCluster(
   const timer = warnOfLimits(store, status, logger);
   parts.defer(() => clearTimeout(timer));
   return { store, address, rootTokenFile: undefined, failed: new Promise(() => undefined) };
+}
+
+/** Clients read these properties for each new connection, so certificates can be renewed without a restart. */
+function reloadingTls(files: Parameters<typeof clientTlsFromFiles>[0]): ClientTls {
+  let [tls, readMs] = [clientTlsFromFiles(files), performance.now()];
+  const current = (): ClientTls => {
+    if (performance.now() - readMs < TLS_FRESH_MS) return tls;
+    readMs = performance.now();
+    try {
+      tls = clientTlsFromFiles(files);
+    } catch {
+      // A certificate and its key do not match while they are being replaced, so the last valid files stay in use.
+    }
+    return tls;
+  };
+  const property = (name: keyof ClientTls): PropertyDescriptor => ({ enumerable: true, get: () => current()[name] });
+  return Object.defineProperties({}, { ca: property("ca"), cert: property("cert"), key: property("key") });
 }
 
 function checkAccess(me: Me, { auth, prefix }: StoreSettings): void {

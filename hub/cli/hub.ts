@@ -6,6 +6,7 @@ import { HUB_DESCRIPTION } from "../../node/main.ts";
 import { separateClusterFlags } from "./cluster-options.ts";
 import { registerCommands } from "./commands.ts";
 import { registerMessages } from "./messages.ts";
+import { registerMigrate } from "./migrate.ts";
 import { applyVariables, usage, warnOfUnknownVariables } from "./options.ts";
 import { registerRegistries } from "./registries.ts";
 import { addServerOptions, serve, type ServerFlags } from "./serve.ts";
@@ -19,6 +20,7 @@ const registerHub: Registration = (program, io, setStatus) => {
   registerMessages(hub, io, setStatus);
   registerRegistries(hub, io);
   registerCommands(hub, io);
+  registerMigrate(hub, io);
   hub
     .addHelpText("afterAll", VARIABLES_HELP)
     .addHelpText("after", examples("hub", 'hub say ann "Where is my parcel?"', 'hub send sandbox ann "On its way"'))

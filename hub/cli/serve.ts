@@ -10,6 +10,7 @@ import { jsonLogger, type LogLevel } from "../../node/observability/log.ts";
 import { shellWord } from "../../node/text/shell.ts";
 import type { HubSettings, RunningHub } from "../server.ts";
 import { clusterOptions } from "./cluster-options.ts";
+import { kafkaOptions } from "./kafka-options.ts";
 import {
   DATA_DIR_DEFAULT,
   integer,
@@ -71,20 +72,22 @@ export function addServerOptions(command: Command): void {
     option("--encryption-key-file <path>", "another place for the key that encrypts people's keys", TEXT),
     option(
       "--partitions <number>",
-      "partitions of the journal; changes only while it is empty",
+      "partitions of the journal, by default 16, or 256 with Kafka; changes only while it is empty",
       integer(1, 1024),
-      "16",
     ),
     option("--prefix <key>", "prefix of the hub's keys and permissions in the store", TEXT, "hub/"),
     option("--store-url <url>", "address of the hub's store; by default, a socket in the data directory", TEXT),
     ...clusterOptions(),
     option("--advertise-url <url>", "where the other hubs of a cluster reach this one; by default, --listen", HUB_URL),
+    ...kafkaOptions(),
+    option("--abandon-journal <id>", "replace this journal in Kafka with an empty one, losing its changes", TEXT),
     choice("--auth <mode>", "require a token with every request", ["on", "off"], "on"),
     option("--person-issuer <url>", "OpenID provider whose JWTs open a person's history", TEXT),
     option("--person-audience <name>", "audience that these JWTs must have", TEXT),
     option("--person-rate <number>", "requests a minute with one person's tokens; 0 is unlimited", RATE, "100"),
     option("--user-rate <number>", "requests a minute of one user; unlimited by default", RATE),
     option("--total-rate <number>", "requests a minute of all callers; unlimited by default", RATE),
+    choice("--audit-sink <sink>", "where the audit log goes", ["file", "stdout"], "file"),
     choice("--log-level <level>", "least severe level to log", ["debug", "info", "warn", "error"], "info"),
   ];
   for (const each of options) command.addOption(each);
@@ -100,7 +103,11 @@ export async function serve(flags: ServerFlags, io: CommandIo): Promise<number> 
   let reload: (() => void) | undefined;
   using _signals = surviveSignals(process.stderr.fd, () => manager.reloading(reload));
   const [{ startHub }, { readConfigFile }] = await Promise.all([import("../server.ts"), import("./config-file.ts")]);
-  const hub = await startHub(flags, io.env, logger, readConfigFile(flags.configFile));
+  const hub = await startHub(flags, io.env, logger, readConfigFile(flags.configFile)).catch((error: unknown) => {
+    // The advice for this code is about reaching a hub, but here the hub cannot reach its brokers or its cluster.
+    if (!ConcordError.is(error) || error.code !== "CONCORD_UNREACHABLE") throw error;
+    throw new ConcordError("CONCORD_UNHEALTHY", error.message);
+  });
   let reloading = Promise.resolve();
   if (flags.configFile !== undefined)
     reload = () => {

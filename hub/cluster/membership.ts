@@ -32,6 +32,8 @@ export interface MembershipOptions {
   readonly partitions: number;
   /** See `HubRow.reads`. */
   readonly reads: number;
+  /** Rejects if the hub must not register again. Otherwise that stays true until the result is disposed of. */
+  readonly admit: () => Promise<AsyncDisposable>;
   readonly logger: Logger | undefined;
 }
 
@@ -202,6 +204,7 @@ export class Membership implements Ownership {
   async #registerAgain(): Promise<void> {
     const { store, prefix, logger } = this.#options;
     await this.#registration.end();
+    await using _admission = await this.#options.admit();
     this.#registration = await Registration.open(store, prefix, this.#row);
     this.#lastProblem = undefined;
     logger?.warn("The hub lost its lease and its partitions, and has registered again", { id: this.#registration.id });

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { placeError } from "../../node/backup/place.ts";
 import { folderOf } from "../../node/backup/places.ts";
+import { when } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { Concord } from "../../node/index.ts";
@@ -11,18 +12,18 @@ import { Hubs } from "../cluster/hubs.ts";
 import { Membership } from "../cluster/membership.ts";
 import { soleOwnership } from "../cluster/ownership.ts";
 import { LEASE_SECONDS, registeredHubs } from "../cluster/registration.ts";
-import { ConcordJournal } from "../journal/concord-journal.ts";
 import { Attachments } from "./attachments.ts";
 import { Broadcast } from "./broadcast.ts";
 import { Cleanup } from "./cleanup.ts";
 import { Engine } from "./engine.ts";
 import { FORMAT, openIdentity } from "./identity.ts";
 import { Keys } from "./keys.ts";
+import { checkSameJournal, openJournal } from "./moving/journal.ts";
+import { checkNotMoved } from "./moving/moved.ts";
 import { ignore } from "./mutex.ts";
 import { type OpenOptions, settingsOf } from "./options.ts";
 import { ParquetFiles } from "./parquet/files.ts";
 import { People } from "./people.ts";
-import { isJournalEmpty } from "./positions.ts";
 
 /** Trimmed entries and erased keys stay in the store's memory until it compacts, so it does that early. */
 export const STORE_SETTINGS = {
@@ -49,32 +50,43 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
       throw placeError(`Cannot create the data directory "${dataDir}"`, cause);
     });
   const store = options.store ?? parts.use(await openStore(memory ? undefined : join(dataDir, "store"), logger));
+  if (options.dataDir !== undefined && store instanceof Concord) checkNotMoved(dataDir);
   const prefix = `${options.prefix ?? "hub/"}data/`;
   // A library holds this lock while it is open. A hub among others holds it until it has registered.
-  const lock = isStandalone(store) && !isShared ? undefined : await lockOf(store, `${prefix}owner`);
+  const lock = isStandalone(store) && !isShared ? undefined : await lockOf(store, prefix, isShared);
   parts.defer(() => lock?.release().catch(ignore));
   if (lock !== undefined && !isShared && (await registeredHubs(store, prefix)).length > 0) throw lockedError();
 
   const { history = join(dataDir, "history"), env = process.env, wrapFolder } = options;
   const opened = await folderOf(history.startsWith("s3://") ? history : resolve(history), env);
   const folder = wrapFolder?.(opened) ?? opened;
-  const journal = options.journal ?? new ConcordJournal(store, `${prefix}journal/`);
   const { encryptionKeyFile } = options;
-  const root = await openIdentity({
-    ...{ store, prefix, folder, partitions: settings.partitions },
-    keyFile: { path: encryptionKeyFile ?? join(dataDir, "encryption.key"), mayCreate: encryptionKeyFile === undefined },
-    isJournalEmpty: (partitions) => isJournalEmpty({ store, journalPrefix: prefix, journal }, partitions),
-  });
-  const keys = new Keys(store, `${prefix}people/`, root);
   const { partitions } = settings;
-  const membership = isShared ? await Membership.join({ store, prefix, partitions, reads: FORMAT, logger }) : undefined;
+  const starting = { store, prefix, partitions, conditions: lock === undefined ? [] : [when.exists(lock.key)] };
+  const { identity, root } = await openIdentity({
+    ...{ ...starting, folder, isShared },
+    keyFile: { path: encryptionKeyFile ?? join(dataDir, "encryption.key"), mayCreate: encryptionKeyFile === undefined },
+  });
+  const storage = await openJournal(identity, { ...options, ...starting }, parts);
+  const { journal, journalPrefix } = storage;
+  const keys = new Keys(store, `${prefix}people/`, root);
+  const admit = async (): Promise<AsyncDisposable> => {
+    await checkSameJournal(storage, prefix);
+    await using locked = new AsyncDisposableStack();
+    locked.use(await lockOf(store, prefix, isShared));
+    await checkSameJournal(storage, prefix);
+    return locked.move();
+  };
+  const membership = isShared
+    ? await Membership.join({ store, prefix, partitions, reads: FORMAT, admit, logger })
+    : undefined;
   parts.defer(() => membership?.close());
   if (isShared) await lock?.release();
   const hubs = new Hubs(membership ?? soleOwnership(partitions), membership && keys.derive("peers"), logger);
   const people = await People.open({
     ...{ settings, logger, store, prefix, hubs, journal, folder, env, keys },
-    journalPrefix: prefix,
-    isFenced: isShared,
+    journalPrefix,
+    isFenced: isShared || options.openKafka !== undefined,
     feeds: new Map(),
     files: new ParquetFiles(folder),
     attachments: new Attachments(folder),
@@ -96,9 +108,10 @@ function openStore(dataDir: string | undefined, logger: Logger | undefined): Pro
 /** No other process can use a standalone store. Waiting for a lock there would only delay a start after a crash. */
 const isStandalone = (store: KeyValueStore): boolean => store instanceof Concord && store.status().members.length === 1;
 
-/** Waits long enough for the lock of a process that was killed to expire. */
-function lockOf(store: KeyValueStore, name: string): ReturnType<KeyValueStore["lock"]> {
-  return store.lock(name, { ttlSeconds: LEASE_SECONDS, waitMs: 1000 * (LEASE_SECONDS + 2) }).catch((cause: unknown) => {
+/** Waits long enough for the lock of a process that was killed to expire, and for another hub to move the journal. */
+function lockOf(store: KeyValueStore, prefix: string, isShared: boolean): ReturnType<KeyValueStore["lock"]> {
+  const waitMs = isShared ? 60_000 : 1000 * (LEASE_SECONDS + 2);
+  return store.lock(`${prefix}owner`, { ttlSeconds: LEASE_SECONDS, waitMs }).catch((cause: unknown) => {
     throw ConcordError.is(cause) && cause.code === "CONCORD_LOCK_HELD" ? lockedError(cause) : cause;
   });
 }

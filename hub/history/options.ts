@@ -36,9 +36,15 @@ export interface OpenOptions {
   readonly keepHistoryMs?: number | undefined;
   /** Gets a line for each operation. `console` works. @default no log */
   readonly logger?: Logger | undefined;
+  /** @internal Keeps the journal in Kafka, and moves it there first if necessary. */
+  readonly openKafka?: ((defaults: { topic: string; partitions: number }) => Promise<TopicJournal>) | undefined;
+  /** @internal The id of a journal in Kafka that is replaced with an empty one. */
+  readonly abandonJournal?: string | undefined;
   /** @internal Lets tests inject faults into the file storage. */
   readonly wrapFolder?: ((folder: Folder) => Folder) | undefined;
 }
+
+type TopicJournal = Journal & { readonly id: string; close(): Promise<void> };
 
 export interface Settings {
   readonly encryption: boolean;
@@ -77,6 +83,8 @@ const RULES: Readonly<Record<keyof OpenOptions, Rule>> = {
   interruptAfterMs: DURATION,
   keepHistoryMs: DURATION,
   logger: having("an object with debug, info, warn and error", "error"),
+  openKafka: having("a function", "call"),
+  abandonJournal: TEXT,
   wrapFolder: having("a function", "call"),
 };
 

@@ -406,6 +406,7 @@ export const ROOMS: readonly Room[] = [
       "node/cli/",
       "node/config/values.ts",
       "node/security/tls.ts",
+      "node/storage/data-directory.ts",
       "node/storage/root-token-file.ts",
     ],
     packages: ["node:"],

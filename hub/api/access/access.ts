@@ -18,7 +18,8 @@ export interface AccessOptions {
   /** The start of the keys on which permissions are granted, such as `hub/`. */
   readonly prefix: string;
   readonly secrets: { secret(purpose: string): KeyObject };
-  readonly auditDir: string;
+  /** Without it, the audit log goes to standard output. */
+  readonly auditDir: string | undefined;
   readonly personIssuer?: PersonIssuer | undefined;
   /** The hubs that share the rate limits. */
   readonly hubs?: Hubs | undefined;

@@ -2,6 +2,7 @@ import { createHmac, type KeyObject } from "node:crypto";
 import { FileSink, fileSizes } from "../../../node/audit/file-sink.ts";
 import type { AuditEvent } from "../../../node/audit/line.ts";
 import { AuditLog } from "../../../node/audit/log.ts";
+import { StdoutSink } from "../../../node/audit/stdout-sink.ts";
 import { fileSystemBytes } from "../../../node/config/load.ts";
 import { ConcordError } from "../../../node/contract/errors.ts";
 import type { Logger } from "../../../node/observability/log.ts";
@@ -21,8 +22,10 @@ export class Audit {
   readonly #log: AuditLog;
   readonly #key: KeyObject;
 
-  constructor(directory: string, key: KeyObject, logger: Logger) {
-    this.#log = new AuditLog("hub", new FileSink(directory, fileSizes(fileSystemBytes(directory))), logger);
+  constructor(directory: string | undefined, key: KeyObject, logger: Logger) {
+    const sink =
+      directory === undefined ? new StdoutSink() : new FileSink(directory, fileSizes(fileSystemBytes(directory)));
+    this.#log = new AuditLog("hub", sink, logger);
     this.#key = key;
   }
 

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Static, TSchema } from "typebox";
 import { jsonCaller } from "../../../node/client/admin-call.ts";
 import type { ClientTls } from "../../../node/client/client-tls.ts";
@@ -16,11 +17,13 @@ const NEXT_MEMBER_AFTER_MS = 300;
 
 /** Reads from the store's REST API with any caller's token, at whichever member responds first. */
 export class Members {
+  readonly #address: StoreAddress;
   /** The member that responded last comes first. */
-  #connections: readonly HttpConnection[];
+  #connections: readonly HttpConnection[] = [];
+  #tls: ClientTls | undefined;
 
-  constructor({ endpoints, tls }: StoreAddress) {
-    this.#connections = endpoints.map((url) => new HttpConnection(url, { tls, connectionsMax: 16 }));
+  constructor(address: StoreAddress) {
+    this.#address = address;
   }
 
   /** Rejects with a member's 4xx error, or with `CONCORD_UNHEALTHY`, whose cause lists the failure of each member. */
@@ -28,7 +31,7 @@ export class Members {
     const finished = new AbortController();
     const { signal } = finished;
     const outcomes: Promise<{ readonly value: Static<T> } | { readonly error: ConcordError }>[] = [];
-    for (const connection of this.#connections) {
+    for (const connection of this.#current()) {
       const outcome = jsonCaller(connection)(schema, { method: "GET", path, headers: bearerHeader(token) }, { signal })
         .then(
           (value) => ({ value }),
@@ -39,7 +42,7 @@ export class Members {
         )
         .then((result) => {
           finished.abort();
-          this.#connections = [connection, ...this.#connections.filter((each) => each !== connection)];
+          this.#connections = this.#connections.toSorted((a, b) => Number(b === connection) - Number(a === connection));
           return result;
         });
       outcomes.push(outcome);
@@ -55,5 +58,14 @@ export class Members {
 
   async close(): Promise<void> {
     await Promise.all(this.#connections.map((connection) => connection.close()));
+  }
+
+  /** A connection keeps its certificates, so it is replaced when they change. Members close the idle sockets. */
+  #current(): readonly HttpConnection[] {
+    const tls = { ...this.#address.tls };
+    if (!isDeepStrictEqual(tls, this.#tls))
+      this.#connections = this.#address.endpoints.map((url) => new HttpConnection(url, { tls, connectionsMax: 16 }));
+    this.#tls = tls;
+    return this.#connections;
   }
 }

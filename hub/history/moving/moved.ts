@@ -1,0 +1,30 @@
+import { existsSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { ReadableStream } from "node:stream/web";
+import { filePlace } from "../../../node/backup/file-place.ts";
+import { misconfigured } from "../options.ts";
+
+// After a migration, both copies have the waiting messages. This file keeps the old one from sending them too.
+
+interface Move {
+  readonly clusterId: string;
+  readonly prefix: string;
+  readonly history: string;
+}
+
+export const movedFile = (dataDir: string): string => join(dataDir, "moved.json");
+
+export const recordMove = (dataDir: string, move: Move): Promise<void> =>
+  filePlace(movedFile(dataDir)).write(ReadableStream.from([Buffer.from(`${JSON.stringify(move)}\n`)]));
+
+export const readMove = async (dataDir: string): Promise<Move | undefined> =>
+  existsSync(movedFile(dataDir)) ? (JSON.parse(await readFile(movedFile(dataDir), "utf8")) as Move) : undefined;
+
+export function checkNotMoved(dataDir: string): void {
+  if (!existsSync(movedFile(dataDir))) return;
+  throw misconfigured(
+    `"${dataDir}" was migrated to a cluster. Start the hub with --endpoints, or repeat an interrupted migration. ` +
+      `To go back to this copy, stop the cluster's hubs for good and delete "${movedFile(dataDir)}"`,
+  );
+}
