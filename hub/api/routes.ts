@@ -314,7 +314,7 @@ export const ROUTES: readonly Route[] = [
   ...["readyz", "ready"].map((id) =>
     publicRoute(id, `/${id}`, "Responds with 200 while the hub should get requests", ({ engine }) => {
       if (engine.hubs.ownership.isActive) return { status: "ok" };
-      throw new ConcordError("CONCORD_UNHEALTHY", "The hub is starting or stopping, or cannot reach its store");
+      throw new ConcordError("CONCORD_UNHEALTHY", "The hub is starting, stopping or cut off. Use another hub");
     }),
   ),
   {

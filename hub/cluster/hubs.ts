@@ -112,6 +112,16 @@ export class Hubs {
       if (outcome.status === "rejected") throw outcome.reason;
   }
 
+  /** Returns false only if there are other hubs, and none of them accepts a connection. */
+  async reachesOthers(): Promise<boolean> {
+    const { peers } = this;
+    const urls = this.#otherUrls();
+    if (peers === undefined || urls.length === 0 || this.unreachable < urls.length) return true;
+    return (await Promise.allSettled(urls.map((url) => peers.callerFor(url)))).some(
+      ({ status }) => status === "fulfilled",
+    );
+  }
+
   /** Counts the registered hubs to which the last attempt to connect has failed. */
   get unreachable(): number {
     return this.#otherUrls().filter((url) => this.peers?.unreachable.has(url)).length;

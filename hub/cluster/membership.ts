@@ -85,15 +85,22 @@ export class Membership implements Ownership {
   }
 
   get isActive(): boolean {
-    return this.#row.state === "active" && this.#registration.isValid;
+    const { state } = this.#row;
+    const { id, isValid } = this.#registration;
+    return isValid && (state === "active" || (state === "isolated" && this.#eligibleIds().includes(id)));
   }
 
   async start(url: string): Promise<void> {
     await this.#announce({ ...this.#row, url, state: "active" }, () => true);
   }
 
+  setIsolated(isIsolated: boolean): void {
+    if (this.#row.state === "active" || this.#row.state === "isolated")
+      this.#row = { ...this.#row, state: isIsolated ? "isolated" : "active" };
+  }
+
   async leave(): Promise<void> {
-    const isDone = (): boolean => this.#activeIds().length === 0 || this.claims.size + this.#steps.size === 0;
+    const isDone = (): boolean => this.#eligibleIds().length === 0 || this.claims.size + this.#steps.size === 0;
     await this.#announce({ ...this.#row, state: "leaving" }, isDone);
   }
 
@@ -156,7 +163,7 @@ export class Membership implements Ownership {
     if (this.#view.status === "failed") this.#step("view", () => this.#reopenView());
     if (!isValid) this.#step("registration", () => this.#registerAgain());
     else if (!isSaved) this.#step("registration", () => registration.save(this.#row));
-    const owners = this.#owners();
+    const [owners, { isActive }] = [this.#owners(), this];
     for (let number = 0; number < this.partitions; number += 1) {
       const [claim, lock, owner = id] = [this.claims.get(number), this.#lockOf(number), owners[number]];
       if (claim !== undefined) {
@@ -168,8 +175,7 @@ export class Membership implements Ownership {
           claim.isReleased = true;
         if (!claim.isValid || owner !== id) this.#step(number, () => this.#release(claim));
       } else if (lock?.hub === id) this.#step(number, () => this.#unlock(number, lock));
-      else if (lock === undefined && owners[number] === id && this.isActive)
-        this.#step(number, () => this.#lock(number));
+      else if (lock === undefined && owners[number] === id && isActive) this.#step(number, () => this.#lock(number));
     }
     this.#notify();
   }
@@ -243,14 +249,16 @@ export class Membership implements Ownership {
   }
 
   #owners(): readonly (string | undefined)[] {
-    const active = this.#activeIds();
-    const ids = active.join();
-    if (ids !== this.#assignment.ids) this.#assignment = { ids, owners: assign(active, this.partitions) };
+    const eligible = this.#eligibleIds();
+    const ids = eligible.join();
+    if (ids !== this.#assignment.ids) this.#assignment = { ids, owners: assign(eligible, this.partitions) };
     return this.#assignment.owners;
   }
 
-  #activeIds(): string[] {
-    return this.#rowsBelow<HubRow>(HUBS).flatMap(([id, { state }]) => (state === "active" ? id : []));
+  /** If every hub is isolated, the problem is not theirs, and they share the partitions as usual. */
+  #eligibleIds(): string[] {
+    const byState = Map.groupBy(this.#rowsBelow<HubRow>(HUBS), ([, { state }]) => state);
+    return (byState.get("active") ?? byState.get("isolated") ?? []).map(([id]) => id);
   }
 
   #rowsBelow<Row extends HubRow | Lock>(folder: string): [name: string, row: Row][] {

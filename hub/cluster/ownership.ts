@@ -23,7 +23,7 @@ export interface HubInfo {
   /** Absent while the hub is starting. */
   readonly url?: string;
   readonly version: string;
-  readonly state: "starting" | "active" | "leaving";
+  readonly state: "starting" | "active" | "isolated" | "leaving";
   /** The number of partitions that it owns. */
   readonly partitions: number;
 }
@@ -37,10 +37,12 @@ export interface Ownership {
   readonly registration: string | undefined;
   /** Where the others reach this hub. */
   readonly url: string | undefined;
-  /** False while this hub is starting or leaving, or has no lease. */
+  /** False while this hub should have no partitions, or has no lease. */
   readonly isActive: boolean;
   /** Asks for a share of the partitions. Other hubs must be able to reach the URL. */
   start(url: string): Promise<void>;
+  /** An isolated hub gets partitions only if no other is active. */
+  setIsolated(isIsolated: boolean): void;
   /** Hands all partitions over. The last hub keeps them, so that it can flush them. */
   leave(): Promise<void>;
   /** Is empty if this process is alone. */
@@ -63,6 +65,7 @@ export function soleOwnership(partitions: number): Ownership {
     url: undefined,
     isActive: true,
     start: () => Promise.resolve(),
+    setIsolated: () => undefined,
     leave: () => Promise.resolve(),
     hubs: () => [],
     ownerOf: () => undefined,

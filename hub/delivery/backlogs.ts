@@ -124,6 +124,8 @@ export class Backlogs implements Keeper {
 
   /** Saves all partitions. The queues must have stopped. */
   async close(): Promise<void> {
+    // A partition that is still opening has entries that only its feed can release.
+    await Promise.allSettled([...this.#slots.values()].map(({ attempt }) => attempt));
     for (const { stop } of this.#slots.values()) stop.abort();
     await this.caughtUp().finally(() => mapInParallel(this.#all(), ({ feed }) => feed.stop()));
     await this.checkpoint();

@@ -16,10 +16,10 @@ export function allEventsOf({ hubs, broadcast }: Services): (signal?: AbortSigna
   const followEach = hubs.atEach("followAll", (_: undefined) =>
     Promise.resolve(new Stream(undefined, broadcast.follow()[Symbol.asyncIterator]())),
   );
-  const activeHubs = (): string =>
+  const hubStates = (): string =>
     hubs.ownership
       .hubs()
-      .flatMap(({ id, state }) => (state === "active" ? id : []))
+      .flatMap(({ id, state }) => (state === "starting" ? [] : id + state))
       .sort()
       .join();
   return (signal) => {
@@ -31,8 +31,8 @@ export function allEventsOf({ hubs, broadcast }: Services): (signal?: AbortSigna
       merged.close();
     };
     for (const stream of opened) pump(stream).catch((error: unknown) => merged.fail(error as Error));
-    const watchHubs = async (before = activeHubs()): Promise<void> => {
-      while (merged.hasFollowers && activeHubs() === before) await hubs.ownership.changed();
+    const watchHubs = async (before = hubStates()): Promise<void> => {
+      while (merged.hasFollowers && hubStates() === before) await hubs.ownership.changed();
       // The stream would miss the events of a new hub, and could reorder those of a partition that moves.
       merged.fail(new ConcordError("CONCORD_UNHEALTHY", "A hub has joined or left. Connect again"));
       for (const stream of opened) stream.then(({ items }) => items.return?.()).catch(ignore);

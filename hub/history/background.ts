@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Flusher } from "./flusher.ts";
+import { Isolation } from "./isolation.ts";
 import { ignore } from "./mutex.ts";
 import type { People } from "./people.ts";
 import { expire } from "./removal.ts";
@@ -44,7 +45,9 @@ export async function runBackgroundJobs(people: People, flusher: Flusher, signal
     if (hubs.isShared) await sleep(Math.min(expiryMs, CLEANUP_MS), undefined, { signal, ref: false }).catch(ignore);
     await repeat("expiry", expiryMs, expireAll);
   };
+  const isolation = new Isolation(people);
   await Promise.all([
+    hubs.isShared && repeat("check of the connections", TICK_MS, () => isolation.check()),
     repeat("flush", Math.max(10, Math.min(TICK_MS, flushAfterMs / 2, interruptAfterMs / 2)), () => flusher.tick()),
     repeat("cleanup", CLEANUP_MS, () => cleanup.finishAll()),
     keepHistoryMs < Infinity && repeatExpiry(),

@@ -314,7 +314,7 @@ export const HubInfo = Type.Object({
   id: text("Changes each time that the hub registers."),
   url: optional(text("Where other hubs reach it.")),
   version: Type.String(),
-  state: Type.Enum(["starting", "active", "leaving"]),
+  state: Type.Enum(["starting", "active", "isolated", "leaving"]),
   partitions: count("The number of partitions that it owns."),
 });
 

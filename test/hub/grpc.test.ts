@@ -147,7 +147,7 @@ describe("history", () => {
     await client.ok("Flush");
     const report = await client.ok("Status");
     expect(report).toMatchObject({ waitingMessages: 0, flushFailing: false });
-    expect(Object.keys(report)).toEqual(Object.keys(withoutEmptyLists(await rest("/v1/status"))));
+    expect(Object.keys(report).sort()).toEqual(Object.keys(withoutEmptyLists(await rest("/v1/status"))).sort());
     expect((await client.ok("Backup", { target: join(hub.dataDir, "backup") }))["files"]).toBeGreaterThan(0);
   });
 });

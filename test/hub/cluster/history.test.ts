@@ -1,10 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { ReadableStream } from "node:stream/web";
 import { setImmediate as nextIteration } from "node:timers/promises";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import type { HistoryEvent } from "../../../hub/history/schema.ts";
@@ -150,7 +150,7 @@ test("a former owner's merged file does not hide the changes of the new owner", 
     await a.engine.flush();
   }
   await a.engine.append(ann, [{ text: "old" }]);
-  const merging = a.engine.flush().catch(() => undefined);
+  void a.engine.flush().catch(() => undefined);
   await reached;
   await a.expire();
   // The new owner's own merge would cover the late file, so it must not finish.
@@ -159,9 +159,9 @@ test("a former owner's merged file does not hide the changes of the new owner", 
   void b.engine.flush().catch(() => undefined);
   await own.reached;
   release();
-  await merging;
-  const names = readdirSync(join(cluster.directory, "history/messages"), { recursive: true }).join();
-  expect([names.includes("1-17-17.parquet"), names.includes("3-3-18.parquet")]).toEqual([true, true]);
+  const names = () =>
+    readdirSync(join(cluster.directory, "history/messages"), { recursive: true }).map((path) => basename(String(path)));
+  await until(names).toEqual(expect.arrayContaining(["1-17-17.parquet", "3-3-18.parquet"]));
   // Without the journal, the next owner depends on the files alone.
   const { partition } = await b.engine.runner.use(b.engine.pseudonymOf(ann), (person) => Promise.resolve(person));
   await cluster.store.put(
@@ -189,6 +189,21 @@ test("a hub whose lease has ended registers again, and one whose rows were delet
   await b.engine.append(ann, [{ text: "two" }]);
   await b.engine.flush();
   expect(await textsOf(a.engine, ann)).toEqual(["one", "two"]);
+});
+
+test("a hub that cannot reach the journal gives up its partitions until it can again", async () => {
+  const { cluster, a, b } = await twoHubs();
+  const ann = a.own();
+  a.cut.isJournalCut = true;
+  await expect(b.engine.append(ann, [{ text: "lost" }])).rejects.toMatchObject({ outcome: "unknown" });
+  vi.useFakeTimers({ toFake: ["Date"] });
+  onTestFinished(() => void vi.useRealTimers());
+  await until(() => (vi.setSystemTime(Date.now() + 1000), b.engine.status().ownedPartitions)).toBe(4);
+  await a.engine.append(ann, [{ text: "one" }]);
+  expect([(await a.call("GET /readyz")).status, a.engine.status().hubs[0]?.state]).toEqual([503, "isolated"]);
+  a.cut.isJournalCut = false;
+  await cluster.balanced();
+  expect(await textsOf(a.engine, ann)).toEqual(["one"]);
 });
 
 test("a hub that starts leaves another hub's running upload alone", async () => {

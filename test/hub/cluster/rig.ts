@@ -15,6 +15,7 @@ import { Concord } from "../../../node/index.ts";
 import { SILENT_LOGGER } from "../../../node/observability/log.ts";
 import type { HookRequest } from "../delivery/chaos-channels.ts";
 import { openDelivery, until } from "../delivery/rig.ts";
+import { injected } from "../model/rig.ts";
 import { send } from "../secured-hub.ts";
 
 export interface HubOptions {
@@ -54,7 +55,9 @@ export class HubCluster {
     const options = { ...this.#options, ...given };
     const { store, directory: dataDir } = this;
     let gate: { matching: RegExp; reach: () => void; opened: Promise<void> } | undefined;
+    const cut = { isJournalCut: false };
     const step = async <Result>(name: string, work: () => Promise<Result>): Promise<Result> => {
+      if (cut.isJournalCut && name.startsWith("journal")) throw injected(name);
       if (gate?.matching.test(name)) await (gate.reach(), gate.opened);
       return work();
     };
@@ -62,7 +65,7 @@ export class HubCluster {
     const journal: Journal = {
       append: (...args) => step("journal.append", () => real.append(...args)),
       read: (...args) => real.read(...args),
-      end: (...args) => real.end(...args),
+      end: (...args) => step("journal.end", () => real.end(...args)),
       trim: (...args) => real.trim(...args),
     };
     const wrapFolder = (folder: Folder): Folder => ({
@@ -85,7 +88,7 @@ export class HubCluster {
     const api = await serveApi({ ...parts, host: "127.0.0.1", port: 0, ...options.api });
     const { ownership } = engine.hubs;
     const hub = {
-      ...{ engine, delivery, api, url: api.url },
+      ...{ engine, delivery, api, cut, url: api.url },
       call: (line: string, body?: unknown, headers = {}) => send(api.url, undefined, line, body, headers),
       receive: (account: string, { headers, body }: HookRequest) =>
         delivery.receive(account, { headers, body: Buffer.from(body) }, () => Promise.resolve()),
