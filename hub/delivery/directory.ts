@@ -54,6 +54,11 @@ export class Directory {
     this.#rows.clear();
   }
 
+  /** Returns false if the address with this pseudonym can only lead to itself. Only its owner may call this. */
+  async mayBeAlias(pseudonym: string): Promise<boolean> {
+    return (await this.#row(pseudonym)) !== undefined;
+  }
+
   /** Returns the person of the first address that is known. If none is, the first address names a new person. */
   async resolve(account: ActiveAccount, address: string, aliases: readonly string[] = []): Promise<Resolved> {
     const name = personAt(account, address);

@@ -9,6 +9,7 @@ import type { ForPerson } from "../history/runner.ts";
 import type { ActiveAccount } from "./accounts.ts";
 import type { Task } from "./backlog.ts";
 import { type Context, OTHER_HUBS_MS } from "./context.ts";
+import { personAt } from "./directory.ts";
 import { parseJson } from "./http-client.ts";
 import { Conversation } from "./incoming.ts";
 import { type Outcome, SKIPPED } from "./queue.ts";
@@ -59,6 +60,9 @@ export class Inbox {
   readonly #key: KeyObject;
   /** Returns how many of the events were handled. The rest depends on the sends of other hubs. */
   readonly #applyAtOwner: ForPerson<Batch, number>;
+  /** Routing an event needs its person's key or alias, which only their owner has in memory. */
+  readonly #routeAtOwner: ForPerson<{ readonly account: string; readonly event: ChannelEvent }, void>;
+  readonly #nameOf: ForPerson<undefined, string | undefined>;
   readonly #hasSends: (question: Question) => Promise<boolean>[];
   readonly #awaitSends: (question: Question) => Promise<void>[];
   #lastOrder = 0;
@@ -70,9 +74,14 @@ export class Inbox {
     const { runner, hubs } = context.engine;
     const sendsFor = ({ account, pseudonym, events }: Question): Call[] =>
       events.flatMap((event) => this.#sendsBefore(account, pseudonym, event));
-    this.#applyAtOwner = runner.define("receive", (pseudonym, batch) => this.#applyTo(pseudonym, batch), {
-      isRepeatable: true,
-    });
+    const routing = { isRepeatable: true };
+    this.#applyAtOwner = runner.define("receive", (pseudonym, batch) => this.#applyTo(pseudonym, batch), routing);
+    this.#routeAtOwner = runner.define(
+      "routeEvent",
+      async (_, { account, event }) => this.#apply(context.accounts.require(account), [event], "unknown"),
+      routing,
+    );
+    this.#nameOf = runner.define("nameOf", async (pseudonym) => (await context.engine.keyOf(pseudonym))?.name, routing);
     this.#hasSends = hubs.atEach("hasSends", (question) => Promise.resolve(sendsFor(question).length > 0));
     this.#awaitSends = hubs.atEach("awaitSends", async (question) => {
       await Promise.allSettled(sendsFor(question).map(({ recorded }) => recorded));
@@ -114,9 +123,13 @@ export class Inbox {
 
   /** Resolves when the events are durable. */
   async ingest(account: ActiveAccount, { events, requests = [] }: Received): Promise<void> {
-    const { http, signal } = this.#context;
+    const { engine, http, signal } = this.#context;
     const startedMs = performance.now();
-    await this.#apply(account, events, this.#context.engine.hubs.isShared ? "unknown" : "here");
+    const [event, another] = events;
+    if (engine.hubs.isShared && another === undefined && event !== undefined && isAddress(account, event.address)) {
+      const likely = referenceIn(event)?.pseudonym ?? engine.pseudonymOf(personAt(account, event.address));
+      await this.#routeAtOwner(likely, { account: account.name, event });
+    } else await this.#apply(account, events, engine.hubs.isShared ? "unknown" : "here");
     for (const request of requests) http.request(request, { account, signal }).catch(ignore);
     const report = { step: "receive", target: account.name, result: "ok" } as const;
     for (const { kind } of events)
@@ -146,15 +159,15 @@ export class Inbox {
   }
 
   async #route(account: ActiveAccount, given: ChannelEvent): Promise<Routed> {
-    const { engine, directory } = this.#context;
+    const { directory } = this.#context;
     if (!isAddress(account, given.address)) {
       const event = given.kind === "notice" ? { ...given, address: undefined } : forAccount(given);
       return { event, person: `account:${account.name}`, reference: undefined, isBack: false };
     }
     const event = { ...given, aliases: given.aliases?.filter((alias) => isAddress(account, alias)) };
-    const reference = "reference" in event ? parseReference(event.reference) : undefined;
-    const key = reference && (await engine.keyOf(reference.pseudonym));
-    if (key !== undefined) return { event, person: key.name, reference, isBack: false };
+    const reference = referenceIn(event);
+    const name = reference && (await this.#nameOf(reference.pseudonym, undefined));
+    if (name !== undefined) return { event, person: name, reference, isBack: false };
     const others = event.kind === "moved" && isAddress(account, event.to) ? [event.to] : [];
     const { person, movedTo } = await directory.resolve(account, given.address, [...(event.aliases ?? []), ...others]);
     return { event, person, reference, isBack: movedTo !== undefined && event.kind === "message" };
@@ -243,6 +256,9 @@ export class Inbox {
 /** Only the response reveals an alias. Until then, a receipt can be for anybody, and a reply from a similar number. */
 const mayConcernOthers = (event: ChannelEvent): boolean =>
   event.kind === "message" || (event.kind === "receipt" && event.upToMs === undefined);
+
+const referenceIn = (event: ChannelEvent): Reference | undefined =>
+  "reference" in event ? parseReference(event.reference) : undefined;
 
 const isDeferrable = (event: ChannelEvent): boolean => JSON.stringify(event).length <= EARLY_EVENT_CHARACTERS;
 

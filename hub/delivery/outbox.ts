@@ -51,6 +51,8 @@ interface Identity {
 export class Outbox {
   readonly #context: Context;
   readonly #submit: ForPerson<Submission, Appended>;
+  /** Most addresses are no alias. Their owner finds that out, which saves a call to another hub. */
+  readonly #submitUnlessAlias: ForPerson<Submission, Appended | undefined>;
   readonly #isKnown: ForPerson<Identity, boolean>;
   readonly #lastReceived: ForPerson<string, Message | undefined>;
 
@@ -58,6 +60,11 @@ export class Outbox {
     const { runner } = context.engine;
     this.#context = context;
     this.#submit = runner.defineWrite("accept", (person, submission) => submit(context, person, submission));
+    this.#submitUnlessAlias = runner.define("acceptUnlessAlias", async (pseudonym, submission) =>
+      (await context.directory.mayBeAlias(pseudonym))
+        ? undefined
+        : runner.write(pseudonym, (person) => submit(context, person, submission)),
+    );
     this.#isKnown = runner.defineRead("isKnown", isKnown);
     this.#lastReceived = runner.defineRead("lastReceived", lastReceived);
   }
@@ -67,6 +74,12 @@ export class Outbox {
     const context = this.#context;
     const requests = checkedBatch(given, (what, request) => checkedRequest(context, what, request));
     if (options.idempotencyKey !== undefined) checkedName("idempotencyKey", options.idempotencyKey);
+    const [only, another] = new Set(requests.map(({ account, address }) => personAt(account, address)));
+    if (only !== undefined && another === undefined) {
+      const submission = submissionOf(only, requests, options, false);
+      const appended = await this.#submitUnlessAlias(context.engine.pseudonymOf(only), submission);
+      if (appended !== undefined) return appended;
+    }
     const counts = new Map<string, number>();
     const resolved = await Promise.all(
       requests.map(async (request, at) => {
@@ -127,12 +140,16 @@ export class Outbox {
   }
 
   #appendFor(name: string, group: readonly Checked[], options: SendOptions, isDryRun: boolean): Promise<Appended> {
-    const requests = group.map(({ account, what, address, input, ttlSeconds }) => ({
-      ...{ what, address, input, ttlSeconds },
-      account: account.name,
-    }));
-    return this.#submit(this.#context.engine.pseudonymOf(name), { ...options, name, requests, isDryRun });
+    return this.#submit(this.#context.engine.pseudonymOf(name), submissionOf(name, group, options, isDryRun));
   }
+}
+
+function submissionOf(name: string, group: readonly Checked[], options: SendOptions, isDryRun: boolean): Submission {
+  const requests = group.map(({ account, what, address, input, ttlSeconds }) => ({
+    ...{ what, address, input, ttlSeconds },
+    account: account.name,
+  }));
+  return { ...options, name, requests, isDryRun };
 }
 
 const TYPING_MS = 5000;

@@ -288,8 +288,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a 200 before the hook is durable",
     file: "hub/delivery/inbox.ts",
-    find: "await this.#apply(account, events, this.#context",
-    replace: "void this.#apply(account, events, this.#context",
+    find: "else await this.#apply(account, events, engine",
+    replace: "else void this.#apply(account, events, engine",
     foundBy: delivery("receiving", "only when the message is durable"),
   },
   {

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { MockEndpoint } from "../delivery/endpoint-mock.ts";
@@ -47,6 +47,29 @@ test("the same delivery at two hubs makes one message", async () => {
   const hook = channel.hook({ messages: ["one", "two"].map((text) => ({ from: ann, channelId: text, text })) });
   await Promise.all([a.receive("shop", hook), b.receive("shop", hook)]);
   expect((await b.engine.list(`shop:${ann}`)).items.map(({ text }) => text)).toEqual(["two", "one"]);
+});
+
+test("receipts at another hub read no key from the store, and a send follows an alias at another hub", async () => {
+  const { cluster, a, b } = await twoHubs();
+  const whatsapp = await started(new MockWhatsApp());
+  await a.delivery.accounts.put("wa", whatsapp.account);
+  const [typed = "", real = ""] = [a, b].map((hub) => hub.own("49151000000", (address) => `whatsapp:${address}`));
+  const statuses = async () => (await b.engine.list(`whatsapp:${typed}`)).items.map(({ status }) => status);
+  whatsapp.waIds.set(typed, real);
+  await b.delivery.send([{ account: "wa", to: typed, text: "Hello" }]);
+  await until(statuses).toEqual(["sent"]);
+
+  const read = vi.spyOn(cluster.store, "read");
+  const receipt = (status: string) => whatsapp.receipt(typed, status, {}, whatsapp.seen(real)[0]);
+  await b.receive("wa", whatsapp.hook(receipt("delivered")));
+  expect(await statuses()).toEqual(["delivered"]);
+  const entry = [...receipt("delivered").entry, ...receipt("read").entry];
+  await b.receive("wa", whatsapp.hook({ ...receipt("read"), entry }));
+  expect(await statuses()).toEqual(["read"]);
+  expect(read.mock.calls.filter(([key]) => String(key).includes("/people/"))).toEqual([]);
+
+  const { messages } = await a.delivery.send([{ account: "wa", to: real, text: "Again" }]);
+  expect(messages).toMatchObject([{ person: `whatsapp:${typed}` }]);
 });
 
 test("a hub that leaves waits for its running call, and the next owner sends the rest once", async () => {
