@@ -94,7 +94,11 @@ test.runIf(IS_DEEP)("the write that fills a tenant is not rejected when it is re
   write(1);
   const { epoch } = replica.machine.access;
   const limit = { kind: "setting", name: historyLimitName("shop"), value: String(QUOTA_BYTES) } as const;
-  replica.propose({ type: "access", epoch, puts: [tenant("shop", "shop/"), limit], deletes: [] }, 5_000, () => undefined);
+  replica.propose(
+    { type: "access", epoch, puts: [tenant("shop", "shop/"), limit], deletes: [] },
+    5_000,
+    () => undefined,
+  );
   const large = put("shop/k", "x".repeat(QUOTA_BYTES / 64));
   while (replica.machine.stats().bytes < (0.9 - 1 / 64) * QUOTA_BYTES) {
     replica.propose(large, 5_000, () => undefined);
