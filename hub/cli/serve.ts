@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { resolve } from "node:path";
 import { type Command, Option } from "commander";
 import type { CommandIo } from "../../node/cli/context.ts";
 import { ServiceManager } from "../../node/cli/service-manager.ts";
@@ -142,7 +143,7 @@ export async function serve(flags: ServerFlags, io: CommandIo): Promise<number> 
 
 function startMessage(
   { url, grpcAddress, rootTokenFile, storeUrl }: RunningHub,
-  { auth, dataDir, endpoints }: ServerFlags,
+  { auth, dataDir, endpoints, history, encryptionKeyFile }: ServerFlags,
   { env }: CommandIo,
 ): string {
   const local = url.replace(/\/\/(0\.0\.0\.0|\[::\]):/, "//localhost:");
@@ -160,6 +161,10 @@ function startMessage(
       ? "Auth is off: anyone who can connect can send messages, and read and erase every history"
       : rootTokenFile && `Root's token is in ${rootTokenFile}`,
     `Users and tokens are managed at the ${endpoints === undefined ? "store" : "cluster"}: ${storeUrl}`,
+    endpoints !== undefined && [history, encryptionKeyFile].includes(undefined)
+      ? `Further hubs need --history=${shellWord(history ?? resolve(dataDir, "history"))} ` +
+        `--encryption-key-file=${shellWord(encryptionKeyFile ?? resolve(dataDir, "encryption.key"))}`
+      : undefined,
     `Try it in another terminal: ${program} hub say ann "Where is my parcel?"${flags.join("")}`,
   ];
   return lines.map((line) => (line === undefined ? "" : `${line}\n`)).join("");

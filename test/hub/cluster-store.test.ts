@@ -3,12 +3,16 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { Users } from "../../hub/api/access/users.ts";
 import { HUB_COMMANDS, hubAdviceFor } from "../../hub/cli/hub.ts";
+import { createAuthority, issueCertificate } from "../../node/certificates/pki.ts";
 import { Concord } from "../../node/index.ts";
+import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { runCommand } from "../support/command.ts";
+import { IS_DEEP } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
+import { ServerCluster } from "../support/server-cluster.ts";
 import { securedHub } from "./secured-hub.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "hub-cluster-"));
@@ -68,12 +72,50 @@ test("tokens are checked at the next member if one is silent, and no member at a
   const silent = createServer((socket) => socket.resume());
   await once(silent.listen(0, "127.0.0.1"), "listening");
   const silentUrl = `http://127.0.0.1:${(silent.address() as AddressInfo).port}`;
-  const users = new Users({ endpoints: [silentUrl, closedUrl, ...cluster.clientUrls] }, "hub/");
-  const cutOff = new Users({ endpoints: [closedUrl] }, "hub/");
+  const other = createServer((socket) => socket.resume().end("HTTP/1.1 401 Unauthorized\r\n\r\n"));
+  await once(other.listen(0, "127.0.0.1"), "listening");
+  const otherUrl = `http://127.0.0.1:${(other.address() as AddressInfo).port}`;
+  const users = new Users({ endpoints: [silentUrl, otherUrl, closedUrl, ...cluster.clientUrls] }, "hub/");
+  const cutOff = new Users({ endpoints: [closedUrl, otherUrl] }, "hub/");
   expect(await users.resolve(root)).toMatchObject({ user: "root" });
   await expect(users.resolve("cnc_wrong")).rejects.toMatchObject({ code: "CONCORD_TOKEN_INVALID" });
   await expect(cutOff.resolve(root)).rejects.toMatchObject({ code: "CONCORD_UNHEALTHY", retryable: true });
-  await Promise.all([users.close(), cutOff.close(), silent[Symbol.asyncDispose]()]);
+  await Promise.all([users.close(), cutOff.close(), silent[Symbol.asyncDispose](), other[Symbol.asyncDispose]()]);
+});
+
+test.runIf(IS_DEEP)("a hub signs in with a certificate, and follows a change of the CA without a restart", async () => {
+  const file = (name: string) => join(directory, name);
+  async function issue() {
+    const authority = await createAuthority({ commonName: "ca", days: 1 });
+    const usages = ["serverAuth", "clientAuth"] as const;
+    const pair = await issueCertificate(authority, { commonName: "root", days: 1, ipAddresses: ["127.0.0.1"], usages });
+    writeFileSync(file("ca.crt"), authority.certificate);
+    writeFileSync(file("tls.crt"), pair.certificate);
+    writeFileSync(file("tls.key"), pair.privateKey, { mode: 0o600 });
+  }
+  await issue();
+  const url = `https://127.0.0.1:${await freePort()}`;
+  const tls = [
+    `--cert-file=${file("tls.crt")}`,
+    `--key-file=${file("tls.key")}`,
+    `--trusted-ca-file=${file("ca.crt")}`,
+  ];
+  const flags = [`--listen-client-urls=${url}`, `--data-dir=${file("secure")}`, "--auth=on", ...tls];
+  const secure = await ServerCluster.start(SILENT_LOGGER, flags, ["a"]);
+  onTestFinished(() => secure.stop());
+  const settings = { endpoints: [url], storeCert: file("tls.crt"), storeKey: file("tls.key") };
+  await expect(securedHub({ ...settings, dataDir: file("never") })).rejects.toThrow(/certificate.*--store-cacert/);
+  await using hub = await securedHub({ ...settings, storeCacert: file("ca.crt") });
+  // The hub's own certificate must not stand in for a caller's token.
+  expect((await hub.call("cnc_wrong", "GET /v1/people/ann/messages")).status).toBe(401);
+
+  await secure.servers[0]!.stop();
+  const token = readFileSync(file("secure/root-token"), "utf8").trim();
+  const append = async () => (await hub.call(token, "POST /v1/people/ann/messages", { text: "hello" })).status;
+  expect(await append()).toBe(503);
+  await issue();
+  await secure.restart(0);
+  await expect.poll(append, { timeout: 60_000 }).toBe(201);
 });
 
 test("client commands do not take the server's token, and the server does not ignore a cluster flag", async () => {

@@ -5,7 +5,7 @@ import type { ClientTls } from "../../../node/client/client-tls.ts";
 import { bearerHeader } from "../../../node/client/credentials.ts";
 import { HttpConnection } from "../../../node/client/http-connection.ts";
 import { pause } from "../../../node/client/store/timers.ts";
-import { ConcordError, ERROR_TABLE } from "../../../node/contract/errors.ts";
+import { ConcordError } from "../../../node/contract/errors.ts";
 
 export interface StoreAddress {
   readonly endpoints: readonly string[];
@@ -26,8 +26,13 @@ export class Members {
     this.#address = address;
   }
 
-  /** Rejects with a member's 4xx error, or with `CONCORD_UNHEALTHY`, whose cause lists the failure of each member. */
+  /** Rejects with a decision about the token, or with `CONCORD_UNHEALTHY`, whose cause has each member's failure. */
   async get<T extends TSchema>(schema: T, path: string, token: string | undefined): Promise<Static<T>> {
+    // Other errors concern the member or the hub's connection to it, so a caller must not take them for a bad token.
+    const decisions = [
+      token === undefined ? "CONCORD_CREDENTIALS_MISSING" : "CONCORD_TOKEN_INVALID",
+      "CONCORD_TOO_MANY_REQUESTS",
+    ];
     const finished = new AbortController();
     const { signal } = finished;
     const outcomes: Promise<{ readonly value: Static<T> } | { readonly error: ConcordError }>[] = [];
@@ -36,7 +41,7 @@ export class Members {
         .then(
           (value) => ({ value }),
           (error: unknown) => {
-            if (ConcordError.is(error) && !signal.aborted && ERROR_TABLE[error.code].http < 500) return { error };
+            if (ConcordError.is(error) && decisions.includes(error.code)) return { error };
             throw error;
           },
         )
