@@ -1,4 +1,3 @@
-import { buffer } from "node:stream/consumers";
 import { ReadableStream } from "node:stream/web";
 import { LRUCache } from "lru-cache";
 import { type Folder, isMissing } from "../../../node/backup/place.ts";
@@ -7,6 +6,7 @@ import type { PersonKey } from "../keys.ts";
 import { footerBytes, ParquetFile, readSummary } from "./format.ts";
 import { messagesFolder, type StoredFile } from "./layout.ts";
 import { Summary } from "./summary.ts";
+import { Watchdog } from "./watchdog.ts";
 
 const CACHE_BYTES = 64 * 1024 * 1024;
 /** Most footers are shorter, so one request is enough. */
@@ -19,29 +19,38 @@ export async function writeBytes(folder: Folder, path: string, bytes: Uint8Array
   await folder.place(path).write(ReadableStream.from([bytes]));
 }
 
-export const readBytes = async (folder: Folder, path: string): Promise<Buffer> =>
-  buffer(await folder.place(path).read());
+export async function readBytes(folder: Folder, path: string, progress?: () => void): Promise<Buffer> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of await folder.place(path).read()) {
+    chunks.push(chunk);
+    progress?.();
+  }
+  return Buffer.concat(chunks);
+}
 
 /** Reads and writes people's Parquet files. Files never change, so the caches cannot be stale. */
 export class ParquetFiles {
   /** The paths of the files whose last read found damage. */
   readonly damaged = new Set<string>();
   readonly #folder: Folder;
+  readonly #watchdog: Watchdog;
   readonly #summaries = new Cache<Summary>((summary) => summary.memoryBytes);
   readonly #contents = new Cache<ParquetFile>(({ summary: { size } }) => 10_000 + 2 * size.bytes + 200 * size.rows);
 
   constructor(folder: Folder) {
     this.#folder = folder;
+    this.#watchdog = new Watchdog(folder.name);
   }
 
   list({ id }: PersonKey): Promise<readonly string[]> {
-    return this.#folder.list(messagesFolder(id));
+    return this.#watchdog.watch(() => this.#folder.list(messagesFolder(id)));
   }
 
   async summary(key: PersonKey, file: StoredFile): Promise<Summary> {
     if (file.isLost) return Summary.EMPTY;
     const path = pathOf(key, file.name);
-    const readEnd = async (bytes: number): Promise<Buffer> => Buffer.from(await this.#folder.readEnd(path, bytes));
+    const readEnd = async (bytes: number): Promise<Buffer> =>
+      Buffer.from(await this.#watchdog.watch(() => this.#folder.readEnd(path, bytes)));
     return this.#summaries.get(path, () =>
       this.#checked(path, async () => {
         const end = await readEnd(FOOTER_GUESS_BYTES);
@@ -55,7 +64,11 @@ export class ParquetFiles {
     const path = pathOf(key, name);
     return this.#contents.get(path, async () => {
       const read = async (): Promise<ParquetFile> =>
-        new ParquetFile(await readBytes(this.#folder, path), name, key.cipher);
+        new ParquetFile(
+          await this.#watchdog.watch((progress) => readBytes(this.#folder, path, progress)),
+          name,
+          key.cipher,
+        );
       const file = await this.#checked(path, read);
       this.damaged.delete(path);
       return file;
