@@ -211,6 +211,8 @@ export class Membership implements Ownership {
     const { store, prefix, logger } = this.#options;
     await this.#registration.end();
     await using _admission = await this.#options.admit();
+    // The store responds again. If it was down, it has extended the old lease, whose locks would delay the recovery.
+    await this.#registration.end();
     this.#registration = await Registration.open(store, prefix, this.#row);
     this.#lastProblem = undefined;
     logger?.warn("The hub lost its lease and its partitions, and has registered again", { id: this.#registration.id });

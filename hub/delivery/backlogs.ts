@@ -6,7 +6,7 @@ import { type Claim, isMoved, type Keeper, movedError } from "../cluster/ownersh
 import { within } from "../cluster/within.ts";
 import type { Engine } from "../history/engine.ts";
 import type { FeedItem } from "../history/feed.ts";
-import { mapInParallel } from "../history/mutex.ts";
+import { ignore, mapInParallel } from "../history/mutex.ts";
 import { Backlog, encodeTask, type Task, taskKey, tasksBetween } from "./backlog.ts";
 
 const RETRY_MS = 1000;
@@ -21,6 +21,7 @@ export interface BacklogsOptions {
   readonly logger: Logger;
   /** How long a handover waits for running calls. */
   readonly graceMs: number;
+  readonly checkpointMs: number;
   readonly hooks: {
     /** Resolves when this hub knows every account and endpoint that the partition's last owner knew. */
     refresh(): Promise<void>;
@@ -107,7 +108,7 @@ export class Backlogs implements Keeper {
 
   /** Lets running calls finish and saves the rest, so that the next owner repeats nothing. */
   async release({ number, isValid }: Claim): Promise<void> {
-    const { hooks, graceMs, logger } = this.#options;
+    const { hooks, graceMs, checkpointMs, logger } = this.#options;
     const { stop, backlog } = this.#slots.get(number) ?? {};
     stop?.abort();
     this.#slots.delete(number);
@@ -115,7 +116,10 @@ export class Backlogs implements Keeper {
     void backlog.feed.stop();
     const ended = hooks.evict(number, (task) => backlog.finish(task));
     if (!isValid) return;
+    // A call that hangs must not keep the results of the others from being saved, in case this hub fails meanwhile.
+    const timer = setInterval(() => void backlog.checkpoint().catch(ignore), checkpointMs);
     await within(graceMs, ended);
+    clearInterval(timer);
     await backlog.checkpoint().catch((error: unknown) => {
       const fields = { partition: number, detail: (error as Error).message };
       logger.warn("The next owner of a partition will repeat its last events", fields);

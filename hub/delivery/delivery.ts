@@ -102,7 +102,7 @@ export class Delivery {
       },
     });
     const backlogs = new Backlogs({
-      ...{ engine, store, prefix: `${prefix}tasks/`, logger, graceMs: times.graceMs },
+      ...{ engine, store, prefix: `${prefix}tasks/`, logger, graceMs: times.graceMs, checkpointMs: times.checkpointMs },
       hooks: {
         refresh: () => delivery.#refresh(),
         loaded: (task) => void queues.get(task.queue).add(task),

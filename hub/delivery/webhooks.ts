@@ -1,4 +1,5 @@
 import { type AtOwner, gathered } from "../cluster/hubs.ts";
+import { movedError } from "../cluster/ownership.ts";
 import type { Retry } from "../connectors/connector.ts";
 import { signedHeaders } from "../connectors/signature.ts";
 import { changeIn, type FeedItem } from "../history/feed.ts";
@@ -142,12 +143,15 @@ export class Webhooks {
 
   async #run(name: string, task: Task, { failingAloneMs }: Attempt): Promise<Outcome> {
     const { backlogs, store, times } = this.#context;
-    const payload = await backlogs.of(task.pseudonym).payloadOf(task);
+    const backlog = backlogs.of(task.pseudonym);
+    const payload = await backlog.payloadOf(task);
     const event = await this.#eventOf(task, payload);
     const endpoint = this.#endpoints.find(name);
     if (event === undefined || endpoint?.isDisabled !== false) return SKIPPED;
     // A retried event comes after later ones, so it must not bring back a message that has been deleted since.
     if ("problem" in task && event.type !== "message.deleted" && (await this.#isDeleted(task))) return SKIPPED;
+    // The reads above can outlast the lease, and the next owner may have sent this event and later ones since.
+    if (!backlog.claim.isValid) throw movedError();
     const startedMs = Date.now();
     const failure = await this.#call(endpoint, idOf(task), event);
     const isSetAside = failure !== undefined && failingAloneMs >= times.setAsideMs;

@@ -157,3 +157,36 @@ test("a reply from a number's other form finds its history while another hub is 
   await until(texts).toEqual(["Hi", "Hello"]);
   expect((await a.engine.people()).items).toHaveLength(1);
 });
+
+test("a hub that loses its partition while it prepares an event does not send it", async () => {
+  const { a, ann } = await twoHubs();
+  const app = await started(new MockEndpoint());
+  await a.delivery.endpoints.put("app", app.endpoint);
+  const resumed = Promise.withResolvers<void>();
+  const keyOf = a.engine.keyOf.bind(a.engine);
+  const read = vi.spyOn(a.engine, "keyOf").mockImplementation((name) => resumed.promise.then(() => keyOf(name)));
+  await a.engine.append(`shop:${ann}`, [{ text: "Hello" }]);
+  await until(() => read.mock.calls.length).toBe(1);
+  await a.expire();
+  await until(() => a.owns(`shop:${ann}`)).toBe(false);
+  await until(() => app.requests.length).toBe(1);
+  resumed.resolve();
+  await a.delivery.close();
+  expect(app.requests.length).toBe(1);
+});
+
+test("a handover saves the events that finish while it waits for a call", async () => {
+  const { cluster, a, channel, ann } = await twoHubs();
+  const app = await started(new MockEndpoint());
+  await a.delivery.endpoints.put("app", app.endpoint);
+  const [releaseSend, releaseEvent] = [channel.hold(), app.hold()];
+  const savedTasks = () => cluster.store.count({ prefix: "hub/data/tasks/" });
+  await send(a, ann, "Hello");
+  await until(savedTasks).toBe(2);
+  const left = a.leave();
+  await until(async () => (await a.delivery.endpoints.list({}, "this hub")).items[0]?.waiting).toBe(0);
+  releaseEvent();
+  await until(savedTasks).toBe(1);
+  releaseSend();
+  await left;
+});

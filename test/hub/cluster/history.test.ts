@@ -8,6 +8,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import type { HistoryEvent } from "../../../hub/history/schema.ts";
+import { Lease } from "../../../node/client/store/lease.ts";
+import { ConcordError } from "../../../node/contract/errors.ts";
 import { until } from "../delivery/rig.ts";
 import { HubCluster } from "./rig.ts";
 
@@ -240,4 +242,15 @@ test("the status adds up all hubs, and the last hub to stop leaves an empty jour
   const library = await openEngine({ dataDir: cluster.directory, store: cluster.store, partitions: 7 });
   expect(await textsOf(library, ann)).toEqual(["one"]);
   await library.close();
+});
+
+test("a hub that registers again ends a lease that has outlived an outage of the store", async () => {
+  const cluster = await HubCluster.open();
+  const { ownership } = (await cluster.join()).engine.hubs;
+  const before = ownership.registration!;
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(Lease.prototype, "renew").mockRejectedValueOnce(new ConcordError("CONCORD_LEASE_NOT_FOUND"));
+  vi.spyOn(Lease.prototype, "revoke").mockRejectedValueOnce(new ConcordError("CONCORD_UNREACHABLE"));
+  await until(() => ownership.registration ?? before).not.toBe(before);
+  expect(await cluster.store.read(before)).toBeUndefined();
 });
