@@ -11,6 +11,7 @@ export const STALL_MS = 100_000;
 /** A request that takes this long is also sent to the next hub. */
 const NEXT_HUB_MS = 1000;
 const RETRY_MS = 250;
+const RETRY_MAX_MS = 2000;
 
 export interface Request {
   readonly path: string;
@@ -39,8 +40,11 @@ export class Clients implements Disposable {
   async confirm(request: Request, copies = 1): Promise<void> {
     let [isDone, sinceMs] = [false, performance.now()];
     const repeatAt = async (hub: HubProcess, waitMs: number): Promise<void> => {
-      for (await delay(waitMs); !isDone && !this.#closed.signal.aborted; await delay(RETRY_MS))
+      await delay(waitMs);
+      for (let pauseMs = RETRY_MS; !isDone && !this.#closed.signal.aborted; pauseMs *= 2) {
         if (hub.isRunning && (await this.#attempt(hub, request))) return;
+        await delay(Math.min(pauseMs, RETRY_MAX_MS));
+      }
     };
     const giveUp = async (): Promise<void> => {
       for (; !isDone; await delay(1000, undefined, { ref: false })) {

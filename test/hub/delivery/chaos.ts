@@ -7,7 +7,7 @@ import { runAtScale, STEPS } from "../scale/scale-run.ts";
 import { runChaos } from "./chaos-run.ts";
 
 // npm run chaos:hub -- [--seconds=60] [--rate=100] [--seed=N]
-// npm run chaos:hub -- --scale=kafka|concord [--only=REGEX] [--seconds=20] [--rate=25] [--seed=N]
+// npm run chaos:hub -- --scale=kafka|concord [--only=REGEX] [--seconds=20] [--rate=20] [--seed=N]
 // docs/hub/testing.md describes the runs and their ledger.
 
 const VIOLATIONS_SHOWN = 30;
@@ -26,7 +26,7 @@ function integer(name: "seconds" | "rate" | "seed", fallback: number): number {
   return /^[1-9]\d*$/.test(text) ? Number(text) : exit(`--${name} is "${text}". Pass a positive integer`);
 }
 const seed = integer("seed", randomInt(1, 1e6));
-const [seconds, rate] = [integer("seconds", journal ? 20 : 60), integer("rate", journal ? 25 : 100)];
+const [seconds, rate] = [integer("seconds", journal ? 20 : 60), integer("rate", journal ? 20 : 100)];
 if (journal !== undefined && journal !== "kafka" && journal !== "concord")
   exit(`--scale is "${journal}". Pass kafka or concord`);
 const steps = STEPS.filter((step) => new RegExp(only).test(step) && (journal === "kafka" || !step.includes("broker")));

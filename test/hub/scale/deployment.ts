@@ -108,7 +108,8 @@ export class Deployment implements AsyncDisposable {
         ...["node", `--name=${name}`, `--data-dir=${join(directory, name)}`, "--auth=on"],
         ...[`--listen-client-urls=http://127.0.0.1:${port}`, `--advertise-client-urls=${url}`],
         ...[`--listen-peer-urls=http://127.0.0.1:${peerPort}`, `--initial-advertise-peer-urls=${peerUrl}`],
-        "--auto-compaction-retention=20s",
+        // The processes share a few cores, so the default timeout would cause elections without a fault.
+        ...["--auto-compaction-retention=20s", "--heartbeat-interval=100", "--election-timeout=1000"],
       ];
       const member = new ServerProcess(port, words, { log: this.#log(name) });
       this.members.push(this.#parts.use(member));

@@ -4,11 +4,12 @@ import { expect, test } from "vitest";
 import { Network } from "./network.ts";
 
 test.runIf(process.platform === "linux")("a cut holds the bytes between two sides until it heals", async () => {
-  await using server = createServer((socket) => socket.on("error", () => undefined).pipe(socket));
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  using network = new Network();
+  await using servers = new AsyncDisposableStack();
+  await using network = new Network();
   const [self, other] = [{ pid: process.pid }, { pid: undefined }];
   const open = async (host: typeof self | typeof other) => {
+    const server = servers.use(createServer((socket) => socket.on("error", () => undefined).pipe(socket)));
+    await once(server.listen(0, "127.0.0.1"), "listening");
     const port = await network.expose((server.address() as AddressInfo).port, () => host);
     return connect(port, "127.0.0.1").setEncoding("utf8");
   };
@@ -19,13 +20,13 @@ test.runIf(process.platform === "linux")("a cut holds the bytes between two side
   const [inside, before] = [await open(self), await open(other)];
   await echo(before);
 
-  network.cut([self]);
+  await network.cut([self]);
   const during = await open(other);
   let crossed = 0;
   const held = [before, during].map((socket) => echo(socket).then(() => crossed++));
   for (let round = 0; round < 20; round++) await echo(inside);
   expect(crossed).toBe(0);
-  network.heal();
+  await network.heal();
   await Promise.all(held);
   for (const socket of [inside, before, during]) socket.destroy();
 });

@@ -24,6 +24,7 @@ export interface ScaleOptions extends LoadOptions {
 const FAULT_MS = 10_000;
 /** A limit for what hangs. Gaps are reported, not judged. */
 const RECOVERY_MAX_MS = 60_000;
+const UNCONFIRMED_MAX = 300;
 const TOPIC = "chaos";
 const PARTITIONS = 12;
 
@@ -56,7 +57,7 @@ export async function runAtScale(options: ScaleOptions): Promise<Verdict> {
       load.isStormy = false;
     }
   };
-  await load.period("With faults", inTurn, 1000);
+  await load.period("With faults", inTurn, UNCONFIRMED_MAX);
   return await load.verdict({ periods: {}, faults: [{ kind: "no fault", ...calm }, ...faults.periods] });
 }
 
@@ -119,7 +120,7 @@ class Faults {
     const { network } = this.#deployment;
     const signal = (name: string): void => targets.forEach(({ host }) => process.kill(host.pid!, name));
     if (action === "cut") {
-      network.cut(targets.map(({ host }) => host));
+      await network.cut(targets.map(({ host }) => host));
       return () => network.heal();
     }
     if (action === "pause") {
