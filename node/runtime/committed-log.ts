@@ -4,19 +4,19 @@ import { type Index, NONE } from "../raft/types.ts";
 import { GROUP_ID } from "./constants.ts";
 import type { Replica } from "./replica/replica.ts";
 
-/** Between two looks at the log. */
+/** Interval at which the log is polled for new entries. */
 const LOOK_MS = 500;
-/** For the leader to say how far the cluster is. An election may lie in between. */
+/** Timeout for the leader to confirm the commit index. It allows for an election. */
 const CONFIRM_MS = 3_000;
 /** Bytes of entries in one slice, about 1 ms. */
 const SLICE_BYTES = 256 << 10;
 
 /**
- * The entries behind `after` as this member has applied them, and then those that come, without an end. A mark follows
- * whenever nothing is left; from the second one on it holds for the cluster, not just for this member.
+ * Streams the applied entries after `after`, then follows new ones indefinitely. A mark is sent whenever the reader has
+ * caught up. From the second mark on, it holds for the whole cluster, not just for this member.
  *
- * @throws ConcordError `CONCORD_COMPACTED` when the log begins later, also on the way when a reader is too slow;
- * `CONCORD_TIMEOUT`, `CONCORD_NO_LEADER` when this member no longer knows how far the cluster is
+ * @throws ConcordError `CONCORD_COMPACTED` if the log starts later or the reader falls too far behind;
+ * `CONCORD_TIMEOUT` or `CONCORD_NO_LEADER` if this member can no longer confirm the commit index
  */
 export async function* committedLog(replica: Replica, after: Index): AsyncGenerator<Uint8Array> {
   const { environment } = replica;
@@ -46,9 +46,9 @@ export async function* committedLog(replica: Replica, after: Index): AsyncGenera
 }
 
 /**
- * Everything that the log of this member holds behind `after`, committed or not, and then an end.
+ * Streams every entry of the local log after `after`, committed or not, then ends.
  *
- * @throws ConcordError `CONCORD_INVALID_ARGUMENT` while there is a leader: he may still replace what is not committed
+ * @throws ConcordError `CONCORD_INVALID_ARGUMENT` while there is a leader, which may still replace uncommitted entries
  */
 export async function* wholeLog({ core, environment, machine }: Replica, after: Index): AsyncGenerator<Uint8Array> {
   const { leader, lastIndex } = core.status();
@@ -65,7 +65,7 @@ export async function* wholeLog({ core, environment, machine }: Replica, after: 
   yield encodeLogMark({ index: lastIndex, revision: machine.revision, wallTimeMs: machine.wallTimeMs });
 }
 
-/** Before the first byte, so that it is an answer and no broken stream. */
+/** Runs before the first byte is sent, so that the client gets an error response instead of a broken stream. */
 function refuseCompacted({ core, machine }: Replica, after: Index): void {
   if (after < machine.appliedIndex && core.entries(after + 1, after + 1, 0) === undefined) throw compacted(after);
 }
@@ -74,7 +74,7 @@ function compacted(after: Index): ConcordError {
   return new ConcordError("CONCORD_COMPACTED", `The log behind entry ${after} is no longer there`);
 }
 
-/** @returns a time by which everything that was acknowledged is applied here, unix ms */
+/** Returns a time (unix ms) such that every write acknowledged before it has been applied here. */
 async function confirmedNow(replica: Replica): Promise<number> {
   const askedAt = Math.floor(replica.environment.wallTime());
   await new Promise<void>((resolve, reject) => {

@@ -1,4 +1,4 @@
-/** One group for now; every frame, record and file carries it. */
+/** ID of the only Raft group. Every frame, record and file carries it. */
 export const GROUP_ID = 0;
-/** Length of a tick, ms. Time-outs of the core are counted in it. */
+/** Tick length. The Raft core counts its timeouts in ticks. */
 export const TICK_MS = 10;

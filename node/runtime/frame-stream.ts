@@ -2,9 +2,9 @@ import type { Transform } from "node:stream";
 
 interface Job {
   readonly input: Uint8Array;
-  /** Most that may come of it. */
+  /** Output size limit. */
   readonly bytesMax: number;
-  /** More is no failure: the work ends there. */
+  /** Whether reaching the limit ends the job successfully instead of failing it. */
   readonly isHead: boolean;
   readonly done: (output: Uint8Array | undefined) => void;
 }
@@ -23,20 +23,20 @@ export class FrameStream {
   #parts: Uint8Array[] = [];
   #length = 0;
 
-  /** @param make - a stream whose every write is a whole frame, on one side or the other */
+  /** @param make - creates a stream in which every write consumes or produces one complete frame */
   constructor(make: () => Transform) {
     this.#make = make;
   }
 
   /**
-   * What comes of `input`, which is whole: a frame without its end would spoil the next one. Undefined: nothing, or more
-   * than `bytesMax`.
+   * Transforms `input`, which must be complete: a truncated frame would corrupt the next one. Resolves with undefined
+   * if the output is empty or exceeds `bytesMax`.
    */
   run(input: Uint8Array, bytesMax: number): Promise<Uint8Array | undefined> {
     return this.#add({ input, bytesMax, isHead: false });
   }
 
-  /** The beginning of what comes of `input`: more than `bytes`, if there is that much. The rest is never made. */
+  /** Returns the start of the output: more than `bytes`, if there is that much. The rest is never produced. */
   head(input: Uint8Array, bytes: number): Promise<Uint8Array | undefined> {
     return this.#add({ input, bytesMax: bytes, isHead: true });
   }
@@ -73,7 +73,7 @@ export class FrameStream {
       const job = this.#job;
       if (this.#length <= (job?.bytesMax ?? 0)) return;
       if (job?.isHead === true) {
-        // It is in the middle of a frame.
+        // The stream stopped in the middle of a frame and cannot be reused.
         this.#drop();
         this.#end(job, this.#output());
       } else fail();

@@ -2,16 +2,16 @@ import type { Freshness, ReadLevel, ReadOptions } from "./node-api.ts";
 import type { Replica } from "./replica/replica.ts";
 
 /**
- * How old a read of this member's own state can be. Whenever a linearizable read is confirmed, everything is here that
- * was acknowledged before it began; so the state is no older than the newest of those beginnings. That needs no clock of
- * anybody else, and no trust in how long a message was on its way.
+ * Bounds the staleness of local reads. Once a linearizable read is confirmed, every write acknowledged before it began
+ * has been applied, so the state is no older than the start of the latest such read. This relies neither on another
+ * member's clock nor on bounded message delays.
  */
 export class FreshnessTracker {
   #of: Replica | undefined;
   /** Monotonic ms. */
   #freshAt = Number.NEGATIVE_INFINITY;
 
-  /** A linearizable read that began at `beganAt` was confirmed. */
+  /** Records that a linearizable read that began at `beganAt` was confirmed. */
   confirmed(replica: Replica, beganAt: number): void {
     this.#freshAt = replica === this.#of ? Math.max(this.#freshAt, beganAt) : beganAt;
     this.#of = replica;
@@ -25,7 +25,7 @@ export class FreshnessTracker {
     return maxStalenessMs !== undefined && this.#stalenessMs(replica) > maxStalenessMs;
   }
 
-  /** What to say of an answer. */
+  /** Returns the freshness to report in a response. */
   of(replica: Replica, confirmed: boolean): Freshness {
     const { term, leader } = replica.core;
     const staleness = confirmed ? 0 : this.#stalenessMs(replica);

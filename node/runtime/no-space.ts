@@ -4,9 +4,9 @@ import type { Outcome } from "../machine/commands.ts";
 import type { NodeInfo } from "./node-api.ts";
 
 /**
- * Every other outcome as it is.
+ * Passes through every outcome except `noSpace`.
  *
- * @throws ConcordError `CONCORD_NO_SPACE` that says who has no room, how much is used, and which command makes room.
+ * @throws ConcordError `CONCORD_NO_SPACE` naming the full member, its usage, and the command that frees space.
  */
 export function requireSpace(outcome: Outcome, info: () => NodeInfo): Outcome {
   if (outcome.ok || outcome.reason !== "noSpace") return outcome;

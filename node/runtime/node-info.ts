@@ -4,7 +4,7 @@ import type { Member } from "./member/member.ts";
 import type { NodeHeader, NodeInfo } from "./node-api.ts";
 import type { Replica } from "./replica/replica.ts";
 
-/** What is known here, without asking anybody. */
+/** Uses local state only, without contacting other members. */
 export function infoOf(member: Member): NodeInfo {
   const { options, memberId, clusterId, replica, state } = member;
   const base = {
@@ -81,11 +81,11 @@ export function headerOf({ memberId, clusterId, replica }: Member): NodeHeader {
 function roleOf({ core, machine, inOffice }: Replica, memberId: string): NodeInfo["role"] {
   // A newly added member has not yet applied a configuration that includes it, and has no vote either.
   if (!core.configuration.voters.includes(memberId) && !machine.isRemoved(memberId)) return "learner";
-  // Elected is not in office: until it applied an entry of its own term, what it says of the cluster may be old.
+  // Until an elected leader has applied an entry of its own term, its view of the cluster may be stale.
   return core.role === "leader" && !inOffice ? "candidate" : core.role;
 }
 
-/** What is known of a member that belongs to no cluster. */
+/** Defaults for a member that belongs to no cluster. */
 const WAITING = {
   leaderId: "",
   role: "follower",

@@ -44,13 +44,13 @@ import { backupChunks } from "./replica/snapshot-chunks.ts";
 import { decompressRow, type ValueCompression } from "./value-compression.ts";
 
 const TIMEOUT_MS = 5_000;
-/** Leadership is handed over and what is in flight is answered within this; a stop stays below 5 s. */
+/** Time allowed to transfer leadership and finish in-flight requests, so that shutdown stays below 5 s. */
 const HAND_OVER_MS = 2_500;
 
-/** Longer than a transfer takes on a machine that does other things. */
+/** Longer than a transfer takes on a busy host. */
 const TRANSFER_TRY_MS = 1_000;
 
-/** The promises that doors and embedding programs use, over a member that speaks in completions. */
+/** Promise-based facade over the callback-based member, for the APIs and embedding programs. */
 export class ConcordNode implements NodeApi {
   readonly inspector = new Inspector(() => this.#member.replica, this.#queried.bind(this));
   readonly #freshness = new FreshnessTracker();
@@ -287,7 +287,7 @@ export class ConcordNode implements NodeApi {
     }
   }
 
-  /** Hands leadership to the voter that is furthest, if this member has it. Takes at most `timeoutMs`. */
+  /** If this member is the leader, transfers leadership to the most up-to-date voter. Takes at most `timeoutMs`. */
   async resign(timeoutMs = HAND_OVER_MS): Promise<void> {
     const { replica } = this.#member;
     if (replica === undefined || replica.stopped || replica.core.configuration.voters.length === 1) return;
@@ -313,7 +313,7 @@ export class ConcordNode implements NodeApi {
           if (environment.now() >= deadline)
             throw new ConcordError("CONCORD_TIMEOUT", "The member list lacks this member's name or client URLs so far");
         } catch (error) {
-          // Refused at once while no majority is there, which may come before the time is over.
+          // The read fails immediately without a majority, but one may form before the deadline.
           if (!ConcordError.is(error) || error.code !== "CONCORD_NO_LEADER" || environment.now() >= deadline)
             throw error;
         }
@@ -370,13 +370,13 @@ export class ConcordNode implements NodeApi {
     if (confirm) await this.barrier(options);
     const replica = this.#replica();
     const freshness = this.#freshness.of(replica, confirm);
-    // A confirmation that is late and did not time out has waited through a pause of the process, which does not count.
+    // A confirmation that is late but did not time out spanned a process pause, which does not count.
     const leftMs = deadline - environment.now();
     const { revision, reply } = await run(replica.queries, { ...options, timeoutMs: leftMs > 0 ? leftMs : timeoutMs });
     return { revision, reply, freshness };
   }
 
-  /** Begins a write, after the founding when it is one of a client's. What is refused for it was not done, and waits. */
+  /** Starts a write. A client write waits for bootstrap, and one that was rejected during bootstrap is retried. */
   #write(
     command: Command,
     options: RequestOptions,

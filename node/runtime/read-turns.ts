@@ -1,25 +1,25 @@
 import type { Environment } from "./environment.ts";
 
-/** Units of a `Budget` that a read may spend before it waits for its turn. Most reads need no more. */
+/** `Budget` units that a read may spend before it has to queue. Most reads need no more. */
 export const FIRST_UNITS = 100;
-/** What all waiting reads get in one turn of the event loop together. */
+/** Units shared by all queued reads in one event loop iteration. */
 const TURN_UNITS = 4_000;
-/** Units are estimates, and one row can cost more than a whole slice, so the clock ends a turn too. */
+/** Units are estimates, and one row can cost more than a whole slice, so an iteration also has a time limit. */
 const TURN_MS = 2;
 const SLICE_UNITS = 500;
-/** A write needs several turns, and waits for one such slice in each. */
+/** Kept small because a write takes several iterations and waits for one such slice in each. */
 const BACKGROUND_UNITS = 200;
 
 /** Spends about `units`, and returns whether it is done. It must not throw. */
 export type Work = (units: number) => boolean;
 
 /**
- * `background` is for work that no request waits for, or that takes seconds anyway: hashes and the builds of indexes.
- * It gets one slice in each turn, which is nearly all the time of an idle member and little of a busy one.
+ * `background` is for work that no request waits for, or that takes seconds anyway: hashes and index builds. It gets
+ * one slice per iteration, which is nearly all the time of an idle member and little of a busy one.
  */
 export type Priority = "read" | "background";
 
-/** Shares a fixed part of each turn of the event loop among long reads, so that any number of them delays a write alike. */
+/** Shares a fixed part of each event loop iteration among long reads, so their number does not affect write latency. */
 export class ReadTurns {
   readonly #environment: Pick<Environment, "now" | "defer">;
   /** A `Set` would keep finished reads and their rows alive: see `InFlight`. */
@@ -34,7 +34,7 @@ export class ReadTurns {
     return this.#queues.read.length;
   }
 
-  /** Calls `work` in later turns, a slice at a time and in turn with all other work, until it is done. */
+  /** Calls `work` in later iterations, one slice at a time and round-robin with other work, until it is done. */
   add(work: Work, priority: Priority = "read"): void {
     this.#queues[priority].push(work);
     this.#schedule();

@@ -11,7 +11,7 @@ import { FIRST_UNITS, type ReadTurns } from "./read-turns.ts";
 export interface ResponseMemory {
   /** The size of the largest response. */
   readonly bytesMax: number;
-  /** The client is gone. */
+  /** Whether the client has disconnected. */
   readonly isClosed: boolean;
   /** Grows the reservation to `bytes` if that needs no wait. */
   tryReserve(bytes: number): boolean;
@@ -19,7 +19,7 @@ export interface ResponseMemory {
   reserve(bytes: number): Promise<void>;
   /** Reports the size of the finished response, which stays reserved until it is sent. */
   settle(bytes: number): void;
-  /** Runs `prepare` after that of the client's earlier writes, so that writes are proposed in the order they came. */
+  /** Runs `prepare` after that of the client's earlier writes, so that writes are proposed in arrival order. */
   inOrder(prepare: () => Promise<void> | undefined): Promise<void> | undefined;
 }
 
@@ -34,14 +34,14 @@ interface Host {
   readonly turns: ReadTurns;
 }
 
-/** A read that was interrupted does not know its size, so it asks for this many times what it had reached. */
+/** An interrupted read does not know its final size, so it requests this multiple of its size so far. */
 const GROWTH = 4;
 /** The rows of a write are built by every member while later writes wait, so fewer such writes run at a time. */
 const WRITE_WEIGHT = 4;
 /** A list of this length takes about a millisecond, and need not wait. */
 const SHORT_LIST_ITEMS = 500;
 
-/** What an attempt returns when it was denied memory. It must be repeated once `bytes` are reserved. */
+/** Result of an attempt that was denied memory. The attempt must be repeated once `bytes` are reserved. */
 export class MemoryDenied {
   readonly bytes: number;
 
@@ -119,7 +119,7 @@ function reserveForWrite(memory: ResponseMemory, { visits, replyBytes }: WriteCo
   return undefined;
 }
 
-/** Waits for memory and a turn before a list of `count` small items is built in one step. */
+/** Waits for memory and a time slice before a list of `count` small items is built in one step. */
 export async function admitList(count: number, { memory }: MemoryOptions = {}): Promise<void> {
   if (count <= SHORT_LIST_ITEMS) return;
   await memory?.reserve(ROW_BYTES * count);

@@ -5,9 +5,9 @@ import { CorruptPageError, type Machine, type MachineOptions, type MachineRestor
 import { machineRestorer, type Restoration } from "../machine/pages/restoration.ts";
 
 /**
- * Builds the state of a new cluster from a snapshot as it comes.
+ * Builds the state of a new cluster from a streamed snapshot.
  *
- * @throws ConcordError `CONCORD_INVALID_ARGUMENT` when it is not whole; whatever `snapshot` throws
+ * @throws ConcordError `CONCORD_INVALID_ARGUMENT` if it is incomplete or corrupt; any error that `snapshot` throws
  */
 export async function restoredMachine(
   snapshot: AsyncIterable<Uint8Array>,

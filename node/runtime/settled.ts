@@ -1,6 +1,6 @@
 import { ConcordError, type ErrorCode } from "../contract/errors.ts";
 
-/** How an operation ended. The runtime speaks in completions, so that a simulator can order them. */
+/** The result of an operation. The runtime uses completion callbacks, so that a simulator can order them. */
 export type Settled<T> =
   { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: ConcordError };
 

@@ -3,7 +3,7 @@ import { performance } from "node:perf_hooks";
 import { currentRequest } from "../observability/channels.ts";
 import type { Environment } from "./environment.ts";
 
-/** The world as it is: the process's monotonic clock, its timers and the system's randomness. */
+/** The production environment: the process's monotonic clock, its timers and the system's randomness. */
 export const systemEnvironment: Environment = {
   now: () => performance.now(),
   wallTime: () => Date.now(),
@@ -19,7 +19,7 @@ export const systemEnvironment: Environment = {
     return () => clearTimeout(timer);
   },
   defer(callback) {
-    // A turn is nobody's: it does the work of all requests that came.
+    // Deferred work serves many requests, so it must not inherit the async context of one.
     currentRequest.exit(setImmediate, callback);
   },
 };

@@ -1,4 +1,4 @@
-/** From this share of the quota on, free space limits a tenant too, because limits may add up to over 100 %. */
+/** Above this share of the quota, free space also limits a tenant, because limits may add up to over 100 %. */
 const NEARLY_FULL_SHARE = 0.9;
 
 /**

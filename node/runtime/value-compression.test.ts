@@ -65,7 +65,7 @@ describe("a write", () => {
     writes.push(write("c", Buffer.from("short")), write("d", LONG), write("e", Buffer.from("short")));
     await Promise.all(writes);
     expect(ready).toEqual(["a", "b", "c", "d", "e"]);
-    // Another turn waits for nobody.
+    // A command in a later tick does not wait.
     const slow = values.pack(put("k", LONG), undefined);
     await Promise.resolve();
     expect(values.pack(put("k", "v"), undefined)).not.toBeInstanceOf(Promise);

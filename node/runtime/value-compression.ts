@@ -8,36 +8,36 @@ import type { WatchBatch, WatchedEvent } from "./node-api.ts";
 
 /** Shorter values do not shrink, even if a write requests compression. */
 const VALUE_BYTES_MIN = 64;
-/** Every read pays for a compressed value, so it must be worth it. */
+/** Largest accepted ratio of compressed to original size. Every read pays for decompression. */
 const SHARE_MAX = 3 / 4;
-/** Output is taken in pieces of this size; most values are one. */
+/** zlib output chunk size. Most values fit in one chunk. */
 const CHUNK_BYTES = 128 * 1024;
-/** Compressed values of one answer, as long as they were. Without compression the memory of the store is the limit. */
+/** Limit on the decompressed size of one response. Uncompressed values are bounded by the store's memory. */
 const PLAIN_BYTES_MAX = 1024 ** 3;
 
 /**
- * Values are compressed once, by the member whose client writes them, on their way into the log, and made plain on their
- * way out to a client. Between the two everything has the small form. What needs neither goes through at once: no promise is
- * made for it, and no copy.
+ * Compresses values once, on the member that receives the write, before they enter the log, and decompresses them on
+ * their way out to a client. Everything in between holds the compressed form. Data that needs neither passes through
+ * synchronously, without a promise or a copy.
  */
 export class ValueCompression {
   readonly #options: { readonly compressValuesOver: number };
   readonly #compressor = new FrameStream(() => createZstdCompress({ ...COMPRESSION, chunkSize: CHUNK_BYTES }));
   readonly #decompressor = new FrameStream(() => createZstdDecompress({ ...DECOMPRESSION, chunkSize: CHUNK_BYTES }));
-  /** Many watches get the same batch. */
+  /** Cached because many watches share a batch. */
   readonly #plainBatches = new WeakMap<WatchBatch, Promise<WatchBatch>>();
-  /** The newest command of this turn, when one before it had to wait. */
+  /** The latest command of this tick, if it or an earlier one had to wait. */
   #newest: Promise<Command> | undefined;
 
-  /** @param options.compressValuesOver - bytes: longer values are compressed; 0: none, unless a write asks for it */
+  /** @param options.compressValuesOver - size in bytes above which values are compressed; 0 means only on request */
   constructor(options: { readonly compressValuesOver: number }) {
     this.#options = options;
   }
 
   /**
-   * The command as it is proposed. Those that come in one turn are ready in their order, as they were without compression.
+   * Returns the command as it will be proposed. Commands submitted in the same tick become ready in order.
    *
-   * @param wanted - what the client wishes for its values; undefined: as they are long
+   * @param wanted - whether the client requested compression; undefined decides by length
    */
   pack(command: Command, wanted: boolean | undefined): Command | Promise<Command> {
     const over =
@@ -51,7 +51,11 @@ export class ValueCompression {
     return this.#newest;
   }
 
-  /** The reply with plain values, of which those that were compressed are cut. @throws ConcordError `CONCORD_STORAGE_DAMAGED`, `CONCORD_REQUEST_TOO_LARGE` */
+  /**
+   * Decompresses the values of a reply, truncating those to `valueBytesMax`.
+   *
+   * @throws ConcordError `CONCORD_STORAGE_DAMAGED`, `CONCORD_REQUEST_TOO_LARGE`
+   */
   plain<R extends ReadReply>(reply: R, valueBytesMax = Infinity): R | Promise<R> {
     const bytes = compressedBytes(reply, valueBytesMax);
     if (bytes === 0) return reply;
@@ -60,7 +64,7 @@ export class ValueCompression {
     throw new ConcordError("CONCORD_REQUEST_TOO_LARGE", message);
   }
 
-  /** The same for what a watch gives. Watches that share a batch have the same `valueBytesMax`. */
+  /** Like `plain`, for a watch batch. Watches that share a batch have the same `valueBytesMax`. */
   plainBatch(batch: WatchBatch, valueBytesMax = Infinity): WatchBatch | Promise<WatchBatch> {
     if (batch.events.every(({ event, previous }) => !event.row.compressed && !previous?.compressed)) return batch;
     const known = this.#plainBatches.get(batch);
@@ -84,7 +88,7 @@ export class ValueCompression {
     const { value } = put;
     const frame = await this.#compressor.run(value, Infinity);
     if (frame === undefined || PLAIN_LENGTH_BYTES + frame.length > value.length * SHARE_MAX) return put;
-    // Once it is in the log nobody has the plain value any more.
+    // Verify the round trip, because the original is gone once the value is in the log.
     const again = await this.#decompressor.run(frame, value.length);
     if (again === undefined || Buffer.compare(again, value) !== 0) return put;
     return { ...put, value: compressedValue(value.length, frame), compressed: true };
@@ -130,7 +134,7 @@ export class ValueCompression {
     if (!row.compressed) return row;
     const length = plainLength(row.value);
     const frame = frameOf(row.value);
-    // To stop early costs a new stream, which is worth it only if it saves a chunk.
+    // Stopping early costs a new stream, which is worth it only if it saves a chunk.
     const stopsEarly = length > valueBytesMax + CHUNK_BYTES;
     const decompressor = this.#decompressor;
     const value =
@@ -143,7 +147,7 @@ export class ValueCompression {
   }
 }
 
-/** A row at once, on this thread. @throws ConcordError `CONCORD_STORAGE_DAMAGED` */
+/** Decompresses a row synchronously. @throws ConcordError `CONCORD_STORAGE_DAMAGED` */
 export function decompressRow(row: KeyValue): KeyValue {
   return row.compressed ? plainRow(row, decompressValue(row.value)) : row;
 }
@@ -160,7 +164,7 @@ function hasLonger(command: Command, over: number): boolean {
   return command.success.some((each) => hasLonger(each, over)) || command.failure.some((each) => hasLonger(each, over));
 }
 
-/** How long the compressed values of a reply are when they are plain, each with its length; 0 when there are none. */
+/** Total decompressed size of a reply's compressed values, including length prefixes; 0 if there are none. */
 function compressedBytes(reply: ReadReply, valueBytesMax: number): number {
   const rowBytes = (sum: number, row: KeyValue): number =>
     row.compressed ? sum + PLAIN_LENGTH_BYTES + Math.min(plainLength(row.value), valueBytesMax) : sum;

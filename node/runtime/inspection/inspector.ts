@@ -14,7 +14,7 @@ interface Host extends Inspected {
 /** Runs a read once this member is as fresh as the level demands. */
 type AtLevel = <R>(level: ReadLevel, options: ReadOptions, run: () => Promise<Queried<R>>) => Promise<QueryAnswer<R>>;
 
-/** The way of the services to the reports. It does not check who asks. */
+/** Gives the services access to inspection reports. It does not check permissions. */
 export class Inspector {
   readonly #host: () => Host | undefined;
   readonly #atLevel: AtLevel;
@@ -24,7 +24,7 @@ export class Inspector {
     this.#atLevel = atLevel;
   }
 
-  /** Leases and queues have no views of earlier revisions, so a report waits for a command that is half applied. */
+  /** Leases and queues are not versioned, so a report waits for a partly applied command to finish. */
   report<R>(level: ReadLevel, options: ReadOptions, make: (inspected: Inspected) => R): Promise<QueryAnswer<R>> {
     return this.#atLevel(level, options, async () => {
       const host = this.#host();
@@ -37,7 +37,7 @@ export class Inspector {
     });
   }
 
-  /** A grant or a renewal through this member has succeeded. It never throws, because that is still to be answered. */
+  /** Records a successful grant or renewal through this member. It never throws, since the response is still due. */
   renewed(id: bigint, user: string | undefined, address: string | undefined): void {
     this.#host()?.provenance.renewed(id, user, address);
   }

@@ -1,13 +1,13 @@
 import { countWhile } from "../../machine/count-while.ts";
 
-/** Why keys were deleted that no request named. */
+/** Reasons for deleting keys that no request named. */
 export const CAUSES = ["leaseExpired", "leaseRevoked", "ttlExpired"] as const;
 
-/** When and by whom a revision was made. */
+/** The time and author of a revision. */
 export interface Origin {
-  /** Unix ms; it is kept to the second. */
+  /** Unix ms, truncated to the second. */
   readonly timeMs: number | undefined;
-  /** Empty for an administrator who is no user. */
+  /** Empty for an administrator who is not a user. */
   readonly user: string | undefined;
   readonly cause: (typeof CAUSES)[number] | undefined;
 }
@@ -15,13 +15,13 @@ export interface Origin {
 const BYTES_MAX = 4 * 1024 * 1024;
 const BLOCK_RUNS = 4096;
 const RUN_BYTES = 8 + 4 + 2 + 1;
-/** What a name takes besides its characters. */
+/** Memory overhead of a name, in addition to its characters. */
 const NAME_BYTES = 32;
 
-/** Runs of revisions with the same origin. A block has the names of its own users, so they are forgotten with it. */
+/** Runs of revisions with the same origin. Each block has its own table of user names, which is freed with it. */
 class Block {
   readonly firstRevisions = new Float64Array(BLOCK_RUNS);
-  /** 0 = not known, in all three. */
+  /** In these three arrays, 0 means unknown. */
   readonly seconds = new Uint32Array(BLOCK_RUNS);
   readonly users = new Uint16Array(BLOCK_RUNS);
   readonly causes = new Uint8Array(BLOCK_RUNS);
@@ -34,7 +34,7 @@ class Block {
 export class Origins {
   readonly #bytesMax: number;
   #blocks: Block[] = [];
-  /** Where the names of the newest block are. */
+  /** Position of each name in the newest block. */
   readonly #places = new Map<string, number>();
   #newest = 0;
 
@@ -46,7 +46,7 @@ export class Origins {
     return this.#blocks[0]?.firstRevisions[0];
   }
 
-  /** @param revision - follows the one before, unless all are forgotten */
+  /** @param revision - must follow the previous one, except after `forgetAll` */
   add(revision: number, { timeMs = 0, user, cause }: Origin): void {
     this.#newest = revision;
     const second = Math.floor(timeMs / 1000);

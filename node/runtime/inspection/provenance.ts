@@ -3,7 +3,7 @@ import type { Command } from "../../machine/commands.ts";
 import type { EntryContext, Machine } from "../../machine/machine.ts";
 import { type Origin, Origins } from "./origins.ts";
 
-/** Who last had a lease granted or renewed through this member. */
+/** The client that last granted or renewed a lease through this member. */
 export interface Renewer {
   readonly user?: string;
   readonly address?: string;
@@ -17,7 +17,7 @@ interface Applied {
   readonly madeRevision: boolean;
 }
 
-/** Stamps never go back: after a leader whose clock was ahead, they stand still in the future and tell no time. */
+/** Stamps never decrease, so after a leader whose clock was ahead they are stuck in the future and meaningless. */
 const STAMP_AHEAD_MAX_MS = 60_000;
 const RENEWERS_MAX = 100_000;
 const CAUSE_OF: Partial<Record<Command["type"], Origin["cause"]>> = {
@@ -26,7 +26,7 @@ const CAUSE_OF: Partial<Record<Command["type"], Origin["cause"]>> = {
   expireRows: "ttlExpired",
 };
 
-/** Who made revisions and who renews leases: what a member remembers beside the replicated state (adr/0030). */
+/** Tracks who made revisions and who renews leases. This is local to a member and not replicated (adr/0030). */
 export class Provenance {
   readonly origins = new Origins();
   readonly #renewers = new Map<bigint, Renewer>();
@@ -49,14 +49,14 @@ export class Provenance {
     });
   }
 
-  /** A snapshot has skipped entries, which may have given the id of a lease to another one. */
+  /** Called after a snapshot, since the skipped entries may have reused a lease ID. */
   replaced(): void {
     this.origins.forgetAll();
     this.#renewers.clear();
   }
 
   renewed(id: bigint, user: string | undefined, address: string | undefined): void {
-    // The next renewals bring back those that still matter.
+    // Later renewals restore the entries that still matter.
     if (this.#renewers.size >= RENEWERS_MAX && !this.#renewers.has(id)) this.#renewers.clear();
     this.#renewers.set(id, {
       ...(user === undefined ? {} : { user }),
@@ -70,7 +70,7 @@ export class Provenance {
   }
 }
 
-/** The owner of a token is looked up now, because the token may be gone when somebody asks. */
+/** Resolves a token's owner immediately, because the token may be deleted before the origin is requested. */
 function userOf({ access }: Machine, actor: Actor | undefined): string | undefined {
   if (actor === undefined) return undefined;
   if (actor.kind === "member") return "";

@@ -1,4 +1,4 @@
-/** What a member tells about changes, queues and leases. Each report is made in one turn, so its work has a fixed bound. */
+/** Reports on changes, queues and leases. Each is built in one event loop iteration, so its work is bounded. */
 import { ConcordError } from "../../contract/errors.ts";
 import { holderOf } from "../../contract/holder.ts";
 import { KEY_BYTES_MAX } from "../../contract/rest-limits.ts";
@@ -52,7 +52,7 @@ export interface QueuesReport {
     readonly length: number;
     readonly contenders: readonly ContenderReport[];
   }[];
-  /** The name of the first queue that did not fit. */
+  /** Name of the first queue on the next page. */
   readonly next: Bytes | undefined;
 }
 
@@ -62,7 +62,7 @@ export interface LeasesReport {
   readonly more: boolean;
 }
 
-/** Versions that all lookups of a request may pass: a few milliseconds. */
+/** Number of versions that all lookups of one request may visit: a few milliseconds of work. */
 const LOOKUP_UNITS = 100_000;
 /** A page of queues ends after this much work: 500 contenders, or fewer with long values. */
 const PAGE_UNITS = 5_000;
@@ -73,7 +73,7 @@ const KEYS_IN_LIST_MAX = 5;
 const KEYS_OF_ONE_MAX = 100;
 const SLASH = 0x2f;
 
-/** Tells only of revisions that changed their key: reading one key is no right to know who wrote the others. */
+/** Reports only revisions that changed the given key: permission to read one key must not reveal who wrote others. */
 export function reportOrigins(
   { machine, provenance: { origins } }: Inspected,
   changes: readonly { readonly key: Bytes; readonly revision: number }[],
@@ -98,7 +98,10 @@ export function reportTime(inspected: Inspected, timeMs: number): TimeReport {
   return { ...inspected.provenance.origins.boundsAt(timeMs, inspected.machine.revision), oldest };
 }
 
-/** The queues whose names have the prefix, from a name on. The keys of a queue begin with `<name>/`, so that finds it too. */
+/**
+ * Lists the queues whose names have the prefix, starting at `from`. The prefix `<name>/` also matches queue `<name>`,
+ * because its keys begin that way.
+ */
 export function reportQueues(
   inspected: Inspected,
   { prefix, from, limit }: { readonly prefix: Bytes; readonly from: Bytes; readonly limit: number },
@@ -163,7 +166,7 @@ function reportContender(inspected: Inspected, version: number, budget: Budget):
   };
 }
 
-/** By the time of the newest entry, which is at most half a second old while there are leases and a leader. */
+/** Uses the time of the newest entry, which is at most half a second old while there are leases and a leader. */
 function reportLease({ machine }: Inspected, { id, ttlSeconds, deadlineMs }: Lease): LeaseReport {
   const leftMs = deadlineMs - STAMP_GRAIN_MS - machine.clusterTimeMs;
   return {
@@ -180,7 +183,7 @@ function firstOf<T>(all: Iterable<T>, count: number): T[] {
   return first;
 }
 
-/** A copy that does not end within a character of UTF-8, so that the start of a text is a text. */
+/** Copies the start of a value without splitting a UTF-8 character, so that text stays valid. */
 function startOf(value: Bytes): Bytes {
   let end = VALUE_START_BYTES;
   while (end > VALUE_START_BYTES - 3 && ((value[end] ?? 0) & 0xc0) === 0x80) end -= 1;

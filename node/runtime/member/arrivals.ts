@@ -6,21 +6,21 @@ import type { ProbeAnswer } from "../../transport/transport.ts";
 import { lookPeriodically } from "./periodic.ts";
 import type { Replica } from "../replica/replica.ts";
 
-/** Between two looks at members that were added and are not there yet. */
+/** Polling interval for members that were added but have not joined yet. */
 const PERIOD_MS = 300;
 const REQUEST_TIMEOUT_MS = 5_000;
 
 /**
- * The leader's half of adding members as etcd's clients do: the member first, its process later. Its id is given out
- * with the addition. The first empty process that answers at its address gets it: that is written into the log before
- * the process is told, so that no second data directory can ever have the id (ADR 0021). A member added as a voter is
- * promoted once it has caught up.
+ * The leader's side of adding a member as etcd's clients do: the member is added first, and its process starts later.
+ * The ID is assigned on addition and goes to the first empty process that responds at the member's address. That claim
+ * is written to the log before the process is notified, so no second data directory can get the ID (ADR 0021). A member
+ * added as a voter is promoted once it has caught up.
  */
 export class Arrivals {
   readonly #replica: Replica;
   readonly stop: () => void;
   readonly #asked = new Set<MemberId>();
-  /** What is in the way of a member, as it was logged last. */
+  /** The last logged reason why each member cannot join. */
   readonly #said = new Map<MemberId, string>();
   #promoting = false;
 
@@ -66,7 +66,7 @@ export class Arrivals {
       return;
     }
     this.#said.delete(id);
-    // Refused while another change is under way; the next look tries again.
+    // This is rejected while another change is in progress; the next poll retries.
     const proposed = core.proposeChange(
       { type: "addLearner", member: id },
       encodeAddition({ ...member, name, drawnId }),

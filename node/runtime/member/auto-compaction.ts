@@ -3,18 +3,21 @@ import { FIRST_UNITS, type Work } from "../read-turns.ts";
 import type { Replica } from "../replica/replica.ts";
 import { oldestPosition } from "./watch-positions.ts";
 
-/** How much history stays, decided by the leader and written to the log. */
+/** History retention policy. The leader evaluates it and writes the compaction to the log. */
 export type AutoCompactionPolicy =
   | { readonly mode: "off" }
   | { readonly mode: "periodic"; readonly retentionMs: number }
   | { readonly mode: "revision"; readonly revisions: number };
 
-/** Samples kept of one retention period; a compaction is late by at most one of them. */
+/** Samples per retention period. A compaction is late by at most one sampling interval. */
 const SAMPLES = 10;
 const REVISION_PERIOD_MS = 60_000;
 const LOOK_PERIOD_MS = 1_000;
 const TIMEOUT_MS = 5_000;
-/** Beyond this share of the quota no history is kept for durable watches: they can resync, but a full store stops all writers. */
+/**
+ * Beyond this share of the quota no history is kept for durable watches: they can resync, but a full store stops all
+ * writers.
+ */
 const KEEPING_SHARE = 0.8;
 
 interface Settings {
@@ -39,7 +42,7 @@ export class AutoCompaction {
   #lookedAt: number;
   readonly stop: () => void;
 
-  /** @param options.autoCompaction - looked at every time: it may be another one by then */
+  /** @param options.autoCompaction - read on every poll, because it can change at runtime */
   constructor(replica: Replica, options: Settings) {
     this.#replica = replica;
     this.#options = options;
@@ -56,7 +59,7 @@ export class AutoCompaction {
     }
     const now = environment.now();
     const periodMs = policy.mode === "periodic" ? policy.retentionMs / SAMPLES : REVISION_PERIOD_MS;
-    // Half a look early is near enough; a whole one late would add up.
+    // Accept half a poll interval early, because delays of a full interval would accumulate.
     if (now - this.#lookedAt < periodMs - LOOK_PERIOD_MS / 2) return;
     this.#lookedAt = now;
     const revision = this.#due(policy, now, machine.revision);

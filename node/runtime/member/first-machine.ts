@@ -3,17 +3,17 @@ import type { FoundCommand, Member } from "../../machine/commands.ts";
 import { Machine } from "../../machine/machine.ts";
 import type { MemberOptions } from "./member-options.ts";
 
-/** A cluster begins with this entry in its checkpoint, whatever is in its state. */
+/** Log index of a new cluster's first checkpoint, regardless of its state. */
 export const FOUNDING_INDEX = 1;
 
 export interface NewCluster extends Omit<FoundCommand, "type" | "founder" | "initial"> {
-  /** Of the machine. @default the newest */
+  /** Machine version. @default the newest */
   readonly version?: number;
   /** @default the `firstUsers` of the founder */
   readonly access?: readonly AccessObject[];
 }
 
-/** The state that a new cluster begins with. */
+/** Builds the initial state of a new cluster. */
 export function firstMachine(
   options: MemberOptions,
   founder: Member,

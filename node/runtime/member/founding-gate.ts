@@ -3,16 +3,16 @@ import type { Machine } from "../../machine/machine.ts";
 import type { Member } from "./member.ts";
 import type { RequestOptions } from "../node-api.ts";
 
-/** Between two looks; all who wait look together. */
+/** Polling interval. All waiters share one timer. */
 const LOOK_MS = 5;
-/** No look counts for more, so that a pause of the machine does not use up the time of a write. */
+/** The most that one poll counts against a write's timeout, so that a process pause does not use it up. */
 const LOOK_MAX_MS = 500;
-/** What is left of the time of a write for its answer, at most half: it has to come before the client gives up. */
+/** Time reserved for the response to arrive before the client gives up; at most half of the write's timeout. */
 const ANSWER_MS = 1_000;
 
 /**
- * Holds back what clients write while their cluster is being founded, as it would wait for a leader. The state machine
- * refuses it until the whole founding list votes.
+ * Holds client writes during bootstrap, as if they were waiting for a leader. The state machine rejects them until all
+ * initial members are voters.
  */
 export class FoundingGate {
   readonly #member: Member;
@@ -23,16 +23,16 @@ export class FoundingGate {
     this.#member = member;
   }
 
-  /** Whether this member knows that founding is in progress. False for a member that has no state yet. */
+  /** Whether this member knows that bootstrap is in progress. False for a member that has no state yet. */
   get isShut(): boolean {
     return this.#member.state === "founding";
   }
 
   /**
-   * Resolves when the founding is complete, as far as this member has heard.
+   * Resolves once this member sees that bootstrap is complete.
    *
-   * @returns for how many ms the process stood still meanwhile
-   * @throws ConcordError `CONCORD_FOUNDING` with whom it waits for, `CONCORD_CANCELLED`, `CONCORD_STOPPED`
+   * @returns how long the process was stalled meanwhile, in ms
+   * @throws ConcordError `CONCORD_FOUNDING` naming the missing members, `CONCORD_CANCELLED`, `CONCORD_STOPPED`
    */
   async opened(timeoutMs: number, { signal }: RequestOptions): Promise<number> {
     const { environment } = this.#member.options;
@@ -51,7 +51,7 @@ export class FoundingGate {
     }
   }
 
-  /** Nobody waits here any more. */
+  /** Fails all current and future waiters. */
   stop(): void {
     this.#stopped = true;
   }
@@ -66,7 +66,7 @@ export class FoundingGate {
   }
 }
 
-/** Names of those who do not vote yet, for whom the founding waits; none once it is complete. */
+/** Names of the initial members that are not voters yet. Empty once bootstrap is complete. */
 export function namesAwaited(machine: Machine): readonly string[] {
   const { complete, awaited } = machine.founding;
   if (complete) return [];

@@ -1,10 +1,10 @@
 import type { ProbeAnswer } from "../../transport/transport.ts";
 import type { MemberOptions } from "./member-options.ts";
 
-/** Members start one after the other: nobody is missed before this. */
+/** Grace period before a member is reported missing, since members start one after another. */
 const PATIENCE_MS = 5_000;
 
-/** What the log says while a member waits for its cluster: each thing once, however often the others are asked. */
+/** Logs why a member is waiting for its cluster. Each message appears once, however often the peers are probed. */
 export class FoundingReport {
   readonly #options: MemberOptions;
   readonly #since: number;
@@ -15,13 +15,13 @@ export class FoundingReport {
     this.#since = options.environment.now();
   }
 
-  /** Waits to be added to a cluster that runs. */
+  /** Reports that the member is waiting to be added to a running cluster. */
   joins(): void {
     const { name, peerUrls, logger } = this.#options;
     if (this.#isNew("joins")) logger.info("Waiting to be added to the cluster", { name, peerUrls });
   }
 
-  /** @param missing - names of the founding list that do not answer */
+  /** @param missing - names of the initial members that do not respond */
   founds(missing: readonly string[]): void {
     const { environment, initialCluster, logger } = this.#options;
     if (this.#isNew("founds"))
@@ -36,7 +36,7 @@ export class FoundingReport {
     );
   }
 
-  /** Another one of the list has a cluster already, without this member. */
+  /** Reports that another initial member already belongs to a cluster that does not include this one. */
   founded(peer: string, { clusterId, members }: ProbeAnswer): void {
     if (!this.#isNew(`founded ${clusterId}`)) return;
     const names = members.map(({ name }) => name).join(", ");

@@ -9,30 +9,30 @@ import type { Member } from "./member.ts";
 import type { FoundingPeer } from "./member-options.ts";
 import type { Replica } from "../replica/replica.ts";
 
-/** Between two looks at the others. */
+/** Interval between probes of the other initial members. */
 const PROBE_PERIOD_MS = 300;
-/** The same for the founder, for whom all others wait. */
+/** The founder probes more often, because all others wait for it. */
 const FOUNDER_PROBE_PERIOD_MS = 50;
-/** Between two steps of the founding. */
+/** Interval between bootstrap steps. */
 const STEP_PERIOD_MS = 10;
 const REQUEST_TIMEOUT_MS = 5_000;
-/** Longest between the moment in which a cluster knows a member and that in which the member knows it. */
+/** Longest expected delay between a cluster adding a member and that member learning of it. */
 const JOINING_MS = 5_000;
 
 /**
- * What a member with an empty disk does: it looks at the others of its founding list. The first of the list (by name,
- * so that the order in which a list is written does not matter) founds the cluster when all others answered "empty,
- * same token, same list". Everybody else waits to be added. A member whose name an existing cluster already knows has
- * lost its data, and reports that instead of joining as a different member.
+ * Probes the other initial members while this member's disk is empty. The first member by name (so the order of the
+ * list does not matter) bootstraps the cluster once all others report "empty, same token, same list". The others wait
+ * to be added. If an existing cluster already knows this member's name, the member has lost its data, and reports that
+ * instead of joining as a different member.
  */
 export class FoundingWait {
   readonly #member: Member;
   readonly #answers = new Map<string, ProbeAnswer>();
-  /** The machine version at which each of the others answered. */
+  /** The machine version at which each peer responded. */
   readonly #versions = new Map<string, number>();
   readonly #report: FoundingReport;
   #cancel: () => void = () => undefined;
-  /** When its name was first seen with another id. */
+  /** When this member's name was first seen with another ID. */
   #strangerSince: number | undefined;
   #stopped = false;
   #founding = false;
@@ -42,7 +42,7 @@ export class FoundingWait {
     this.#report = new FoundingReport(member.options);
   }
 
-  /** Names of the founding list that have not answered. */
+  /** Names of the initial members that have not responded. */
   get absent(): readonly string[] {
     const { name: own, initialCluster } = this.#member.options;
     return initialCluster.map(({ name }) => name).filter((name) => name !== own && !this.#answers.has(name));
@@ -86,7 +86,7 @@ export class FoundingWait {
     }
   }
 
-  /** Asks at `version` of the machine, and then at older ones: a cluster begins with the newest that all members run. */
+  /** Probes at machine `version`, then at older ones: a cluster starts with the newest that all members support. */
   #probe(peer: FoundingPeer, version: number, done: (answer: ProbeAnswer | undefined) => void): void {
     const { transport, options } = this.#member;
     const versionMin = options.firstUsers === undefined ? 1 : ACCESS_VERSION;
@@ -100,7 +100,7 @@ export class FoundingWait {
     transport.probe(peer.peerUrls, answered, protocolOf(version));
   }
 
-  /** Its log was damaged: the cluster knows it under the id it gave up, and adds it under the new one. */
+  /** Whether this member dropped its ID after log damage. The cluster knows the old ID and will add the new one. */
   get #gaveUpItsId(): boolean {
     return this.#member.options.formerId.read() !== NONE;
   }
@@ -121,10 +121,10 @@ export class FoundingWait {
     } else if (answer.state === "member") {
       const known = answer.members.find((member) => member.name === name);
       if (known === undefined && initialClusterState === "new") this.#report.founded(peer, answer);
-      // A name that is still awaited has no id. Any other id than ours was on a disk that is gone, also when the member
-      // was lost before it could say that it had joined.
+      // A name that is still awaited has no ID. Any ID other than ours belonged to a disk that is gone, even if that
+      // member was lost before it could report that it had joined.
       if (known === undefined || known.id === NONE || known.id === this.#member.memberId || this.#gaveUpItsId) return;
-      // A member of an older version knows one that is just joining by its new id alone.
+      // A peer on an older release knows a joining member only by its new ID.
       this.#strangerSince ??= this.#member.options.environment.now();
       if (!known.joined && this.#member.options.environment.now() < this.#strangerSince + JOINING_MS) return;
       this.stop();
@@ -157,9 +157,9 @@ export class FoundingWait {
 }
 
 /**
- * Completes a founding, at whichever member leads: adds the awaited members as learners, one after the other, and when
- * all have caught up, promotes them. The founding list is in the log, so a new leader resumes where the old one
- * stopped.
+ * Completes bootstrap on whichever member is the leader: adds the awaited members as learners one at a time, and
+ * promotes them once all have caught up. The initial member list is in the log, so a new leader resumes where the old
+ * one stopped.
  */
 export class FoundingDriver {
   readonly #replica: Replica;

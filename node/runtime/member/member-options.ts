@@ -11,7 +11,7 @@ import type { AutoCompactionPolicy } from "./auto-compaction.ts";
 import type { Environment, RuntimeLogger } from "../environment.ts";
 import type { ReplicaOptions } from "../replica/replica-options.ts";
 
-/** A name and its peer URLs, of `--initial-cluster`. */
+/** One entry of `--initial-cluster`. */
 export interface FoundingPeer {
   readonly name: string;
   readonly peerUrls: readonly string[];
@@ -19,10 +19,10 @@ export interface FoundingPeer {
 
 export interface MemberOptions {
   readonly environment: Environment;
-  /** Whose events those of the member are. @default an object of its own, with `name` */
+  /** Identifies the member in its events. @default an object of its own, with `name` */
   readonly handle?: NodeHandle;
   readonly logger: RuntimeLogger;
-  /** Opens the log of the data directory, or says that there is none or that it is damaged. */
+  /** Opens the log of the data directory, or reports that it is missing or damaged. */
   readonly openLog: () => OpenedLog;
   readonly createLog: (identity: LogIdentity) => LogStore;
   /**
@@ -30,36 +30,36 @@ export interface MemberOptions {
    * an interrupted move restarts when the damage is found again, and never leaves a checkpoint without a log.
    */
   readonly setAside: () => string;
-  /** The id that this member gave up because of damage, kept until it votes again under its new one; else `NONE`. */
+  /** The ID that this member gave up because of damage, kept until it is a voter again; otherwise `NONE`. */
   readonly formerId: { read(): MemberId; write(id: MemberId): void };
   readonly checkpoints: CheckpointFactory;
-  /** Made once the member knows its id. */
+  /** Called once the member knows its ID. */
   readonly transport: (identity: TransportIdentity) => Transport;
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly token: string;
   readonly clusterUid: string;
-  /** The founding list with this member in it; empty for a member that only waits. */
+  /** The initial members, including this one. Empty for a member that only waits to be added. */
   readonly initialCluster: readonly FoundingPeer[];
-  /** `new`: the first of the list founds the cluster. `existing`: wait to be added. */
+  /** `new`: the first initial member bootstraps the cluster. `existing`: wait to be added. */
   readonly initialClusterState: "new" | "existing";
   /**
-   * The users, roles and settings that a cluster begins with. Called only by the member that founds it, and may throw. With
-   * it, a founding waits until no member of the list runs a release without users.
+   * Returns the initial users, roles and settings. Called only by the member that bootstraps the cluster, and may
+   * throw. If set, bootstrap waits until every initial member runs a release that supports users.
    */
   readonly firstUsers?: () => readonly AccessObject[];
   readonly machine: MachineOptions;
   readonly autoCompaction: AutoCompactionPolicy;
   readonly core: Partial<Pick<CoreOptions, "electionTimeoutTicks" | "heartbeatTicks" | "appendBytesMax">>;
-  /** Entries kept behind a checkpoint for members that lag; 16 MiB of them at most. */
+  /** Entries retained before a checkpoint for lagging members, up to 16 MiB. */
   readonly logEntriesKept: number;
   readonly replica?: Pick<ReplicaOptions, "checkpointEntries" | "checkpointLogBytes" | "onApplied" | "room">;
   /** Called once, when this member has to stop. */
   readonly onFatal: (error: ConcordError | Error) => void;
 }
 
-/** The founding list in the one form that members compare: sorted by name. */
+/** Canonical form of the initial member list, sorted by name, which members compare. */
 export function foundingList(peers: readonly FoundingPeer[]): string {
   return [...peers]
     .sort((a, b) => (a.name < b.name ? -1 : 1))

@@ -29,13 +29,14 @@ type WholeLog = Extract<OpenedLog, { readonly type: "opened" }>;
 export type MemberState = "waiting" | "founding" | "running" | "recovering" | "removed" | "failed";
 
 /**
- * The life of a member: an empty disk waits to be founded or adopted; a log leads back into its cluster. What makes it a
- * member is always one durable record, written before it says a word as one.
+ * The lifecycle of a member. With an empty disk it waits to bootstrap a cluster or to be adopted by one; with a log it
+ * rejoins its cluster. It always becomes a member through one durable record, written before it sends any message as
+ * one.
  */
 export class Member {
   readonly #options: MemberOptions;
   readonly slots: CheckpointSlots;
-  /** Whose events those of this member are. */
+  /** Identifies this member in its events. */
   readonly handle: NodeHandle;
   #log: LogStore | undefined;
   #transport: Transport | undefined;
@@ -43,9 +44,9 @@ export class Member {
   #replica: Replica | undefined;
   #state: MemberState = "waiting";
   #wait: FoundingWait | undefined;
-  /** Work beside the replica, each with its own timer. */
+  /** Background tasks that run alongside the replica, each with its own timer. */
   #attendants: readonly { stop(): void }[] = [];
-  /** The cluster that is adopting this member while its identity is being written, and the id it gets there. */
+  /** While the identity is being written: the cluster that is adopting this member, and the ID that it assigns. */
   #adopting = "";
   #adoptedAs: MemberId = NONE;
   #closed = false;
@@ -93,7 +94,7 @@ export class Member {
     return machine.founding.complete ? "running" : "founding";
   }
 
-  /** Opens the data directory and joins in. Errors of the disk and of the configuration come through `done`. */
+  /** Opens the data directory and starts the member. Disk and configuration errors are passed to `done`. */
   open(done: (error: Error | undefined) => void): void {
     const opened = this.#options.openLog();
     if (opened.type === "damaged") {
@@ -106,7 +107,7 @@ export class Member {
         done(new ConcordError("CONCORD_STORAGE_DAMAGED", message, { details: { segment, offset } }));
         return;
       }
-      // Remembered first: from here on nobody may act under the old id again.
+      // Record this first, so that the old ID can never be used again.
       this.#options.formerId.write(opened.damage.identity?.memberId ?? NONE);
       const directory = this.#options.setAside();
       this.#options.logger.error("The log is damaged; this member gives up its id and waits to be added again", {
@@ -140,14 +141,11 @@ export class Member {
     this.#startTransport(done);
   }
 
-  /**
-   * Founds the cluster with this member as its only voter. Refused when this member belongs to one already: founding is
-   * done once.
-   */
+  /** Bootstraps a cluster with this member as its only voter. Fails if the member already belongs to a cluster. */
   found(cluster: NewCluster, done: (error: Error | undefined) => void): void {
     let machine: Machine;
     try {
-      // First, because making the first users may write their credentials.
+      // Check this first, because creating the first users may write their credentials.
       if (this.cannotFound !== undefined) throw this.cannotFound;
       machine = firstMachine(this.#options, this.founder, cluster);
     } catch (error) {
@@ -157,20 +155,20 @@ export class Member {
     this.foundWith(machine, done);
   }
 
-  /** What this member is in a cluster that it founds. */
+  /** This member's record in a cluster that it bootstraps. */
   get founder(): MemberRow {
     const { name, peerUrls, clientUrls } = this.#options;
     return { id: this.memberId, name, peerUrls, clientUrls, learner: false, joined: true };
   }
 
-  /** Why this member founds no cluster, if so. */
+  /** The reason why this member cannot bootstrap a cluster, if any. */
   get cannotFound(): ConcordError | undefined {
     if (this.#state === "waiting" && this.clusterId === "" && this.#adopting === "") return undefined;
     const message = `This member belongs to cluster ${this.clusterId || this.#adopting}`;
     return new ConcordError("CONCORD_ALREADY_FOUNDED", message);
   }
 
-  /** The same with a state that was made for it: of the cluster it names, with `founder` as its only member. */
+  /** Like `found`, but with a prepared state that has the cluster ID and `founder` as its only member. */
   foundWith(machine: Machine, finished: (error: Error | undefined) => void): void {
     const refused = this.cannotFound;
     if (refused !== undefined) {
@@ -180,7 +178,7 @@ export class Member {
     const { environment, logger } = this.#options;
     const { clusterId } = machine;
     this.#adopting = clusterId;
-    // What fails before the record is durable has founded nothing, and may be tried again.
+    // A failure before the record is durable has created no cluster, so bootstrap may be retried.
     const done = (error: Error | undefined): void => {
       if (error !== undefined && this.clusterId === "") this.#adopting = "";
       finished(error);
@@ -227,7 +225,7 @@ export class Member {
     this.#startTransport(done);
   }
 
-  /** The record that makes the founder a member: identity, first term and checkpoint, durable together. */
+  /** Writes the record that makes the founder a member: its identity, first term and checkpoint, atomically. */
   #commitFounding(
     clusterId: string,
     slot: CheckpointSlot,
@@ -266,7 +264,7 @@ export class Member {
     );
   }
 
-  /** A member of a cluster that has this member in its configuration speaks to it for the first time. */
+  /** Called on first contact from a cluster that has this member in its configuration. */
   #adopt(clusterId: string, memberId: MemberId): boolean {
     if (this.clusterId !== "" || this.#closed) return this.clusterId === clusterId;
     if (this.#adopting !== "") return this.#adopting === clusterId && this.#adoptedAs === memberId;
@@ -298,7 +296,7 @@ export class Member {
     return true;
   }
 
-  /** Nothing on the disk changes before all of it was read. */
+  /** Nothing on disk is modified until all of it has been read. */
   #recover(opened: WholeLog, done: (error: Error | undefined) => void): void {
     const { logger, machine: machineOptions } = this.#options;
     const from = { slots: this.slots, logger, machineOptions, memberId: this.memberId };
@@ -410,7 +408,7 @@ export class Member {
     const machine = this.#replica?.machine;
     if (machine === undefined) return [];
     const awaited = machine.founding.awaited.map(({ name }) => ({ id: NONE, name, joined: false }));
-    // Whose data directory it is knows it by the id that it drew.
+    // The process that owns the data directory knows the member by the ID that it generated itself.
     const members = machine.members().map(({ id, name, joined, drawnId = id }) => ({ id: drawnId, name, joined }));
     return [...members, ...awaited];
   }

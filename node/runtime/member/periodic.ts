@@ -1,6 +1,6 @@
 import type { Replica } from "../replica/replica.ts";
 
-/** Runs `look` every `periodMs` for as long as the replica runs. Returns a function that ends it. */
+/** Runs `look` every `periodMs` while the replica runs. Returns a function that cancels it. */
 export function lookPeriodically(replica: Replica, periodMs: number, look: () => void): () => void {
   let cancel: () => void = () => undefined;
   const schedule = (): void => {

@@ -7,15 +7,15 @@ const TIMEOUT_MS = 5_000;
 
 type Published = Pick<MemberOptions, "name" | "peerUrls" | "clientUrls">;
 
-/** Whether the member list, as far as this member has applied it, has its name and client URLs. */
+/** Whether the locally applied member list has this member's name and client URLs. */
 export function isListed({ machine, memberId }: Replica, { name, clientUrls }: Published): boolean {
   const own = machine.members().find(({ id }) => id === memberId);
   return own !== undefined && own.joined && own.name === name && same(own.clientUrls, clientUrls);
 }
 
 /**
- * Publishes this member's name and URLs whenever the member list lacks them. The member is not ready before that. Peer URLs
- * are published only once after a start, because an administrator may update them while the member runs.
+ * Publishes this member's name and URLs whenever the member list lacks them. The member is not ready before that. Peer
+ * URLs are published only once after a start, because an administrator may update them while the member runs.
  */
 export class Publisher {
   readonly #replica: Replica;

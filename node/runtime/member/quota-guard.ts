@@ -63,7 +63,7 @@ export class QuotaGuard {
     });
   }
 
-  /** The cluster is not to suffer from what somebody else has put on the volume of one member. */
+  /** Whether the database itself fills the volume. Unrelated files on one member must not stop the cluster. */
   #fillsItsVolume(): boolean {
     if (!this.#replica.checkpointer.failing) return false;
     const { totalBytes, freeBytes } = this.#replica.options.room?.() ?? { totalBytes: Infinity, freeBytes: Infinity };

@@ -15,17 +15,20 @@ export const RESTORE_ADVICE = "Restore a backup into an empty data directory: co
 export interface RecoveredState {
   readonly machine: Machine;
   readonly snapshot: SnapshotMeta;
-  /** The state is not there: this member votes, and asks the leader for it. */
+  /** The state is lost: this member still votes, and requests a snapshot from the leader. */
   readonly machineMissing: boolean;
 }
 
-/** Nobody else has what a damaged log had: as far as it can be read, and by the founding list. */
+/** Whether no other member has the damaged log's data, judging by the initial member list or the readable part. */
 export function isAlone({ identity, configuration }: LogDamage, initialCluster: readonly unknown[]): boolean {
   if (initialCluster.length > 0) return initialCluster.length === 1;
   return identity !== undefined && configuration.voters.length === 1 && configuration.voters[0] === identity.memberId;
 }
 
-/** Nobody else can have the state. What was committed behind the checkpoint counts: a cluster grows from its founder. */
+/**
+ * Whether no other member can have the state. Changes committed after the checkpoint count, because a cluster grows
+ * from its founder.
+ */
 function isOnlyVoter(member: MemberId, { checkpoint, entries, hardState }: RecoveredLog): boolean {
   let { configuration } = checkpoint.meta;
   for (const entry of entries) {
@@ -36,7 +39,7 @@ function isOnlyVoter(member: MemberId, { checkpoint, entries, hardState }: Recov
   return configuration.voters.length === 1 && configuration.voters[0] === member;
 }
 
-/** Why this program cannot apply the entries of a log, if so: it would find out half-way. */
+/** Returns an error if this release cannot apply one of the entries, so that replay does not fail halfway. */
 function refuseEntries(entries: readonly Entry[]): ConcordError | undefined {
   for (const entry of entries) {
     if (entry.type !== "normal" || entry.data.length === 0) continue;
@@ -55,8 +58,8 @@ function refuseEntries(entries: readonly Entry[]): ConcordError | undefined {
 }
 
 /**
- * Reads the state that a whole log leads to. A checkpoint that cannot be read is set aside, and stays until the member has
- * another one: people, or another program, may get more out of it.
+ * Loads the checkpoint that an intact log names. An unreadable checkpoint is set aside and kept until the member has
+ * another one, because an operator or another tool may be able to salvage it.
  */
 export function recoverState(
   from: {
@@ -104,16 +107,13 @@ export function recoverState(
   });
 }
 
-/** `failed`: nothing is known to be wrong with the data, but this program cannot read it, or not now. */
+/** `failed` means that the data is not known to be damaged, but this release cannot read it, or not right now. */
 export type LoadedMachine =
   | { readonly type: "loaded"; readonly machine: Machine; readonly snapshot: SnapshotMeta }
   | { readonly type: "damaged"; readonly reason: string }
   | { readonly type: "failed"; readonly error: ConcordError };
 
-/**
- * Reads a checkpoint into a machine. What the log names must be there: a checkpoint may be newer than the log says, never
- * older.
- */
+/** Loads a checkpoint into a machine. The checkpoint may be newer than the log says, but never older. */
 export function loadMachine(
   slot: CheckpointSlot,
   options: MachineOptions,
@@ -121,7 +121,7 @@ export function loadMachine(
   done: (result: LoadedMachine) => void,
 ): void {
   const loader = Machine.loader(options);
-  // Only the result says whether pages were whole, so one that cannot be read is not an answer yet.
+  // Only the final result says whether the pages were intact, so defer a decoding error until then.
   let unreadable: Error | undefined;
   slot.store.load(
     (pages) => {

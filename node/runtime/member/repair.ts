@@ -3,14 +3,14 @@ import type { MemberId } from "../../raft/types.ts";
 import { lookPeriodically } from "./periodic.ts";
 import type { Replica } from "../replica/replica.ts";
 
-/** Between two looks at members that do not answer. */
+/** Interval between probes of unresponsive members. */
 const PERIOD_MS = 1_000;
 const REQUEST_TIMEOUT_MS = 5_000;
 
 /**
- * The leader's half of recovering from a damaged log. A member whose log is damaged gives up its id and waits, empty,
- * under its name, reporting its former id. The leader asks voters that it cannot reach; one that reports this is
- * removed and re-added as a learner. Both changes are refused while the rest has no healthy majority.
+ * The leader's side of recovering from a damaged log. A member whose log is damaged gives up its ID and waits, empty,
+ * under the same name, reporting its former ID. The leader probes unreachable voters; one that reports this is removed
+ * and re-added as a learner. Both changes are rejected while the rest lacks a healthy majority.
  */
 export class Repair {
   readonly #replica: Replica;
@@ -58,15 +58,15 @@ export class Repair {
 }
 
 /**
- * The member's half: once it has caught up as a learner it asks to vote again, as it did under its former id. It asks
- * until it does; the leader refuses as long as it is behind.
+ * The member's side of the repair: as a learner, it requests promotion until it is a voter again. The leader rejects
+ * the request until the member has caught up.
  */
 export class Rejoin {
   readonly #replica: Replica;
   readonly #done: () => void;
   #cancel: () => void = () => undefined;
 
-  /** `done`: it votes; nothing has to be remembered of the former id. */
+  /** @param done - called once the member is a voter, when its former ID can be forgotten */
   constructor(replica: Replica, done: () => void) {
     this.#replica = replica;
     this.#done = done;

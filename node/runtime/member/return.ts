@@ -5,8 +5,8 @@ import type { Transport } from "../../transport/transport.ts";
 import type { FoundingPeer, MemberOptions } from "./member-options.ts";
 
 /**
- * Describes in one sentence how a member's founding list disagrees with its data, which means that the user expected
- * another cluster. A list that the cluster has outgrown is normal.
+ * Describes in one sentence how `--initial-cluster` disagrees with the member's data, which means that the user
+ * expected another cluster. A list that the cluster has outgrown is normal.
  */
 export function ignoredList(initialCluster: readonly FoundingPeer[], machine: Machine): string | undefined {
   const known = [...machine.members(), ...machine.founding.awaited];
@@ -22,10 +22,10 @@ export function ignoredList(initialCluster: readonly FoundingPeer[], machine: Ma
 }
 
 /**
- * Looks for another process with this member's data, where the cluster knows it: the data directory was copied, and the
- * copy started beside the original. The others would hear two that contradict each other.
+ * Probes this member's registered address for another process with the same data. That happens when a copy of the data
+ * directory is started alongside the original, and the two would send contradictory messages.
  *
- * @param done - with the error; undefined when there is none, or nobody answers there.
+ * @param done - receives the error, or undefined if no such process responds
  */
 export function findTwin(
   memberId: MemberId,
@@ -35,9 +35,10 @@ export function findTwin(
   done: (error: ConcordError | undefined) => void,
 ): void {
   const own = machine.members().find(({ id }) => id === memberId);
-  // Its own address would be answered by itself, or is taken.
+  // At its own address, the member would only reach itself or find the port taken.
   const elsewhere = own?.peerUrls.filter((url) => !peerUrls.includes(url)) ?? [];
-  // Of a cluster of one a copy contradicts nobody. What has joined since the last checkpoint is in the log still.
+  // A copy of a single-member cluster conflicts with nobody. Members that joined since the last checkpoint are still
+  // only in the log.
   const isAlone = machine.members().length < 2 && machine.founding.size < 2;
   if (isAlone || elsewhere.length === 0) {
     done(undefined);

@@ -4,16 +4,16 @@ import type { Encoded } from "../../query/order.ts";
 import { type Place, Subject } from "../../query/subject.ts";
 import type { Reading } from "./reading.ts";
 
-/** So much of a scalar is kept. Where that does not decide, its row is read again. */
+/** Length of the scalar prefix that is kept. If it does not decide a comparison, the row is read again. */
 const KEPT_BYTES = 1024;
 
 interface Ranked {
   readonly version: number;
-  /** Undefined: the row has no scalar to sort by. */
+  /** Undefined if the row has no scalar to sort by. */
   readonly start: Encoded | undefined;
 }
 
-/** The first rows in an order, in memory that does not depend on their size. Equal rows stay in the order they came in. */
+/** Keeps the top rows of a sort, in memory that is independent of their size. The sort is stable. */
 export class BestRows {
   readonly #reading: Reading;
   readonly #place: Place;
@@ -32,7 +32,7 @@ export class BestRows {
     return this.#best.map(({ version }) => version);
   }
 
-  /** @returns false if the row's place in the order cannot be judged */
+  /** @returns false if the row's sort key cannot be determined */
   *offer(version: number, row: KeyValue): Sliced<boolean> {
     const { scalar, isIncomplete } = this.#scalarOf(row);
     if (isIncomplete) return false;
@@ -57,7 +57,7 @@ export class BestRows {
     return this.#isBefore(scalar, whole ?? start);
   }
 
-  /** Of several scalars, the one that comes first in the order counts. */
+  /** If the row has several scalars, uses the one that sorts first. */
   #scalarOf(row: KeyValue): { readonly scalar: Encoded | undefined; readonly isIncomplete: boolean } {
     const subject = new Subject(row);
     const { scalars, isIncomplete } = subject.at(this.#place);

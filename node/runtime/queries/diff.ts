@@ -5,7 +5,7 @@ import type { Where } from "../../query/where.ts";
 import { bytesOfRow, type Reading } from "./reading.ts";
 import type { Parsed } from "./requests.ts";
 
-/** A page of the keys whose value or content type differs between two revisions, and that fit at one of them. */
+/** Returns a page of the keys whose value or content type differs between two revisions and that match at either. */
 export function* diff(reading: Reading, { request, where, span }: Parsed<DiffRequest>): Sliced<DiffReply> {
   const { rows } = reading;
   const from = reading.open(request.fromRevision);

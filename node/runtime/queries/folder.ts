@@ -12,7 +12,7 @@ import type { Rows } from "../../machine/scan.ts";
 import { successor } from "../../machine/tables/slot-walk.ts";
 
 /**
- * A page of a folder. It is read in one go, so everything that its cost depends on has a limit.
+ * Returns a page of a folder. It is read without yielding, so every factor of its cost is bounded.
  *
  * @param ranges - the keys of the folder that the user may read
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT`, `CONCORD_REQUEST_TOO_LARGE`

@@ -24,7 +24,7 @@ export interface DefinitionRow extends Pick<KeyValue, "createRevision" | "modRev
   readonly name: string;
   /** Tenants choose their names independently, so the index of a tenant is identified by the key of its definition. */
   readonly fullName: string;
-  /** Empty for an index of the cluster. */
+  /** Empty for a cluster-wide index. */
   readonly tenantPrefix: string;
   /** A string says why the row defines no index. */
   readonly definition: Definition | string;
@@ -33,7 +33,7 @@ export interface DefinitionRow extends Pick<KeyValue, "createRevision" | "modRev
 export function rangeOfPrefix(prefix: string): KeyRange {
   if (prefix === "") return { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
   const key = new TextEncoder().encode(prefix);
-  // UTF-8 has no byte 255, so nothing is carried over.
+  // UTF-8 never contains byte 255, so the increment cannot overflow.
   return { key, rangeEnd: key.with(-1, (key.at(-1) ?? 0) + 1) };
 }
 
@@ -44,7 +44,7 @@ export function definitionsOf({ prefix }: Pick<Tenant, "prefix">): KeyRange {
   return rangeOfPrefix(prefix + INDEX_PREFIX);
 }
 
-/** Those of the cluster and of all tenants, oldest first, so that one index too many never displaces another. */
+/** Reads the definitions of the cluster and all tenants, oldest first, so an excess index never displaces another. */
 export function* readDefinitions({ rows, revision, access }: Machine, budget: Budget): Sliced<DefinitionRow[]> {
   const view = rows.viewAt(revision);
   const pin = rows.pin(revision);

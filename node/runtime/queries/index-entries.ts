@@ -9,12 +9,12 @@ import type { Span } from "../../machine/tables/slot-walk.ts";
 import { type Encoded, type Interval, only } from "../../query/order.ts";
 import type { Found } from "../../query/path-scanner.ts";
 
-/** Longer scalars that begin alike share a term. The test of each row tells them apart. */
+/** Longer scalars with a common prefix share a term. Testing each row distinguishes them. */
 const SCALAR_BYTES_MAX = 256;
-/** Of the entries of one row, if each had the longest scalar: about 900 for a short key. */
+/** Limit on the entries of one row, assuming the longest scalars: about 900 entries for a short key. */
 const ROW_BYTES_MAX = 256 * 1024;
 
-/** The term of rows whose scalars are unknown, or too many. Every lookup proposes them. */
+/** Term for rows whose scalars are unknown or too many. Every lookup includes them as candidates. */
 export const UNJUDGED: Encoded = "";
 
 export function termsOf({ scalars, isIncomplete }: Found, key: Bytes): readonly Encoded[] {
@@ -51,7 +51,7 @@ export function entriesOfInterval({ low, high }: Interval): Span {
   return { start: entryOf(low, EMPTY), end, descending: false };
 }
 
-/** Lies between the entries of a scalar and those of the next. */
+/** Returns a key that sorts between the entries of a scalar and those of the next. */
 function behind(scalar: Encoded): Bytes {
   return entryOf(scalar, EMPTY).fill(1, -1);
 }

@@ -14,13 +14,13 @@ export const TENANT_INDEXES_MAX = 8;
 /** Every index looks at every change, so their total is bounded too. */
 export const ALL_TENANTS_INDEXES_MAX = 128;
 const TENANTS_QUOTA_SHARE = 0.05;
-/** After more changes at once, reading the definitions again is quicker than looking for them among the changes. */
+/** Above this many changes, rereading the definitions is faster than searching the changes for them. */
 const CHANGES_SEARCHED_MAX = 5_000;
-/** An index that lags by so many changes more than it has rows starts over: that is less work, and frees the history. */
+/** An index whose lag exceeds its row count by this much is rebuilt, which is less work and frees the history. */
 const LAG_MAX = 100_000;
 const DEFINITION_SPAN = spanOf(DEFINITIONS);
 
-/** What indexes need of their replica. */
+/** The parts of the replica that indexes depend on. */
 export interface IndexHost {
   readonly machine: Machine;
   readonly turns: ReadTurns;
@@ -44,7 +44,7 @@ export class Indexes {
   readonly #machine: Machine;
   readonly #limits: { readonly quotaBytes: number };
   readonly #budget = new Budget();
-  /** Indexes that have work in the turns. */
+  /** Indexes that have work scheduled. */
   readonly #working = new Set<LiveIndex>();
   #defined: readonly Defined[] = [];
   #live: readonly LiveIndex[] = [];
@@ -62,7 +62,7 @@ export class Indexes {
     this.#limits = limits;
   }
 
-  /** Those that are building or ready. */
+  /** Indexes that are building or ready. */
   get live(): readonly LiveIndex[] {
     return this.#live;
   }
@@ -71,7 +71,7 @@ export class Indexes {
     return this.#definitionsRead < this.#definitionsChanged || this.#live.some(({ state }) => state === "building");
   }
 
-  /** By full name, with every definition that was applied before the call. */
+  /** Returns statuses sorted by full name, including every definition that was applied before the call. */
   async statuses(): Promise<OwnedIndexStatus[]> {
     const wanted = this.#definitionsChanged;
     const isRead = (): true | undefined => this.#isClosed || this.#definitionsRead >= wanted || undefined;
@@ -79,7 +79,7 @@ export class Indexes {
     return this.#defined.map(statusOf).sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  /** To be called at the start, and whenever entries were applied. */
+  /** Must be called at startup and whenever entries have been applied. */
   advanced(): void {
     if (this.#searchChanges()) {
       const isReading = this.#definitionsRead < this.#definitionsChanged;
@@ -166,7 +166,7 @@ export class Indexes {
     for (const index of live) this.#schedule(index);
   }
 
-  /** A build can wait. Following cannot, because it has to keep up with the writers. */
+  /** Builds run in the background. Following changes cannot, because it has to keep up with the writers. */
   #schedule(index: LiveIndex): void {
     const { isBuilt } = index;
     if (index.state === "closed" || (isBuilt && index.lag === 0) || this.#working.has(index)) return;

@@ -52,7 +52,7 @@ export class LiveIndex {
     this.#unbuilt = { view, next: rows.walk(view, this.span) };
   }
 
-  /** It is `ready` from the first time that it has caught up. */
+  /** Becomes `ready` when the index first catches up, and stays so. */
   get state(): "building" | "ready" | "closed" {
     return this.#state;
   }
@@ -62,8 +62,8 @@ export class LiveIndex {
   }
 
   /**
-   * Of the first change that the entries do not show. A revision would not do: it cannot be looked up once it is
-   * compacted, and a slice may end within it.
+   * Position of the first change not yet reflected in the entries. A revision would not do: it cannot be looked up once
+   * it is compacted, and a slice may end within it.
    */
   get position(): number {
     return this.#position;
@@ -85,7 +85,7 @@ export class LiveIndex {
     this.#moveTo(this.#position);
   }
 
-  /** Applies the changes before the position `until`, as far as the budget goes. */
+  /** Applies the changes before position `until`, or until the budget is spent. */
   follow(until: number, budget: Budget): void {
     let position = this.#position;
     while (position < until) {

@@ -9,7 +9,7 @@ import { CHANGE_UNITS, type LiveIndex } from "./live-index.ts";
 import type { Reading } from "./reading.ts";
 import type { Query } from "./requests.ts";
 
-/** Between the revision of a query and the state of an index, in either direction. */
+/** Largest distance between a query's revision and the state of an index, in either direction. */
 const CHANGES_BETWEEN_MAX = 10_000;
 /** A row that is found by an index costs about as much as this many in a scan. */
 const ROWS_PER_ENTRY = 4;
@@ -17,13 +17,13 @@ const ROWS_PER_ENTRY = 4;
 const SORTED_ENTRIES_MAX = 100_000;
 const SEEK_UNITS = 3;
 
-/** What a query may use. */
+/** The indexes that a query may use. */
 export interface IndexAccess {
   readonly indexes: readonly LiveIndex[];
   readonly mayRead: ((range: KeyRange) => boolean) | undefined;
 }
 
-/** Every key that may fit, once, in the order of the query's span. */
+/** Yields every candidate key once, in the order of the query's span. */
 export interface Lookup {
   readonly index: string;
   /** Undefined if the user may not read the whole prefix of the index. */
@@ -31,17 +31,17 @@ export interface Lookup {
   readonly next: SlotWalk;
 }
 
-/** A way to answer from an index. */
+/** A plan for serving a query from an index. */
 interface Plan {
   readonly index: LiveIndex;
   readonly spans: readonly Span[];
-  /** Each span is of one scalar, so it has only keys of the query, and has them in order. */
+  /** Whether each span covers one scalar, and thus yields only keys in the query's range, in order. */
   readonly isOrdered: boolean;
   readonly entries: number;
 }
 
 /**
- * To be called in the turn in which the revision was opened.
+ * Must be called in the same event loop iteration that opened the revision.
  *
  * @returns undefined if no index is cheaper than a scan
  */
@@ -62,7 +62,7 @@ export function* lookUp(
   for (const index of access.indexes) {
     for (const bound of query.where.bounds) {
       if (bound.path !== index.definition.pointer.text || !contains(index.span, selection)) continue;
-      // An interval has entries from the whole prefix. Their number would show in the plan, the cursor and the time.
+      // An interval has entries from the whole prefix, whose number would leak through the plan, cursor and timing.
       if (!bound.intervals.every(isOneScalar) && !isReadable(index)) continue;
       if (!(yield* catchUp(reading, index, position))) continue;
       const plan = planOf(index, bound, query.span);
@@ -75,7 +75,7 @@ export function* lookUp(
   return { index: best.index.name, entries: isReadable(best.index) ? best.entries : undefined, next };
 }
 
-/** @returns whether the index shows all changes before the position, and not too many after it */
+/** @returns whether the index reflects all changes before the position, and not too many after it */
 function* catchUp(reading: Reading, index: LiveIndex, position: number): Sliced<boolean> {
   while (index.state === "ready" && Math.abs(position - index.position) <= CHANGES_BETWEEN_MAX && !reading.isLate) {
     if (index.position >= position) return true;
@@ -100,8 +100,8 @@ function beatsScan({ entries, isOrdered }: Plan, { isPaged, request }: Query, ke
 }
 
 /**
- * The keys of the plan, those that the index could not judge, and those that it shows in a newer state than the query.
- * The pin of the query keeps all these slots: each key had a row at its revision, or has changed since.
+ * Merges the keys of the plan, those that the index could not evaluate, and those that changed after the query's
+ * revision. The query's pin retains all these slots: each key had a row at that revision, or has changed since.
  */
 function* candidates(reading: Reading, plan: Plan, keys: Span, position: number): Sliced<SlotWalk> {
   const { rows, budget } = reading;

@@ -20,26 +20,26 @@ import { Reading } from "./reading.ts";
 import type { Parsed, Query } from "./requests.ts";
 import { select } from "./select.ts";
 
-/** No wait for a slice counts for more, so that a pause of the machine does not use up the time of a query. */
+/** The most that one wait for a slice counts against a query's timeout, so a process pause does not use it up. */
 const WAIT_MAX_MS = 1_000;
-/** After a start, readiness waits so long for the indexes at most. */
+/** Longest time that readiness waits for the indexes after startup. */
 const WARM_UP_MS = 60_000;
 
 export interface QueryHost extends IndexHost {
   readonly environment: Pick<Environment, "now">;
 }
 
-/** With the time that is left of the request's. */
+/** `timeoutMs` is the time remaining for the request. */
 export type RunOptions = QueryOptions & { readonly timeoutMs: number };
 
 export interface Queried<R> {
-  /** Of the store when the read began. */
+  /** Revision of the store when the read began. */
   readonly revision: number;
   readonly reply: R;
 }
 
 export interface QueryActivity {
-  /** Rows, since the member started. */
+  /** Rows examined since the member started. */
   readonly looked: number;
   readonly unread: number;
   readonly waiting: number;
@@ -51,7 +51,7 @@ export interface QueryActivity {
   }[];
 }
 
-/** Runs the queries and diffs of one replica in the shared turns, and owns its indexes. */
+/** Runs the queries and diffs of one replica in shared time slices, and owns its indexes. */
 export class Queries {
   readonly #host: QueryHost;
   readonly #limits: { readonly quotaBytes: number };
@@ -104,12 +104,12 @@ export class Queries {
     return this.#now() < this.#warmUntil;
   }
 
-  /** To be called at the start, and whenever entries were applied. */
+  /** Must be called at startup and whenever entries have been applied. */
   advanced(): void {
     this.#indexes.advanced();
   }
 
-  /** A snapshot has replaced the machine. Reads that have begun finish on the old one. */
+  /** Called when a snapshot has replaced the machine. Reads in progress finish on the old one. */
   replaced(): void {
     this.#indexes.close();
     this.#indexes = new Indexes(this.#host, this.#limits);
@@ -130,7 +130,7 @@ export class Queries {
     return withMemory(options.memory, (meter) => this.#attempt(begin, isPaged, options, meter));
   }
 
-  /** A page ends after half of its time, so that its answer arrives while the client still waits. */
+  /** A page ends after half of the timeout, so that the response arrives while the client is still waiting. */
   async #attempt<R>(
     begin: (reading: Reading) => Sliced<R>,
     isPaged: boolean,

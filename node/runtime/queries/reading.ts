@@ -14,16 +14,15 @@ import { Subject, type Where } from "../../query/where.ts";
 
 const PAGE_BYTES = 8 * 1024 * 1024;
 const PAGE_KEYS = 100_000;
-/** What a row takes in an answer beside its key and value. */
+/** Size of a row in a response, excluding its key and value. */
 const ROW_BYTES = 64;
 
-/** What a page is made of. */
 export interface PageSource<T> {
   readonly view: View;
   readonly span: Span;
-  /** The keys of the span that may have an item. */
+  /** Candidate keys within the span. */
   readonly next: SlotWalk;
-  /** 0 = as many as a page holds. */
+  /** 0 means as many as a page holds. */
   readonly limit: number;
   /** A quick test, which reads no value. */
   concerns(slot: number): boolean;
@@ -31,7 +30,7 @@ export interface PageSource<T> {
   bytesOf(item: T): number;
 }
 
-/** One query or diff at work: what it has pinned, what it may still spend, and what it has seen. */
+/** State of one running query or diff: its pins, remaining budget and counters. */
 export class Reading {
   readonly machine: Machine;
   readonly rows: Rows;
@@ -39,12 +38,12 @@ export class Reading {
   readonly valueBytesMax: number;
   looked = 0;
   unread = 0;
-  /** Time is short: a page ends at the next key. */
+  /** Set when time runs out, which ends a page at the next key. */
   isLate = false;
   readonly #pins: Pin[] = [];
   readonly #arena: ByteArena;
 
-  /** @param arena - for the rows of answers */
+  /** @param arena - allocates the rows of responses */
   constructor(machine: Machine, arena: ByteArena, valueBytesMax = Infinity, meter?: ReplyMeter) {
     this.budget = new Budget(meter);
     this.valueBytesMax = valueBytesMax;
@@ -88,7 +87,7 @@ export class Reading {
     return verdict;
   }
 
-  /** The row if it fits. Its value is decompressed only if the test or the caller needs it. */
+  /** Returns the row if it matches. Its value is decompressed only if the test or the caller needs it. */
   fitting(version: number, where: Where, needsValue: boolean): KeyValue | undefined {
     this.looked += 1;
     let row = this.rows.stored(version, this.budget);
@@ -101,7 +100,7 @@ export class Reading {
     return verdict === true ? row : undefined;
   }
 
-  /** A copy for the answer. The other rows of a reading lie in the memory of the store. */
+  /** Copies a row for the response. All other rows of a read point into the store's memory. */
   kept(row: KeyValue, keysOnly = false): KeyValue {
     const valueBytes = row.compressed ? plainLength(row.value) : row.value.length;
     const wanted = valueBytes > this.valueBytesMax ? row.value.subarray(0, this.valueBytesMax) : row.value;
@@ -112,7 +111,7 @@ export class Reading {
     return kept.value.length < valueBytes ? { ...kept, valueBytes } : kept;
   }
 
-  /** Covers at least one key, so that a client gets on however busy the member is. */
+  /** Covers at least one key, so that a client makes progress however busy the member is. */
   *page<T>(source: PageSource<T>): Sliced<{ items: T[]; cursor: Bytes | undefined }> {
     const items: T[] = [];
     const limit = source.limit === 0 ? Infinity : source.limit;
@@ -138,7 +137,7 @@ export class Reading {
     return copy;
   }
 
-  /** Asks the store and not `source.next`, so that a full page has the same cursor with an index and without. */
+  /** Walks the store instead of `source.next`, so that a full page has the same cursor with and without an index. */
   *#mayHaveMore<T>(source: PageSource<T>, key: Bytes): Sliced<boolean> {
     const next = this.rows.walk(source.view, spanAfter(source.span, key));
     for (let slot = next(), keys = 1; slot !== 0; slot = next(), keys += 1) {

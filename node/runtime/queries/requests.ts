@@ -22,9 +22,9 @@ const SORTED_FIELDS = new Map<string, Place>([
 export interface Parsed<R> {
   readonly request: R;
   readonly where: Where;
-  /** What the cursor leaves of the range. */
+  /** The part of the range after the cursor. */
   readonly span: Span;
-  /** Otherwise it needs the whole range for its answer. */
+  /** False if the response depends on the whole range. */
   readonly isPaged: boolean;
 }
 
@@ -32,7 +32,7 @@ export interface Query extends Parsed<QueryRequest> {
   readonly sortBy: Place;
 }
 
-/** @throws ConcordError for everything that can be refused without a look at the rows */
+/** @throws ConcordError for every error that can be detected without reading rows */
 export function parseQuery(request: QueryRequest, machine: Machine): Query {
   const { revision, limit, countOnly, cursor, descending } = request;
   requireWhole("revision", revision, 0);

@@ -9,13 +9,13 @@ import { type IndexAccess, lookUp } from "./lookup.ts";
 import { bytesOfRow, type Reading } from "./reading.ts";
 import { type Query, SORTED_ROWS_MAX } from "./requests.ts";
 
-/** A sort has no further pages, so its one answer may be larger than a page. */
+/** A sort is not paginated, so its single response may be larger than a page. */
 const SORTED_BYTES_MAX = 64 * 1024 * 1024;
 
 type Selected = Pick<QueryReply, "rows" | "count" | "cursor">;
 
 /**
- * Answers a query. An index only narrows the keys: each row is read at the query's revision and tested in full.
+ * Executes a query. An index only narrows the keys: each row is read at the query's revision and tested in full.
  *
  * @param now - monotonic milliseconds
  */

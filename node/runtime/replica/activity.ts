@@ -2,9 +2,9 @@ import type { ReadReply, Reply } from "../../machine/commands.ts";
 import type { QueryActivity } from "../queries/queries.ts";
 import type { Replica } from "./replica.ts";
 
-/** What a member has done since it started, for the metrics. Replayed entries of the log count. */
+/** Counters since the member started, for the metrics. They include replayed log entries. */
 export interface NodeActivity {
-  /** Operations that were done, those inside of txns too. */
+  /** Completed operations, including those inside txns. */
   readonly puts: number;
   readonly deletes: number;
   readonly ranges: number;
@@ -12,24 +12,24 @@ export interface NodeActivity {
   readonly txns: number;
   /** Commands that took longer than 100 ms to apply. */
   readonly slowApplies: number;
-  /** Of this member as a leader: by more than the time between two. */
+  /** Heartbeats that this member sent as leader more than one interval late. */
   readonly lateHeartbeats: number;
-  /** Linearizable reads that the leader did not confirm at first. */
+  /** Linearizable reads whose confirmation had to be retried. */
   readonly repeatedReads: number;
-  /** Linearizable reads that nobody confirmed in time. */
+  /** Linearizable reads that were not confirmed in time. */
   readonly unconfirmedReads: number;
-  /** That compactions have removed. */
+  /** Versions removed by compaction. */
   readonly removedVersions: number;
   /** Watches that have not read all changes yet. */
   readonly laggingWatches: number;
-  /** That watches have read. */
+  /** Events read by watches. */
   readonly watchedEvents: number;
   readonly queries: QueryActivity | undefined;
 }
 
 const SLOW_APPLY_MS = 100;
 
-/** Counts at one addition each: it is asked for everything that is applied and read. */
+/** Plain counters, because they are updated for every applied command and every read. */
 export class Activity {
   puts = 0;
   deletes = 0;
@@ -37,10 +37,10 @@ export class Activity {
   txns = 0;
   slowApplies = 0;
   lateHeartbeats = 0;
-  /** When the command that is half applied was left for the first time. */
+  /** When the partly applied command first yielded. */
   #appliedSince: number | undefined;
 
-  /** Something was written or read. @returns how many operations it was. */
+  /** Counts a completed write or read, and returns its number of operations. */
   done(reply: Reply | ReadReply): number {
     switch (reply.type) {
       case "put":
@@ -64,24 +64,24 @@ export class Activity {
     }
   }
 
-  /** The turn ends within a command. */
+  /** Records that a command yielded before it was fully applied. */
   interrupted(now: number): void {
     this.#appliedSince ??= now;
   }
 
-  /** Whether a command is half applied. */
+  /** Whether a command is partly applied. */
   get isInterrupted(): boolean {
     return this.#appliedSince !== undefined;
   }
 
-  /** The command that was half applied is done. */
+  /** Records that the partly applied command has finished. */
   resumed(now: number): void {
     if (now - (this.#appliedSince ?? now) > SLOW_APPLY_MS) this.slowApplies += 1;
     this.#appliedSince = undefined;
   }
 }
 
-/** @param replica - undefined: the member belongs to no cluster yet */
+/** @param replica - undefined if the member belongs to no cluster yet */
 export function activityOf(replica: Replica | undefined): NodeActivity {
   const { puts, deletes, ranges, txns, slowApplies, lateHeartbeats } = replica?.events.activity ?? new Activity();
   return {

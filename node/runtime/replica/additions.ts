@@ -5,14 +5,15 @@ import type { ProbeAnswer } from "../../transport/transport.ts";
 import type { Replica } from "./replica.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 
-/** Nobody answers at the address of a machine that is not there yet: the answer to who adds it does not wait for that. */
+/** Probe timeout. A host that does not exist yet never responds, and the add request must not wait for it. */
 const LOOK_MS = 1_000;
 
 /**
- * Who is to be added. A process that waits at the address has drawn its id with its data directory, and is asked for it.
+ * Identifies the member to add. A process already waiting at the address generated its ID with its data directory, and
+ * is probed for it.
  *
- * @param name - that it must have. Empty: any, and it need not run yet; its id is drawn here then, and given to it when it
- * comes.
+ * @param name - the required name. If empty, any name is accepted and the process need not be running yet; its ID is
+ * then generated here and assigned when it starts.
  */
 export function findNewcomer(replica: Replica, name: string, peerUrls: readonly string[], done: Done<Member>): void {
   const { environment, transport, machine } = replica;

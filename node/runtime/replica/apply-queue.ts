@@ -5,19 +5,19 @@ import type { Machine } from "../../machine/machine.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { Provenance } from "../inspection/provenance.ts";
 
-/** What the queue tells while it applies. */
+/** Callbacks invoked while entries are applied. */
 export interface AppliedHandler {
-  /** Notes who made each revision. */
+  /** Records who made each revision. */
   readonly provenance?: Provenance;
   /** Whether a client waits for the outcome of this entry here. Without it, replies have no rows. */
   isAwaited?(entry: Entry): boolean;
   /** `result` is undefined for entries that carry no command. */
   applied(entry: Entry, result: AppliedCommand | undefined): void;
-  /** A configuration entry took effect in the machine. The core must hear of it before the next entry is applied. */
+  /** Called when a configuration entry has taken effect. The core must be notified before the next entry is applied. */
   configurationApplied(entry: Entry): void;
 }
 
-/** What an entry carried, and what came of it. */
+/** A decoded entry and its outcome. */
 export interface AppliedCommand extends DecodedEntry {
   readonly outcome: Outcome;
 }
@@ -28,15 +28,15 @@ interface DecodedEntry {
 }
 
 /**
- * Committed entries on their way into the machine, in order and in slices: a command of any size gives the loop back
- * after `units` keys, and readers see the state before it until it is whole.
+ * Applies committed entries in order and in slices. A command of any size yields to the event loop after `units` keys,
+ * and readers see the previous state until it is complete.
  */
 export class ApplyQueue {
   readonly #machine: () => Machine;
   readonly #handler: AppliedHandler;
   #entries: Entry[] = [];
   #position = 0;
-  /** Half applied. */
+  /** The partly applied entry. */
   #current: DecodedEntry | undefined;
   #revisionBefore = 0;
 
@@ -49,7 +49,7 @@ export class ApplyQueue {
     return this.#entries.length - this.#position;
   }
 
-  /** A command is half applied: the machine cannot be frozen now. */
+  /** Whether a command is partly applied, in which case the machine cannot be frozen. */
   get inEntry(): boolean {
     return this.#current !== undefined;
   }
@@ -63,7 +63,7 @@ export class ApplyQueue {
     }
   }
 
-  /** The state was replaced by a snapshot at `index`: what it holds is not applied again. */
+  /** Drops the entries covered by a snapshot that was installed at `index`. */
   skipTo(index: number): void {
     this.#entries = this.#entries.slice(this.#position).filter((entry) => entry.index > index);
     this.#position = 0;

@@ -6,7 +6,7 @@ async function opened(open: (done: (error: Error | undefined, slot: CheckpointSl
   return new Promise<string | undefined>((resolve) => open((_error, slot) => resolve(slot?.directory)));
 }
 
-// A snapshot that is half taken would else stand where the log says that the state is.
+// Otherwise a partly received snapshot could end up where the log expects the state.
 test("the name of a checkpoint that is gone is not given out again", async () => {
   const slots = new CheckpointSlots(new MemoryCheckpoints(setImmediate).factory());
   expect(await opened((done) => slots.open("checkpoint-7", done))).toBe("checkpoint-7");

@@ -1,6 +1,6 @@
 import type { CheckpointFactory, CheckpointStore } from "../../storage/checkpoint-store.ts";
 
-/** An open checkpoint store and the directory it lies in. */
+/** An open checkpoint store and its directory. */
 export interface CheckpointSlot {
   readonly directory: string;
   readonly store: CheckpointStore;
@@ -9,8 +9,9 @@ export interface CheckpointSlot {
 const numberOf = (directory: string): number => Number(/^checkpoint-(\d+)/.exec(directory)?.[1] ?? 0);
 
 /**
- * The checkpoint directories of one member. One is current: the one the log names. Founding and snapshot installs write
- * into a new one; the log record that names it is the switch, and only then the old one goes, whole or damaged.
+ * The checkpoint directories of one member. The current one is named by the log. Bootstrap and snapshot installs write
+ * to a new one. The log record that names it is the commit point, and only then is the old one removed, intact or
+ * damaged.
  */
 export class CheckpointSlots {
   readonly #factory: CheckpointFactory;
@@ -27,8 +28,8 @@ export class CheckpointSlots {
   }
 
   /**
-   * The directory that the log names. Its number is never given out again, even when the directory itself is gone: a
-   * snapshot that is half taken would else stand where the log says that the state is.
+   * Opens the directory that the log names. Its number is never reused, even if the directory is gone: otherwise a
+   * partly received snapshot could end up where the log expects the state.
    */
   open(directory: string, done: (error: Error | undefined, slot: CheckpointSlot | undefined) => void): void {
     this.#nextNumber = Math.max(this.#nextNumber, numberOf(directory) + 1);
@@ -53,17 +54,17 @@ export class CheckpointSlots {
     else old.store.close(removeOthers);
   }
 
-  /** Closes a slot that cannot be read, and renames its directory: it stays until `switchTo`. Tells where it lies then. */
+  /** Closes an unreadable slot and renames its directory, which is kept until `switchTo`. Reports the new path. */
   setAside(slot: CheckpointSlot, done: (error: Error | undefined, place: string | undefined) => void): void {
     slot.store.close(() => this.#factory.setAside(slot.directory, done));
   }
 
-  /** Closes a slot, and leaves everything as it is. */
+  /** Closes a slot without modifying it. */
   release(slot: CheckpointSlot, done: () => void): void {
     slot.store.close(done);
   }
 
-  /** Removes a slot that was never current: what it holds was never the state of this member. */
+  /** Removes a slot that never became current. */
   discard(slot: CheckpointSlot, done: () => void): void {
     slot.store.close(() => this.#factory.destroy(slot.directory, () => done()));
   }

@@ -11,7 +11,7 @@ const SLICE_BYTES = 256 << 10;
 /** Without a `pace`, each slice follows in the next iteration of the event loop. */
 type Scheduler = Pick<Environment, "now"> & (Pick<Environment, "defer"> | { readonly pace: Pace });
 
-/** Writes a whole state into a checkpoint of its own. What fails leaves none. */
+/** Writes the full state to a new checkpoint. A failure leaves no checkpoint behind. */
 export function writeWholeCheckpoint(
   { slots, environment }: { readonly slots: CheckpointSlots; readonly environment: Scheduler },
   frozen: FrozenState,
@@ -31,7 +31,7 @@ export function writeWholeCheckpoint(
   });
 }
 
-/** Streams a frozen state into a checkpoint writer, a slice a turn. `commitMs`: how long the last, atomic write took. */
+/** Streams a frozen state to a checkpoint writer in slices. `commitMs` is the duration of the final atomic write. */
 export function writeFrozen(
   environment: Scheduler,
   writer: CheckpointWriter,

@@ -24,21 +24,21 @@ const READ_COST = 1 / 4;
 const TRIM_SHARE = 1 / 16;
 /** The log is dropped in whole groups, so the entries that a restart finds are divided. */
 const GROUP_ENTRIES_MAX = 4096;
-/** A shorter log is written up too once it is quiet: then a restart has next to nothing to replay, and memory is let go. */
+/** A shorter log is also checkpointed once writes pause, which leaves little to replay and frees memory. */
 const QUIET_LOG_BYTES = 1 << 20;
 const QUIET_MS = 2_000;
 /**
- * What is kept behind a checkpoint for followers that lag is bounded in bytes too: it lies in memory as well as on disk. As a
- * share of the log that a checkpoint follows: 16 MiB.
+ * Byte limit on the log retained before a checkpoint for lagging followers, since it is held in memory as well as on
+ * disk. Expressed as a share of an interval: 16 MiB.
  */
 const KEPT_SHARE = 0.5;
 /** The most that is retained for log readers, such as a continuous backup: 64 MiB. */
 const HELD_SHARE = 2;
-/** After a failed write (a full disk) the next try waits. */
+/** Delay before retrying a failed checkpoint, such as on a full disk. */
 const RETRY_MS = 5_000;
-/** A member that is told to stop waits for its checkpoint for so long. */
+/** Longest time that shutdown waits for a running checkpoint. */
 const SETTLED_MS = 1_000;
-/** Of the machine, about: an entry changes one or two. */
+/** Approximate size of a machine page. An entry changes one or two. */
 const PAGE_BYTES = 16 << 10;
 
 type Done = (error: Error | undefined) => void;
@@ -57,7 +57,7 @@ interface LoggedGroup {
   readonly bytes: number;
 }
 
-/** Writes the machine's changed pages to the checkpoint store as the log grows, and lets go of the log behind. */
+/** Writes the machine's changed pages to the checkpoint store as the log grows, and releases the log before it. */
 export class Checkpointer {
   readonly load: WriteLoad;
   readonly #replica: Replica;
@@ -73,7 +73,7 @@ export class Checkpointer {
   /** The last entry that the log had at startup. */
   readonly #recoveredIndex: number;
   #untrimmedIntervals = 0;
-  /** Of the last checkpoint that was written. */
+  /** Log index of the last checkpoint written. */
   #index = 0;
   #failing = false;
   #running = false;
@@ -81,11 +81,11 @@ export class Checkpointer {
   /** The member is about to stop, and waits for the checkpoint. */
   #isAwaited = false;
   #retryAt = 0;
-  /** The current checkpoint cannot be built on: the next one has every page, and a directory of its own. */
+  /** The current checkpoint is unusable, so the next one is written in full to a new directory. */
   #damaged = false;
   #stopped = false;
 
-  /** @param switching - whether a snapshot from the leader is about to take the place of the state */
+  /** @param switching - whether a snapshot from the leader is about to replace the state */
   constructor(replica: Replica, slots: CheckpointSlots, log: LogStore, switching: () => boolean) {
     this.load = new WriteLoad(replica.environment);
     this.#recoveredIndex = replica.status.lastIndex;
@@ -99,7 +99,7 @@ export class Checkpointer {
     return this.#replica.options.checkpointLogBytes ?? LOG_BYTES;
   }
 
-  /** Entries went to the log. */
+  /** Records entries that were appended to the log. */
   logged(entries: readonly Entry[]): void {
     for (let from = 0; from < entries.length; from += GROUP_ENTRIES_MAX) {
       const count = Math.min(GROUP_ENTRIES_MAX, entries.length - from);
@@ -132,7 +132,7 @@ export class Checkpointer {
     this.#stopped = true;
   }
 
-  /** Calls back when no checkpoint is being written, or soon: what is saved now need not be replayed after a restart. */
+  /** Waits briefly for a running checkpoint to finish, since that shortens the replay after a restart. */
   settled(done: () => void): void {
     if (!this.#running || this.#stopped) {
       done();
@@ -147,7 +147,7 @@ export class Checkpointer {
     };
   }
 
-  /** The last one did not work out: there may be no room for it. */
+  /** Whether the last checkpoint failed, possibly for lack of space. */
   get failing(): boolean {
     return this.#failing;
   }
@@ -162,7 +162,7 @@ export class Checkpointer {
     }
   }
 
-  /** Writes a checkpoint of the present state. */
+  /** Writes a checkpoint of the current state. */
   #start(): void {
     const { machine, core } = this.#replica;
     const { current } = this.#slots;
@@ -211,7 +211,7 @@ export class Checkpointer {
     const { freeBytes } = options.room?.() ?? { freeBytes: Infinity };
     const stored = Math.max(store.bytes(), machine.stats().bytes);
     const changed = Math.min(stored, this.#bytes + this.#entries * PAGE_BYTES);
-    // Changed pages lie beside those that they replace until LevelDB has merged them, which costs time and disk space.
+    // Changed pages coexist with those they replace until LevelDB merges them, which costs time and disk space.
     const isCrowded = freeBytes < 2 * changed + 2 * stored;
     const isMostlyChanged = includedBytes > Math.max(totalBytes, store.bytes(), this.#logBytes / 4) / 2;
     const whole = this.#damaged || ((isCrowded || isMostlyChanged) && freeBytes > 1.5 * stored);
@@ -244,10 +244,7 @@ export class Checkpointer {
     return Math.max(entries / (this.#replica.options.checkpointEntries ?? LOG_ENTRIES), bytes / this.#logBytes);
   }
 
-  /**
-   * Keeps the log and retries later. Without room for either, this member stops: the others continue, and it may
-   * rejoin.
-   */
+  /** Keeps the log and retries later. If the log is full too, this member stops; it may rejoin the others later. */
   #failed(error: Error): void {
     const { environment, logger } = this.#replica;
     this.#retryAt = environment.now() + RETRY_MS;
@@ -257,12 +254,12 @@ export class Checkpointer {
     this.#replica.fatal(new ConcordError("CONCORD_STORAGE_FAILED", message, { cause: error }));
   }
 
-  /** A snapshot from the leader took the place of the state that was written, or is about to. */
+  /** Whether a snapshot from the leader has replaced the state that was written, or is about to. */
   #isOutdated(machine: Machine): boolean {
     return this.#stopped || this.#replica.machine !== machine || this.#switching();
   }
 
-  /** The pages are in the current checkpoint: the log names it, and it is read back. */
+  /** Finishes an incremental checkpoint: records it in the log, then reads it back. */
   #update({ directory, store }: CheckpointSlot, { machine, frozen, meta, pace }: Written, finish: Done): void {
     machine.checkpointed(frozen);
     this.#append({ meta, directory }, () => {
@@ -281,7 +278,7 @@ export class Checkpointer {
     });
   }
 
-  /** Memory is the truth while running. What was there stays until the new one was read back, and the log names it. */
+  /** Switches to a new checkpoint. The old one stays until the new one has been read back and the log names it. */
   #replace(slot: CheckpointSlot, { machine, frozen, meta, pace }: Written, finish: Done): void {
     slot.store.verify((found) => {
       const error = errorOf(found);
@@ -307,7 +304,7 @@ export class Checkpointer {
     });
   }
 
-  /** The checkpoint was read back whole: the log before it may go, but for what slow followers may want. */
+  /** Releases the log before a verified checkpoint, except for entries that slow followers may need. */
   #letGo(index: number): void {
     if (this.#stopped) return;
     const position = this.#firstKept(0);
@@ -320,7 +317,7 @@ export class Checkpointer {
     this.#replica.core.compact(keepFrom);
   }
 
-  /** A restart reads its entries from disk, so memory needs only recent ones and those that a follower or reader lacks. */
+  /** A restart reads entries from disk, so memory needs only recent ones and those that a follower or reader lacks. */
   #trimMemory(): void {
     this.#untrimmedIntervals = 0;
     const { core, logHolds, machine, status } = this.#replica;

@@ -2,7 +2,7 @@ import { compareBytes } from "../../machine/key-range.ts";
 import { ROW_EXPIRIES_MAX } from "../../machine/limits.ts";
 import type { Replica } from "./replica.ts";
 
-/** Ends proposed at one tick: more wait for the next one, so that many leases that end together hold nothing up. */
+/** Limit on expiries proposed per tick, so that many leases expiring together do not delay other work. */
 const EXPIRIES_PER_TICK = 200;
 const TIMEOUT_MS = 5_000;
 /**
@@ -13,8 +13,8 @@ const TIMEOUT_MS = 5_000;
 const TIME_STEP_MS = 500;
 
 /**
- * Ends leases and rows while this member leads. Its clock only says when to propose it: the entry names the end that was seen and
- * does nothing when that has moved, and its stamp is compared again when it is applied.
+ * Expires leases and rows while this member leads. Its clock only decides when to propose: the entry names the observed
+ * deadline and is a no-op if that has moved, and its stamp is compared again when it is applied.
  */
 export class Expiry {
   readonly #replica: Replica;
@@ -42,7 +42,7 @@ export class Expiry {
     });
   }
 
-  /** One entry after the other, as fast as they are committed: however many rows end together, none waits for a tick. */
+  /** Proposes one entry after another as they commit, so that a burst of expired rows does not wait for ticks. */
   #endRows(): void {
     const { machine, clusterTimeMs: now } = this.#replica;
     if (now === undefined || this.#endingRows) return;
@@ -52,7 +52,7 @@ export class Expiry {
     const inOrder = rows.toSorted((left, right) => compareBytes(left.key, right.key));
     this.#replica.propose({ type: "expireRows", rows: inOrder }, TIMEOUT_MS, (settled) => {
       this.#endingRows = false;
-      // Where nothing went, something stands in the way: the next tick looks again.
+      // If nothing was deleted, something is blocking the expiry, so leave the retry to the next tick.
       const reply = settled.ok && settled.value.ok ? settled.value.reply : undefined;
       if (reply?.type === "delete" && reply.deleted > 0) this.#endRows();
     });

@@ -7,7 +7,7 @@ import { type MemberId, NONE } from "../../raft/types.ts";
 import type { Replica } from "./replica.ts";
 import type { Settled } from "../settled.ts";
 
-/** Hands writes of this member's clients to the leader, and answers those that other members hand to this one. */
+/** Forwards this member's writes to the leader, and serves writes forwarded by other members. */
 export class Forwarding {
   readonly #replica: Replica;
 
@@ -48,7 +48,7 @@ export class Forwarding {
     proposals.putBack(kept);
   }
 
-  /** True when the message was one of the kinds that are handled here. */
+  /** Returns whether the message was a forwarding message. */
   handle(from: MemberId, message: PeerMessage): boolean {
     switch (message.type) {
       case "forward":
@@ -98,7 +98,7 @@ function writeResult(result: Settled<Outcome>): ForwardResult {
   };
 }
 
-/** Undefined: certainly not proposed, worth another try. */
+/** Returns undefined if the write was definitely not proposed and can be retried. */
 function readResult(result: ForwardResult): { outcome: Outcome } | { error: ConcordError } | undefined {
   switch (result.type) {
     case "outcome":

@@ -2,16 +2,16 @@ import type { RaftCore } from "../../raft/core.ts";
 import { NONE, type Term } from "../../raft/types.ts";
 import type { Environment } from "../environment.ts";
 
-/** Between two campaigns, ms, and what is added at random: wide against one election, so that two members do not meet again. */
+/** Delay between campaigns, plus jitter that is long compared to an election so that members do not collide again. */
 const PAUSE_MS = 50;
 const SPREAD_MS = 100;
 const TRIES = 4;
 
 /**
- * What a follower does after the connection to its leader ended. Its first pre-vote (0-50 ms later, by the core) is lost
- * when the others have not noticed that end yet, or know more; and two members that campaign in the same moment split the
- * votes. Both are tried again soon, unless somebody leads or has begun to campaign by then, so that a failover does not
- * have to wait for an election timeout.
+ * Retries a follower's campaign after the connection to its leader closes. Its first pre-vote (sent by the core 0-50 ms
+ * later) fails if the others have not noticed the loss yet or have a longer log, and simultaneous campaigns split the
+ * vote. Both cases are retried soon, unless another member leads or campaigns by then, so that a failover does not have
+ * to wait for an election timeout.
  */
 export class LeaderSearch {
   readonly #core: RaftCore;
@@ -37,7 +37,7 @@ export class LeaderSearch {
     this.#cancel();
     this.#cancel = this.#environment.timer(PAUSE_MS + this.#environment.random(SPREAD_MS), () => {
       if (tries === 0 || this.#core.leader !== NONE) return;
-      // Another term: somebody asks for votes, maybe this member, and is given time to win.
+      // A new term means that a candidate, possibly this member, is requesting votes. Give it time to win.
       if (this.#core.term === term) this.#campaign();
       this.#next(tries - 1, this.#core.term);
     });

@@ -4,21 +4,21 @@ import type { Replica } from "./replica.ts";
 import { LeaderClock } from "./stamps.ts";
 
 /**
- * A leader that handed over answers the writes it was sent within a round trip, or somewhat later on a busy machine; a cut-off
- * one never does, ms.
+ * Time allowed for a former leader to respond to forwarded writes. After a transfer it responds within a round trip, or
+ * somewhat later on a busy host; a partitioned leader never does.
  */
 const FORMER_LEADER_MS = 1_000;
 
-/** Follows role, term and leader, a look a turn; takes and leaves office. */
+/** Observes role, term and leader once per loop iteration, and tracks whether this member is in office. */
 export class Leadership {
   readonly #replica: Replica;
   readonly #onLost: () => void;
   readonly #listeners = new Set<() => void>();
-  /** As the last look found it. */
+  /** State at the last observation. */
   #seen: Seen;
   #clock: LeaderClock | undefined;
 
-  /** @param onLost this member led, and another one does */
+  /** @param onLost - called when this member loses leadership */
   constructor(replica: Replica, onLost: () => void) {
     this.#replica = replica;
     this.#onLost = onLost;
@@ -26,7 +26,7 @@ export class Leadership {
     this.#seen = { role, term, leader };
   }
 
-  /** Of a leader in office; it stamps entries. */
+  /** The clock that stamps entries. Defined only for a leader in office. */
   get clock(): LeaderClock | undefined {
     return this.#clock;
   }

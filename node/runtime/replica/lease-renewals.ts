@@ -10,11 +10,11 @@ interface Renewal {
   readonly done: Done<Outcome>;
 }
 
-/** Renewals of one turn. Beyond it: too many requests. */
+/** Limit on renewals per event loop iteration. Further ones fail with too many requests. */
 const WAITING_MAX = 100_000;
 const LOST_WITH_LEADER: ReadonlySet<ErrorCode> = new Set(["CONCORD_OUTCOME_UNKNOWN", "CONCORD_LEADER_CHANGED"]);
 
-/** Renewals of leases. They are writes, so that no change of leader forgets one; those of one turn share an entry. */
+/** Batches the lease renewals of one iteration into an entry. They are writes, so they survive a leader change. */
 export class LeaseRenewals {
   readonly #replica: Replica;
   #waiting: Renewal[] = [];
@@ -23,7 +23,7 @@ export class LeaseRenewals {
     this.#replica = replica;
   }
 
-  /** The outcome's reply has one time to live. */
+  /** The reply in the outcome contains only this lease's TTL. */
   renew(id: bigint, timeoutMs: number, done: Done<Outcome>): void {
     if (this.#waiting.length >= WAITING_MAX) {
       done(failed("CONCORD_TOO_MANY_REQUESTS"));

@@ -6,7 +6,7 @@ test("a reader finds what it was sent in the last minute, for a minute after it 
   const holds = new LogHolds({ now: () => seconds * 1000 });
   expect(holds.wantedAfter).toBe(Infinity);
   const hold = holds.open(100);
-  // An entry a second, told of before and after each.
+  // One entry is sent and reported each second.
   const sentAt = (index: number): number => index - 100;
   for (; seconds <= 600; seconds += 1) {
     hold.sent(100 + seconds);

@@ -7,25 +7,25 @@ import type { Environment } from "../environment.ts";
  */
 const HOLD_MS = 60_000;
 
-/** What a reader may still want of the log. */
+/** Retains the part of the log that a reader may still need. */
 export interface LogHold {
-  /** Everything up to this entry was sent. */
+  /** Records that everything up to this entry was sent. */
   sent(index: Index): void;
-  /** The reader is gone. */
+  /** Records that the reader has disconnected. */
   release(): void;
 }
 
 interface Held {
-  /** Was sent long enough ago, up to here. */
+  /** Entries up to here were sent long enough ago to be dropped. */
   after: Index;
-  /** Was sent at `notedAt`, up to here. */
+  /** Entries up to here had been sent at `notedAt`. */
   noted: Index;
   notedAt: number;
-  /** Infinity while the reader is there. */
+  /** Infinity while the reader is connected. */
   endsAt: number;
 }
 
-/** Readers of the log, so that it is not let go right in front of them. */
+/** Tracks log readers, so that the log is not truncated just ahead of them. */
 export class LogHolds {
   readonly #environment: Pick<Environment, "now">;
   readonly #holds = new Set<Held>();
@@ -49,7 +49,7 @@ export class LogHolds {
     };
   }
 
-  /** Nobody wants what is up to this index; Infinity when nobody reads. */
+  /** No reader needs entries up to this index. Infinity if there are no readers. */
   get wantedAfter(): Index {
     const now = this.#environment.now();
     let lowest = Infinity;

@@ -6,10 +6,10 @@ import { type Done, failed, succeeded } from "../settled.ts";
 import type { Replica } from "./replica.ts";
 
 /**
- * Raises the machine version when all members run the new one, and keeps older releases away from then on.
+ * Raises the machine version once all members support it, and locks out older releases from then on.
  *
- * A member that goes back to an older release just after it was asked stops at the entry that raises the version, with its
- * data whole. It continues when it is upgraded again.
+ * A member that is downgraded just after it was probed stops at the entry that raises the version, with its data
+ * intact. It continues when it is upgraded again.
  */
 export class MachineVersion {
   readonly #replica: Replica;
@@ -20,13 +20,13 @@ export class MachineVersion {
     this.#replica = replica;
   }
 
-  /** This leader has proposed a version and not applied it yet. The next leader knows its fate before it takes office. */
+  /** Whether this leader has proposed a version but not applied it. A successor learns the outcome before it serves. */
   get rising(): boolean {
     const { core, machine } = this.#replica;
     return this.#proposed?.term === core.term && this.#proposed.version > machine.version;
   }
 
-  /** Makes the log and the handshakes refuse releases that cannot run the machine. */
+  /** Makes the log and the handshakes reject releases that cannot run the machine. */
   enforce(): void {
     const { machine, options, stopped } = this.#replica;
     if (stopped || machine.version <= this.#enforced) return;
@@ -36,9 +36,9 @@ export class MachineVersion {
   }
 
   /**
-   * At the leader: proposes `version` if all members run it.
+   * On the leader, proposes `version` if all members support it.
    *
-   * @param done - with whether it was proposed. False: another change came between, and all must be asked again.
+   * @param done - receives false if another change intervened and all members must be probed again
    */
   propose(version: number, deadline: number, done: Done<boolean>): void {
     const replica = this.#replica;
@@ -58,7 +58,7 @@ export class MachineVersion {
       replica.submit({
         command: { type: "raiseVersion", version },
         deadline,
-        // Another leader may have other members, so it is not handed on.
+        // Never forward it, because another leader may have a different member list.
         forwarded: true,
         done: (result) => {
           const isOpen = !result.ok && result.error.outcome === "unknown";
@@ -69,7 +69,7 @@ export class MachineVersion {
     });
   }
 
-  /** Asks members whether they run `version`. Fails with `CONCORD_MEMBERS_TOO_OLD` unless each of them says so. */
+  /** Probes members for `version`. Fails with `CONCORD_MEMBERS_TOO_OLD` unless each confirms that it supports it. */
   require(version: number, members: readonly Member[], deadline: number, done: Done<undefined>): void {
     const { environment, transport, memberId } = this.#replica;
     const others = members.filter(({ id }) => id !== memberId);
@@ -85,7 +85,7 @@ export class MachineVersion {
       if (this.#replica.stopped) done(failed("CONCORD_STOPPED"));
       else done(obstacles.length === 0 ? succeeded(undefined) : failed("CONCORD_MEMBERS_TOO_OLD", message));
     };
-    // Half of the time, so that the caller still hears who was silent.
+    // Wait only half of the time, so that the caller still learns which members did not respond.
     const cancel = environment.timer(Math.max(0, deadline - environment.now()) / 2, settle);
     if (asked.length === 0) settle();
     for (const member of asked) {
@@ -102,7 +102,7 @@ function obstacleOf(member: Member, answer: ProbeAnswer | undefined): string | u
   const { id, name, drawnId = id } = member;
   const urls = member.peerUrls.join(", ");
   if (isUnclaimed(member)) return `Member ${id} was added at ${urls} and has never run: start it, or remove it`;
-  // It has read the probe, even if it refuses it: members that joined later may have another cluster token.
+  // The member understood the probe, even if it rejected it: later members may have another cluster token.
   if (answer?.memberId === id || answer?.memberId === drawnId) return undefined;
   if (isVersionRefusal(answer?.reason ?? "")) return `Member "${name}" runs an older release: upgrade it`;
   return `Member "${name}" does not answer at ${urls}: start it, or remove it`;

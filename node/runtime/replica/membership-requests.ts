@@ -10,7 +10,7 @@ import type { Replica } from "./replica.ts";
 import type { Situation } from "./quorum-watch.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 
-/** What a finished request says. */
+/** Result of a completed membership request. */
 export interface MembershipAnswer {
   readonly members: readonly Member[];
   readonly leader: MemberId;
@@ -23,14 +23,14 @@ interface Request {
   readonly done: Done<MembershipAnswer>;
   /** It came from another member, and is not forwarded again. */
   readonly forwarded: boolean;
-  /** An earlier attempt may have done it: then there is nothing to do, and that is a success. */
+  /** An earlier attempt may have succeeded, so finding the change already made counts as success. */
   readonly again: boolean;
 }
 
-/** Waits for a leader in office, or for another change to be over. */
+/** A request waiting for a leader to take office, or for another change to finish. */
 interface Waiting {
   readonly request: Request;
-  /** What it ends with when its time is over. */
+  /** The error to report on timeout. */
   readonly code: ErrorCode;
   readonly notBefore: number;
 }
@@ -38,17 +38,17 @@ interface Waiting {
 interface Transfer {
   readonly from: MemberId;
   readonly request: Request;
-  /** Of a leader that is to be removed: then it goes without handing over. */
+  /** When a leader that is being removed stops waiting for the transfer and removes itself anyway. */
   readonly givenUpAt: number;
 }
 
-/** Requests under way at once. */
+/** Limit on concurrent requests. */
 const REQUESTS_MAX = 256;
-/** Between two attempts of a request that has to wait. */
+/** Delay between attempts of a waiting request. */
 const PAUSE_MS = 30;
-/** A leader hears from the others within this time after it was elected; before, it does not know who is there. */
+/** A new leader hears from its peers within this time. Until then, it does not know which are up. */
 const GREETING_MS = 1_000;
-/** A leader that is to be removed hands over first, and waits this long for it. */
+/** Time that a leader being removed waits to transfer leadership first. */
 const TRANSFER_MS = 1_500;
 /** A promotion waits this long for a running learner to show that it keeps up, and at most half of its own time. */
 const KEEPING_UP_MS = 2_000;
@@ -67,19 +67,19 @@ const REFUSALS: Readonly<Record<Refusal, ErrorCode>> = {
   lastVoter: "CONCORD_WOULD_LOSE_QUORUM",
 };
 
-/** Nothing was done, at a member that does not lead or leads no more. */
+/** Errors meaning that the member is not, or no longer, the leader and did nothing. */
 const ASK_THE_NEXT: ReadonlySet<string> = new Set(["CONCORD_NOT_LEADER", "CONCORD_LEADER_CHANGED", "CONCORD_STOPPED"]);
 
 /**
- * Changes of the membership and of the machine version, and transfers of leadership: made by the leader, asked for at any
- * member. A request outlives its leader: no id is used twice, so a change can be asked of the next one without harm, and what
- * is done already is found so.
+ * Membership changes, machine version changes and leadership transfers. Any member accepts them, and the leader
+ * executes them. A request survives a leader change: IDs are never reused, so it is safe to retry a change at the next
+ * leader, which detects if it was already made.
  */
 export class MembershipRequests {
   readonly #replica: Replica;
   readonly #environment: Environment;
   #waiting: Waiting[] = [];
-  /** In this leader's log, by index. */
+  /** Requests in this leader's log, by index. */
   readonly #inLog = new Map<number, { readonly term: number; readonly request: Request }>();
   readonly #sent = new Map<number, { readonly to: MemberId; readonly request: Request }>();
   #transfers: Transfer[] = [];
@@ -98,7 +98,7 @@ export class MembershipRequests {
     this.#submit({ request, receivedAt, deadline: receivedAt + timeoutMs, done, forwarded: false, again: false });
   }
 
-  /** A request that another member hands on. */
+  /** Serves a request forwarded by another member. */
   serve(from: MemberId, message: Extract<PeerMessage, { type: "forwardAdmin" }>): void {
     const receivedAt = this.#environment.now();
     this.#submit({
@@ -127,9 +127,9 @@ export class MembershipRequests {
     else request.done({ ok: false, error: new ConcordError(asCode(result.code), result.message) });
   }
 
-  /** A configuration entry was applied. */
+  /** Called when a configuration entry has been applied. */
   applied(index: number, term: number): void {
-    // The answer may come too late for a member that asked for its own removal.
+    // The response may come too late for a member that requested its own removal.
     for (const [requestId, { request }] of this.#sent) {
       const { request: asked } = request;
       if (asked.type !== "remove" || !this.#replica.machine.isRemoved(asked.id)) continue;
@@ -143,7 +143,7 @@ export class MembershipRequests {
     else this.#retry(found.request, "CONCORD_LEADER_CHANGED");
   }
 
-  /** A member that was asked is gone, or leads no more. */
+  /** Retries the requests sent to a member that is disconnected or no longer the leader. */
   lost(member: MemberId): void {
     for (const [requestId, sent] of this.#sent) {
       if (sent.to !== member) continue;
@@ -200,7 +200,7 @@ export class MembershipRequests {
     } else if (leader === NONE || leader === replica.memberId) {
       this.#wait(request, "CONCORD_NO_LEADER");
     } else if (request.request.type === "raiseVersion") {
-      // An older leader would drop the request without an answer.
+      // An older leader would drop the request without responding.
       const leaders = replica.machine.members().filter(({ id }) => id === leader);
       replica.version.require(request.request.version, leaders, request.deadline, (checked) => {
         if (checked.ok) this.#forward(leader, request);
@@ -211,19 +211,19 @@ export class MembershipRequests {
     }
   }
 
-  /** @param code - says that nothing was done; it holds unless an earlier attempt was */
+  /** @param code - an error that implies no effect, so it is used only if no earlier attempt may have succeeded */
   #wait(request: Request, code: ErrorCode): void {
     const notBefore = this.#environment.now() + PAUSE_MS;
     this.#waiting.push({ request, code: request.again ? "CONCORD_OUTCOME_UNKNOWN" : code, notBefore });
   }
 
-  /** Nothing was done. Who asked for another member asks the next leader itself. */
+  /** Retries a request that had no effect. A forwarded one fails instead, and its sender retries at the next leader. */
   #retry(request: Request, code: ErrorCode): void {
     if (request.forwarded) request.done(failed(code));
     else this.#wait(request, code);
   }
 
-  /** It may have been done. */
+  /** Retries a request whose outcome is unknown. */
   #askAgain({ to, request }: { readonly to: MemberId; readonly request: Request }): void {
     // A retry would be a different transfer: the request was meant to choose the very next leader.
     if (request.request.type === "transfer") this.#transfers.push({ from: to, request, givenUpAt: Infinity });
@@ -288,7 +288,7 @@ export class MembershipRequests {
         return;
       }
       const { inOffice, machine, version } = this.#replica;
-      // The newcomer was not asked for the version that it may have to run now.
+      // The new member was not probed for the version that it may now have to run.
       if (!inOffice || version.rising || machine.version !== probedAt) {
         this.#wait(request, "CONCORD_CHANGE_IN_PROGRESS");
         return;
@@ -299,7 +299,7 @@ export class MembershipRequests {
     });
   }
 
-  /** Answers when the name, or the address of somebody without one, is that of a member. */
+  /** Settles the request and returns true if the name, or an unnamed member's address, is already in use. */
   #isTaken(request: Request, name: string, peerUrls: readonly string[]): boolean {
     const members = this.#replica.machine.members();
     const neighbour = members.find((member) => member.peerUrls.some((url) => peerUrls.includes(url)));
@@ -341,7 +341,7 @@ export class MembershipRequests {
       else request.done(failed(code));
       return;
     }
-    // What stood at this place before was cut off, so nobody can ever commit it.
+    // The previous entry at this index was truncated, so it can never be committed.
     const replaced = this.#inLog.get(result.firstIndex)?.request;
     this.#inLog.set(result.firstIndex, { term: result.term, request });
     if (replaced !== undefined) this.#retry(replaced, "CONCORD_LEADER_CHANGED");
@@ -369,7 +369,7 @@ export class MembershipRequests {
     return others.length > 0 && others.filter((peer) => peer.active).length >= quorumOf(others.length);
   }
 
-  /** The next leader removes this one, and is there for everybody meanwhile. */
+  /** Transfers leadership first. The next leader removes this member and keeps serving clients meanwhile. */
   #handOver(request: Request): void {
     const { memberId } = this.#replica;
     this.#transfers.push({ from: memberId, request, givenUpAt: this.#environment.now() + TRANSFER_MS });

@@ -5,8 +5,8 @@ interface Group {
 }
 
 /**
- * Keeps the order of the core's readies while their groups go to the log: a ready counts as persisted only when all
- * before it are, also one that had nothing to write.
+ * Preserves the order of the core's `Ready` batches while they are written to the log. A batch counts as persisted only
+ * when all earlier ones are, even if it had nothing to write.
  */
 export class PersistQueue {
   #groups: Group[] = [];
@@ -15,13 +15,13 @@ export class PersistQueue {
     return this.#groups.length;
   }
 
-  /** A ready without anything to write: as durable as those before it. */
+  /** Adds a batch with nothing to write. It is durable once its predecessors are. */
   nothing(ready: number, whenDurable: () => void): void {
     this.#groups.push({ ready, durable: true, whenDurable });
     this.#flush();
   }
 
-  /** A ready whose group is being written. Call what it returns when that is durable. */
+  /** Adds a batch that is being written. Call the returned function once it is durable. */
   writing(ready: number, whenDurable: () => void): () => void {
     const group: Group = { ready, durable: false, whenDurable };
     this.#groups.push(group);

@@ -8,10 +8,10 @@ import { Pending } from "./pending.ts";
 import type { Situation } from "./quorum-watch.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 
-/** A write on its way: from a door of this member, or handed on by another member. */
+/** A write in flight, from one of this member's APIs or forwarded by another member. */
 export interface Proposal {
   readonly command: Command;
-  /** So that a retry of it is recognised. */
+  /** Deduplicates retries. */
   readonly idempotency?: Idempotency | undefined;
   readonly actor?: Actor | undefined;
   /** Monotonic ms. */
@@ -19,9 +19,9 @@ export interface Proposal {
   readonly done: Done<Outcome>;
   /** It came from another member, and is not forwarded again. */
   readonly forwarded: boolean;
-  /** What it is done for, when a request at a door of this member. */
+  /** The originating API request, if this member received it. */
   readonly request?: ApiRequest | undefined;
-  /** Where it belongs in a trace, whichever member's door it came to. */
+  /** Trace context, regardless of which member received the request. */
   readonly trace?: TraceContext | undefined;
 }
 
@@ -33,7 +33,7 @@ interface InLog {
 interface Sent {
   readonly to: MemberId;
   readonly proposal: Proposal;
-  /** Monotonic ms: it led no longer, and is given until then to say what became of the write. */
+  /** Deadline (monotonic ms) for a former leader to report the write's outcome. */
   answerBy: number;
 }
 
@@ -41,13 +41,13 @@ interface Sent {
 const CONNECTION_LOST = "request timed out, possibly due to connection lost";
 const LEADER_FAILED = "request timed out, possibly due to previous leader failure";
 
-/** Writes that wait for a leader. Beyond it: too many requests. */
+/** Limit on writes waiting for a leader. Further ones fail with too many requests. */
 const WAITING_MAX = 20_000;
 
 /**
- * Where every write is until its outcome is known: waiting (not proposed anywhere), in this leader's log, or sent to the
- * leader. That place decides what an end without an answer means: from `waiting` a write has certainly failed, from the
- * other two its outcome is unknown.
+ * Tracks every write until its outcome is known. A write is waiting (not proposed anywhere), in this leader's log, or
+ * sent to the leader. If it ends without a response, a waiting write has definitely failed; in the other two states its
+ * outcome is unknown.
  */
 export class Proposals {
   #waiting: Proposal[] = [];
@@ -55,7 +55,7 @@ export class Proposals {
   readonly #sent = new Pending<Sent>();
   #nextRequestId: number;
 
-  /** `firstRequestId`: see `firstRequestNumber`. */
+  /** @param firstRequestId - see `firstRequestNumber` */
   constructor(firstRequestId: number) {
     this.#nextRequestId = firstRequestId;
   }
@@ -64,7 +64,7 @@ export class Proposals {
     return this.#waiting.length;
   }
 
-  /** Writes whose outcome nobody knows yet. */
+  /** Number of writes without a known outcome. */
   get unresolved(): number {
     return this.#waiting.length + this.#inLog.size + this.#sent.size;
   }
@@ -77,19 +77,19 @@ export class Proposals {
     this.#waiting.push(proposal);
   }
 
-  /** Takes all that wait, to propose or to send them. */
+  /** Removes and returns all waiting writes, to be proposed or forwarded. */
   take(): Proposal[] {
     const taken = this.#waiting;
     this.#waiting = [];
     return taken;
   }
 
-  /** Puts back what could not be proposed, before everything newer. */
+  /** Requeues writes that could not be proposed, ahead of newer ones. */
   putBack(proposals: readonly Proposal[]): void {
     this.#waiting = [...proposals, ...this.#waiting];
   }
 
-  /** It stands in this leader's log. What stood there before was cut off, so nobody can ever commit it. */
+  /** Records a write in this leader's log. A previous entry at this index was truncated and can never commit. */
   proposed(index: number, term: number, proposal: Proposal): void {
     this.#inLog.get(index)?.proposal.done(failed("CONCORD_LEADER_CHANGED"));
     this.#inLog.set(index, { term, proposal });
@@ -101,7 +101,7 @@ export class Proposals {
     return requestId;
   }
 
-  /** The send failed before a byte left: the write is certainly not proposed. */
+  /** Records that the send failed before any byte left, so the write was definitely not proposed. */
   unsent(requestId: number): void {
     this.#sent.take(requestId);
   }
@@ -110,7 +110,7 @@ export class Proposals {
     return this.#inLog.get(index) !== undefined;
   }
 
-  /** An entry was applied. An entry of another term at this place means that ours will never be. */
+  /** Settles the write at an applied index. If the entry has another term, our write will never be applied. */
   applied(index: number, term: number, outcome: Outcome | undefined): void {
     const waiting = this.#inLog.take(index);
     if (waiting === undefined) return;
@@ -121,7 +121,7 @@ export class Proposals {
     else done(succeeded(outcome));
   }
 
-  /** The state jumped to `index` by a snapshot: nobody here saw what became of the entries before. */
+  /** Called when a snapshot advanced the state to `index`. The outcomes of the skipped entries are unknown. */
   skippedTo(index: number): void {
     for (const [at, { proposal }] of this.#inLog.entries()) {
       if (at > index) continue;
@@ -130,7 +130,7 @@ export class Proposals {
     }
   }
 
-  /** The leader's answer to a sent write. Undefined: it certainly was not proposed, so it may be tried again. */
+  /** Handles the leader's response. Undefined means that the write was definitely not proposed and can be retried. */
   answered(
     requestId: number,
     result: { readonly outcome: Outcome } | { readonly error: ConcordError } | undefined,
@@ -142,7 +142,7 @@ export class Proposals {
     else sent.proposal.done(succeeded(result.outcome));
   }
 
-  /** What was sent to `member` will not be answered any more. */
+  /** Fails the writes sent to `member`, whose responses will never arrive. */
   lost(member: MemberId): void {
     for (const [requestId, { to, proposal }] of this.#sent.entries()) {
       if (to !== member) continue;
@@ -151,13 +151,13 @@ export class Proposals {
     }
   }
 
-  /** `member` leads no longer. It may know what became of the writes it was sent, and still say so until `answerBy`. */
+  /** Gives `member`, no longer the leader, until `answerBy` to report the outcomes of the writes sent to it. */
   leaderChanged(member: MemberId, answerBy: number): void {
     for (const [, sent] of this.#sent.entries())
       if (sent.to === member) sent.answerBy = Math.min(sent.answerBy, answerBy);
   }
 
-  /** Ends what is over its deadline, and what waits for a leader in vain. */
+  /** Fails writes that are past their deadline, and waiting writes once quorum is lost. */
   expire(now: number, { noLeader, isLost }: Situation): void {
     const isLate = (proposal: Proposal): boolean => isLost || proposal.deadline <= now;
     const late = this.#waiting.filter(isLate);
@@ -177,7 +177,7 @@ export class Proposals {
     }
   }
 
-  /** The member stops: waiting writes have failed, the others are unknown. */
+  /** On shutdown, waiting writes fail and all others end with an unknown outcome. */
   stop(): void {
     for (const proposal of this.take()) proposal.done(failed("CONCORD_STOPPED"));
     this.expire(Number.POSITIVE_INFINITY, { noLeader: undefined, isLost: false });

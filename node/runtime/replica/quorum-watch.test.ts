@@ -4,7 +4,7 @@ import type { Replica } from "./replica.ts";
 
 const IDS = ["a", "b", "c"];
 
-/** What the watch sees of a replica. */
+/** Creates a watch over a fake replica. */
 function watched(electionTimeoutTicks = 30) {
   const seen = { leader: "", connected: new Set<string>() };
   const lines: string[] = [];

@@ -3,27 +3,27 @@ import { NONE } from "../../raft/types.ts";
 import { TICK_MS } from "../constants.ts";
 import type { Replica } from "./replica.ts";
 
-/** An election takes less, ms. What is asked for meanwhile waits for its end. */
+/** Upper estimate of an election's duration. Requests made meanwhile wait for it. */
 const ELECTION_MS = 2_000;
-/** Like etcd, a member allows an election three election timeouts, and never less than etcd's default, ms. */
+/** Like etcd, a member allows an election three election timeouts, and never less than etcd's default. */
 const OVERDUE_TIMEOUTS = 3;
 const OVERDUE_MIN_MS = 3_000;
-/** So long without a leader is told even when a majority answers, ms. */
+/** Having no leader for this long is logged even if a majority is reachable. */
 const UNDECIDED_MS = 10_000;
-/** From the first line of the log to the next one; every pause is twice as long as the one before, up to an hour, ms. */
+/** Delay before the first reminder in the log. It doubles each time, up to an hour. */
 const REMINDER_MS = 30_000;
 const REMINDER_MAX_MS = 3_600_000;
 
 export interface Situation {
   /** Why there is no leader; undefined while there is one. */
   readonly noLeader: string | undefined;
-  /** No majority answers, and that is no moment's matter: nothing that needs a leader has to wait for it. */
+  /** No majority is reachable, and not just briefly, so requests that need a leader can fail immediately. */
   readonly isLost: boolean;
 }
 
 const LED: Situation = { noLeader: undefined, isLost: false };
 
-/** Watches whether there is a leader. Tells the log once when the cluster has none, now and then while that stays so, and its end. */
+/** Monitors whether there is a leader. Logs its loss, periodic reminders, and the recovery. */
 export class QuorumWatch {
   readonly #replica: Replica;
   /** Monotonic ms; undefined while there is a leader. */

@@ -5,7 +5,7 @@ import { type Done, failed, succeeded } from "../settled.ts";
 interface Waiter {
   readonly deadline: number;
   readonly done: Done<undefined>;
-  /** It was not confirmed at first. */
+  /** Whether the first confirmation attempt failed. */
   isRepeated: boolean;
 }
 
@@ -14,15 +14,15 @@ interface Confirmed {
   readonly waiters: readonly Waiter[];
 }
 
-/** Reads that wait at once. Beyond it: too many requests. */
+/** Limit on concurrent reads. Further ones fail with too many requests. */
 const READS_MAX = 100_000;
 
 /**
- * Linearizable reads on their way: collected during a turn, confirmed together by one ReadIndex, then held until the
- * machine has applied that index. A read that lost its leader is simply asked again: reads change nothing.
+ * Linearizable reads in flight. They are collected during a loop iteration, confirmed together by one ReadIndex, then
+ * held until the machine has applied that index. Reads have no effects, so one that lost its leader is simply retried.
  */
 export class ReadRequests {
-  /** Reads that were not confirmed at first, and those that were not in time. */
+  /** Counts of reads whose confirmation was retried, and of those that timed out. */
   repeated = 0;
   unconfirmed = 0;
   #collected: Waiter[] = [];
@@ -31,7 +31,7 @@ export class ReadRequests {
   #nextContext: number;
   #count = 0;
 
-  /** `firstContext`: see `firstRequestNumber`. */
+  /** @param firstContext - see `firstRequestNumber` */
   constructor(firstContext: number) {
     this.#nextContext = firstContext;
   }
@@ -53,7 +53,7 @@ export class ReadRequests {
     this.#collected.push({ deadline, done, isRepeated: false });
   }
 
-  /** Gives the collected reads a context to ask the core with. */
+  /** Assigns the collected reads a ReadIndex context. */
   ask(): number {
     const context = this.#nextContext++;
     this.#asked.set(context, this.#collected);
@@ -67,7 +67,7 @@ export class ReadRequests {
     this.#confirmed.push({ index, waiters });
   }
 
-  /** Not confirmed: asked again in a later turn. */
+  /** Requeues unconfirmed reads for a later iteration. */
   failed(context: number): void {
     const waiters = this.#asked.take(context);
     if (waiters === undefined) return;

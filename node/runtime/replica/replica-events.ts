@@ -12,7 +12,7 @@ import type { Environment } from "../environment.ts";
 import type { Proposal } from "./proposals.ts";
 import type { Settled } from "../settled.ts";
 
-/** What a replica saw of its core at the end of a turn. */
+/** The core's state as observed at the end of a loop iteration. */
 export interface Seen {
   readonly role: Role;
   readonly term: Term;
@@ -33,7 +33,7 @@ export class ReplicaEvents {
     this.#environment = environment;
   }
 
-  /** A write came from a door or from another part of this member; tells its outcome when it has one. */
+  /** Wraps a write submitted on this member so that its outcome is published. */
   submitted(proposal: Proposal): Proposal {
     if (!CHANNELS.answered.hasSubscribers || proposal.forwarded) return proposal;
     const began = this.#environment.now();
@@ -57,7 +57,7 @@ export class ReplicaEvents {
     CHANNELS.forwarded.publish({ node: this.#node, leaderId, operation: command.type, request, trace });
   }
 
-  /** @returns What to call when the entries are durable. */
+  /** @returns a function to call when the entries are durable */
   persisting(entries: readonly Entry[]): () => void {
     const [first, last] = [entries[0], entries.at(-1)];
     if (!CHANNELS.persisted.hasSubscribers || first === undefined || last === undefined) return NOTHING;
@@ -90,12 +90,12 @@ export class ReplicaEvents {
     this.#changed(command, outcome);
   }
 
-  /** A turn ends, and the command that is being applied takes another one. */
+  /** Called when a loop iteration ends with a command partly applied. */
   applying(): void {
     this.activity.interrupted(this.#environment.now());
   }
 
-  /** The time that the core counts went on, `lateMs` later than it should have. */
+  /** Called on each tick, which ran `lateMs` behind schedule. */
   ticked(lateMs: number, core: RaftCore): void {
     const isLate = lateMs > core.heartbeatTicks * TICK_MS;
     if (isLate && core.role === "leader" && core.configuration.voters.length > 1) this.activity.lateHeartbeats += 1;
@@ -115,7 +115,7 @@ export class ReplicaEvents {
     });
   }
 
-  /** Role, term and leader, where they differ. */
+  /** Publishes changes of role, term and leader. */
   leadership(before: Seen, now: Seen): void {
     const node = this.#node;
     const { role, term, leader } = now;
@@ -138,7 +138,7 @@ export class ReplicaEvents {
     if (CHANNELS.snapshot.hasSubscribers) CHANNELS.snapshot.publish({ node: this.#node, step, memberId, index });
   }
 
-  /** @returns What to call when it is over: with how long its last write took, or without when it failed. */
+  /** @returns a function to call at the end, with the duration of the final write, or without it on failure */
   checkpoint(index: Index): (commitMs?: number) => void {
     if (!CHANNELS.checkpoint.hasSubscribers) return NOTHING;
     const node = this.#node;
@@ -154,13 +154,13 @@ export class ReplicaEvents {
       });
   }
 
-  /** What a command changed besides rows that clients write. */
+  /** Publishes a command's effects other than client writes. */
   #changed(command: Command, outcome: Extract<Outcome, { ok: true }>): void {
     const node = this.#node;
     const { revision, reply } = outcome;
     switch (command.type) {
       case "leaseExpire":
-        // Renewed in between, it did not end.
+        // The lease does not expire if it was renewed in the meantime.
         if (CHANNELS.expiry.hasSubscribers && reply.type === "leaseRevoke") {
           const leaseId = command.id.toString(16).padStart(16, "0");
           CHANNELS.expiry.publish({ node, kind: "lease", leaseId, deleted: reply.deleted, revision });

@@ -14,27 +14,27 @@ export interface ReplicaOptions {
   readonly core: RaftCore;
   readonly log: LogStore;
   readonly machine: Machine;
-  /** For the machine that an installed snapshot makes. */
+  /** Options for the machine that is built from an installed snapshot. */
   readonly machineOptions: MachineOptions;
   readonly slots: CheckpointSlots;
   readonly transport: Transport;
   readonly memberId: MemberId;
-  /** Whose events these are. */
+  /** Identifies the member in its events. */
   readonly handle: NodeHandle;
   /** Called once, when this replica has to stop: a bug, a failed disk. */
   readonly onFatal: (error: Error) => void;
-  /** The member was removed from its cluster. */
+  /** Called when the member has been removed from its cluster. */
   readonly onRemoved: () => void;
-  /** The machine has a version that older releases do not run: since the start, an entry or a snapshot. */
+  /** Called when startup, an entry or a snapshot brings a machine version that older releases do not support. */
   readonly onVersionRaised: () => void;
-  /** Told of every entry right after it was applied; for tests and metrics. */
+  /** Called right after each entry is applied, for tests and metrics. */
   readonly onApplied?: (entry: Entry, machine: Machine) => void;
-  /** Entries kept behind a checkpoint, so that a follower that lags needs no snapshot; 16 MiB of them at most. */
+  /** Entries retained before a checkpoint, up to 16 MiB, so that a lagging follower needs no snapshot. */
   readonly logEntriesKept: number;
   /** Bytes of log after which a checkpoint is written. @default 32 MiB */
   readonly checkpointLogBytes?: number;
   /** Entries after which a checkpoint is written. @default 100 000 */
   readonly checkpointEntries?: number;
-  /** Of the volume of the data directory. @default endless */
+  /** Returns the size and free space of the data directory's volume. @default unlimited */
   readonly room?: () => Room;
 }

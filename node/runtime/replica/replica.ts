@@ -37,17 +37,17 @@ import { SnapshotSender } from "./snapshot-sender.ts";
 import { Sweeper } from "./sweeper.ts";
 import { WatchHub } from "../watches/watch-hub.ts";
 
-/** Keys of apply work in one turn: about 2 ms. */
+/** Keys of apply work per iteration: about 2 ms. */
 const APPLY_UNITS = 1000;
-/** Readies taken in one turn before others get theirs. */
+/** `Ready` batches handled per iteration before yielding. */
 const READIES_PER_TURN = 8;
 
 /**
- * The one loop that owns a member's state. Everything that happens (a frame, a tick, a durable group, a request) goes
- * into the core at once; what follows from it is done in the next turn, in this order:
+ * The loop that owns a member's state. Every input (a frame, a tick, a durable write, a request) goes to the core
+ * immediately. The resulting work is done in the next iteration, in this order:
  *
- * 1. propose or forward what was collected, 2. take what the core asks for, 3. send, 4. write to the log,
- * 5. when durable: tell the core and send what depended on it, 6. apply what is committed, 7. answer.
+ * 1. propose or forward the collected requests, 2. take the core's `Ready`, 3. send, 4. write to the log,
+ * 5. once durable, notify the core and send dependent messages, 6. apply committed entries, 7. respond.
  */
 export class Replica {
   readonly proposals: Proposals;
@@ -139,7 +139,7 @@ export class Replica {
     return this.#machine;
   }
 
-  /** Made of copies; what a turn needs is asked of the core itself. */
+  /** Copies state, so the loop queries the core directly instead. */
   get status(): Status {
     return this.#core.status();
   }
@@ -157,22 +157,22 @@ export class Replica {
     return this.#leadership.clock !== undefined;
   }
 
-  /** The cluster's time as this leader's clock has it, ms; undefined out of office. */
+  /** Cluster time by this leader's clock, or undefined if it is not in office. */
   get clusterTimeMs(): number | undefined {
     return this.#leadership.clock?.stamps().clusterTimeMs;
   }
 
-  /** Requests that have no answer yet. */
+  /** Number of requests awaiting a response. */
   get unresolved(): number {
     return this.proposals.unresolved + this.reads.unresolved;
   }
 
-  /** No command is half applied: the machine can be frozen. */
+  /** Whether no command is partly applied, so that the machine can be frozen. */
   get betweenEntries(): boolean {
     return !this.#applyQueue.inEntry;
   }
 
-  /** @param recovered - entries that the log holds behind the checkpoint already */
+  /** @param recovered - entries already in the log after the checkpoint */
   start(recovered: readonly Entry[]): void {
     this.checkpointer.logged(recovered);
     this.version.enforce();
@@ -180,7 +180,7 @@ export class Replica {
     this.queries.advanced();
     this.#scheduleTick();
     const { voters } = this.#core.status().configuration;
-    // A voter without others has nobody to listen for: it need not wait for an election timeout.
+    // A sole voter need not wait for an election timeout.
     if (voters.length === 1 && voters[0] === this.memberId) this.#core.step({ type: "campaign" });
     this.schedule();
   }
@@ -190,13 +190,13 @@ export class Replica {
     return this.#leadership.onChange(listener);
   }
 
-  /** Calls `listener` once in every turn that applied entries, and after a snapshot. Returns a function that removes it. */
+  /** Calls `listener` after each iteration that applied entries and after a snapshot. Returns its remover. */
   onAdvance(listener: () => void): () => void {
     this.#advanceListeners.add(listener);
     return () => this.#advanceListeners.delete(listener);
   }
 
-  /** A write. The outcome comes when it is applied here (or at the leader). Without an origin it is this member's own. */
+  /** Proposes a write, which settles when applied here or on the leader. The default origin is this member. */
   propose(
     command: Command,
     timeoutMs: number,
@@ -224,7 +224,7 @@ export class Replica {
     this.schedule();
   }
 
-  /** Answers when a read of this member's machine is linearizable. */
+  /** Calls `done` when a read of this member's machine is linearizable. */
   barrier(timeoutMs: number, done: Done<undefined>): void {
     if (this.#stopped) {
       done(failed("CONCORD_STOPPED"));
@@ -234,7 +234,7 @@ export class Replica {
     this.schedule();
   }
 
-  /** A frame from a member of this cluster. */
+  /** Handles a frame from a member of this cluster. */
   receive(from: MemberId, payload: Uint8Array): void {
     if (this.#stopped || this.#receiver.switching) return;
     try {
@@ -270,7 +270,7 @@ export class Replica {
     return this.#outbox.send(to, message);
   }
 
-  /** The state is another one now: a snapshot was installed. */
+  /** Switches to the machine of an installed snapshot. */
   replaceMachine(machine: Machine): void {
     const old = this.#machine;
     this.#machine = machine;
@@ -290,7 +290,7 @@ export class Replica {
     this.#options.onFatal(error);
   }
 
-  /** Ends the loop at once. What is unresolved is answered so. */
+  /** Stops the loop immediately and fails all unresolved requests. */
   stop(): void {
     if (this.#stopped) return;
     this.#stopped = true;
@@ -306,7 +306,7 @@ export class Replica {
     this.queries.stop();
   }
 
-  /** Asks for a turn. Everything that arrives before it is handled in it together. */
+  /** Schedules an iteration, which handles everything that arrives before it as one batch. */
   schedule(): void {
     if (this.#turnScheduled || this.#stopped) return;
     this.#turnScheduled = true;
@@ -340,7 +340,7 @@ export class Replica {
     }
     this.#leadership.observe();
     this.checkpointer.maybeStart();
-    // While it hands over, the next event has those that wait looked at again: the processor is for the successor.
+    // During a leadership transfer, waiting writes are left for the next event instead of spinning on the CPU.
     const proposes = this.inOffice && !this.#core.transferring && this.proposals.waiting > 0;
     if (more || this.#core.hasReady() || proposes) this.schedule();
   }
@@ -391,18 +391,18 @@ export class Replica {
     this.#options.onApplied?.(entry, this.#machine);
     if (result !== undefined) this.events.applied(entry, result);
     this.proposals.applied(entry.index, entry.term, result?.outcome);
-    // A member has other URLs.
+    // A member's URLs may have changed.
     if (this.#machine.members() !== this.#peersOf) this.#setPeers();
     if (entry.type === "configuration") this.events.membership(entry, this.#machine);
   }
 
   #onConfigurationApplied({ index, term }: Entry): void {
     this.#core.step({ type: "applied", index });
-    // Before a member that was removed loses its connection: it may be the one that asked.
+    // Respond before a removed member loses its connection, since it may have sent the request.
     this.membership.applied(index, term);
     this.#setPeers();
     if (!this.#machine.isRemoved(this.memberId)) return;
-    // A leader that leaves is the only one that knows of the commit.
+    // Only the departing leader knows of the commit, so it must send its last messages.
     for (const { to, message } of this.#core.ready().messages) this.send(to, message);
     this.#options.onRemoved();
   }

@@ -26,16 +26,16 @@ export async function* backupChunks(replica: Replica, term: Term): AsyncGenerato
 }
 
 /**
- * The machine's current state in backup format, in slices; the machine keeps running meanwhile.
+ * Yields the machine's current state in backup format, in slices, while the machine keeps running.
  *
- * @param term - of the last entry that it has applied
+ * @param term - term of the last applied entry
  */
 export function* snapshotChunks(machine: Machine, term: Term): Generator<readonly Uint8Array[], undefined> {
   const { clusterId } = machine;
   yield* frozenChunks(machine.freeze({ onlyDirty: false }), { clusterId, term, members: machine.members() });
 }
 
-/** The same of a state that is frozen already; it is closed at the end. */
+/** Like `snapshotChunks` for a state that is already frozen, which it closes at the end. */
 export function* frozenChunks(
   frozen: FrozenState,
   {

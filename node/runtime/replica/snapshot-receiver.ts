@@ -27,9 +27,9 @@ interface Built {
 const SLICE_UNITS = 50_000;
 
 /**
- * Takes a snapshot that the leader sends: into a new checkpoint directory, chunk by chunk, and at the same time into a
- * new machine. A log record that names the directory is the commit point; until then the old state stands, after it the
- * new one, and no reader sees anything between.
+ * Receives a snapshot from the leader, chunk by chunk, into a new checkpoint directory and a new machine at the same
+ * time. The log record that names the directory is the commit point: readers see the old state before it and the new
+ * state after it, never anything in between.
  */
 export class SnapshotReceiver {
   readonly #replica: Replica;
@@ -47,7 +47,7 @@ export class SnapshotReceiver {
     this.#log = log;
   }
 
-  /** The switch is being written to the log: nothing may go into the core until it is durable. */
+  /** Whether the switch is being written to the log. The core must get no input until it is durable. */
   get switching(): boolean {
     return this.#switching;
   }
@@ -155,7 +155,7 @@ export class SnapshotReceiver {
       return;
     }
     this.#switching = true;
-    // The core keeps what lies behind the snapshot only when the log holds the snapshot's own entry; so does the log.
+    // Like the core, the log keeps the entries after the snapshot only if it holds the snapshot's own entry.
     const resetLog = core.termAt(meta.index) !== meta.term;
     this.#log.raiseFormat(machine.logFormat);
     this.#log.append({ checkpoint: { meta, directory: receiving.slot.directory }, resetLog }, (error) => {

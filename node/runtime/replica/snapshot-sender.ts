@@ -5,7 +5,6 @@ import { membersConfiguration } from "./members-configuration.ts";
 import { GROUP_ID } from "../constants.ts";
 import type { Replica } from "./replica.ts";
 
-/** Bytes of one chunk of a snapshot. */
 export const CHUNK_BYTES = 256 << 10;
 
 type Request = Ready["snapshotRequests"][number];
@@ -17,14 +16,14 @@ interface Sending {
   readonly encoder: SnapshotEncoder;
   readonly chunks: Uint8Array[];
   ended: boolean;
-  /** When the last chunk was asked for, monotonic ms. */
+  /** When the last chunk was requested, monotonic ms. */
   askedAt: number;
 }
 
-/** A transfer that nobody asks for any more gives its frozen state back after this long. */
+/** An idle transfer releases its frozen state after this long. */
 const IDLE_MS = 60_000;
 
-/** Cuts a frozen state into the chunks that the core asks for, one snapshot per peer at a time. */
+/** Splits a frozen state into the chunks that the core requests, one snapshot per peer at a time. */
 export class SnapshotSender {
   readonly #replica: Replica;
   readonly #sending = new Map<MemberId, Sending>();
@@ -36,7 +35,7 @@ export class SnapshotSender {
   request(request: Request): void {
     if (this.#replica.stopped || this.#replica.status.role !== "leader") return;
     if (request.sequence === 0 && !this.#replica.betweenEntries) {
-      // Half a command is no state: ask again when it is whole.
+      // The machine cannot be frozen in the middle of a command, so retry later.
       this.#replica.environment.defer(() => this.request(request));
       return;
     }
@@ -53,7 +52,7 @@ export class SnapshotSender {
     for (const [to, { askedAt }] of this.#sending) if (now - askedAt > IDLE_MS) this.#end(to);
   }
 
-  /** Gives up all transfers: this member leads no more. */
+  /** Aborts all transfers when this member is no longer the leader. */
   stop(): void {
     for (const to of [...this.#sending.keys()]) this.#end(to);
   }
@@ -95,7 +94,9 @@ export class SnapshotSender {
     return sending;
   }
 
-  /** Until one chunk and the knowledge whether another follows are there. @returns false if that takes another slice */
+  /**
+   * Encodes until one chunk is ready and it is known whether it is the last. Returns false if it needs another slice.
+   */
   #fill(sending: Sending): boolean {
     while (!sending.ended && sending.chunks.length < 2) {
       const pages = sending.frozen.nextPages(CHUNK_BYTES);

@@ -1,14 +1,14 @@
 import type { Environment } from "../environment.ts";
 
-/** The two stamps of an entry: the time of the cluster (`adr/0006`). */
+/** The two timestamps of an entry, which define cluster time (`adr/0006`). */
 export interface Stamps {
   readonly clusterTimeMs: number;
   readonly wallTimeMs: number;
 }
 
 /**
- * A leader's clock. Cluster time advances from the last stamp before this leader by its monotonic clock, so it never
- * runs backwards, and stands still while there is no leader.
+ * A leader's clock. Cluster time advances by its monotonic clock from the previous leader's last stamp, so it never
+ * runs backwards, and it pauses while there is no leader.
  */
 export class LeaderClock {
   readonly #environment: Environment;
@@ -16,7 +16,7 @@ export class LeaderClock {
   readonly #startedAt: number;
   #last: Stamps;
 
-  /** `base`: the stamps of the last entry before this leader's first. */
+  /** @param base - the stamps of the last entry before this leader's first */
   constructor(environment: Environment, base: Stamps) {
     this.#environment = environment;
     this.#base = base;

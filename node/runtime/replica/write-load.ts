@@ -3,7 +3,7 @@ import type { Environment } from "../environment.ts";
 const FULL_ENTRIES_PER_SECOND = 10_000;
 /** This is low enough that background work at full speed cannot itself keep a busy member below it. */
 const HEAVY_LEVEL = 0.25;
-/** A long entry counts as one for each this many bytes. */
+/** A long entry counts as one entry per this many bytes. */
 const ENTRY_BYTES = 512;
 const DECAY_MS = 250;
 

@@ -4,9 +4,9 @@ import type { ChangeEvent, KeyValue } from "../../machine/commands.ts";
 import type { Rows } from "../../machine/scan.ts";
 import { Subject, type Where } from "../../query/where.ts";
 
-/** Tests the changes of one slice. A row that cannot be judged does not fit, as in a list, so the two always agree. */
+/** Filters the changes of one slice. As in a list, a row that cannot be evaluated does not match, so the two agree. */
 export class ChangeFilter {
-  /** For each change in turn. Undefined: its row fitted neither before nor after. */
+  /** One element per change; undefined if its row matched neither before nor after. */
   readonly matches: (Match | undefined)[] = [];
   unread = 0;
   readonly #where: Where;

@@ -4,7 +4,7 @@ import type { KeyRange } from "../../machine/commands.ts";
 import { rangeContains } from "../../machine/key-range.ts";
 import { RangeIndex } from "./range-index.ts";
 
-/** Few bytes, so that ranges and keys meet; those at both ends, where the last byte of a prefix is raised. */
+/** A small alphabet makes ranges and keys overlap. It includes the edge cases for incrementing a prefix's last byte. */
 const bytes = fc.array(fc.constantFrom(0, 1, 2, 97, 254, 255), { minLength: 1, maxLength: 3 }).map((b) => Uint8Array.from(b)); // prettier-ignore
 const prefix = bytes.map((key) => ({ key, rangeEnd: key.with(-1, (key.at(-1) as number) + 1) }));
 const range: fc.Arbitrary<KeyRange> = fc.oneof(

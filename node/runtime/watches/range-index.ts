@@ -2,8 +2,8 @@ import type { KeyRange } from "../../machine/commands.ts";
 import { isSingleKey, rangeContains } from "../../machine/key-range.ts";
 
 /**
- * Finds everything whose range contains a key. Nearly all ranges are single keys or prefixes: those are looked up by the key
- * and by its first bytes, once for each length of prefix there is. Only the others are compared one by one.
+ * Finds all items whose range contains a key. Nearly all ranges are single keys or prefixes, which take one lookup for
+ * the key and one per distinct prefix length. Only the other ranges are scanned linearly.
  */
 export class RangeIndex<T> {
   readonly #keys = new Map<string, Set<T>>();
@@ -15,7 +15,7 @@ export class RangeIndex<T> {
     return this.#size;
   }
 
-  /** `item` is not there yet. */
+  /** `item` must not be present yet. */
   add(range: KeyRange, item: T): void {
     this.#size += 1;
     const key = textOf(range.key);
@@ -28,7 +28,7 @@ export class RangeIndex<T> {
     } else this.#others.set(item, range);
   }
 
-  /** `item` is there, with the same range. */
+  /** `item` must be present, with the same range. */
   delete(range: KeyRange, item: T): void {
     this.#size -= 1;
     if (isSingleKey(range)) deleteFrom(this.#keys, textOf(range.key), item);
@@ -41,7 +41,7 @@ export class RangeIndex<T> {
     } else this.#others.delete(item);
   }
 
-  /** `found` may delete what it is given. */
+  /** `found` may delete the item that it receives. */
   find(key: Uint8Array, found: (item: T) => void): void {
     const text = textOf(key);
     this.#keys.get(text)?.forEach(found);
@@ -51,11 +51,11 @@ export class RangeIndex<T> {
   }
 }
 
-/** One character a byte. */
+/** Maps each byte to one character. */
 const textOf = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 
-/** All keys, which is what begins with nothing, or those up to the key with its last byte raised by one. */
+/** Whether the range is all keys (the empty prefix), or ends at the key with its last byte incremented. */
 function isPrefix({ key, rangeEnd }: KeyRange): boolean {
   const last = key.length - 1;
   if (rangeEnd.length !== key.length || last < 0) return false;

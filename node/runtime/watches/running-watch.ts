@@ -4,20 +4,20 @@ import type { ValueCompression } from "../value-compression.ts";
 import type { WatchCursor } from "./watch-cursor.ts";
 import type { WatchHub } from "./watch-hub.ts";
 
-/** A batch while its values are decompressed, and until it is taken. */
+/** A batch that is being decompressed or is waiting to be taken. */
 interface HeldBatch {
-  /** How far the watch had come before it. */
+  /** The delivered revision before this batch. */
   readonly after: number;
   batch?: WatchBatch;
   error?: Error;
 }
 
-/** A watch whose values are plain. */
+/** A watch that delivers decompressed values. */
 export class RunningWatch implements Watch {
   readonly #cursor: WatchCursor;
   readonly #values: ValueCompression;
   readonly #onWake: () => void;
-  /** For `next`. */
+  /** Resumes a pending `next`. */
   #wake: () => void = () => undefined;
   #held: HeldBatch | undefined;
 

@@ -8,26 +8,26 @@ export interface WatchEnd {
 }
 
 /**
- * One watch: a position among the changes. It takes them when its reader has room, so a slow reader holds no events but its
- * position alone.
+ * One watch's position in the change history. Changes are read only when the reader is ready for them, so a slow reader
+ * holds a position and no events.
  */
 export class WatchCursor {
   readonly group: WatchGroup;
   /** Revision of the store when the watch began. */
   readonly startedAt: number;
-  /** Of the first change that was not taken. */
+  /** Position of the first change not yet taken. */
   position: number;
   /**
-   * `waiting`: everything was taken, the hub looks out for the next change; `called`: `onWake` is about to be called, and
-   * until then others have their turn.
+   * `waiting`: everything was taken, and the hub is watching for the next change. `called`: `onWake` is scheduled, and
+   * other work runs until then.
    */
   state: "free" | "called" | "waiting" = "free";
   readonly #hub: WatchHub;
   readonly #onWake: () => void;
   readonly #startRevision: number;
-  /** Up to here everything was taken. */
+  /** Revision up to which everything was taken. */
   #revision: number;
-  /** A part of a revision was taken: the next batch is due, even an empty one. */
+  /** Part of a revision was taken, so the next batch must be delivered even if it is empty. */
   #inRevision = false;
   /** Skipped changes that the next complete batch reports. */
   #unread = 0;
@@ -45,7 +45,7 @@ export class WatchCursor {
     this.position = isPast && startRevision >= compactRevision ? changes.positionOf(startRevision) : changes.end;
   }
 
-  /** Revision up to which everything was taken, or looked at and found to concern others. */
+  /** Revision up to which every change was taken or found not to match. */
   get deliveredRevision(): number {
     return this.state === "waiting" ? Math.max(this.#revision, this.#hub.seenRevision) : this.#revision;
   }
@@ -54,7 +54,7 @@ export class WatchCursor {
     return this.#end;
   }
 
-  /** The next batch. Undefined: there is none now. After it, and when there is none, `onWake` tells when to ask again. */
+  /** Returns the next batch, or undefined if there is none yet. Either way, `onWake` signals when to call again. */
   take(): WatchBatch | undefined {
     if (this.#end !== undefined || this.state !== "free") return undefined;
     const { batch, next, unread } = this.#hub.read(this);
@@ -72,12 +72,12 @@ export class WatchCursor {
     return reported;
   }
 
-  /** Has `onWake` called for what comes next, by a reader that did not take it when it was called. */
+  /** Requests another `onWake` call, for a reader that did not call `take` after the last one. */
   callAgain(): void {
     if (this.state === "free" && this.#end === undefined) this.#hub.callAgain(this);
   }
 
-  /** Has `onWake` called once everything that is there now was looked at, even if nothing of it concerns this watch. */
+  /** Requests an `onWake` call once all current changes have been examined, even if none matches this watch. */
   callWhenSeen(): void {
     if (this.state === "waiting") this.#hub.callWhenSeen(this);
   }
@@ -86,7 +86,7 @@ export class WatchCursor {
     this.close("cancelled", 0);
   }
 
-  /** For the hub: the change at `position` may concern this watch, none before it does. */
+  /** Called by the hub when the change at `position` is the first that may match this watch. */
   hit(position: number, revision: number): void {
     this.position = Math.max(this.position, position);
     this.#revision = Math.max(this.#revision, revision - 1);
@@ -103,7 +103,7 @@ export class WatchCursor {
     this.#hub.forget(this);
   }
 
-  /** A watch that begins in the future gets nothing earlier. */
+  /** Drops events before the start revision, for a watch that starts in the future. */
   #wanted({ events }: WatchBatch): WatchBatch["events"] {
     const first = events[0]?.event.row.modRevision ?? this.#startRevision;
     if (first >= this.#startRevision) return events;

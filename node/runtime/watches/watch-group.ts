@@ -4,11 +4,11 @@ import type { WatchBatch, WatchedEvent, WatchRequest } from "../node-api.ts";
 import { ChangeFilter } from "./change-filter.ts";
 import type { WatchCursor } from "./watch-cursor.ts";
 
-/** What a watch gets at once: about 1 ms of work, and less than clients take in one message. */
+/** Size of one batch: about 1 ms of work, and below the message size limit of clients. */
 const SLICE = { units: 1_000, bytes: 512 * 1024 } as const;
-/** What was read last is kept up to this size, for watches of the same that come to it a little later. */
+/** Size of the cache of recent slices, which serves identical watches that are slightly behind. */
 const KEPT_BYTES = 8 * 1024 * 1024;
-/** The objects of one event. Each young one that is kept lengthens the next garbage collection. */
+/** Heap size of one event. Each young event that is retained lengthens the next garbage collection. */
 const EVENT_BYTES = 500;
 
 export interface WatchSlice {
@@ -19,18 +19,18 @@ export interface WatchSlice {
   readonly unread: number;
 }
 
-/** Watches of the same changes in the same form. They share what they are given, and so whatever is made of it. */
+/** Watches with the same range and options. They share batches, and thus anything derived from them. */
 export class WatchGroup {
   readonly name: string;
   readonly request: Omit<WatchRequest, "startRevision">;
   readonly where: Where | undefined;
-  /** Those that have seen everything so far. */
+  /** Watches that have caught up. */
   readonly waiting = new Set<WatchCursor>();
   readonly members = new Set<WatchCursor>();
-  /** By their positions. */
+  /** Cached slices, by position. */
   readonly slices = new Map<number, WatchSlice>();
 
-  /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a wrong `where`. */
+  /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for an invalid `where`. */
   constructor(name: string, request: Omit<WatchRequest, "startRevision">) {
     this.name = name;
     this.request = request;
@@ -53,9 +53,9 @@ export class WatchGroup {
 
 /** Reads changes for groups of watches, once for all that are at the same position. */
 export class SharedSlices {
-  /** Rows that a `where` could not judge. */
+  /** Rows that a `where` could not evaluate. */
   unread = 0;
-  /** The oldest first. */
+  /** Oldest first. */
   #kept: { readonly group: WatchGroup; readonly position: number; readonly bytes: number }[] = [];
   #bytes = 0;
 
@@ -68,7 +68,7 @@ export class SharedSlices {
     const unread = filter?.unread ?? 0;
     this.unread += unread;
     const slice = { batch: batchOf(found, group, filter), next: found.next, unread };
-    // The next change will have this position, and must not be hidden by "there is nothing".
+    // The next change will have this position, and a cached empty slice would hide it.
     if (slice.next === position) return slice;
     // A single watch reads each slice once, unless the hub has evaluated its `where` in advance.
     if (group.members.size === 1 && filter === undefined) return slice;
@@ -85,14 +85,14 @@ export class SharedSlices {
     return slice;
   }
 
-  /** Positions mean something else now. */
+  /** Drops the cache when positions are no longer valid. */
   clear(): void {
     for (const { group } of this.#kept) group.slices.clear();
     this.#kept = [];
     this.#bytes = 0;
   }
 
-  /** Half of what may be kept, so that this is done now and then only. */
+  /** Evicts down to half of the limit, so that eviction is infrequent. */
   #forgetOldest(): void {
     let count = 0;
     for (const { group, position, bytes } of this.#kept) {

@@ -26,7 +26,7 @@ const putOf = (key: string, value: string): Operation => ({
   ...FLAGS,
 });
 
-/** Turns pass when the test says so. */
+/** An event loop that the test advances manually. */
 class Turns {
   nowMs = 0;
   readonly timers: { readonly delayMs: number; readonly callback: () => void }[] = [];
@@ -74,7 +74,7 @@ describe("a watch", () => {
     apply({ type: "found", clusterId: MEMBER.id, clusterUid: "", size: 1, founder: MEMBER, awaited: [] });
   });
 
-  /** Several commands are applied in one turn. */
+  /** Applies several commands in one event loop iteration. */
   function apply(...commands: readonly Command[]): void {
     for (const command of commands) {
       index += 1;
@@ -95,7 +95,7 @@ describe("a watch", () => {
     });
   }
 
-  /** Everything that there is for the watch now. */
+  /** Drains all events that are available to the watch. */
   function seen(cursor: WatchCursor): string[] {
     const found: string[] = [];
     do
@@ -214,7 +214,7 @@ describe("a watch", () => {
     hub.tick();
     machine.sweep(1000);
     expect(seen(cursor)).toEqual(["2 put a", "3 put a"]);
-    // Nobody needs them any more.
+    // No watch needs the compacted changes any more.
     hub.tick();
     expect(machine.sweep(1000)).toBe(true);
     put("a", "3");
@@ -288,7 +288,7 @@ describe("a watch", () => {
     const batches: (number | undefined)[] = [];
     while (turns.pass()) {
       batches.push(cursor.take()?.events.length);
-      // Whoever asks again at once waits all the same.
+      // An immediate second call must still wait.
       expect(cursor.take()).toBeUndefined();
     }
     expect(batches).toEqual([1_000, 1_000, 500]);
@@ -339,7 +339,7 @@ describe("a watch", () => {
     turns.pass();
     const first = [reading.take(), (turns.pass(), reading.take())].flatMap((batch) => batch?.events ?? []);
     expect([first.length, reading.deliveredRevision]).toEqual([1_001, 2]);
-    // Another member compacted, and is further.
+    // The snapshot comes from a member that is ahead and has compacted.
     const old = machine;
     machine = reloaded(old);
     apply(compact(3), putOf("z", "1"));
@@ -362,12 +362,12 @@ describe("a watch", () => {
     const [next, never] = [running.next(), cancelled.next()];
     turns.passAll();
     for (let hop = 0; hop < 5; hop += 1) await Promise.resolve();
-    // What comes meanwhile is told afterwards.
+    // A change that arrives meanwhile is delivered afterwards.
     put("later", "1");
     turns.passAll();
     await Promise.resolve();
     expect([running.deliveredRevision, cancelled.deliveredRevision]).toEqual([2, 2]);
-    // Whoever cancels meanwhile gets nothing more, and knows where to continue.
+    // A watch that is cancelled meanwhile gets nothing more, and knows where to resume.
     cancelled.cancel();
     expect((await next)?.events.map(({ event }) => Buffer.from(event.row.value).toString())).toEqual([text]);
     expect(running.deliveredRevision).toBe(3);
@@ -378,7 +378,7 @@ describe("a watch", () => {
   });
 });
 
-/** The state as a snapshot brings it. */
+/** Copies the state through a snapshot. */
 function reloaded(machine: Machine): Machine {
   const frozen = machine.freeze({ onlyDirty: false });
   const loader = Machine.loader(OPTIONS);

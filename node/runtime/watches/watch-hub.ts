@@ -6,53 +6,53 @@ import { RangeIndex } from "./range-index.ts";
 import { WatchCursor } from "./watch-cursor.ts";
 import { SharedSlices, WatchGroup, type WatchSlice } from "./watch-group.ts";
 
-/** Changes that are compared with the waiting watches in one turn. */
+/** Changes matched against the waiting watches in one event loop iteration. */
 const LOOK_CHANGES = 2_000;
 /**
- * Watches are called for so long, two or three of them, then others have their turn. A write that has come meanwhile is not held
- * up, and the watches that are called after it get more changes in one message: half as many again in all, with one writer.
+ * Time spent waking watches, two or three of them, before yielding. A write that arrived meanwhile is not delayed, and
+ * the watches woken after it get more changes per message: 50 % more overall with one writer.
  */
 const CALL_MS = 0.05;
-/** A watch in this process reads after it was called, where the clock does not see it. So what it has to read counts too. */
+/** An in-process watch reads after its wake-up, outside the measured time, so its backlog counts too. */
 const CALL_CHANGES = 2_000;
 /**
- * A message costs both sides a system call, however few changes it has. So after a round of calls the next one waits this
- * long for each watch that was called, which leaves the processor to writes and puts more changes into each message.
+ * Pause between rounds, per watch woken. Each message costs both sides a system call, however few changes it has, so
+ * pausing leaves the CPU to writes and batches more changes into each message.
  */
 const REST_MS_PER_CALL = 0.05;
 const REST_MS_MAX = 5;
-/** Timers are no more precise than this, so a few watches never wait. */
+/** Timer resolution. Shorter pauses are skipped, so a small number of watches never wait. */
 const REST_MS_MIN = 1;
-/** A watch that is open may still read what was compacted before it came to it, for so long. */
+/** Grace period in which an open watch may still read changes that were compacted before it reached them. */
 const OVERTAKEN_MS = 10_000;
 
 /**
- * The watches of one member. Each new change is looked at once, and the watches that it concerns are called. Those that lag
- * read the changes by themselves, a slice a turn.
+ * The watches of one member. Each new change is examined once, and the matching watches are woken. Lagging watches read
+ * the history themselves, one slice per event loop iteration.
  */
 export class WatchHub {
-  /** That watches have taken. */
+  /** Number of events that watches have taken. */
   events = 0;
   readonly #machine: () => Machine;
   readonly #environment: Pick<Environment, "now" | "defer" | "timer">;
   readonly #groups = new Map<string, WatchGroup>();
   readonly #waiting = new RangeIndex<WatchGroup>();
   readonly #slices = new SharedSlices();
-  /** To be called in the next round, in this order. */
+  /** Watches to wake in the next round, in order. */
   #called: WatchCursor[] = [];
   #restsUntil = 0;
   #calling = false;
   #calledWhenSeen: WatchCursor[] = [];
-  /** Position of the first change that the waiting watches were not compared with. */
+  /** Position of the first change not yet matched against the waiting watches. */
   #position = 0;
   #seenRevision = 0;
   #looking = false;
   #compactRevision = -1;
   /** Position of the first change that is not compacted. */
   #live = 0;
-  /** The same for a `where`, which needs the row before each change: the first one after the compacted revision. */
+  /** Like `#live`, for a `where`, which needs each previous row: the first change after the compacted revision. */
   #testable = 0;
-  /** Overtaken by a compaction, and until when they may still read what it took. */
+  /** Watches overtaken by a compaction, with the deadline for reading the compacted changes. */
   readonly #overtaken = new Map<WatchCursor, number>();
   #hold: { readonly position: number; readonly pin: Pin } | undefined;
   #count = 0;
@@ -72,24 +72,24 @@ export class WatchHub {
     return this.#count;
   }
 
-  /** Watches that have not read everything that there is. */
+  /** Number of watches that have not caught up. */
   get lagging(): number {
     let lagging = this.#count;
     for (const { waiting } of this.#groups.values()) lagging -= waiting.size;
     return lagging;
   }
 
-  /** Rows that the `where` of a watch could not judge. */
+  /** Rows that the `where` of a watch could not evaluate. */
   get unread(): number {
     return this.#slices.unread;
   }
 
-  /** Revision up to which the waiting watches were compared with all changes. */
+  /** Revision up to which all changes were matched against the waiting watches. */
   get seenRevision(): number {
     return this.#seenRevision;
   }
 
-  /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a wrong `where`. */
+  /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for an invalid `where`. */
   open({ startRevision, ...request }: WatchRequest, onWake: () => void): WatchCursor {
     const name = WatchGroup.nameOf(request);
     const group = this.#groups.get(name) ?? new WatchGroup(name, request);
@@ -104,12 +104,12 @@ export class WatchHub {
     return cursor;
   }
 
-  /** For a cursor: the changes at its position. */
+  /** Reads the changes at a cursor's position. */
   read({ group, position }: WatchCursor): WatchSlice {
     return this.#slices.read(this.#machine(), group, position);
   }
 
-  /** Calls the watch when there is more: in its turn, or with the next change that concerns it. */
+  /** Wakes the watch in the next round if it is behind, or otherwise at the next matching change. */
   callAgain(cursor: WatchCursor): void {
     if (cursor.position < this.#machine().changes.end) {
       this.#call(cursor);
@@ -134,7 +134,7 @@ export class WatchHub {
     if (group.members.size === 0) this.#groups.delete(group.name);
   }
 
-  /** Commands were applied. */
+  /** Called after commands have been applied. */
   advanced(): void {
     const isCompacted = this.#machine().compactRevision !== this.#compactRevision;
     if (isCompacted) {
@@ -146,9 +146,9 @@ export class WatchHub {
   }
 
   /**
-   * Before changes that were compacted are given back: ends the watches that had time enough to read them.
+   * Ends overtaken watches whose grace period is over, so that the compacted changes can be freed.
    *
-   * @param options.isPatient - the process has just stood still, so they could not use that time
+   * @param options.isPatient - the process has just stalled, so the watches could not use that time
    */
   tick({ isPatient = false } = {}): void {
     if (this.#hold === undefined) return;
@@ -160,7 +160,9 @@ export class WatchHub {
     this.#holdChanges();
   }
 
-  /** The state is another one now, as of a snapshot. Watches continue where they were, if it reaches back that far. */
+  /**
+   * Called when a snapshot has replaced the state. Watches continue where they were if its history reaches that far.
+   */
   replaced(old: Machine): void {
     const { changes, compactRevision } = this.#machine();
     const placeOf = (position: number): readonly [revision: number, place: number] =>
@@ -188,7 +190,7 @@ export class WatchHub {
     this.advanced();
   }
 
-  /** Ends all watches, and every later one as it begins: the member stops. */
+  /** Ends all current and future watches when the member stops. */
   stop(): void {
     this.#stopped = true;
     for (const cursor of this.#all()) {
@@ -225,7 +227,7 @@ export class WatchHub {
       this.#overtaken.set(cursor, this.#environment.now() + OVERTAKEN_MS);
   }
 
-  /** Compares the waiting watches with the changes that are new. */
+  /** Matches new changes against the waiting watches. */
   #look(): void {
     this.#looking = false;
     const { changes } = this.#machine();
@@ -286,7 +288,7 @@ export class WatchHub {
       const cursor = round[next] as WatchCursor;
       if (cursor.state === "called" && cursor.end === undefined) {
         changes += end - cursor.position;
-        // One test can take long, so it runs on this clock. The watch finds the slice when it takes it.
+        // A `where` can be slow, so evaluate it within this time limit. The watch then takes the cached slice.
         if (cursor.group.where !== undefined) this.read(cursor);
       }
       cursor.wake();
@@ -302,7 +304,7 @@ export class WatchHub {
     if (this.#called.length > 0) this.#scheduleRound();
   }
 
-  /** Keeps what the watches that were overtaken have not read, and what was not compared yet. */
+  /** Pins the changes that overtaken watches have not read, and those not yet matched. */
   #holdChanges(): void {
     const { changes } = this.#machine();
     const positions = [...this.#overtaken.keys()].map(({ position }) => position);
