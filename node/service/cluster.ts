@@ -9,11 +9,11 @@ import { authObjects } from "./access/certificates.ts";
 import type { Principal } from "./principal.ts";
 import { answerOf } from "./refusals.ts";
 
-/** Addresses of one member. */
+/** Limit on the peer URLs of one member. */
 const PEER_URLS_MAX = 8;
 const OPERATE: readonly Access[] = [{ type: "operate" }];
 
-/** Members, founding and leadership. */
+/** Membership, bootstrap and leadership. */
 export class ClusterService {
   readonly #node: NodeApi;
   readonly #authority: Authority;
@@ -25,13 +25,13 @@ export class ClusterService {
     this.#ownName = ownName;
   }
 
-  /** What this member knows by itself; it needs no leader. */
+  /** Returns this member's local view, which needs no leader. */
   async info(principal: Principal): Promise<NodeInfo> {
     await this.#authority.authorize(principal, [{ type: "status" }], { allowances: () => RECONNECT });
     return this.#node.info();
   }
 
-  /** The same for the admin API, whose answer says more than clients need. */
+  /** Like `info`, for the admin API, whose response has more detail than clients need. */
   async details(principal: Principal): Promise<NodeInfo> {
     await this.#authority.authorize(principal, [{ type: "monitor" }]);
     return this.#node.info();
@@ -43,7 +43,7 @@ export class ClusterService {
     return this.#authority.may(principal, { type: "monitor" });
   }
 
-  /** @param linearizable - as the quorum sees them, instead of as this member does. */
+  /** @param linearizable - whether to confirm the list with a quorum instead of returning the local view. */
   async members(principal: Principal, linearizable: boolean, options?: RequestOptions): Promise<readonly Member[]> {
     await this.#authority.reading(principal, [{ type: "status" }], async () => {
       if (linearizable) await this.#node.barrier(options);
@@ -66,7 +66,7 @@ export class ClusterService {
   }
 
   /**
-   * Founds the cluster here with the data of a backup.
+   * Bootstraps the cluster at this member from a backup.
    *
    * @throws ConcordError `CONCORD_ALREADY_FOUNDED`, `CONCORD_INVALID_ARGUMENT`
    */
@@ -91,7 +91,7 @@ export class ClusterService {
     );
   }
 
-  /** @throws ConcordError `CONCORD_MEMBER_URLS_INVALID`, and what the leader refuses. */
+  /** @throws ConcordError `CONCORD_MEMBER_URLS_INVALID`, and rejections by the leader. */
   async addLearner(
     principal: Principal,
     request: AddLearnerRequest,
@@ -104,9 +104,9 @@ export class ClusterService {
   }
 
   /**
-   * As etcd's clients add a member: by its URLs, and perhaps before it runs.
+   * Adds a member as etcd's clients do: by its URLs, and possibly before it runs.
    *
-   * @throws ConcordError `CONCORD_MEMBER_URLS_INVALID`, `CONCORD_PEER_URL_EXISTS`, and what the leader refuses.
+   * @throws ConcordError `CONCORD_MEMBER_URLS_INVALID`, `CONCORD_PEER_URL_EXISTS`, and rejections by the leader.
    */
   async add(
     principal: Principal,
@@ -120,11 +120,10 @@ export class ClusterService {
   }
 
   /**
-   * Where the others reach a member. A member tells its own peer URLs at its start, so these hold until it is started
-   * with others.
+   * Updates a member's peer URLs. A member publishes its own at startup, so these last until it restarts with others.
    *
-   * @throws ConcordError `CONCORD_MEMBER_URLS_INVALID`, `CONCORD_MEMBER_NOT_FOUND`, `CONCORD_PEER_URL_EXISTS`, and `CONCORD_CHANGE_IN_PROGRESS` for a
-   *   member that has told nothing so far.
+   * @throws ConcordError `CONCORD_MEMBER_URLS_INVALID`, `CONCORD_MEMBER_NOT_FOUND`, `CONCORD_PEER_URL_EXISTS`, and
+   * `CONCORD_CHANGE_IN_PROGRESS` for a member that has not published its URLs yet.
    */
   async update(
     principal: Principal,
@@ -172,7 +171,9 @@ export class ClusterService {
     return this.#authority.audit.admin(principal, "transfer", { member: to }, () => this.#node.transfer(to, options));
   }
 
-  /** Ends the way back to older releases. @returns the machine version. @throws ConcordError `CONCORD_MEMBERS_TOO_OLD` */
+  /**
+   * Raises and returns the machine version, which rules out downgrades. @throws ConcordError `CONCORD_MEMBERS_TOO_OLD`
+   */
   async raiseVersion(principal: Principal, options?: RequestOptions): Promise<number> {
     await this.#authority.authorizeNow(principal, OPERATE, options);
     return this.#authority.audit.admin(principal, "raiseVersion", undefined, () => this.#node.raiseVersion(options));
@@ -185,7 +186,7 @@ export function requirePeerUrls(urls: readonly string[]): void {
     throw new ConcordError("CONCORD_MEMBER_URLS_INVALID");
 }
 
-/** As etcd's: a scheme, a host and a port, and nothing behind it; or a Unix socket. */
+/** Accepts the same as etcd: a scheme, a host and a port with nothing after it, or a Unix socket. */
 function isPeerUrl(text: string): boolean {
   if (/^unixs?:(\/\/)?(?!\/\/$)[^\0?#]{1,103}$/.test(text)) return true;
   return /^https?:\/\/[^/?#@\s]+:\d+$/.test(text) && URL.canParse(text);

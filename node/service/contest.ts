@@ -11,21 +11,21 @@ import type { WatchService } from "./watch.ts";
 
 export interface ContestRequest {
   readonly name: Uint8Array;
-  /** A lease of the caller's, who renews it, or the time to live of one to be granted. */
+  /** An existing lease, which the caller renews, or the TTL of a lease to grant. */
   readonly lease: { readonly id: bigint } | { readonly ttlSeconds: number };
-  /** What the contender's key holds. */
+  /** Value of the contender's key. */
   readonly value: Uint8Array;
   readonly contentType?: string | undefined;
-  /** How long to wait; 0 = only if nobody is before the caller, Infinity = until `signal`. */
+  /** How long to wait. 0 fails unless the caller is first; Infinity waits until `signal` aborts. */
   readonly waitMs: number;
   /**
-   * The place in the queue is kept when the wait times out or the member stops, until the lease ends or the place is
-   * given up: the next request on the lease resumes from it. @default false
+   * Keeps the queue entry if the wait times out or the member stops, until the lease expires or the entry is released.
+   * The next request on the lease resumes from it. @default false
    */
   readonly keepPlace?: boolean;
 }
 
-/** The first place in the queue. It is held while `key` exists with this create revision. */
+/** The first entry in the queue. It is held while `key` exists with this create revision. */
 export interface Place {
   readonly key: Uint8Array;
   readonly leaseId: bigint;
@@ -41,9 +41,9 @@ export interface ContestServices {
 
 interface Entry {
   readonly createRevision: number;
-  /** The revision of the first place in the queue. */
+  /** Create revision of the first entry in the queue. */
   readonly firstRevision: number;
-  /** False: an earlier request on the same lease had taken the place. */
+  /** False if an earlier request on the same lease created the entry. */
   readonly isNew: boolean;
 }
 
@@ -52,9 +52,9 @@ const NO_BYTES = new Uint8Array(0);
 const EXEMPT_VALUE_BYTES_MAX = 4096;
 
 /**
- * The queue behind locks and elections, as etcd's concurrency package makes it, so that its clients and ours exclude each
- * other: every contender puts `<name>/<lease id in hex>` on its lease, and the one with the smallest create revision is
- * first. A contender waits for the one right before it alone, so that the end of one wakes one and not all.
+ * The queue behind locks and elections. It follows etcd's concurrency package, so that its clients and ours exclude
+ * each other: every contender puts `<name>/<lease id in hex>` on its lease, and the smallest create revision is first.
+ * Each contender watches only its predecessor, so a release wakes one waiter instead of all.
  */
 export class Contest {
   readonly #kv: KvService;
@@ -72,9 +72,9 @@ export class Contest {
   }
 
   /**
-   * Resolves when the caller is first. A lease that was granted here is renewed until then, and by the caller from then on.
+   * Resolves when the caller is first. A lease granted here is renewed until then, and by the caller afterwards.
    *
-   * @param signal - ends the wait; what was put is taken back, a place that was won by then too.
+   * @param signal - aborts the wait and removes the queue entry, even if it has just become first.
    * @throws ConcordError `CONCORD_LOCK_HELD` or `CONCORD_ELECTION_HELD` after the wait, `CONCORD_LEASE_NOT_FOUND`,
    * `CONCORD_CANCELLED`.
    */
@@ -83,7 +83,7 @@ export class Contest {
     const { reply } = await this.#lease.grant(caller, 0n, request.lease.ttlSeconds, { signal });
     const principal: Principal = { ...caller, isCounted: true };
     const renewal = setInterval(() => {
-      // A renewal that fails is made up for by the next one, or the lease ends and with it the wait.
+      // After a failed renewal, either the next one succeeds or the lease expires and ends the wait.
       this.#lease.renew(principal, reply.id).catch(() => undefined);
     }, renewalPeriodMs(reply.ttlSeconds));
     try {
@@ -92,7 +92,7 @@ export class Contest {
       if (request.waitMs > 0) await this.#lease.renew(principal, reply.id, { signal });
       return place;
     } catch (error) {
-      // When this fails too, the lease ends by itself.
+      // If this fails too, the lease expires by itself.
       await this.#lease.revoke(principal, reply.id).catch(() => undefined);
       throw error;
     } finally {
@@ -104,7 +104,7 @@ export class Contest {
     const key = contenderKey(request.name, leaseId);
     const entering = request.value.length <= EXEMPT_VALUE_BYTES_MAX ? { ...caller, queueKey: key } : caller;
     const { createRevision, firstRevision, isNew } = await this.#enter(entering, request, key, leaseId);
-    // A rate limit must not keep a request that fails from giving its place back.
+    // A rate limit must not keep a failed request from removing its queue entry.
     const principal: Principal = { ...caller, isCounted: true };
     try {
       if (firstRevision !== createRevision) {
@@ -128,8 +128,8 @@ export class Contest {
   }
 
   /**
-   * Takes a place in the queue, or the one that this lease has already. The key is put in either case: who took the place
-   * first, at another member and for a client that has come here since, sees by it that the place is not its own to give up.
+   * Joins the queue, or resumes this lease's existing entry. The key is put in either case: if the client has moved
+   * here from another member, the new mod revision stops its earlier request there from deleting the entry.
    */
   async #enter(principal: Principal, request: ContestRequest, key: Uint8Array, lease: bigint): Promise<Entry> {
     const { value, contentType } = request;
@@ -152,14 +152,14 @@ export class Contest {
     return { createRevision: mine.previous?.createRevision ?? revision, firstRevision, isNew };
   }
 
-  /** Unless another request on the same lease counts on the place by now. */
+  /** Deletes the queue entry, unless another request on the same lease has taken it over. */
   async #leave(principal: Principal, key: Uint8Array, revision: number): Promise<void> {
     const compares = [{ key, rangeEnd: NO_BYTES, target: "mod", result: "equal", operand: revision }] as const;
     const success = [{ type: "delete", key, rangeEnd: NO_BYTES, previous: false }] as const;
     await this.#kv.txn(principal, { type: "txn", compares, success, failure: [] }, "strong");
   }
 
-  /** @throws ConcordError by what ended the wait: the time, or the caller. */
+  /** @throws ConcordError `CONCORD_LOCK_HELD` on timeout, `CONCORD_CANCELLED` if the caller aborts. */
   async #wait(
     principal: Principal,
     { name, waitMs }: ContestRequest,
@@ -181,7 +181,7 @@ export class Contest {
     }
   }
 
-  /** Resolves when nobody is left who came earlier. */
+  /** Resolves when no earlier contender is left. */
   async #waitForTurn(
     principal: Principal,
     name: Uint8Array,
@@ -219,7 +219,7 @@ export class Contest {
     waiting.addEventListener("abort", cancel, { once: true });
     if (waiting.aborted) cancel();
     try {
-      // Whatever comes is a delete. A watch that compaction overtook has the queue looked at again.
+      // Any event is a delete. If compaction overtook the watch, the caller rereads the queue.
       if ((await watch.next()) === undefined && watch.end?.reason === "stopped") {
         throw new ConcordError("CONCORD_STOPPED");
       }
@@ -230,7 +230,7 @@ export class Contest {
     waiting.throwIfAborted();
   }
 
-  /** The lease may have ended during the wait, and the place with it. */
+  /** The lease may have expired during the wait, which deletes the queue entry. */
   async #checkEntry(principal: Principal, name: Uint8Array, key: Uint8Array, createRevision: number): Promise<void> {
     const { reply } = await this.#kv.range(principal, rangeOf({ key, rangeEnd: NO_BYTES, revision: 0 }), "strong");
     if (reply.rows[0]?.createRevision === createRevision) return;
@@ -242,12 +242,12 @@ export class Contest {
   }
 }
 
-/** etcd's form: the id without leading zeros, a negative one as its two's complement. */
+/** Uses etcd's format: the ID in hex without leading zeros, a negative one as its two's complement. */
 export function contenderKey(name: Uint8Array, leaseId: bigint): Uint8Array {
   return Buffer.concat([name, Buffer.from(`/${BigInt.asUintN(64, leaseId).toString(16)}`)]);
 }
 
-/** The place of a lease, as the answer that gave it said. */
+/** Rebuilds a lease's queue entry from the fields of an earlier response. */
 export function placeOf(name: Uint8Array, leaseId: bigint, createRevision: number): Place {
   return { key: contenderKey(name, leaseId), leaseId, createRevision };
 }
@@ -257,7 +257,7 @@ function isStopped(error: unknown): boolean {
   return ConcordError.is(error) && error.code === "CONCORD_STOPPED";
 }
 
-/** Whether somebody else was first for as long as it was waited. */
+/** Whether the wait timed out while another contender was first. */
 function isHeld(error: unknown): boolean {
   return ConcordError.is(error) && error.code === "CONCORD_LOCK_HELD";
 }

@@ -11,7 +11,7 @@ import type { WatchService } from "./watch.ts";
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Elections compatible with etcd's concurrency package: the first in the contest of that name is the leader. */
+/** Elections compatible with etcd's concurrency package: the first contender in the name's queue is the leader. */
 export class ElectionService {
   readonly #kv: KvService;
   readonly #watch: WatchService;
@@ -29,9 +29,9 @@ export class ElectionService {
   }
 
   /**
-   * Updates the leader's value. @returns the revision.
+   * Updates the leader's value and returns the revision.
    *
-   * @throws ConcordError `CONCORD_ELECTION_NOT_LEADER` when the place is no more.
+   * @throws ConcordError `CONCORD_ELECTION_NOT_LEADER` if the queue entry no longer exists.
    */
   async proclaim(principal: Principal, place: Place, value: Uint8Array, options?: WriteOptions): Promise<number> {
     const put = putOf({ key: place.key, value, lease: place.leaseId });
@@ -40,7 +40,7 @@ export class ElectionService {
     return revision;
   }
 
-  /** Gives the place up; nothing happens when it is no more. */
+  /** Deletes the queue entry, if it still exists. */
   async resign(
     principal: Principal,
     place: Place,
@@ -51,7 +51,7 @@ export class ElectionService {
     return { revision, deleted: succeeded ? 1 : 0 };
   }
 
-  /** Who leads; without a row, nobody does. */
+  /** Returns the leader's row, or no row if there is no leader. */
   async leader(
     principal: Principal,
     name: Uint8Array,
@@ -62,7 +62,7 @@ export class ElectionService {
     return { revision, row: reply.rows[0] };
   }
 
-  /** As `leaders`, until it is aborted. @throws ConcordError `CONCORD_STOPPED` */
+  /** Streams leaders as `leaders` does, until aborted. @throws ConcordError `CONCORD_STOPPED` */
   observe(principal: Principal, name: Uint8Array, signal: AbortSignal): AsyncGenerator<LeaderSeen, undefined> {
     return leaders(name, {
       leader: () => this.leader(principal, name, { signal }),

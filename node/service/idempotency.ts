@@ -13,7 +13,7 @@ import type { Principal } from "./principal.ts";
 
 /** Longest idempotency key, bytes. */
 export const IDEMPOTENCY_KEY_BYTES_MAX = 255;
-/** The id of a write session, which nobody may guess or draw again. */
+/** Length of a write session ID, which must be unguessable and unique. */
 const SESSION_ID_BYTES = 16;
 /** A length in decimal, and a colon. */
 const PREFIX_BYTES_MAX = 17;
@@ -22,25 +22,25 @@ const REUSED_BYTES_MAX = 64 * 1024;
 
 export interface WriteOptions extends RequestOptions {
   /**
-   * Chosen by the client, 1 to 255 bytes, the same for every attempt at one write: it is applied once, and later attempts
-   * get the outcome of the first.
+   * Chosen by the client, 1 to 255 bytes, the same for every attempt at one write: it is applied once, and later
+   * attempts get the outcome of the first.
    */
   readonly idempotencyKey?: Uint8Array | undefined;
-  /** Does the same for a client that numbers its writes; in place of a key. */
+  /** Alternative to `idempotencyKey` for a client that numbers its writes. */
   readonly sessionWrite?: SessionWrite | undefined;
-  /** Whether its values are to be compressed. @default by their length, as the member is configured */
+  /** Whether to compress the values. @default by their length, as the member is configured */
   readonly compress?: boolean | undefined;
 }
 
-/** Limits that travel with every write, so that all members judge by the same. */
+/** Limits that are sent with every write, so that all members apply the same ones. */
 export interface IdempotencyLimits {
-  /** How long a key, and a write session without a write, are remembered, ms of the cluster's time. @default 24 h */
+  /** Retention of a key or an idle write session, in ms of cluster time. @default 24 h */
   readonly ttlMs: number;
-  /** Bytes of all keys and sessions together; beyond it new ones are refused. None goes early. */
+  /** Total size of all keys and sessions. Beyond it, new ones are rejected; none is evicted early. */
   readonly budgetBytes: number;
 }
 
-/** Gives writes their actor and their idempotency. */
+/** Attaches the actor and idempotency data to writes. */
 export class IdempotencyKeys {
   readonly #options: { readonly idempotency: IdempotencyLimits };
   #writer = new ByteWriter();
@@ -50,9 +50,9 @@ export class IdempotencyKeys {
   }
 
   /**
-   * @param more - what the request says beside the command
-   * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a key or a place in a session that cannot be, or a command with an
-   *   invalid number.
+   * @param more - request fields that are not part of the command
+   * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for an invalid key or session position, or a command with an
+   * invalid number.
    */
   options(
     principal: Principal,
@@ -119,13 +119,13 @@ function invalid(message: string): ConcordError {
   return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
 }
 
-/** Without a token it is what older releases compute, so that their members recognise a retry during an upgrade. */
+/** Without a token, this matches what older releases compute, so their members recognise a retry during an upgrade. */
 function writerOf(principal: Principal, user: string | undefined): Uint8Array {
   if (principal.token !== undefined && user !== undefined) return Buffer.from(`user\0${user}`);
   return Buffer.from(principal.kind === "anonymous" ? principal.kind : `${principal.kind}\0${principal.name}`);
 }
 
-/** Hashes each part with its length before it, so that no two lists of parts are the same bytes. */
+/** Hashes length-prefixed parts, so that different lists of parts never produce the same input. */
 function digest(length: number, ...parts: readonly Uint8Array[]): Uint8Array {
   const input = Buffer.allocUnsafe(parts.reduce((sum, part) => sum + PREFIX_BYTES_MAX + part.length, 0));
   let end = 0;

@@ -23,7 +23,7 @@ interface Mode {
   readonly options: ReadOptions;
 }
 
-/** Who changed a key, who waits for a lock, who renews a lease: for those who may read the keys concerned. */
+/** Reports who changed a key, waits for a lock or renews a lease, to callers who may read the keys concerned. */
 export class InspectionService {
   readonly #node: NodeApi;
   readonly #authority: Authority;
@@ -56,7 +56,7 @@ export class InspectionService {
     return this.#report(principal, "listQueues", accesses, mode, (state) => reportQueues(state, page));
   }
 
-  /** Needs all keys: to check those of each lease, every page would have to walk all leases. */
+  /** Requires read access to all keys, because checking each lease's keys would make every page walk all leases. */
   leases(
     principal: Principal,
     after: bigint | undefined,
@@ -72,7 +72,7 @@ export class InspectionService {
     return this.#report(principal, "listLeases", accesses, mode, (state) => reportOneLease(state, id));
   }
 
-  /** Whether the addresses of renewers are for this caller. */
+  /** Whether the caller may see the addresses of renewers. */
   showsAddresses(principal: Principal): boolean {
     return this.#authority.may(principal, { type: "monitor" });
   }

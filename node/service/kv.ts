@@ -60,7 +60,7 @@ export class KvService {
     return after(this.#read(principal, operation, level, options), (answer) => answerOf(answer, "range"));
   }
 
-  /** What became of one key since the last compaction, newest first. */
+  /** Returns the versions of one key since the last compaction, newest first. */
   async history(
     principal: Principal,
     operation: HistoryOperation,
@@ -82,7 +82,7 @@ export class KvService {
     return answerOf(await this.#write(principal, operation, options), "delete");
   }
 
-  /** Sets how long a row lives from now on. Its revision stays, and no watch hears of it. */
+  /** Resets a row's time to live. Its revision is unchanged, and watches are not notified. */
   async touch(principal: Principal, operation: TouchOperation, options?: WriteOptions): Promise<Answer<"touch">> {
     return answerOf(await this.#write(principal, operation, options), "touch");
   }
@@ -99,7 +99,7 @@ export class KvService {
         throw new ConcordError("CONCORD_INVALID_ARGUMENT", "valueBytesMax is for reads, and this txn can write");
       return this.#written(await this.#write(principal, operation, options), "txn");
     }
-    // A key that no write could have is refused here too: whether a txn can write is not the client's concern.
+    // Validate the idempotency key here too, so that behaviour does not depend on whether the txn can write.
     this.#keys.options(principal, { actor: undefined, user: undefined }, operation, options);
     return answerOf(await this.#read(principal, operation, level, options), "txn");
   }
@@ -110,8 +110,8 @@ export class KvService {
   }
 
   /**
-   * What became of the write with this idempotency key: the revision it was applied at, or undefined when no such write
-   * was applied, or it is forgotten. Linearizable.
+   * Returns the revision at which the write with this idempotency key was applied, or undefined if it was not applied
+   * or its record has expired. The lookup is linearizable.
    */
   async writeRevision(principal: Principal, key: Uint8Array, options?: RequestOptions): Promise<number | undefined> {
     const digest = keyDigest(key);
@@ -145,7 +145,7 @@ export class KvService {
     });
   }
 
-  /** A refusal that the client can do something about says what. */
+  /** Adds the size limit to the error for an oversized value. */
   #written<T extends "put" | "txn">(outcome: Outcome, type: T): Answer<T> {
     if (!outcome.ok && outcome.reason === "valueTooLong")
       throw requestTooLarge("A value", this.#limits.maxRequestBytes);

@@ -17,14 +17,17 @@ export class LeaseService {
     this.#keys = keys;
   }
 
-  /** @param id - 0 has one chosen. @param ttlSeconds - raised to 2 s. */
+  /**
+   * @param id - 0 generates an ID.
+   * @param ttlSeconds - raised to at least 2 s.
+   */
   async grant(
     principal: Principal,
     id: bigint,
     ttlSeconds: number,
     options?: WriteOptions,
   ): Promise<Answer<"leaseGrant">> {
-    // As it was asked for: an id that is chosen here is another one at the next attempt.
+    // Idempotency covers the ID as requested, because a generated one differs between attempts.
     const asked = { type: "leaseGrant", id, ttlSeconds } as const;
     let user: string | undefined;
     const outcome = await this.#authority.writing(principal, asked, (identity) => {
@@ -37,7 +40,7 @@ export class LeaseService {
     return answer;
   }
 
-  /** Takes its keys away too. */
+  /** Also deletes the lease's keys. */
   async revoke(principal: Principal, id: bigint, options?: WriteOptions): Promise<Answer<"leaseRevoke">> {
     const command = { type: "leaseRevoke", id } as const;
     const outcome = await this.#authority.writing(principal, command, (identity) =>
@@ -46,7 +49,7 @@ export class LeaseService {
     return answerOf(outcome, "leaseRevoke");
   }
 
-  /** A lease that is not there has the time to live 0. */
+  /** A missing lease has a TTL of 0. */
   async renew(principal: Principal, id: bigint, options?: RequestOptions): Promise<Answer<"leaseKeepAlive">> {
     // Renewals of many users share an entry, so `apply` cannot check them again.
     const command = { type: "leaseKeepAlive", ids: [id] } as const;
@@ -60,7 +63,7 @@ export class LeaseService {
     return answer;
   }
 
-  /** A lease that is not there has the time to live −1. */
+  /** A missing lease has a TTL of −1. */
   async timeToLive(
     principal: Principal,
     id: bigint,

@@ -13,13 +13,13 @@ export interface LockRequest extends Pick<ContestRequest, "lease" | "waitMs" | "
 export interface Lock {
   readonly key: Uint8Array;
   readonly leaseId: bigint;
-  /** Greater than that of every earlier holder: what a lock protects can refuse smaller ones. */
+  /** Greater than that of every earlier holder, so a protected resource can reject smaller tokens. */
   readonly fencingToken: number;
 }
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Locks compatible with `etcdctl lock`: the first in the contest of that name holds the lock. */
+/** Locks compatible with `etcdctl lock`: the first contender in the name's queue holds the lock. */
 export class LockService {
   readonly #kv: KvService;
   readonly #contest: Contest;
@@ -30,7 +30,7 @@ export class LockService {
   }
 
   /**
-   * @param signal - ends the wait; what was put is taken back, and a lock that was acquired by then is released.
+   * @param signal - aborts the wait and removes the queue entry, releasing the lock if it was just acquired.
    * @throws ConcordError `CONCORD_LOCK_HELD`, `CONCORD_LEASE_NOT_FOUND`, `CONCORD_CANCELLED`.
    */
   async acquire(
@@ -49,7 +49,7 @@ export class LockService {
     return { key, leaseId, fencingToken: createRevision };
   }
 
-  /** Deletes the key; its lease stays. Nothing is deleted when the lock was not held, or waited for, on that lease. */
+  /** Deletes the key but keeps its lease. Does nothing if that lease neither holds nor awaits the lock. */
   async release(
     principal: Principal,
     name: string | Uint8Array,

@@ -21,7 +21,7 @@ export class MaintenanceService {
     this.#authority = authority;
   }
 
-  /** The last ones that were read here. For the status of the cluster, which decides who sees them. */
+  /** The latest backups read from this member. The cluster status decides who may see them. */
   get backups(): BackupReads {
     return this.#backups;
   }
@@ -62,7 +62,7 @@ export class MaintenanceService {
     await this.#authority.authorize(principal, [{ type: "compact" }]);
   }
 
-  /** All keys and values. */
+  /** Streams a full backup. */
   async *snapshot(principal: Principal): AsyncIterable<Uint8Array> {
     const began = performance.now();
     let bytes = 0;
@@ -74,7 +74,7 @@ export class MaintenanceService {
     this.#backups = { ...this.#backups, full: { by: this.#nameOf(principal), atMs: Date.now(), bytes, durationMs } };
   }
 
-  /** Everything that is written. @param after - the first entry is the one behind it */
+  /** Streams the log for a continuous backup, starting with the entry after `after`. */
   async *log(
     principal: Principal,
     after: number,
@@ -110,7 +110,7 @@ export class MaintenanceService {
     return user ?? (principal.kind === "anonymous" ? (principal.address ?? "") : principal.name);
   }
 
-  /** A refusal comes in place of the first piece, or of the first one after the right was revoked. */
+  /** A denial is thrown instead of the first chunk, or of the first one after the permission was revoked. */
   async *#backup(
     principal: Principal,
     operation: string,
@@ -120,7 +120,7 @@ export class MaintenanceService {
     let hasBegun = false;
     for await (const piece of open()) {
       this.#authority.recheck(principal, BACKUP);
-      // Not at the end: the log has none, and half a snapshot holds data too.
+      // Audit at the start: a log stream never ends, and a partial snapshot contains data too.
       if (!hasBegun) this.#authority.audit.handedOut(principal, operation);
       hasBegun = true;
       yield piece;

@@ -16,7 +16,9 @@ import { DEFINITIONS, definitionsOf, rangeOfPrefix } from "../runtime/queries/in
 import type { Authority } from "./access/authority.ts";
 import type { Principal } from "./principal.ts";
 
-/** Reads that select rows by their content. Each needs `read` on its whole range, whatever it returns; except a folder. */
+/**
+ * Reads that select rows by content. Except for `folder`, each needs `read` on its whole range, whatever it returns.
+ */
 export class QueryService {
   readonly #node: NodeApi;
   readonly #authority: Authority;
@@ -45,7 +47,7 @@ export class QueryService {
     return this.#read(principal, "diff", request, () => this.#node.diff(request, level, options));
   }
 
-  /** Needs `read` on a part of the prefix, and answers as if no other keys existed. */
+  /** Needs `read` on part of the prefix, and responds as if no other keys existed. */
   folder(
     principal: Principal,
     request: FolderRequest,

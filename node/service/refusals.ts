@@ -4,7 +4,7 @@ import type { Outcome, ReadReply, RefusedReason } from "../machine/commands.ts";
 import type { ReadResult } from "../machine/machine.ts";
 import type { Freshness, ReadAnswer } from "../runtime/node-api.ts";
 
-/** What the doors call a refusal of the state machine. */
+/** Maps each rejection reason of the state machine to an API error code. */
 const CODE_OF_REASON: Readonly<Record<RefusedReason, ErrorCode>> = {
   keyEmpty: "CONCORD_KEY_EMPTY",
   keyTooLong: "CONCORD_REQUEST_TOO_LARGE",
@@ -52,7 +52,7 @@ const CODE_OF_REASON: Readonly<Record<RefusedReason, ErrorCode>> = {
   rootRequired: "CONCORD_ROOT_REQUIRED",
 };
 
-/** Where the text of the code would not tell the cause. */
+/** Messages for reasons whose error code alone would not explain the cause. */
 const MESSAGE_OF_REASON: Readonly<Partial<Record<RefusedReason, string>>> = {
   tooManyOperations:
     `The request has too many operations: the limit is ${BULK_ITEMS_MAX} in a transaction, including nested ones, ` +
@@ -73,16 +73,16 @@ export interface Answer<T extends ReadReply["type"]> {
   /** Revision of the store after the operation, or that a read was made at. */
   readonly revision: number;
   readonly reply: Extract<ReadReply, { readonly type: T }>;
-  /** This very write was applied before, at `revision`. */
+  /** Whether this write had already been applied, at `revision`. */
   readonly replayed: boolean;
-  /** Of a read. */
+  /** Set only for reads. */
   readonly freshness: Freshness | undefined;
 }
 
 /**
- * The reply of the expected type.
+ * Unwraps a reply of the expected type.
  *
- * @throws ConcordError for a refusal, with `revision` and `compactRevision` in its details.
+ * @throws ConcordError for a rejection, with `revision` and `compactRevision` in its details.
  */
 export function answerOf<T extends ReadReply["type"]>(result: Outcome | ReadResult | ReadAnswer, type: T): Answer<T> {
   if (!result.ok) {

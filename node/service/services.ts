@@ -26,7 +26,7 @@ export interface ServiceOptions {
   /** Configured uid of the cluster, for the time before this member belongs to one. */
   readonly clusterUid: string;
   readonly idempotency: IdempotencyLimits;
-  /** Of a value; for the message when one is longer. */
+  /** Size limit of a value, for the error message. */
   readonly maxRequestBytes: number;
   readonly clientCertAuth?: boolean;
   readonly clientCertOptional?: boolean;
@@ -35,7 +35,7 @@ export interface ServiceOptions {
 /** A client reconnects soon after a restore, so the newest ids are enough. */
 const RETIRED_IDS_MAX = 100;
 
-/** Everything the doors may ask for, with authorisation inside. */
+/** All operations available to the APIs, including their authorization. */
 export class Services {
   readonly kv: KvService;
   readonly query: QueryService;
@@ -85,7 +85,7 @@ export class Services {
     return principalOf(facts, known === "" ? this.#clusterUid : known, presented);
   }
 
-  /** This member was told to stop. It still does all that it did, and says that it will not for long. */
+  /** Whether this member is shutting down. It keeps serving, but announces that it will stop soon. */
   get leaving(): boolean {
     return this.#leaving;
   }
@@ -94,7 +94,7 @@ export class Services {
     this.#leaving = true;
   }
 
-  /** For the headers of answers, which need no permission. */
+  /** For response headers, which need no permission. */
   header(): ReturnType<NodeApi["header"]> {
     return this.#node.header();
   }
@@ -111,7 +111,7 @@ export class Services {
     return this.#node.info();
   }
 
-  /** A linearizable read works here and the founding is complete. */
+  /** Resolves when a linearizable read works here and bootstrap is complete. */
   ready(options: Parameters<NodeApi["ready"]>[0]): Promise<void> {
     return this.#node.ready(options);
   }

@@ -21,7 +21,7 @@ export class WatchService {
   }
 
   /**
-   * For doors, before `open`, which cannot wait and so might refuse by outdated rights.
+   * The APIs call this before `open`, which cannot wait and so might deny based on outdated permissions.
    *
    * @returns a promise only if this member has to catch up, or the rate limit delays the watch.
    * @throws ConcordError as `Authority.authorize`
@@ -34,9 +34,9 @@ export class WatchService {
   }
 
   /**
-   * Once the principal has lost its right, the watch is woken, and `take` and `next` throw the refusal.
+   * If the principal loses its permission, the watch is woken, and `take` and `next` throw the denial.
    *
-   * @throws ConcordError when the principal may not read the whole range, or this member holds no state.
+   * @throws ConcordError if the principal may not read the whole range, or this member holds no state.
    */
   open(principal: Principal, request: WatchRequest, onWake?: () => void): Watch {
     const accesses = [{ type: "read", range: request }] as const;
@@ -50,11 +50,11 @@ export class WatchService {
   }
 }
 
-/** Hands out no change that was applied after the revocation of its right. */
+/** Delivers no change that was applied after its permission was revoked. */
 class GuardedWatch implements Watch {
   readonly #guard: Guard;
   readonly #watch: Watch;
-  /** For `next`. */
+  /** Resumes a pending `next`. */
   #wake: (() => void) | undefined;
 
   constructor(guard: (wake: () => void) => Guard, open: (wake: () => void) => Watch, onWake?: () => void) {
@@ -79,7 +79,7 @@ class GuardedWatch implements Watch {
     return this.#watch.deliveredRevision;
   }
 
-  /** Nobody cancels a watch that has ended by itself. */
+  /** Releases the guard, because nobody cancels a watch that has ended by itself. */
   get end(): Watch["end"] {
     const { end } = this.#watch;
     if (end !== undefined) this.#guard.release();

@@ -27,7 +27,7 @@ const RELEASE_PARTS_MAX = 4;
 export const RECONNECT: readonly Allowance[] = [{ name: "reconnect", perSecond: 10, burst: 20 }];
 
 /**
- * Returns the allowances that must all have room for the command to be exempt; empty for an ordinary command.
+ * Returns the allowances that must all have capacity for the command to be exempt; empty for an ordinary command.
  *
  * @param queueKey - set if the command enters the queue of a lock or election under this key
  */

@@ -26,7 +26,7 @@ export type { Identity } from "./identity.ts";
 
 /** How a request counts against rate limits. */
 export interface RateOptions {
-  /** Exempts the request while these have room. It is called only for a user that has a limit. */
+  /** Exempts the request while these have capacity. It is called only for a user that has a limit. */
   readonly allowances?: (state: AccessState) => readonly Allowance[];
   /** Delays the request by up to this time instead of rejecting it. */
   readonly delayMsMax?: number;
@@ -34,14 +34,14 @@ export interface RateOptions {
 
 interface Verdict extends Identity {
   readonly refusal: ConcordError | undefined;
-  /** The first access that was refused. */
+  /** The first access that was denied. */
   readonly missing?: Access | undefined;
 }
 
 const NO_USERS: AccessView = new AccessTable();
 const ALLOWED: Verdict = { actor: undefined, user: undefined, refusal: undefined };
 
-/** Every request of every door passes here, with everything it touches. A refusal does not say whether any of it exists. */
+/** Authorizes every request of every API, with everything it accesses. A denial does not reveal what exists. */
 export class Authority {
   readonly credentials: Credentials;
   readonly confirmations: Confirmations;
@@ -53,7 +53,7 @@ export class Authority {
   readonly #uses: TokenUses;
   readonly #mayWaiveCertificates: boolean;
 
-  /** @param mayWaiveCertificates - this member requires client certificates, unless the cluster says otherwise */
+  /** @param mayWaiveCertificates - this member requires client certificates unless a cluster setting waives them */
   constructor(node: NodeApi, mayWaiveCertificates: boolean, audit?: AuditOptions) {
     this.#mayWaiveCertificates = mayWaiveCertificates;
     this.#node = node;
@@ -79,10 +79,11 @@ export class Authority {
   }
 
   /**
-   * Admits a request. What is allowed gets its answer at once, so the requests of a connection keep their order. Before
-   * one is refused, this member catches up with the cluster: a new token or permission works everywhere immediately.
+   * Admits a request. An allowed request returns synchronously, so the requests of a connection keep their order.
+   * Before denying one, this member catches up with the cluster, so a new token or permission works everywhere
+   * immediately.
    *
-   * @throws ConcordError a refusal, `CONCORD_TOO_MANY_REQUESTS`, or `CONCORD_NO_LEADER` if it cannot catch up
+   * @throws ConcordError a denial, `CONCORD_TOO_MANY_REQUESTS`, or `CONCORD_NO_LEADER` if it cannot catch up
    */
   authorize(principal: Principal, accesses: readonly Access[], rate?: RateOptions): Identity | Promise<Identity> {
     const verdict = this.#judge(principal, accesses);
@@ -99,25 +100,25 @@ export class Authority {
     await this.keyRefresh.onUnknownKey(this.credentials.jwtOf(principal, this.access).mayHaveNewKeys ?? []);
   }
 
-  /** Returns whom a request acts as, without deciding whether it is allowed. */
+  /** Returns the identity of a request, without deciding whether it is allowed. */
   identify(principal: Principal, accesses: readonly Access[]): Identity | undefined {
     const state = this.#node.accessState();
     const nowMs = Date.now();
     return state && identityOf(state, this.credentials.actorsOf(principal, state.access, nowMs), accesses, nowMs);
   }
 
-  /** For what `apply` cannot check again, such as membership changes: decides by the cluster's current state. */
+  /** Authorizes against the cluster's current state, for what `apply` cannot recheck, such as membership changes. */
   async authorizeNow(principal: Principal, accesses: readonly Access[], options?: RequestOptions): Promise<void> {
     if (principal.kind === "admin" && principal.token === undefined) return;
     await this.reading(principal, accesses, async () => this.#node.barrier(options));
   }
 
-  /** For a request that was admitted earlier. @throws ConcordError when this member would refuse it now. */
+  /** Rechecks a request that was admitted earlier. @throws ConcordError if this member would deny it now. */
   recheck(principal: Principal, accesses: readonly Access[]): Identity {
     return this.#require(principal, this.#judge(principal, accesses));
   }
 
-  /** For a request that was admitted, and may show more to some. A "no" refuses nothing, so it is not counted or audited. */
+  /** Tests an optional permission of an admitted request. False denies nothing, so it is not counted or audited. */
   may(principal: Principal, access: Access): boolean {
     if (this.mode !== "on") return refusalWithoutUsers(principal, [access]) === undefined;
     return this.#judge(principal, [access]).refusal === undefined;
@@ -127,7 +128,7 @@ export class Authority {
     return this.may(principal, { type: "read", range });
   }
 
-  /** For a request that was admitted to `browse`: the parts of the range that it may read, in order. */
+  /** Returns the readable parts of the range, in order, for a request that was admitted to `browse`. */
   readable(principal: Principal, range: KeyRange): readonly KeyRange[] {
     if (this.mayRead(principal, range)) return [range];
     return this.#judge(principal, []).rights?.within("read", range) ?? [];
@@ -141,7 +142,7 @@ export class Authority {
     return tenants.filter((tenant) => rights !== undefined && rights.within("read", rangeOfTenant(tenant)).length > 0);
   }
 
-  /** A read may bring this member up to date, so its result is handed out by the rights that hold afterwards. */
+  /** Authorizes and runs a read. It may bring this member up to date, so permissions are checked again afterwards. */
   reading<T>(principal: Principal, accesses: readonly Access[], read: () => Eventually<T>): Eventually<T> {
     return after(after(this.authorize(principal, accesses), read), (result) => {
       if (this.mode === "on") this.recheck(principal, accesses);
@@ -149,7 +150,10 @@ export class Authority {
     });
   }
 
-  /** `apply` decides again. If it refuses, this member was behind: it catches up, and refuses too or proposes once more. */
+  /**
+   * Authorizes and proposes a write, which `apply` checks again. A denial there means that this member was behind, so
+   * it catches up and then either denies the write too or proposes it once more.
+   */
   async writing(
     principal: Principal,
     command: Command,
@@ -189,7 +193,7 @@ export class Authority {
     return identity.isCombined === true ? { ...identity, actor: MEMBER } : identity;
   }
 
-  /** Counts a refusal, records it, and throws it. */
+  /** Counts, audits and throws a denial. */
   refuse(principal: Principal, user: Identity["user"], missing: Access | undefined, refusal: ConcordError): never {
     this.observations.counts.denied += 1;
     this.audit.refused(principal, user?.name, missing, refusal);
@@ -197,7 +201,7 @@ export class Authority {
   }
 
   #judge(principal: Principal, accesses: readonly Access[]): Verdict {
-    // Its connection is from a time when a token was enough. With auth off it would have all keys.
+    // The connection dates from when a token was enough. With auth off, it would have access to all keys.
     if (this.#mayWaiveCertificates && principal.kind === "anonymous" && principal.secure && !this.waivesCertificates)
       return {
         ...ALLOWED,

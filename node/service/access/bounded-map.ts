@@ -1,4 +1,4 @@
-/** A map that forgets the entry that was set longest ago, so that strangers cannot make it grow. */
+/** A map that evicts the least recently set entry, so that unauthenticated clients cannot grow it without bound. */
 export class BoundedMap<K, V> extends Map<K, V> {
   readonly #sizeMax: number;
 

@@ -1,6 +1,6 @@
 /**
- * What client certificates count for. These are settings of the cluster and no flags, so that they change together with the
- * mode, and without a restart.
+ * Rules for client certificates. They are cluster settings rather than flags, so that they change together with the
+ * auth mode, and without a restart.
  */
 import type { AuthRequest, CertificateRules } from "../../contract/access.ts";
 import {
@@ -20,7 +20,7 @@ const OPTIONAL_SETTING = "certificatesOptional";
 
 /** @param name - the common name of a client certificate */
 export function userOfCertificate(access: AccessView, name: string): string {
-  // Else deleting a tenant, or one of its users, would widen the rights of a certificate.
+  // Otherwise, deleting a tenant or one of its users would widen the permissions of a certificate.
   if (isTenantsName(access, name)) return name;
   return access.get("user", name)?.name ?? access.get("setting", CERTIFICATE_USER_SETTING)?.value ?? name;
 }
@@ -34,7 +34,7 @@ export function certificateRules(access: AccessView): CertificateRules {
   return { ...(user === undefined ? {} : { user }), optional: areCertificatesOptional(access) };
 }
 
-/** What has to be put for the cluster to be as requested; empty if it is. Existing users and roles stay as they are. */
+/** Returns the objects to put for the requested auth settings, if any. Existing users and roles are left unchanged. */
 export function authObjects(access: AccessView, { mode, certificates }: AuthRequest): AccessObject[] {
   const objects: AccessObject[] = access.mode === mode ? [] : [authSetting(mode)];
   if (certificates === undefined) return objects;
@@ -51,7 +51,7 @@ function setting(name: string, value: string): Setting {
   return { kind: "setting", name, value };
 }
 
-/** What every client may do while auth is off. */
+/** A role with the permissions that every client has while auth is off. */
 function clientRole(name: string): Role {
   return { kind: "role", name, permissions: [{ ...ALL_KEYS, verbs: VERBS }], capabilities: ["compact"] };
 }

@@ -1,4 +1,4 @@
-/** The parts from which doors and commands put changes of users, roles and tokens together. */
+/** Building blocks that the APIs and commands use to change users, roles and tokens. */
 import { randomBytes } from "node:crypto";
 import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
 import {
@@ -33,7 +33,7 @@ export function deleting({ kind, name }: Pick<AccessObject, "kind" | "name">): A
   return { puts: [], deletes: [{ kind, name }] };
 }
 
-/** @throws ConcordError when there is none */
+/** @throws ConcordError if the object does not exist */
 export function existing<K extends keyof typeof NOT_FOUND>(access: AccessView, kind: K, name: string): StoredOf<K> {
   const found = access.get(kind, name);
   if (found === undefined) throw notFound(kind, name);
@@ -71,7 +71,7 @@ export function authSetting(mode: AuthMode): Setting {
   return { kind: "setting", name: AUTH_SETTING, value: mode };
 }
 
-/** Without a password. */
+/** Returns a user without a password. */
 export function newUser(name: string, roles: readonly string[] = []): User {
   return loggedOut({
     kind: "user",
@@ -85,12 +85,12 @@ export function newUser(name: string, roles: readonly string[] = []): User {
   });
 }
 
-/** The same user, without the logins that it has now. */
+/** Returns the user with all current logins invalidated. */
 export function loggedOut(user: User): User {
   return { ...user, loginId: randomBytes(LOGIN_ID_BYTES).toString("base64url") };
 }
 
-/** `text` is for its owner, once; `token` is what the cluster stores. */
+/** `text` is shown once to the owner; `token` is what the cluster stores. */
 export function newToken(
   user: string,
   { roles, description = "", initial = false, expiresMs = 0 }: Partial<Token> = {},
@@ -101,8 +101,8 @@ export function newToken(
 }
 
 /**
- * Adds what follows from a change, whichever door it came through. A new password, and disabling a user, end its logins.
- * A new token clears away the expired ones of its user. Root's first token goes once root has another lasting way in.
+ * Adds the side effects of a change, for every API. Changing a password or disabling a user revokes its logins. A new
+ * token deletes its user's expired ones. Root's initial token is deleted once root has another permanent credential.
  */
 export function withConsequences(access: AccessView, change: AccessChange): AccessChange {
   const obsolete = new Set<string>();

@@ -3,13 +3,15 @@ import type { NodeApi } from "../../runtime/node-api.ts";
 
 const SPACING_MS = 10;
 
-/** Quorum rounds for requests that are about to be refused. Strangers can cause them, so they are shared and spaced. */
+/**
+ * Quorum rounds for requests that are about to be denied. Anyone can trigger them, so they are shared and throttled.
+ */
 export class Confirmations {
   readonly #node: NodeApi;
-  /** A round that has not begun. One that has may not see what was changed just before the request came. */
+  /** The next round. One that has already begun may miss a change made just before the request arrived. */
   #next: Promise<void> | undefined;
   #lastBeganAt = -Infinity;
-  /** The last write that waits, for each token. */
+  /** The last waiting write of each token. */
   readonly #waiting = new Map<string, Promise<void>>();
 
   constructor(node: NodeApi) {

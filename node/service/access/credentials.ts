@@ -15,10 +15,10 @@ const VERIFIED_MAX = 10_000;
 /** Turns what a client presents into an actor, and issues login tokens. */
 export class Credentials {
   readonly #node: NodeApi;
-  /** Saves the hash or the signature check. Whether a token is still valid is looked up for every request. */
+  /** Caches hash and signature checks. Whether a token is still valid is looked up for every request. */
   readonly #verified = new BoundedMap<string, TokenDigest | LoginClaims>(VERIFIED_MAX);
   readonly #issuers = new Issuers();
-  /** Made at the first login: most members never see one. */
+  /** Created at the first login, which most members never see. */
   #signer: LoginSigner | undefined;
   #publishing: Promise<unknown> | undefined;
 
@@ -45,9 +45,9 @@ export class Credentials {
     const known = this.#verified.get(text);
     const proof = known ?? digestOf(text) ?? readLoginToken(text, (signer) => this.#trusts(signer, access));
     if (proof === undefined) return this.jwtOf(principal, access).actors;
-    // A long request outlives its login.
+    // A long-running request may outlive its login.
     const sinceMs = principal.sinceMs ?? nowMs;
-    // Comparing hashes needs no constant time: a part of the hash tells nothing about the secret.
+    // This need not be constant-time: part of the hash reveals nothing about the secret.
     const holds =
       "hash" in proof
         ? access.get("token", proof.id)?.hash === proof.hash
@@ -59,7 +59,7 @@ export class Credentials {
     ];
   }
 
-  /** When requests that are open end with their token, unix ms; 0 = never. */
+  /** Returns when open requests expire with their token, in unix ms; 0 means never. */
   expiryOf(actor: Actor | undefined, principal: Principal, access: AccessView): number {
     if (actor?.kind === "subject") return this.jwtOf(principal, access).expiresMs ?? Date.now();
     return actor?.kind === "token" ? (access.get("token", actor.id)?.expiresMs ?? 0) : 0;
@@ -70,7 +70,9 @@ export class Credentials {
     return this.#issuers.prove(token, access, Date.now(), thumbprint);
   }
 
-  /** Signing in needs no majority. Without one the token is valid at this member only, until a later login publishes the key. */
+  /**
+   * Issues a login token. Without a majority, it is valid only at this member until a later login publishes the key.
+   */
   async issue({ name: user, loginId }: User, options?: RequestOptions): Promise<{ token: string; expiresMs: number }> {
     const signer = (this.#signer ??= new LoginSigner());
     const { publicKey } = signer;

@@ -1,4 +1,4 @@
-/** What a refusal says while auth is on. It names only what the client has sent, never what is stored. */
+/** Error messages for denials while auth is on. They name only what the client sent, never what is stored. */
 import { ConcordError } from "../../contract/errors.ts";
 import type { Access } from "../../machine/access/accesses.ts";
 import type { User } from "../../machine/access/objects.ts";
@@ -7,7 +7,7 @@ import type { Principal } from "../principal.ts";
 
 const KEY_BYTES_SHOWN = 64;
 
-/** The principal proves no user. */
+/** The error for a principal that does not authenticate as any user. */
 export function unproven(principal: Principal, flaw = "The token is unknown, expired or revoked"): ConcordError {
   if (principal.token !== undefined) return new ConcordError("CONCORD_TOKEN_INVALID", flaw);
   if (principal.kind === "anonymous")
@@ -17,7 +17,7 @@ export function unproven(principal: Principal, flaw = "The token is unknown, exp
   return denied(principal.name, "is the name in the client certificate, but no user that is enabled");
 }
 
-/** @param otherUsers - those that a JWT matches besides `user` */
+/** @param otherUsers - the users that a JWT matches besides `user` */
 export function lacking(user: string, access: Access, otherUsers: readonly User[] = []): ConcordError {
   const others = otherUsers.map(({ name }) => JSON.stringify(name)).join(", ");
   return denied(user, missingOf(access) + (others === "" ? "" : `, even together with ${others}`));
@@ -40,7 +40,7 @@ function missingOf(access: Access): string {
   }
 }
 
-/** `details.user` tells the etcd door to send etcd's bare text, by which its clients recognise the error. */
+/** `details.user` tells the etcd API to send etcd's bare text, by which its clients recognise the error. */
 export function denied(user: string, why: string): ConcordError {
   return new ConcordError("CONCORD_PERMISSION_DENIED", `permission denied: "${user}" ${why}`, { details: { user } });
 }

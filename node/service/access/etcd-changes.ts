@@ -1,4 +1,4 @@
-/** Each change of etcd's Auth API as a plan. Where several things are wrong, the error is the one that etcd would give. */
+/** The changes of etcd's Auth API, as plans. If several errors apply, the one that etcd would return wins. */
 import { ConcordError } from "../../contract/errors.ts";
 import { type AuthMode, type Permission, ROOT } from "../../machine/access/objects.ts";
 import { flawOfPermission } from "../../machine/access/shape.ts";
@@ -25,7 +25,7 @@ export function changePassword(name: string, passwordHash: string): Plan {
 
 export function remove(kind: "user" | "role", name: string): Plan {
   return (access) => {
-    // `apply` refuses this too, but the role root need not be stored, and would be reported as missing.
+    // `apply` rejects this too, but the root role need not be stored, and would be reported as missing.
     if (access.mode === "on" && name === ROOT) throw new ConcordError("CONCORD_ROOT_REQUIRED");
     return deleting(existing(access, kind, name));
   };
@@ -55,7 +55,7 @@ export function addRole(name: string): Plan {
   };
 }
 
-/** Replaces what the role had for exactly this range, so it can also take verbs away. */
+/** Replaces the role's permission for exactly this range, so it can also remove verbs. */
 export function grantPermission(name: string, permission: Permission | undefined): Plan {
   return (access) => {
     if (permission === undefined) throw new ConcordError("CONCORD_PERMISSION_NOT_GIVEN");

@@ -1,6 +1,6 @@
-/** Runs a few jobs at a time. Lanes take turns, so a long one delays each of the others by one job only. */
+/** Runs a few jobs at a time. Lanes are served round-robin, so a long one delays each other lane by only one job. */
 export class FairQueue {
-  /** In the order of their turns. None is empty. */
+  /** In round-robin order. No lane is empty. */
   readonly #lanes = new Map<string, (() => void)[]>();
   #free: number;
   #waiting = 0;

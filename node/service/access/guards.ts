@@ -4,18 +4,18 @@ import type { Principal } from "../principal.ts";
 import type { Authority } from "./authority.ts";
 import { isAuthRefusal } from "./denials.ts";
 
-/** An idle request ends at most this long after it lost its right. */
+/** An idle request ends at most this long after it loses its permission. */
 const PATROL_MS = 500;
 
-/** Keeps the right of one long-running request under review. */
+/** Keeps checking the permissions of one long-running request. */
 export interface Guard {
-  /** Cheap while nothing has changed; to be called before anything is handed out. @throws ConcordError the refusal */
+  /** Must be called before any data is sent. It is cheap while nothing has changed. @throws ConcordError the denial */
   check(): void;
-  /** The request is over. */
+  /** Must be called when the request ends. */
   release(): void;
 }
 
-/** Ends watches, sessions and other long-running requests whose right, user or credential is gone. */
+/** Ends watches, sessions and other long-running requests whose permission, user or credential is gone. */
 export class Guards {
   readonly #authority: Authority;
   readonly #guards = new Map<Guard, (refusal: Error) => void>();
@@ -59,7 +59,7 @@ export class Guards {
   }
 }
 
-/** A decision holds until the table changes or the token expires. A refusal holds for ever. */
+/** A grant is cached until the access table changes or the token expires. A denial is permanent. */
 function checker(authority: Authority, principal: Principal, accesses: readonly Access[]): () => void {
   let seen: AccessView | undefined;
   let writes = 0;

@@ -3,7 +3,7 @@ import type { Actor, StoredOf } from "../../machine/access/objects.ts";
 import type { Rights } from "../../machine/access/rights.ts";
 import type { AccessState } from "../../runtime/node-api.ts";
 
-/** Whom a request is authenticated as. Administrators' certificates have an actor and no user. */
+/** The authenticated identity of a request. An administrator's certificate has an actor but no user. */
 export interface Identity {
   readonly actor: Actor | undefined;
   readonly user: StoredOf<"user"> | undefined;

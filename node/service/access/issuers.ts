@@ -21,7 +21,7 @@ export interface JwtProof extends Partial<JwtFlaw> {
   readonly mayHaveNewKeys?: readonly string[];
 }
 
-/** What one issuer says about a token that it has signed. */
+/** The result of one issuer's check of a token that it signed. */
 interface Verified {
   readonly issuer: StoredOf<"issuer">;
   readonly claims: JwtClaims | JwtFlaw;
@@ -43,14 +43,16 @@ export function definitionOf({ definition }: Issuer): IssuerRequest {
 
 /** Finds the users of a JWT. */
 export class Issuers {
-  /** Saves the signature check until an issuer changes. Times and users are looked up for every request. */
+  /** Caches signature checks until an issuer changes. Times and users are looked up for every request. */
   readonly #verified = new BoundedMap<string, readonly Verified[]>(VERIFIED_MAX);
-  /** A request is checked several times before it is rejected. This map is separate so that it evicts no valid token. */
+  /**
+   * A request is checked several times before it is rejected. This map is separate so that it evicts no valid token.
+   */
   readonly #unverified = new BoundedMap<string, JwtProof>(UNVERIFIED_MAX);
   #verifiers = new Map<StoredOf<"issuer">, JwtVerifier>();
   #seen: { readonly access: AccessView; readonly epoch: number } | undefined;
 
-  /** @param thumbprint - of the connection's client certificate */
+  /** @param thumbprint - thumbprint of the connection's client certificate */
   prove(text: string, access: AccessView, nowMs: number, thumbprint?: string): JwtProof {
     this.#follow(access);
     const found = this.#verified.get(text) ?? this.#unverified.get(text) ?? this.#verify(text);

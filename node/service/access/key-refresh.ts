@@ -22,7 +22,7 @@ export const KEY_REFRESH_LIMITS = {
   retryMs: 30_000,
 } as const;
 const TICK_MS = 1_000;
-/** Each failed attempt to store the keys was overtaken by another change of users, roles or issuers. */
+/** An attempt to store the keys fails if another change of users, roles or issuers comes first. */
 const STORE_ATTEMPTS_MAX = 10;
 const AUDITED_AS: Principal = { kind: "admin", name: "key refresh" };
 
@@ -48,7 +48,8 @@ interface Running {
 
 /**
  * Downloads the keys of issuers that have `refreshSeconds`, and stores them through the log if they have changed. Every
- * member does this, so it works whichever member leads or can reach the provider. A failure leaves the keys as they are.
+ * member does this, so it works whichever member leads or can reach the provider. A failure leaves the keys as they
+ * are.
  */
 export class KeyRefresh {
   readonly #node: NodeApi;
@@ -159,7 +160,7 @@ export class KeyRefresh {
     }
   }
 
-  /** @returns false if the issuer has changed since the download began, in which case these keys may be the older ones */
+  /** @returns false if the issuer has changed since the download began, so these keys may be stale */
   async #store({ name, epoch }: StoredOf<"issuer">, definition: IssuerRequest): Promise<boolean> {
     const change = putting(newIssuer(name, definition));
     const flaw = flawOf(change);

@@ -24,10 +24,12 @@ export class LoginService {
   }
 
   /**
-   * An API token or a JWT is accepted as the password of its user, and comes back as it is, so its roles and expiry still apply.
+   * An API token or a JWT is accepted as its user's password and returned unchanged, so its roles and expiry still
+   * apply.
    *
-   * @throws ConcordError `CONCORD_LOGIN_FAILED`, the same for a wrong name and a wrong password; `CONCORD_TOO_MANY_LOGINS`;
-   *   `CONCORD_AUTH_NOT_ENABLED` while auth is off, and in place of both while it is observed: clients then go on without a token.
+   * @throws ConcordError `CONCORD_LOGIN_FAILED`, for a wrong name or password alike; `CONCORD_TOO_MANY_LOGINS`;
+   * `CONCORD_AUTH_NOT_ENABLED` while auth is off, and instead of the other two in observe mode, so that clients
+   * continue without a token.
    */
   login(principal: Principal, name: string, password: string, options?: RequestOptions): Promise<Login> {
     return this.#authority.audit.login(principal, "login", name, () => this.#login(principal, name, password, options));
@@ -50,7 +52,7 @@ export class LoginService {
     } catch (error) {
       if (mode === "on" || !ConcordError.is(error)) throw error;
     }
-    // A name that is no user's may be a password that was typed into the wrong field.
+    // An unknown name may be a password that was typed into the wrong field.
     const user = authority.access.get("user", name);
     if (mode === "observe") {
       observations.wouldDeny(user?.name ?? "", principal, "login");
@@ -97,7 +99,7 @@ export class LoginService {
       address: principal.address ?? "",
       isSignedIn,
     });
-    // The user as it was before the check: if its password has changed since, the token is void from the start.
+    // Use the user from before the check: if the password has changed since, the token is invalid from the start.
     return isRight && user !== undefined ? this.#authority.credentials.issue(user, options) : undefined;
   }
 }

@@ -9,7 +9,7 @@ export const LOGIN_LIMITS = {
   running: 2,
   waiting: 1_000,
   waitingOfAddress: 100,
-  /** Wrong passwords for one user from one address before the pauses begin. */
+  /** Wrong passwords for one user from one address before backoff begins. */
   freeGuesses: 5,
   firstPauseMs: 1_000,
   longestPauseMs: 60_000,
@@ -35,11 +35,11 @@ interface Guesses {
   readonly lastAt: number;
 }
 
-/** Checks passwords at a pace that neither stalls the member nor lets anybody guess them. */
+/** Rate-limits password checks, so that they neither stall the member nor allow brute-force guessing. */
 export class PasswordChecks {
   readonly #now: () => number;
   readonly #key = randomBytes(32);
-  /** HMACs of passwords that were right: clientv3 logs in again for every stream that it opens. */
+  /** HMACs of correct passwords, cached because clientv3 logs in again for every stream that it opens. */
   readonly #right = new BoundedMap<string, true>(REMEMBERED_MAX);
   readonly #underWay = new Map<string, Promise<boolean>>();
   /** By origin, which is a user and an address. */
@@ -65,11 +65,11 @@ export class PasswordChecks {
   }
 
   /**
-   * During a pause, only an origin that has signed in before is heard: behind an Ingress, strangers share its address and
-   * must not lock it out. It gets the slow check then. The remembered password would let them guess at full speed.
+   * During backoff, only an origin that has signed in before may try: behind an Ingress, other clients share its
+   * address and must not lock it out. It then gets the slow check, since the cache would let them guess at full speed.
    *
    * etcd's Go client logs in again before it reopens the stream that renews its leases. So clients that are signed in
-   * have their own pauses and their own lane, which nobody else at their address can use up.
+   * have their own backoff and their own lane, which nobody else at their address can use up.
    *
    * @throws ConcordError `CONCORD_TOO_MANY_LOGINS`
    */
@@ -82,7 +82,7 @@ export class PasswordChecks {
     const pauseMs = this.#pauseOf(origin);
     if (!this.#provenOrigins.has(origin)) {
       if (pauseMs > 0) throw paused(pauseMs);
-      // Before the remembered passwords: whatever is compared with them must count as a guess.
+      // Check this before the cache, because every comparison with it must count as a guess.
       this.#requireRoom(address);
     }
     const isRight =
@@ -92,7 +92,7 @@ export class PasswordChecks {
     return isRight;
   }
 
-  /** A guess counts as wrong until it is known to be right, or a thousand could be sent at once. Equal ones count once. */
+  /** A guess counts as wrong until verified, or a thousand could be sent at once. Identical guesses count once. */
   async #check(origin: string, secret: string, { password, hash, address }: Attempt): Promise<boolean> {
     const known = this.#underWay.get(secret);
     if (known !== undefined) return known;
@@ -114,7 +114,7 @@ export class PasswordChecks {
     return isRecent ? known : { count: 0, lastAt: 0 };
   }
 
-  /** What is left of it. */
+  /** Returns the remaining backoff in ms. */
   #pauseOf(origin: string): number {
     const { freeGuesses, firstPauseMs, longestPauseMs } = LOGIN_LIMITS;
     const { count, lastAt } = this.#guessesOf(origin);

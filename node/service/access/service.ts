@@ -30,10 +30,10 @@ import { tenantView } from "./tenant-view.ts";
 const MANAGE: readonly Access[] = [{ type: "access" }];
 const ANY_USER: readonly Access[] = [{ type: "status" }];
 const QUEUED_MAX = 1_000;
-/** Each try that fails was overtaken by a change at another member. */
+/** An attempt fails if a change at another member comes first. */
 const TRIES_MAX = 100;
 
-/** Computes a change from the current state, and again if another one came first. Undefined: nothing is to be changed. */
+/** Computes a change from the current state, or undefined for none. It runs again if another change comes first. */
 export type Plan = (access: AccessView, self: StoredOf<"user"> | undefined) => AccessChange | undefined;
 
 export interface AccessOptions extends RequestOptions {
@@ -44,12 +44,12 @@ export interface AccessOptions extends RequestOptions {
   readonly isOwn?: (self: StoredOf<"user"> | undefined, access: AccessView) => boolean;
 }
 
-/** Users, roles, tokens, and whether auth is on. */
+/** Manages users, roles, tokens and the auth mode. */
 export class AccessService {
   readonly #node: NodeApi;
   readonly #authority: Authority;
   readonly #passwords: PasswordChecks;
-  /** Of changes that are proposed together all but one would be refused, so this member makes one at a time. */
+  /** Serializes this member's changes, because all but one of several concurrent changes would be rejected. */
   #previous: Promise<unknown> = Promise.resolve();
   #queued = 0;
 
@@ -59,16 +59,16 @@ export class AccessService {
     this.#passwords = passwords;
   }
 
-  /** Needs no credentials: a client asks it to learn whether it needs any. */
+  /** Requires no credentials, since clients call it to learn whether they need any. */
   async status(): Promise<Pick<AccessView, "mode" | "authRevision">> {
     if (!this.#node.header().isCutOff) await this.#authority.confirmations.confirm();
     const { mode, authRevision } = this.#authority.access;
     return { mode, authRevision };
   }
 
-  /** Whom the principal proves, and the rights that this gives while auth is on. */
+  /** Returns the principal's identity, and the permissions that it has while auth is on. */
   async self(principal: Principal): Promise<Identity & { readonly rights: Rights | undefined }> {
-    // The console asks this first. Without a leader its sign-in must not wait for a quorum round that cannot succeed.
+    // The console calls this first. Without a leader, its sign-in must not wait for a quorum round that will fail.
     const isStranger = principal.token === undefined && this.#node.header().isCutOff;
     if (isStranger) this.#authority.recheck(principal, ANY_USER);
     const { actor, user, rights } = await this.#authority.authorize(principal, ANY_USER);
@@ -90,9 +90,10 @@ export class AccessService {
   }
 
   /**
-   * The first change raises the machine version. A change that was made is in force at this member when this resolves.
+   * Applies a change, which is in effect at this member when this resolves. The first change raises the machine
+   * version.
    *
-   * @throws ConcordError what `plan` throws, what `apply` refuses, `CONCORD_MEMBERS_TOO_OLD`
+   * @throws ConcordError errors from `plan`, rejections from `apply`, `CONCORD_MEMBERS_TOO_OLD`
    */
   async change(principal: Principal, plan: Plan, options: AccessOptions = {}): Promise<void> {
     await this.#authority.authorize(principal, options.isOwn === undefined ? MANAGE : ANY_USER);
@@ -104,7 +105,7 @@ export class AccessService {
   async #inTurn(attempt: () => Promise<boolean>, options: RequestOptions): Promise<void> {
     if (this.#queued >= QUEUED_MAX) throw new ConcordError("CONCORD_TOO_MANY_REQUESTS");
     this.#queued += 1;
-    // Without a majority it fails here, and does not wait behind others to be made long after its client gave up.
+    // Without a majority the change fails here, instead of queueing and being made long after its client gave up.
     const changed = Promise.all([this.#node.barrier(options), this.#previous]).then(async () => {
       for (let tries = 0; tries < TRIES_MAX; tries += 1) if (await attempt()) return;
       throw new ConcordError("CONCORD_ACCESS_CHANGED");
@@ -113,13 +114,13 @@ export class AccessService {
     await changed;
   }
 
-  /** For a user that a change will put. Passwords are hashed before they are proposed, so the log never has one. */
+  /** Hashes a password for a later change, so that the log never contains it in plain text. */
   async hashPassword(principal: Principal, password: string): Promise<string> {
     await this.#authority.authorize(principal, MANAGE);
     return this.#passwords.hash(password);
   }
 
-  /** The current password is asked for, so that a stolen login cannot lock its user out. */
+  /** Requires the current password, so that a stolen login cannot lock its user out. */
   async changeOwnPassword(
     principal: Principal,
     current: string,
@@ -140,7 +141,7 @@ export class AccessService {
     await this.change(principal, plan, { ...options, isOwn: () => true });
   }
 
-  /** What this member would have refused while auth was observed. */
+  /** Returns the requests that this member would have denied, as recorded in observe mode. */
   async observations(principal: Principal): Promise<readonly Observation[]> {
     await this.#authority.authorize(principal, MANAGE);
     const identity = this.#authority.recheck(principal, MANAGE);
@@ -173,7 +174,7 @@ export class AccessService {
     return isOwn(identity.user, authority.access) ? identity : authority.recheck(principal, MANAGE);
   }
 
-  /** @returns false if the state has moved on, and the change has to be planned again. */
+  /** @returns false if the state has changed and the change must be planned again. */
   async #attempt(
     principal: Principal,
     plan: Plan,
@@ -192,7 +193,7 @@ export class AccessService {
     onPlanned(command);
     const actor = actorOfChange(access, identity, command);
     if ((this.#node.accessState()?.version ?? 0) < ACCESS_VERSION) {
-      // Raising the version cannot be undone, so a change that would be refused must not do it.
+      // Raising the version cannot be undone, so a change that would be rejected must not trigger it.
       const reason = applyChange(new AccessTable(), command);
       if (reason !== undefined) throw rejectionOf(access, reason, command);
       await this.#node.raiseVersion(options);
@@ -202,7 +203,7 @@ export class AccessService {
     if (reason === "accessChanged" || reason === "unauthenticated") return false;
     if (reason === "beyondOwnRights") throw beyondOwnRights(access, identity, command);
     if (reason !== undefined) throw rejectionOf(access, reason, command);
-    // The change is made, whether or not this member hears of it in time.
+    // The change is committed, whether or not this member applies it in time.
     await Promise.allSettled([this.#node.barrier(options)]);
     return true;
   }
@@ -210,8 +211,8 @@ export class AccessService {
 
 /**
  * An entry names one user, so the change of a JWT with several users is checked here and proposed in the member's name.
- * So is that of a history limit, which `apply` takes for a setting that only root may change. That is exact: the change
- * is applied only to the epoch for which it was checked.
+ * So is a change of a history limit, which `apply` treats as a root-only setting. This is safe because the change is
+ * applied only at the epoch for which it was checked.
  */
 function actorOfChange(access: AccessView, identity: Identity, change: AccessChange): Actor | undefined {
   const { actor, rights, otherUsers } = identity;

@@ -6,8 +6,8 @@ import { tenantOfName } from "../../machine/access/tenants.ts";
 const KINDS_OF_TENANTS: readonly Kind[] = ["tenant", "user", "role", "token"];
 
 /**
- * The state as the administrator of some tenants sees it: what belongs to them, and what every user sees of itself. Asking
- * for another name is refused whether or not it is in use. The id of a token says nothing, so those of others are missing.
+ * Restricts the state to what a tenant administrator may see: those tenants' objects, and its own user. A lookup of any
+ * other name is denied whether or not it exists. Token IDs reveal nothing, so other tokens are reported as missing.
  */
 export function tenantView(access: AccessView, self: User, rights: Rights, refuse: () => never): AccessView {
   const manages = (tenant: string | undefined): boolean => tenant !== undefined && rights.manages(tenant);

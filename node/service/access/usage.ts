@@ -41,7 +41,7 @@ export class RequestRates {
     return delayMs;
   }
 
-  /** Takes one request from each of a user's allowances, if there are any and all have room. */
+  /** Takes one request from each of a user's allowances, if there are any and all have capacity. */
   exempts(user: User, allowances: readonly Allowance[], nowMs: number): boolean {
     const buckets = allowances.map(({ name, perSecond, burst }) => {
       const key = `${name} ${user.name}`;
@@ -73,10 +73,10 @@ function overLimit(owner: User | Tenant): ConcordError {
   return new ConcordError("CONCORD_TOO_MANY_REQUESTS", `${limit}. Retry later, or raise the limit`);
 }
 
-/** Records the day on which an API token was last used, so that people dare to revoke it. No request waits for that. */
+/** Records the day on which an API token was last used, to show which are safe to revoke. No request waits for it. */
 export class TokenUses {
   readonly #node: NodeApi;
-  /** Of `#day`. Without it, a member whose clock is ahead of the leader's would report a token with every request. */
+  /** Tokens reported on `#day`. Otherwise a member whose clock is ahead of the leader's would report every request. */
   readonly #reported = new Set<string>();
   readonly #waiting: string[] = [];
   #day = 0;
@@ -101,7 +101,7 @@ export class TokenUses {
     this.#isSending = true;
     while (this.#waiting.length > 0) {
       const ids = this.#waiting.splice(0, ACCESS_LIMITS.objectsOfChange);
-      // What fails is reported again at its next use.
+      // After a failure, each token is reported again at its next use.
       await this.#node.propose({ type: "tokensUsed", ids }, { actor: MEMBER }).catch(() => {
         for (const id of ids) this.#reported.delete(id);
       });

@@ -78,7 +78,7 @@ describe("who may do what", () => {
     backup: withRole("backup", "uid"),
     monitor: withRole("monitor", "uid"),
     "another's backup": withRole("backup", "other"),
-    // Of a cluster that etcd's flags started.
+    // These belong to a cluster that was started with etcd's flags, and so has no uid.
     "open client": { ...client, clusterUid: "" },
     "open monitor": { ...withRole("monitor", "uid"), clusterUid: "" },
     "open remote": { ...nobody, clusterUid: "" },

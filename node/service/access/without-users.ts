@@ -1,10 +1,12 @@
-/** The rights that need no stored user: everybody's while auth is not on, and always those of the three role certificates. */
+/**
+ * Permissions that need no stored user: everyone's unless auth is on, and always those of the three role certificates.
+ */
 import { ConcordError } from "../../contract/errors.ts";
 import type { Access } from "../../machine/access/accesses.ts";
 import { roleUri, identityUri } from "../../security/identity.ts";
 import type { Principal } from "../principal.ts";
 
-/** Undefined if all accesses are allowed; else the error says what is missing. */
+/** Returns an error naming the missing permission, or undefined if all accesses are allowed. */
 export function refusalWithoutUsers(principal: Principal, accesses: readonly Access[]): ConcordError | undefined {
   const missing = accesses.find((access) => !allows(principal, access));
   if (missing === undefined) return undefined;
@@ -34,16 +36,16 @@ function allows(principal: Principal, { type }: Access): boolean {
   }
 }
 
-/** What certificates are for that are not for keys. */
+/** Permissions of the certificate roles that have no access to keys. */
 const ROLES: Readonly<Record<"backup" | "monitor", readonly Access["type"][]>> = {
   backup: ["backup", "monitor"],
   monitor: ["monitor"],
 };
 
-/** The one that may do least comes first. */
+/** Least privileged first. */
 const LIMITED = ["monitor", "backup"] as const;
 
-/** The role of a certificate for backups or monitoring, whose owner may do nothing else, in other clusters neither. */
+/** Returns the role of a backup or monitoring certificate, whose owner may do nothing else, even in other clusters. */
 export function limitedRoleOf(principal: Principal): keyof typeof ROLES | undefined {
   const identity = principal.kind === "client" ? principal.identity : undefined;
   return identity?.type === "role" && identity.role !== "admin" ? identity.role : undefined;
@@ -55,8 +57,8 @@ export const isOfCluster = (principal: Principal): boolean =>
   (principal.clusterUid === "" || principal.identity?.clusterUid === principal.clusterUid);
 
 /**
- * A cluster with a uid, as the operator gives one, has administrators' certificates. Any other is administered as etcd
- * without auth is: by everybody whom a listener with TLS lets in.
+ * A cluster with a uid, which the operator assigns, has administrator certificates. Any other is administered like etcd
+ * without auth: by every client that a TLS listener accepts.
  */
 function mayAdminister(principal: Principal): boolean {
   if (principal.kind === "admin") return true;

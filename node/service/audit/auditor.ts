@@ -43,10 +43,10 @@ export class Auditor {
   readonly #log: AuditLog | undefined;
   readonly #level: Settings["audit"];
   readonly #form: KeyForm;
-  /** Refusals that have their line, and need no second one as the outcome of their request. */
+  /** Denials that are already logged and need no second line as the outcome of their request. */
   readonly #recorded = new WeakSet<Error>();
 
-  /** @param options - none for an embedded member, whose program is its only user */
+  /** @param options - undefined for an embedded member, whose program is its only user */
   constructor(authority: Authority, node: NodeApi, options: AuditOptions | undefined) {
     this.#node = node;
     this.#authority = authority;
@@ -55,12 +55,12 @@ export class Auditor {
     this.#form = options?.settings.auditKeys ?? "hashed";
   }
 
-  /** Whether lines are written, and `page` can give them back. */
+  /** Whether lines are written and `page` can read them. */
   get isReadable(): boolean {
     return this.#log?.isReadable === true && this.#wants(LEVELS.access);
   }
 
-  /** Reading the log leaves a line too. */
+  /** Reading the audit log is itself audited. */
   async page(principal: Principal, query: AuditQuery, remote?: RemoteLog): Promise<AuditPage> {
     await this.#authority.authorize(principal, [{ type: "audit" }]);
     const log = remote ?? this.#log;
@@ -83,7 +83,7 @@ export class Auditor {
       event: "refusal",
       operation: missing?.type ?? "status",
       user,
-      // Also of a token that is revoked: somebody still has it.
+      // Record the ID of a revoked token too, since somebody still holds it.
       token: digestOf(principal.token ?? "")?.id,
       ...connectionOf(principal),
       ...(missing && keysOf([missing], this.#form)),
@@ -95,19 +95,19 @@ export class Auditor {
   login<T>(principal: Principal, operation: string, name: string, check: () => Promise<T>): Promise<T> {
     return this.#settle(check(), (result) => {
       if (!this.#wants(LEVELS.access)) return;
-      // A name that is no user's may be a password that was typed into the wrong field.
+      // An unknown name may be a password that was typed into the wrong field.
       const user = this.#authority.access.get("user", name)?.name;
       this.#log?.recordFolded({ event: "login", operation, user, ...connectionOf(principal), ...result });
     });
   }
 
-  /** Records administration that was admitted. */
+  /** Records an admitted administrative request. */
   admin<T>(principal: Principal, operation: string, target: object | undefined, run: () => Promise<T>): Promise<T> {
     const record = this.#beginAdmin(principal, operation);
     return this.#settle(run(), (result) => record({ target, ...result }));
   }
 
-  /** The same for users, roles and tokens. `run` tells each change that it plans; the last one counts. */
+  /** Like `admin`, for users, roles and tokens. `run` reports each change that it plans; the last one is recorded. */
   change(principal: Principal, run: (onPlanned: (change: AccessChange) => void) => Promise<void>): Promise<void> {
     const record = this.#beginAdmin(principal, "changeAccess");
     let target: object | undefined;
@@ -116,7 +116,7 @@ export class Auditor {
   }
 
   /**
-   * Records a command that was admitted just now. Where the level does not ask for that, `proposed` itself comes back.
+   * Records a command that was just admitted, if the audit level requires it. Returns `proposed` itself.
    *
    * @param stepOf - the conditional write for which this member made the command
    */
@@ -128,7 +128,7 @@ export class Auditor {
     const operation = stepOf ?? (command.type === "publish" ? "updateMember" : command.type);
     const line = { event, operation, ...this.#who(principal, accesses), ...keys, target: targetOf(command) };
     const record = (result: Result, outcome?: Outcome): void => {
-      // That is how a conditional write learns that it must read the row again. Its client never sees it.
+      // This only tells a conditional write to read the row again. Its client never sees it.
       if (stepOf !== undefined && result.code === "CONCORD_FUTURE_REVISION") return;
       const { hasUnnamedKeys, ...effect } = effectOf(command, outcome?.ok ? outcome.reply : undefined, this.#form);
       Object.assign(line, result, effect);
@@ -138,7 +138,7 @@ export class Auditor {
     return this.#settle(proposed, record, resultOf);
   }
 
-  /** The same for a read of keys. `authorized` includes its admission, so the user is looked up afterwards. */
+  /** Records a read of keys. `authorized` includes its admission, so the user is looked up afterwards. */
   read<T extends ReadAnswer | { readonly revision: number }>(
     principal: Principal,
     operation: string,
@@ -150,7 +150,7 @@ export class Auditor {
     return this.#settle(read, (result) => this.looked(principal, operation, accesses, result), resultOf);
   }
 
-  /** Records a read that is over, or a watch that has begun. */
+  /** Records a completed read or the start of a watch. */
   looked(principal: Principal, operation: string, accesses: readonly Access[], result = OK): void {
     if (!this.#wants(LEVELS.all)) return;
     this.#log?.record({
@@ -176,7 +176,7 @@ export class Auditor {
     return level === LEVELS.access && this.#authority.mode !== "off";
   }
 
-  /** A change may end the credential that made it, and may switch auth, and with it the default level, either way. */
+  /** Captures the caller first: a change may revoke its credential, or switch auth and thus the default level. */
   #beginAdmin(principal: Principal, operation: string): (result: Result) => void {
     const wasWanted = this.#wants(LEVELS.access);
     const who = this.#who(principal);
@@ -205,7 +205,7 @@ export class Auditor {
     };
   }
 
-  /** Listens beside the caller, who gets the same promise: answers keep their order whether or not they are recorded. */
+  /** Observes `work` and returns the same promise, so responses keep their order whether or not they are recorded. */
   #settle<T>(work: Promise<T>, record: (result: Result, value?: T) => void, judge?: (value: T) => Result): Promise<T> {
     work.then(
       (value) => record(judge?.(value) ?? OK, value),
@@ -217,7 +217,7 @@ export class Auditor {
   }
 }
 
-/** Renewals change no key, and would drown everything else. */
+/** Renewals are not audited: they change no key, and would drown out everything else. */
 function eventOf({ type }: Command): keyof typeof LEVEL_OF_EVENT | undefined {
   if (type === "leaseKeepAlive") return undefined;
   if (type === "compact" || type === "alarm" || type === "publish") return "admin";
@@ -243,7 +243,7 @@ function resultOf(answer: Outcome | ReadAnswer | { readonly revision: number }):
   return reply.type === "leaseGrant" ? { ...result, target: leaseTarget(reply.id) } : result;
 }
 
-/** The code alone: a message may repeat what the client sent. */
+/** Records only the code, because a message may repeat what the client sent. */
 function failureOf(error: unknown): Result {
   if (!ConcordError.is(error)) return { outcome: "unknown", code: "CONCORD_INTERNAL" };
   const { code, outcome } = error;

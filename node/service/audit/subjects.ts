@@ -1,4 +1,4 @@
-/** What the audit log says that a request concerned. Fields are picked one by one, so no value or hash gets in. */
+/** Describes the targets of a request for the audit log. Fields are picked explicitly, so no value or hash leaks. */
 import { type AuditEvent, type KeyForm, shownKey, type ShownRange } from "../../audit/line.ts";
 import { leaseText } from "../../contract/text.ts";
 import type { Access } from "../../machine/access/accesses.ts";
@@ -8,7 +8,7 @@ import type { Command, KeyRange } from "../../machine/commands.ts";
 import { isSingleKey } from "../../machine/key-range.ts";
 import { definitionOf } from "../access/issuers.ts";
 
-/** In each list of a line. The largest bulk request fits. */
+/** Limit on each key list in a line. The largest bulk request fits. */
 export const KEYS_MAX = 1_000;
 
 export function keysOf(

@@ -2,7 +2,7 @@ import { COUNTERS_VERSION } from "../../machine/command-kind.ts";
 import type { DeleteOperation, Operation, PutOperation, TxnOperation } from "../../machine/commands.ts";
 import { EMPTY } from "../../machine/key-range.ts";
 
-/** What the member that proposes a write accepts now. */
+/** Current write limits of the proposing member. */
 export interface WriteLimits {
   readonly machineVersion: number;
   readonly valueBytesMax: number;

@@ -1,4 +1,6 @@
-/** What a delete with `where` and a revert decide. Nothing here waits, so the simulator runs the same code. */
+/**
+ * Decision logic for a delete with `where` and for a revert. It is synchronous, so the simulator runs the same code.
+ */
 import { WATCH_POSITION_PREFIX } from "../../contract/reserved-keys.ts";
 import { requestTooLarge } from "../../contract/rest-limits.ts";
 import type { RowDifference } from "../../contract/wire/query-types.ts";
@@ -10,11 +12,11 @@ import { canKeepTtl, ifUnchanged, type WriteLimits } from "./guard.ts";
 
 /** Every member accepts 500 operations, whatever `--max-txn-ops` allows etcd's clients. */
 const TXN_ROWS_MAX = 400;
-/** Of keys and values. A larger row has a txn of its own. */
+/** Limit on the keys and values of one txn. A larger row gets a txn of its own. */
 const TXN_BYTES_MAX = 1024 * 1024;
 
 export interface RowChange {
-  /** Of the version that was tested; 0 for a missing row. */
+  /** Mod revision of the version that was tested; 0 for a missing row. */
   readonly modRevision: number;
   readonly operation: PutOperation | DeleteOperation;
 }
@@ -23,14 +25,14 @@ export function deletionOf({ key, modRevision }: KeyValue): RowChange {
   return { modRevision, operation: { type: "delete", key, rangeEnd: EMPTY, previous: false } };
 }
 
-/** Such a row stands for something that runs, such as the holder of a lock, and a revert cannot bring that back. */
+/** Whether the row represents a running process, such as a lock holder, which a revert cannot bring back. */
 export function isAlive({ before, after }: RowDifference): boolean {
   return [before, after].some(
     (row) => row !== undefined && (row.lease !== 0n || row.ttlMs !== undefined || isWatchPosition(row)),
   );
 }
 
-/** It had a time to live, which the history does not show. Without one it would keep compaction waiting. */
+/** A watch position has a TTL that the history does not show. Restored without one, it would block compaction. */
 function isWatchPosition({ key }: KeyValue): boolean {
   return Buffer.from(key.buffer, key.byteOffset, key.length).includes(WATCH_POSITION_PREFIX);
 }
@@ -46,7 +48,7 @@ export function reversalOf({ before, after }: RowDifference, limits: WriteLimits
   return { modRevision: after.modRevision, operation: canKeepTtl(limits) ? { ...put, keepTtl: true } : put };
 }
 
-/** Each batch is for one txn. */
+/** Splits changes into batches of one txn each. */
 export function batchesOf(changes: readonly RowChange[]): RowChange[][] {
   const batches: RowChange[][] = [];
   let bytes = 0;
@@ -71,9 +73,9 @@ export function txnOf(batch: readonly RowChange[]): TxnOperation {
 }
 
 /**
- * The changes that were not made, because another writer was faster.
+ * Returns the changes that lost to a concurrent write.
  *
- * @throws ConcordError if the txn was refused.
+ * @throws ConcordError if the txn was rejected.
  */
 export function missedOf(batch: readonly RowChange[], outcome: Outcome): RowChange[] {
   const succeeded = answerOf(outcome, "txn").reply.replies.map((reply) => reply.type === "txn" && reply.succeeded);

@@ -1,9 +1,9 @@
 /**
- * What a put with `where` and a merge decide: read the row linearizably, `attemptOn` it, propose the txn, and ask
- * `resultOf` the outcome whether to begin again. Nothing here waits, so the simulator runs the same code.
+ * Decision logic for a put with `where` and for a merge: read the row linearizably, call `attemptOn`, propose the txn,
+ * and let `resultOf` decide whether to retry. It is synchronous, so the simulator runs the same code.
  *
- * All txns of a request carry its idempotency key or session number, and a member reads a recorded outcome by the shape
- * of the txn that meets it. So they all have one shape: a single put in `success`, and at most a read in `failure`.
+ * All txns of a request carry its idempotency key or session number, and a member interprets a recorded outcome by the
+ * shape of the retried txn. So they all have one shape: a single put in `success`, and at most a read in `failure`.
  */
 import { ConcordError } from "../../contract/errors.ts";
 import { requestTooLarge } from "../../contract/rest-limits.ts";
@@ -31,8 +31,8 @@ export interface RowWrite {
 export interface Attempt {
   readonly txn: TxnOperation;
   /**
-   * Why the row is not written. A request without an idempotency key or session number ends with it. Any other still
-   * proposes `txn`, which changes no row, because the reason may be its own earlier attempt.
+   * Why the row is not written. A request without an idempotency key or session number fails with this error. Any other
+   * still proposes `txn`, which changes no row, because the cause may be its own earlier attempt.
    */
   readonly refusal: ConcordError | undefined;
 }
@@ -44,7 +44,7 @@ export function askedPut(request: RowRequest): PutOperation {
   return putOf({ key, value: patch, lease: 0n, ...(ttlMs === 0 ? {} : { ttlMs }) });
 }
 
-/** @throws ConcordError for a request that is wrong whatever the row is. */
+/** @throws ConcordError for a request that is invalid regardless of the row. */
 export function parseRowWrite(request: RowRequest, { valueBytesMax }: WriteLimits): RowWrite {
   const put = askedPut(request);
   if (put.value.length > valueBytesMax) throw requestTooLarge("A value", valueBytesMax);
@@ -55,10 +55,10 @@ export function parseRowWrite(request: RowRequest, { valueBytesMax }: WriteLimit
   return { put, where: parseWhere(request.where), patch: request.type === "merge" ? parsePatch(put.value) : undefined };
 }
 
-/** @param row - with a plain value; undefined if the key has none */
+/** @param row - the decompressed row, or undefined if the key does not exist */
 export function attemptOn({ put, where, patch }: RowWrite, row: KeyValue | undefined, limits: WriteLimits): Attempt {
   const { key, previous } = put;
-  // The machine refuses a txn that reads the future, and records nothing: the key or number is free for another attempt.
+  // The machine rejects a txn that reads a future revision and records nothing, so the key or number can be reused.
   const unrecorded: Operation[] = [rangeOf({ key, rangeEnd: EMPTY, revision: Number.MAX_SAFE_INTEGER })];
   try {
     requireFit(where, row);
@@ -66,14 +66,14 @@ export function attemptOn({ put, where, patch }: RowWrite, row: KeyValue | undef
     return { txn: ifUnchanged(row?.modRevision ?? 0, next, unrecorded), refusal: undefined };
   } catch (refusal) {
     if (!ConcordError.is(refusal)) throw refusal;
-    // A failed condition is recorded, so an attempt that is still on its way cannot succeed after this answer.
+    // A failed condition is recorded, so an attempt that is still in flight cannot succeed after this response.
     const failure = refusal.code === "CONCORD_CONDITION_FAILED" ? [] : unrecorded;
     return { txn: ifUnchanged(NEVER, putOf({ key, value: EMPTY, lease: 0n, previous }), failure), refusal };
   }
 }
 
 /**
- * @returns undefined if another writer was faster: read the row again
+ * @returns undefined if a concurrent write won, and the row must be read again
  * @throws ConcordError if the request has failed.
  */
 export function resultOf({ refusal }: Attempt, outcome: Outcome): Answer<"put"> | undefined {
@@ -102,7 +102,7 @@ function merged(put: PutOperation, patch: Patch, row: KeyValue | undefined, limi
   if (value.length > limits.valueBytesMax) throw requestTooLarge("The merged value", limits.valueBytesMax);
   if (row === undefined) return { ...put, value, contentType: "application/json" };
   const { contentType } = row;
-  // Naming the lease would require the right to delete all of its keys.
+  // Naming the lease would require permission to delete all of its keys.
   const next = { ...put, value, ignoreLease: true, ...(contentType === undefined ? {} : { contentType }) };
   if (put.ttlMs !== undefined) return next;
   // Also for a row without a time to live: a touch can give it one, and the compare would not notice.

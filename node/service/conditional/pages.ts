@@ -92,9 +92,9 @@ async function hasReappeared(
   return answerOf(await node.read(since, "eventual"), "history").reply.rows.length > 0;
 }
 
-/** Proposes the txns of a page, and knows what they have changed. */
+/** Proposes the txns of a page, and tracks what they changed. */
 class PageWriter {
-  /** The newest one that was seen. */
+  /** The newest revision seen. */
   revision: number;
   readonly revisions: number[] = [];
   changed = 0;
@@ -119,7 +119,7 @@ class PageWriter {
     }
   }
 
-  /** @returns the changes that were not made, because another writer was faster */
+  /** @returns the changes that lost to a concurrent write */
   async write(batch: readonly RowChange[]): Promise<RowChange[]> {
     const outcome = await this.#steps.propose(txnOf(batch));
     const missed = missedOf(batch, outcome);

@@ -22,14 +22,15 @@ import { type Admitted, Steps } from "./steps.ts";
 
 /**
  * Writes that depend on the content of rows. This member reads and tests them, and proposes ordinary txns that compare
- * their revisions, so `apply` reads no JSON. All need `read` too, because their outcome tells something about the values.
+ * their revisions, so `apply` reads no JSON. All need `read` too, because their outcome reveals something about the
+ * values.
  */
 export class ConditionalService {
   readonly #node: NodeApi;
   readonly #authority: Authority;
   readonly #keys: IdempotencyKeys;
   readonly #limits: () => WriteLimits;
-  /** For each key that is being written, the end of its last write. */
+  /** For each key that is being written, a promise that settles when its last queued write ends. */
   readonly #queues = new Map<string, Promise<void>>();
 
   constructor(
@@ -79,7 +80,7 @@ export class ConditionalService {
           const read = await steps.read((left) => this.#node.read(get, "strong", left));
           const attempt = attemptOn(write, answerOf(read, "range").reply.rows[0], this.#limits());
           if (attempt.refusal !== undefined && !isNamed(options)) throw attempt.refusal;
-          // That txn changes no row, so the many who lose the race for a job need not wait for each other.
+          // That txn changes no row, so the many clients that lose the race for a job need not wait for each other.
           if (attempt.refusal !== undefined) leave();
           const answer = resultOf(attempt, await steps.propose(attempt.txn, optionsOf));
           if (answer !== undefined) return answer;
@@ -117,7 +118,7 @@ export class ConditionalService {
     }
   }
 
-  /** Of n writes that read the same version only one succeeds. One after the other they need n txns instead of n²/2. */
+  /** Serializes writes to a key. Only one of n concurrent writes succeeds, so they would need n²/2 txns, not n. */
   #inTurn<T>(key: Uint8Array, steps: Steps, write: (leave: () => void) => Promise<T>): Promise<T> {
     const name = Buffer.from(key).toString("latin1");
     const before = this.#queues.get(name);

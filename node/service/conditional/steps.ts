@@ -7,7 +7,7 @@ import type { Authority, Identity } from "../access/authority.ts";
 import type { Principal } from "../principal.ts";
 
 const TIMEOUT_MS = 5_000;
-/** A txn that is proposed at the last moment would end as unknown, so every step gets this long. */
+/** Minimum timeout of a step, because a txn proposed at the last moment would end with an unknown outcome. */
 const STEP_MS = 1_000;
 
 export interface Admitted {
@@ -18,7 +18,7 @@ export interface Admitted {
   readonly options: RequestOptions;
 }
 
-/** The reads and txns of one request that was admitted. They share its time, and each is authorised again. */
+/** The reads and txns of one admitted request. They share its timeout, and each is authorized again. */
 export class Steps {
   readonly node: NodeApi;
   readonly #authority: Authority;
@@ -42,7 +42,7 @@ export class Steps {
     return Promise.race([other, new Promise<void>((resolve) => (this.#wake = resolve))]);
   }
 
-  /** @throws ConcordError `CONCORD_TIMEOUT` if the time is over. */
+  /** @throws ConcordError `CONCORD_TIMEOUT` if the request has timed out. */
   async read<T extends { readonly revision: number }>(read: (options: QueryOptions) => T | Promise<T>): Promise<T> {
     if (this.#isOver) throw new ConcordError("CONCORD_TIMEOUT", "Other writers kept changing the row; try again");
     const { principal, operation, accesses } = this.#request;

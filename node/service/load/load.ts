@@ -13,7 +13,7 @@ import { type Upload, Uploads } from "./uploads.ts";
 
 /** Requests and responses up to this size are not counted, which keeps ordinary ones on the fast path. */
 const FREE_BYTES = 4096;
-/** What the objects for one decoded field, or for one received chunk, take in memory. */
+/** Memory used by the objects for one decoded field or one received chunk. */
 const OBJECT_BYTES = 128;
 /** Work on fewer bytes than this takes about a millisecond, and does not wait for a turn. */
 const PACED_BYTES = 256 * 1024;
@@ -33,7 +33,7 @@ const RESPONSE_SHARE_OF_MEMORY = 1 / 4;
 /** An upload is copied several times on its way into the log and the store. */
 const UPLOAD_SHARE_OF_FREE_MEMORY = 1 / 4;
 
-/** JSON is made one value at a time, so a response also holds up to this much twice more: as a string and as its bytes. */
+/** JSON is encoded one value at a time, so a response holds up to this much twice more: as a string and as bytes. */
 const JSON_PIECE_BYTES = 2 * 1024 * 1024;
 
 type Format = "binary" | "json";
@@ -57,14 +57,16 @@ export class Load {
   readonly requests = new Pool(REQUEST_POOL_BYTES);
   readonly responses = new Pool<ResponseReservation>(RESPONSE_POOL_BYTES);
   readonly pacer = new Pacer();
-  /** For each client with a write that waits to be proposed, the end of the wait of its latest write. */
+  /**
+   * For each client with a write waiting to be proposed, a promise that settles when its latest write stops waiting.
+   */
   readonly waitingWrites = new Map<Client, Promise<unknown>>();
   readonly responseBytesMax: number;
   #progress = new Map<Client, { readonly sentBytes: number; readonly stalledMs: number }>();
   #stallCheck: NodeJS.Timeout | undefined;
   #intakeBytes = 0;
 
-  /** @param memoryBytes - what the process may use */
+  /** @param memoryBytes - memory available to the process */
   constructor(memoryBytes = availableMemory()) {
     this.uploads = new Uploads(() => {
       const share = Math.floor((memoryBytes - process.memoryUsage.rss()) * UPLOAD_SHARE_OF_FREE_MEMORY);
@@ -117,7 +119,7 @@ export class Load {
   }
 }
 
-/** What one request holds of a member's `Load`. A small request allocates nothing more than this object. */
+/** One request's share of a member's `Load`. A small request allocates nothing more than this object. */
 export class RequestLoad implements ResponseMemory {
   readonly #load: Load;
   readonly #client: Client;

@@ -1,4 +1,4 @@
-/** After a longer step, the event loop belongs to other clients for as long as the step took. */
+/** After a longer step, the pacer rests for as long as the step took, to leave the event loop to other clients. */
 const LONG_STEP_MS = 8;
 const REST_MS_MAX = 50;
 
@@ -7,7 +7,7 @@ const REST_MS_MAX = 50;
  * several iterations, so the rest after a long step lets it finish before the next one.
  */
 export class Pacer {
-  /** Clients in the order of their turns. No queue is empty. */
+  /** Clients in round-robin order. No queue is empty. */
   readonly #queues = new Map<object, Set<() => void>>();
   #isRunning = false;
 

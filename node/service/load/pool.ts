@@ -24,7 +24,7 @@ export class Pool<R extends Reservation = Reservation> {
   readonly capacity: number;
   readonly #holders = new Set<R>();
   readonly #holdersByClient = new Map<object, number>();
-  /** Clients in the order of their turns. No queue is empty. */
+  /** Clients in round-robin order. No queue is empty. */
   readonly #queues = new Map<object, Map<R, Waiter>>();
   #used = 0;
 

@@ -20,7 +20,7 @@ export class Uploads {
   readonly #capacityNow: () => number;
   #capacity = 0;
   #measuredAt = -Infinity;
-  /** When each began, oldest first. */
+  /** Start time of each incomplete upload, oldest first. */
   readonly #incomplete = new Map<Upload, number>();
   #used = 0;
 
