@@ -1,6 +1,6 @@
 /**
- * Who may speak to whom: the decisions of a handshake, without sockets. Every transport asks the same two functions, the
- * accepting side `answerHello`, the dialling side `judgeAnswer`.
+ * Handshake decisions, independent of sockets. In every transport, the accepting side calls `answerHello` and the
+ * dialling side calls `judgeAnswer`.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import {
@@ -17,18 +17,16 @@ import type { Peer, TransportHandler, TransportIdentity } from "./transport.ts";
 
 const ANYBODY: MemberName = { id: "", name: "" };
 
-/** The hello of a session with a peer. */
 export function sessionHello(identity: TransportIdentity, { id, name, drawnId }: Omit<Peer, "urls">): Hello {
   if (drawnId === undefined) return hello(identity, "session", { id, name }, PROTOCOL_VERSION_MIN);
   return { ...hello(identity, "session", { id: drawnId, name }, GIVEN_ID_VERSION), givenId: id };
 }
 
-/** The hello of a probe. */
 export function probeHello(identity: TransportIdentity, minimumVersion = PROTOCOL_VERSION_MIN): Hello {
   return hello(identity, "probe", ANYBODY, minimumVersion);
 }
 
-/** @throws InvariantError when `next` is of another member than the one that runs. */
+/** @throws InvariantError if `next` belongs to a different member than the running one. */
 export function requireSameMember(identity: TransportIdentity, next: TransportIdentity): void {
   const isSettled = identity.clusterId !== "";
   if (next.groupId !== identity.groupId || (isSettled && next.memberId !== identity.memberId))
@@ -36,8 +34,8 @@ export function requireSameMember(identity: TransportIdentity, next: TransportId
 }
 
 /**
- * Decides about a hello. The order matters: nothing is adopted, and nobody learns that it was removed, before it is
- * certain who asks and that this member is meant.
+ * Responds to a hello. The order matters: this member is not adopted, and no peer learns that it was removed, until the
+ * sender is verified and this member is the intended recipient.
  *
  * @param certificateName The member's name in the peer's certificate, where certificates name members.
  */
@@ -67,12 +65,12 @@ export function answerHello(
   };
 }
 
-/** What the dialling side makes of an answer. */
+/** The dialling side's decision on a handshake response. */
 export type Verdict =
   { readonly type: "accepted" } | { readonly type: "removed" } | { readonly type: "refused"; readonly reason: string };
 
 /**
- * Judges the answer to a session's hello: the one who answers must be the member that was dialled.
+ * Checks the response to a session's hello: it must come from the member that was dialled.
  *
  * @param certificateName The member's name in the peer's certificate, where certificates name members.
  */
@@ -92,10 +90,10 @@ export function judgeAnswer(
         return refused(nameMismatch(answer.member.name, peer.name));
       if (certificateName !== undefined && certificateName !== answer.member.name)
         return refused(certificateMismatch(certificateName, answer.member.name));
-      // The version may have risen while the hello was on its way.
+      // The version may have been raised while the hello was in flight.
       return isTooOld(identity, answer) ? refused(tooOld(answer.member.name)) : { type: "accepted" };
     case "removed":
-      // An answer about another cluster or another member says nothing about this one.
+      // A response about another cluster or member says nothing about this one.
       return answer.clusterId === identity.clusterId && answer.member === identity.memberId
         ? { type: "removed" }
         : refused("the answer is about another member or another cluster");
@@ -123,7 +121,7 @@ function refuseSession(identity: TransportIdentity, asked: Hello): string | unde
   if (identity.clusterId === "" && !hasToken(identity, asked)) return TOKEN_MISMATCH;
   if (identity.clusterId !== "" && asked.clusterId !== identity.clusterId)
     return clusterMismatch(asked.clusterId, identity.clusterId);
-  // Who has taken the id that it was given is not known by the one it drew any more.
+  // Once a member has taken its assigned ID, it is no longer addressed by the one that it generated.
   const wanted = asked.givenId === "" || identity.clusterId === "" ? asked.to.id : asked.givenId;
   if (wanted !== identity.memberId) return idMismatch(identity.memberId, wanted);
   if (asked.to.name !== "" && asked.to.name !== identity.memberName)
@@ -147,8 +145,8 @@ function replyToProbe(
 }
 
 /**
- * Tokens must be equal, but for one that joins. Lists only between two members that both found by one and belong to no cluster yet: a founded
- * cluster has outgrown its list, and it must be able to say that it exists.
+ * Cluster tokens must match, except for a joining member. Initial member lists are compared only if both sides have one
+ * and neither is in a cluster yet: a running cluster has outgrown its list, and must be able to report that it exists.
  */
 function refuseProbe(identity: TransportIdentity, asked: Hello): string | undefined {
   if (!hasToken(identity, asked)) return TOKEN_MISMATCH;
@@ -159,7 +157,7 @@ function refuseProbe(identity: TransportIdentity, asked: Hello): string | undefi
   return sameHash(asked.foundingListHash, list) ? undefined : "initial cluster mismatch: the founding lists differ";
 }
 
-/** The token keeps foundings apart. Who joins a cluster that runs was named to it by address. */
+/** The token keeps bootstrapping clusters apart. A joining member needs none, since it was added by address. */
 function hasToken(identity: TransportIdentity, asked: Hello): boolean {
   const joins = identity.clusterId === "" && identity.joins === true && asked.clusterId !== "";
   return joins || sameHash(asked.tokenHash, hash(identity.token));

@@ -1,7 +1,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { SecureContextOptions } from "node:tls";
 
-/** What a certificate says of its owner: fine (and perhaps whose it is), or why not. */
+/** Result of checking a peer certificate: accepted, possibly with a member name, or rejected with a reason. */
 export type CertificateVerdict =
   | {
       readonly ok: true;
@@ -10,20 +10,18 @@ export type CertificateVerdict =
     }
   | { readonly ok: false; readonly reason: string };
 
-/** Own certificate and judgement of others', as the transport needs them. Both may change while it runs. */
+/** The local certificate and the checks for peer certificates. Both may change while the transport runs. */
 export interface PeerCredentials {
-  /**
-   * The present certificate, key and trusted authorities. Asked for every connection; the same object until they change.
-   */
+  /** The current certificate, key and trusted CAs. Called per connection; returns the same object until they change. */
   material(): SecureContextOptions;
-  /** The same for connections that this member opens, which may show another certificate. */
+  /** Like `material`, for outgoing connections, which may present a different certificate. */
   clientMaterial(): SecureContextOptions;
-  /** Connections are encrypted, and nobody has to say who it is. */
+  /** Whether connections are encrypted without authenticating the peer. */
   readonly acceptsAnyone: boolean;
   /**
-   * Judges a peer's certificate whose chain has been verified.
+   * Checks a peer's certificate whose chain has been verified.
    *
-   * @param role What the peer is on this connection.
+   * @param role The peer's role on this connection.
    * @param host The host that was dialled; only for a `server`.
    */
   judgePeer(certificate: X509Certificate, role: "client" | "server", host: string): CertificateVerdict;

@@ -1,4 +1,4 @@
-/** Where a transport writes what happened. Messages are constants; data goes into fields. */
+/** A transport's logger. Messages are constants; data goes into fields. */
 export interface TransportLogger {
   debug(message: string, fields?: Readonly<Record<string, unknown>>): void;
   info(message: string, fields?: Readonly<Record<string, unknown>>): void;

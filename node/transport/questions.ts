@@ -2,10 +2,10 @@ import type { PeerQuestion, PeerReply, Peers } from "../contract/peer-question.t
 import { InvariantError } from "../raft/assert.ts";
 import type { MemberId } from "../raft/types.ts";
 
-/** Of a question or a reply. They share a connection with heartbeats, which must not wait long behind one. */
+/** Size limit of a question or reply. They share a connection with heartbeats, which must not be delayed long. */
 export const ASIDE_BYTES_MAX = 512 << 10;
 
-/** `unsupported`: the member would end the connection over a frame of this kind, so none was sent. */
+/** `unsupported`: nothing was sent, because the peer would close the connection on a frame of this kind. */
 export type AsideOutcome = "sent" | "dropped" | "unsupported";
 
 /** A question has a `kind`. A reply has the `id` of its question, and a `body` or the reason why it has none. */
@@ -20,9 +20,9 @@ interface Aside {
 export class PeerQuestions implements Peers {
   readonly #send: (to: MemberId, payload: Uint8Array) => AsideOutcome;
   readonly #answerers = new Map<string, (body: unknown) => Omit<Aside, "id">>();
-  /** By member and id, so that nobody replies for another. */
+  /** Pending questions, keyed by member and ID so that no member can reply for another. */
   readonly #open = new Map<string, (reply: Aside) => void>();
-  /** A reply to the process that ran before this one fits no question. */
+  /** Starts at the current time, so that a reply meant for a previous process matches no question. */
   #lastId = Date.now();
 
   constructor(send: (to: MemberId, payload: Uint8Array) => AsideOutcome) {
@@ -54,7 +54,7 @@ export class PeerQuestions implements Peers {
     );
   }
 
-  /** What cannot be read is dropped. The connection stays, because Raft needs it. */
+  /** Drops unreadable payloads, but keeps the connection because Raft needs it. */
   receive(from: MemberId, payload: Uint8Array): void {
     const aside = read(payload);
     if (aside === undefined) return;

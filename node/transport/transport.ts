@@ -5,39 +5,39 @@ export interface Peer {
   readonly id: MemberId;
   readonly name: string;
   readonly urls: readonly string[];
-  /** It still waits under this id, perhaps: the one it drew with its data directory. `id` is given to it then. */
+  /** The ID that the peer generated with its data directory. If it still waits under that ID, it is assigned `id`. */
   readonly drawnId?: MemberId | undefined;
 }
 
-/** What a member says of itself in a handshake, and what it accepts. */
+/** The identity that a member presents in a handshake, and what it accepts from peers. */
 export interface TransportIdentity {
   readonly groupId: number;
-  /** 16 hex digits, or empty while the member waits to be founded or adopted. */
+  /** 16 hex digits, or empty while the member waits for bootstrap or adoption. */
   readonly clusterId: string;
   readonly memberId: MemberId;
   readonly memberName: string;
-  /** Of a waiting member whose log was damaged: the id it gave up for good. */
+  /** The ID that a waiting member permanently gave up because its log was damaged. */
   readonly formerId?: MemberId;
-  /** `--initial-cluster-token` (or what stands for it): strangers of the same network are told apart by it. */
+  /** `--initial-cluster-token` or its equivalent, which distinguishes clusters on the same network. */
   readonly token: string;
-  /** The founding list (`name=url,…`, sorted) or empty. Compared by probes. */
+  /** The initial member list (`name=url,…`, sorted) or empty. Compared by probes. */
   readonly initialCluster: string;
-  /** It founds nothing, and waits for the cluster that knows its address: tokens are not compared. */
+  /** The member does not bootstrap, but waits for a cluster that knows its address. Tokens are not compared. */
   readonly joins?: boolean;
-  /** Of the peer protocol: who does not speak it cannot run the machine version of this cluster. @default the oldest one */
+  /** Lowest peer protocol version that can run this cluster's machine version. @default the oldest one */
   readonly minimumVersion?: number;
 }
 
-/** Answer of a probe: who is there. */
+/** Response to a probe, which identifies the process at an address. */
 export interface ProbeAnswer {
-  /** `refused`: another token or another list, or a certificate that does not fit; `reason` says which. */
+  /** `refused` means a token, member list or certificate mismatch; `reason` says which. */
   readonly state: "empty" | "member" | "refused";
   readonly memberId: MemberId;
   readonly memberName: string;
   readonly clusterId: string;
-  /** Of an empty member: the id it gave up because its log was damaged, or empty. */
+  /** For an empty member, the ID that it gave up because its log was damaged; otherwise empty. */
   readonly formerId: MemberId;
-  /** Of a member: names of its cluster's members and whether each has ever joined. */
+  /** The members of the responder's cluster, and whether each has ever joined. */
   readonly members: readonly { readonly id: MemberId; readonly name: string; readonly joined: boolean }[];
   readonly reason: string;
 }
@@ -45,41 +45,41 @@ export interface ProbeAnswer {
 export interface TransportHandler {
   /** A frame from an authenticated member of this cluster. `payload` is valid during the call only. */
   onFrame(from: MemberId, payload: Uint8Array): void;
-  /** The connection from `member` ended (FIN or RST), and no other stands. */
+  /** Called when the last connection with `member` has closed (FIN or RST). */
   onConnectionLost(member: MemberId): void;
   /** Frames to `member` were dropped (no connection, or its buffer is full). */
   onUnreachable(member: MemberId): void;
   /**
-   * A member of `clusterId` wants to speak to this member, which belongs to no cluster yet. True: it is being adopted;
-   * frames are dropped until that is durable, as a network may. False: refused.
+   * Called when a member of `clusterId` contacts this member, which belongs to no cluster yet. Returns true to accept
+   * the adoption; frames are dropped until it is durable, as any network may do. Returns false to reject it.
    *
-   * @param memberId - of this member in that cluster
+   * @param memberId - this member's ID in that cluster
    */
   onAdopt(clusterId: string, from: { readonly id: MemberId; readonly name: string }, memberId: MemberId): boolean;
-  /** A peer says that this member was removed from its cluster. */
+  /** Called when a peer reports that this member was removed from its cluster. */
   onRemoved(): void;
-  /** What to answer to a probe beyond the identity. */
+  /** Returns the member list for a probe response. */
   members(): ProbeAnswer["members"];
-  /** Whether `id` was once removed from this cluster; it is told so in the handshake. */
+  /** Whether `id` was ever removed from this cluster, which the handshake then reports to it. */
   isRemoved(id: MemberId): boolean;
 }
 
-/** Moves frames between members. Never blocks, never throws, may lose, never reorders within one connection. */
+/** Moves frames between members. It never blocks or throws, may drop frames, and keeps order within a connection. */
 export interface Transport {
   start(handler: TransportHandler, done: (error: Error | undefined) => void): void;
-  /** The identity may be completed once: from waiting to member, with the id that it has there. `minimumVersion` may rise. */
+  /** Completes the identity once, from waiting to member with its assigned ID. `minimumVersion` may also rise. */
   setIdentity(identity: TransportIdentity): void;
   setPeers(peers: readonly Peer[]): void;
-  /** False: dropped. The chunks are one frame. Frames leave together when the current callback ends. */
+  /** Queues the chunks as one frame, to be sent when the current callback ends. Returns false if it was dropped. */
   send(to: MemberId, chunks: readonly Uint8Array[]): boolean;
   /** Sends the frames that are waiting for the end of the current callback now. */
   flush?(): void;
-  /** Whether `member` can be spoken to now, as far as is known here. */
+  /** Whether there is currently a connection to `member`. */
   connected(member: MemberId): boolean;
   /**
-   * Asks who listens at `urls`, outside any cluster. Errors (nobody there, time-out) come as `error`.
+   * Identifies the process at `urls`, regardless of cluster. No listener or a timeout is reported as `error`.
    *
-   * @param minimumVersion - of the peer protocol; who does not speak it refuses. Never less than that of the identity.
+   * @param minimumVersion - a peer with an older protocol rejects the probe. Never less than that of the identity.
    */
   probe(
     urls: readonly string[],

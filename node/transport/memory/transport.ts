@@ -4,13 +4,13 @@ import type { MemberId } from "../../raft/types.ts";
 import { answerHello, judgeAnswer, probeHello, requireSameMember, sessionHello } from "../admission.ts";
 import type { Peer, ProbeAnswer, Transport, TransportHandler, TransportIdentity } from "../transport.ts";
 
-/** Runs a callback later, never from within the call. The simulator's seed decides when; embedding uses `setImmediate`. */
+/** Runs a callback asynchronously. The simulator's seed decides when; an embedded store uses `setImmediate`. */
 export type Scheduler = (callback: () => void) => void;
 
-/** Frames that wait for one receiver from one sender; further ones are dropped. */
+/** Limit on queued frames from one sender to one receiver. Further ones are dropped. */
 export const MEMORY_FRAMES_MAX = 4096;
 
-/** The network between the members of one process: who listens at which URL. */
+/** The network between the members of one process, which maps URLs to transports. */
 export class MemoryHub {
   readonly #schedule: Scheduler;
   readonly #listening = new Map<string, MemoryTransport>();
@@ -44,8 +44,8 @@ export class MemoryHub {
 }
 
 /**
- * A transport between members of one process: the handshakes and rules of the real one, without sockets. A session is
- * made when the first frame needs it, so that nothing has to run while nobody speaks.
+ * An in-process transport with the handshakes and rules of the TCP one, but no sockets. A session is opened when the
+ * first frame needs it, so that nothing runs while the members are idle.
  */
 export class MemoryTransport implements Transport {
   readonly #hub: MemoryHub;
@@ -62,7 +62,7 @@ export class MemoryTransport implements Transport {
   #handler: TransportHandler | undefined;
   #closed = false;
 
-  /** @param urls Where this member is found in the hub. Any text will do. */
+  /** @param urls This member's addresses in the hub. Any strings will do. */
   constructor(hub: MemoryHub, urls: readonly string[], identity: TransportIdentity) {
     this.#hub = hub;
     this.#urls = urls;
@@ -97,7 +97,7 @@ export class MemoryTransport implements Transport {
   send(to: MemberId, chunks: readonly Uint8Array[]): boolean {
     if (this.#closed) return false;
     if (!this.#outgoing.has(to)) this.#dial(to);
-    // A member that was just adopted does not know the others' URLs yet: it answers over their sessions.
+    // A newly adopted member does not know its peers' URLs yet, so it responds over their sessions.
     const other = this.#outgoing.get(to) ?? this.#incoming.get(to);
     if (other === undefined || !other.take(this.#identity.memberId, this, chunks)) {
       this.#reportUnreachable(to);
@@ -165,7 +165,7 @@ export class MemoryTransport implements Transport {
     for (const id of lost) this.#hub.later(() => this.#reportLost(id));
   }
 
-  /** Like the real one: a removed member loses the session it has here, and is told when it dials again. */
+  /** As over TCP, a removed member loses its session and learns of its removal when it dials again. */
   #dropPeer(id: MemberId): void {
     this.#peers.delete(id);
     this.#outgoing.get(id)?.onLeft(this.#identity.memberId);
@@ -187,7 +187,7 @@ export class MemoryTransport implements Transport {
 
   /** @internal The other side ended the session that it had dialled. */
   onLeft(by: MemberId): void {
-    // Later, like everything on a network: what was sent before comes before.
+    // Deferred as on a network, so that frames sent earlier arrive first.
     this.#hub.later(() => {
       if (this.#incoming.delete(by)) this.#reportLost(by);
     });

@@ -32,7 +32,7 @@ describe("peer URLs", () => {
   });
 });
 
-// Where a machine knows localhost as ::1 first, a server would else listen there alone.
+// If localhost resolves to ::1 first, the server would otherwise listen only there.
 it("binds localhost where etcd does, and everything else as it is written", () => {
   expect(["localhost", "::1", "0.0.0.0", "node-1.example"].map(bindHost)).toEqual([
     "127.0.0.1",

@@ -1,13 +1,13 @@
 import { ConcordError } from "../../contract/errors.ts";
 
-/** Port of peers where a URL names none. */
+/** Used when a peer URL has no port. */
 export const DEFAULT_PEER_PORT = 2380;
 
-/** Where a peer listens, or where this member does. */
+/** The listen address of a peer or of this member. */
 export interface PeerAddress {
-  /** `https` or `unixs`: TLS. */
+  /** True for `https` and `unixs`, which use TLS. */
   readonly secure: boolean;
-  /** A name, an IPv4 address, or an IPv6 address without brackets. For a Unix socket, the name in the peer's certificate. */
+  /** A name, an IPv4 address, or an unbracketed IPv6 address. For a Unix socket, the name in the peer's certificate. */
   readonly host: string;
   readonly port: number;
   /** The file of a Unix socket. */
@@ -39,7 +39,6 @@ export function parsePeerUrl(text: string): PeerAddress {
   return { secure: scheme === "https", host: host.replace(/^\[|\]$/g, ""), port };
 }
 
-/** The URL of an address. */
 export function formatPeerUrl(address: PeerAddress): string {
   if (address.path !== undefined) return `${address.secure ? "unixs" : "unix"}://${address.path}`;
   const host = address.host.includes(":") ? `[${address.host}]` : address.host;
@@ -47,8 +46,8 @@ export function formatPeerUrl(address: PeerAddress): string {
 }
 
 /**
- * What to bind for the host of a listen URL. `localhost` is 127.0.0.1, as in etcd: where it is ::1 as well, as in every
- * pod, a server would else listen there alone, and nobody who asks at 127.0.0.1 would find it.
+ * Returns the address to bind for a listen host. As in etcd, `localhost` is 127.0.0.1. Where it also resolves to ::1,
+ * as in every pod, the server would otherwise listen only there and be unreachable at 127.0.0.1.
  */
 export function bindHost(host: string): string {
   return host === "localhost" ? "127.0.0.1" : host;

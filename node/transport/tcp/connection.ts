@@ -6,24 +6,24 @@ import type { TransportLimits } from "./limits.ts";
 export interface ConnectionEvents {
   /** Anything but pings and pongs. `payload` is valid during the call only. */
   onFrame(kind: FrameKind, payload: Uint8Array): void;
-  /** The peer answered a ping. */
+  /** Called when the peer responds to a ping. */
   onRoundTrip?(durationMs: number): void;
-  /** Called once: the peer ended it, it broke, or `destroy` was called. */
+  /** Called once, when the peer closes the connection, it fails, or `destroy` is called. */
   onEnd(reason: string): void;
 }
 
-/** What waits when a connection is finished is given this long to leave; a peer that reads nothing must not hold it. */
+/** Time allowed to flush on close, so that a peer that does not read cannot hold the connection open. */
 const LINGER_MS = 1000;
 
-/** Operating systems probe an idle connection after this long, below what NAT tables and load balancers forget. */
+/** TCP keep-alive delay, chosen below the idle timeouts of NAT tables and load balancers. */
 const KEEP_ALIVE_MS = 15_000;
 
 /**
- * One connection, plain or TLS, that carries frames. It ends as soon as either side says so: a peer that has closed its
- * half is not listened to any longer, for its death is news.
+ * A plain or TLS connection that carries frames. It ends as soon as either side closes its half, so that a peer's
+ * failure is detected promptly.
  */
 export class Connection {
-  /** Of the peer protocol, as the handshake settled it; 0 before. */
+  /** The negotiated peer protocol version; 0 before the handshake. */
   protocolVersion = 0;
   readonly #socket: Socket;
   readonly #limits: TransportLimits;
@@ -35,7 +35,7 @@ export class Connection {
   #heardSinceCheck = true;
   #silentMs = 0;
   #isSession = false;
-  /** When the ping was sent that has no answer yet. */
+  /** When the outstanding ping was sent. */
   #pingedAt: number | undefined;
 
   constructor(socket: Socket, groupId: number, limits: TransportLimits, events: ConnectionEvents) {
@@ -68,7 +68,7 @@ export class Connection {
     return `${this.#socket.remoteAddress ?? "?"}:${this.#socket.remotePort ?? 0}`;
   }
 
-  /** The peer is authenticated: frames may be large, and go to another receiver. */
+  /** Called once the peer is authenticated. Raises the frame size limit and switches the event receiver. */
   becomeSession(events: ConnectionEvents): void {
     this.#events = events;
     this.#isSession = true;
@@ -76,16 +76,16 @@ export class Connection {
   }
 
   /**
-   * Sends one frame, or drops it when too much waits already. All frames of a turn leave in one system call.
-   * The chunks must not change before they are sent.
+   * Sends one frame, or drops it if the buffer is full. Frames sent in the same tick share one system call. The chunks
+   * must not change before they are sent.
    *
-   * @returns Whether it was taken.
+   * @returns Whether the frame was queued.
    */
   send(kind: FrameKind, chunks: readonly Uint8Array[]): boolean {
     if (this.#ended || this.#socket.destroyed) return false;
     const bytes = FRAME_HEADER_BYTES + payloadLength(chunks);
     const waiting = this.#socket.writableLength;
-    // The first frame always fits: a buffer smaller than a frame would block that frame for ever.
+    // The first frame always fits; otherwise a frame larger than the buffer could never be sent.
     if (waiting > 0 && waiting + bytes > this.#limits.bufferBytesMax) return false;
     this.#cork();
     this.#socket.write(frameHeader(kind, this.#groupId, chunks));
@@ -93,7 +93,7 @@ export class Connection {
     return true;
   }
 
-  /** Sends the frames of this turn now. */
+  /** Sends the queued frames now. */
   flush(): void {
     if (!this.#corked) return;
     this.#corked = false;
@@ -101,10 +101,9 @@ export class Connection {
   }
 
   /**
-   * To be called every `pingIntervalMs`: says that this side is alive, and ends the connection when the other one has
-   * not been heard for too long.
+   * Sends a ping, or closes the connection if the peer has been silent too long. Must be called every `pingIntervalMs`.
    *
-   * @param elapsedMs Since the last call; 0 when this process itself was stopped and can accuse nobody.
+   * @param elapsedMs Time since the last call; 0 if this process was stalled, which is not the peer's fault.
    */
   beat(elapsedMs: number): void {
     this.#silentMs = this.#heardSinceCheck ? 0 : this.#silentMs + elapsedMs;
@@ -113,7 +112,7 @@ export class Connection {
     else if (this.send("ping", [])) this.#pingedAt ??= performance.now();
   }
 
-  /** Strangers get no answer. */
+  /** Unauthenticated peers get no response. */
   #onPing(): void {
     if (this.#isSession) this.send("pong", []);
   }
@@ -125,7 +124,7 @@ export class Connection {
     this.#events?.onRoundTrip?.(durationMs);
   }
 
-  /** Ends the connection after what waits was sent. */
+  /** Closes the connection after flushing queued frames. */
   finish(reason: string): void {
     if (this.#ended) return;
     this.flush();

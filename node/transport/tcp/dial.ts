@@ -9,7 +9,7 @@ import type { PeerCredentials } from "../credentials.ts";
 import type { TransportLimits } from "./limits.ts";
 import type { NameResolver } from "./resolver.ts";
 
-/** Told apart from other protocols before the first byte, so that a certificate is of no use across them. */
+/** ALPN protocol ID. It is negotiated before the first byte, which prevents cross-protocol use of a certificate. */
 export const PEER_PROTOCOL = "concord-peer/1";
 
 export interface DialContext {
@@ -18,7 +18,7 @@ export interface DialContext {
   readonly resolver: NameResolver;
 }
 
-/** Somebody answered. The caller owns the connection. */
+/** A handshake response. The caller owns the connection. */
 export interface Answered {
   readonly connection: Connection;
   readonly answer: HelloAnswer;
@@ -26,7 +26,7 @@ export interface Answered {
   readonly certificateName: string | undefined;
 }
 
-/** The peer was reached, but its certificate (or its view of ours) does not fit. */
+/** The peer was reached, but one side rejected the other's certificate. */
 export class CertificateError extends Error {
   constructor(message: string) {
     super(message);
@@ -35,10 +35,10 @@ export class CertificateError extends Error {
 }
 
 /**
- * Connects to one URL, says `hello` and waits for the answer.
+ * Connects to one URL, sends `hello` and waits for the response.
  *
- * @param done Called once, never from within this call.
- * @returns Ends the attempt; `done` is not called then.
+ * @param done Called once, never synchronously.
+ * @returns A function that cancels the attempt, after which `done` is not called.
  */
 export function dial(
   context: DialContext,
@@ -148,11 +148,11 @@ function lookupWith(resolver: NameResolver): LookupFunction {
   };
 }
 
-/** OpenSSL's verdicts and alerts about certificates, as node:tls spells them. */
+/** Matches the node:tls codes for OpenSSL's certificate errors and alerts. */
 const CERTIFICATE_CODE = /CERT|^UNABLE_TO|^ERR_TLS|^ERR_SSL|INVALID_PURPOSE|INVALID_CA/;
 
 function describe(error: Error & { readonly code?: string }): Error {
-  // Every address of a name was tried, and each failed in its own way.
+  // Every address of the host was tried, and each failed with its own error.
   if (error instanceof AggregateError) return new Error(error.errors.map(String).join("; "));
   const reason = tlsFailure(error, "the certificate of the peer");
   if (error.code !== undefined && CERTIFICATE_CODE.test(error.code))

@@ -7,9 +7,9 @@ import { type Answered, dial, type DialContext } from "./dial.ts";
 
 export interface DialerContext extends DialContext {
   readonly logger: TransportLogger;
-  /** A number in [0, 1). Spreads the dials of members that lost a peer together. */
+  /** Returns a number in [0, 1), for jitter between members that lost a peer at the same time. */
   readonly random: () => number;
-  /** The identity at this moment. */
+  /** Returns the current identity. */
   readonly identity: () => TransportIdentity;
   readonly hello: (to: Peer) => Hello;
 }
@@ -17,18 +17,18 @@ export interface DialerContext extends DialContext {
 export interface DialerEvents {
   onUp(connection: Connection): void;
   onDown(connection: Connection): void;
-  /** The peer writes over our connection as long as it has none of its own. */
+  /** The peer writes over our connection until it has its own. */
   onFrame(payload: Uint8Array): void;
   onAside(payload: Uint8Array): void;
-  /** The peer answered a ping. */
+  /** Called when the peer responds to a ping. */
   onRoundTrip(durationMs: number): void;
   onRemoved(): void;
 }
 
-/** A connection that lived so long worked: the next pause is the shortest again. */
+/** A connection that lasted this long resets the backoff. */
 const PROVEN_MS = 1000;
 
-/** Keeps one connection to one peer: dials its URLs in turn, and again after every end. */
+/** Maintains one connection to a peer: tries its URLs in order, and redials after every disconnect. */
 export class Dialer {
   readonly #context: DialerContext;
   readonly #events: DialerEvents;
@@ -53,21 +53,21 @@ export class Dialer {
     return this.#connection;
   }
 
-  /** Dials at once, unless connected or dialling. Called at the start, and when the peer shows that it lives. */
+  /** Dials immediately, unless connected or dialling. Called at startup and when the peer is known to be alive. */
   dialNow(): void {
     if (this.#stopped || this.#connection !== undefined || this.#cancelDial !== undefined) return;
     clearTimeout(this.#timer);
     this.#dial();
   }
 
-  /** Other URLs count from the next dial on; the connection stays. */
+  /** New URLs take effect at the next dial. An existing connection is kept. */
   setPeer(peer: Peer): void {
     const changed = peer.urls.join() !== this.#peer.urls.join() || peer.drawnId !== this.#peer.drawnId;
     this.#peer = peer;
     if (changed) this.dialNow();
   }
 
-  /** Ends the connection after what waits was sent. No event follows. */
+  /** Closes the connection after flushing queued frames. No event follows. */
   stop(): void {
     this.#stopped = true;
     clearTimeout(this.#timer);
@@ -131,7 +131,7 @@ export class Dialer {
     this.#events.onUp(connection);
   }
 
-  /** Pauses double from the shortest to the longest; each is cut by up to a half. */
+  /** Redials with exponential backoff. Jitter shortens each delay by up to half. */
   #retry(reason: string): void {
     if (this.#stopped) return;
     if (reason !== this.#lastFailure) {

@@ -15,8 +15,8 @@ export const FRAME_VERSION = 1;
 export const FRAME_HEADER_BYTES = 16;
 
 /**
- * What a frame is for. A ping has no payload, and a pong answers it: each side sends its own pings. An aside is a question
- * or a reply that is not for the replica.
+ * Frame kinds. Each side sends its own pings, which have no payload and are acknowledged by a pong. An aside is a
+ * question or reply that is not for the replica.
  */
 export const FRAME_KINDS = { message: 0, hello: 1, answer: 2, ping: 3, pong: 4, aside: 5 } as const;
 
@@ -24,7 +24,6 @@ export type FrameKind = keyof typeof FRAME_KINDS;
 
 const KIND_BY_CODE = new Map(Object.entries(FRAME_KINDS).map(([kind, code]) => [code as number, kind as FrameKind]));
 
-/** Bytes of the payload that `chunks` make up. */
 export function payloadLength(chunks: readonly Uint8Array[]): number {
   let length = 0;
   for (const chunk of chunks) length += chunk.length;
@@ -52,8 +51,8 @@ interface Header {
 }
 
 /**
- * Cuts the bytes of a connection into frames. A frame that lies within one piece is handed on without a copy; of a
- * larger one only the bytes that came are held, so that a length alone costs nothing.
+ * Splits a byte stream into frames. A frame within one chunk is passed on without a copy. For a larger one, only the
+ * bytes received are held, so that a declared length alone allocates nothing.
  */
 export class FrameDecoder {
   readonly #groupId: number;
@@ -70,16 +69,16 @@ export class FrameDecoder {
     this.#onFrame = onFrame;
   }
 
-  /** Raised once the peer is known. Holds from the next header on. */
+  /** Raised once the peer is authenticated. Applies from the next header. */
   set bytesMax(value: number) {
     this.#bytesMax = value;
   }
 
   /**
-   * Takes the next bytes and hands on the frames that they complete.
+   * Consumes the next bytes and emits the frames that they complete.
    *
-   * @throws CodecError when they are no frames of this version and group, or a checksum does not fit. The decoder is of
-   * no use afterwards.
+   * @throws CodecError for a frame of another version or group, or a checksum mismatch. The decoder is unusable
+   * afterwards.
    */
   push(bytes: Uint8Array): void {
     let rest = bytes;

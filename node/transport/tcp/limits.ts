@@ -1,23 +1,23 @@
 import { HANDSHAKE_BYTES_MAX } from "../../codec/handshake.ts";
 import { ConcordError } from "../../contract/errors.ts";
 
-/** Everything a peer, or a stranger at the peer port, can make this member spend. */
+/** Bounds the resources that a peer, or an unauthenticated client on the peer port, can consume. */
 export interface TransportLimits {
   /** Largest payload of one frame, bytes. @default 33554432 (32 MiB) */
   readonly frameBytesMax: number;
   /** Bytes waiting to be sent to one peer; frames beyond are dropped. @default 33554432 (32 MiB) */
   readonly bufferBytesMax: number;
-  /** From the first packet of a connection to the end of its handshake, ms. Dialling includes name resolution. @default 5000 */
+  /** Time from a connection's first packet to the end of its handshake, including name resolution. @default 5000 */
   readonly handshakeTimeoutMs: number;
-  /** Accepted connections whose handshake has not ended; the oldest gives way. @default 64 */
+  /** Accepted connections with an unfinished handshake. Beyond it, the oldest is closed. @default 64 */
   readonly pendingHandshakesMax: number;
-  /** Accepted connections of members; a further member is refused. @default 256 */
+  /** Accepted connections of members. Further members are rejected. @default 256 */
   readonly sessionsMax: number;
-  /** Each side says so often that it is alive, ms. @default 2000 */
+  /** Interval at which each side sends a ping. @default 2000 */
   readonly pingIntervalMs: number;
-  /** A connection over which nothing came for so long is half-open and ended, ms. @default 10000 */
+  /** A connection that is silent for this long is considered half-open and closed. @default 10000 */
   readonly idleTimeoutMs: number;
-  /** First and longest pause between two dials, ms; both jittered. @default 50, 1000 */
+  /** Minimum and maximum backoff between dials, both jittered. @default 50, 1000 */
   readonly reconnectMinMs: number;
   readonly reconnectMaxMs: number;
 }

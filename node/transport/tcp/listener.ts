@@ -22,16 +22,16 @@ export interface ListenerContext {
 }
 
 export interface ListenerEvents {
-  /** Decides about a hello. `certificateName`: the member that the peer's certificate names, where they name members. */
+  /** Responds to a hello. `certificateName` is the member named in the peer's certificate, if any. */
   onHello(hello: Hello, certificateName: string | undefined): HelloAnswer;
-  /** The hello was accepted, the answer is on its way. The receiver calls `becomeSession` at once. */
+  /** Called when a hello was accepted and the response queued. It must call `becomeSession` synchronously. */
   onSession(hello: Hello, connection: Connection): void;
 }
 
-/** Peers whose last refusal is remembered, so that it is logged once and not at each of their attempts. */
+/** Number of peers whose last rejection is remembered, so that it is logged once instead of on every attempt. */
 const REFUSALS_REMEMBERED_MAX = 256;
 
-/** One listen URL: accepts connections, verifies who is there, and hands on those that became sessions. */
+/** Accepts connections on one listen URL, authenticates them, and passes on those that become sessions. */
 export class Listener {
   readonly #context: ListenerContext;
   readonly #events: ListenerEvents;
@@ -92,7 +92,7 @@ export class Listener {
     else removeStaleSocket(path).then(bind, onError);
   }
 
-  /** Stops accepting and ends what has not become a session. */
+  /** Stops accepting, and closes connections that have not become sessions. */
   close(done: () => void): void {
     this.#closed = true;
     if (this.#server.listening) this.#server.close(() => done());
@@ -112,9 +112,9 @@ export class Listener {
     const server = createTlsServer({
       ...material,
       requestCert: true,
-      // Verified all the same, in `#judge`: a peer that does not fit is told why before it is turned away.
+      // `#judge` verifies the certificate instead, so that a rejected peer learns the reason.
       rejectUnauthorized: false,
-      // A client that speaks HTTP is let through the handshake, to be told that it is at the wrong address.
+      // An HTTP client may complete the handshake, so that it can be told that it has the wrong address.
       ALPNCallback: ({ protocols }) => [PEER_PROTOCOL, "http/1.1"].find((each) => protocols.includes(each)),
       handshakeTimeout: this.#context.limits.handshakeTimeoutMs,
     });
@@ -132,14 +132,14 @@ export class Listener {
       socket.destroy();
     });
     server.on("secureConnection", (socket) => {
-      // Members name their protocol, clients another one or none.
+      // Members negotiate the peer protocol; clients negotiate another one or none.
       if (socket.alpnProtocol === PEER_PROTOCOL) this.#judge(socket, credentials);
       else this.#unlessStranger(socket, () => this.#judge(socket, credentials));
     });
     return server;
   }
 
-  /** Bounds connections without a handshake in number and time. The oldest gives way: an honest one takes milliseconds. */
+  /** Bounds pending handshakes in number and time. The oldest is evicted, since a legitimate one takes milliseconds. */
   #admitPending(socket: Socket): boolean {
     socket.on("error", () => undefined);
     if (this.#closed) {
@@ -192,7 +192,7 @@ export class Listener {
       return;
     }
     if (!socket.authorized) {
-      // The types promise an Error; it is the text of its code.
+      // Despite its declared type, this is an error code string and not an Error.
       const code = String(socket.authorizationError);
       const fault = certificateFault(code, "it") ?? "OpenSSL refuses it";
       this.#handshake(socket, undefined, `the certificate was not accepted: ${fault} (${code})`);

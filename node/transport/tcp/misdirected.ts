@@ -3,16 +3,16 @@ import type { Socket } from "node:net";
 /** The first bytes of HTTP/1.1 and HTTP/2: a method and a space. */
 const HTTP = /^(GET|HEAD|POST|PUT|DELETE|PATCH|OPTIONS|CONNECT|PRI) /;
 const TLS_HANDSHAKE = 0x16;
-/** For a client to read the answer. */
+/** Time for the client to read the response. */
 const LINGER_MS = 1_000;
 
-/** What a connection speaks that is not of a member, by its first bytes; undefined: nothing of that kind. */
+/** Detects an HTTP or TLS client from a connection's first bytes. */
 export function strangerOf(first: Buffer): "http" | "tls" | undefined {
   if (first[0] === TLS_HANDSHAKE) return "tls";
   return HTTP.test(first.subarray(0, 16).toString("latin1")) ? "http" : undefined;
 }
 
-/** Tells a client that it is at the wrong address: one that just hung up would leave its user without the cause. */
+/** Tells a client that it has the wrong address. Simply closing the connection would hide the cause from its user. */
 export function answerStranger(socket: Socket, detail: string): void {
   const body = JSON.stringify({ title: "connection refused", status: 421, code: "CONCORD_INVALID_ARGUMENT", detail });
   socket.end(

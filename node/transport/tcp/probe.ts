@@ -3,11 +3,11 @@ import type { ProbeAnswer } from "../transport.ts";
 import { type Answered, CertificateError, dial, type DialContext } from "./dial.ts";
 
 /**
- * Asks who listens at one of the URLs: they are tried in turn, and the first answer counts.
+ * Identifies the process at the URLs. They are tried in order, and the first response is used.
  *
- * @param done Called once, never from within this call. An error when nobody answered; a certificate that does not fit
- * is an answer, namely a refusal.
- * @returns Ends the attempt with an error.
+ * @param done Called once, never synchronously, with an error if nobody responded. A certificate mismatch counts as a
+ * `refused` response.
+ * @returns A function that ends the attempt with an error.
  */
 export function probe(
   context: DialContext,

@@ -3,9 +3,9 @@ import { readFile } from "node:fs";
 import { isIP } from "node:net";
 
 /**
- * Resolves peer names without caching. DNS goes through c-ares, which waits on sockets: `getaddrinfo` occupies a thread
- * of the pool that also syncs the log, for as long as a name server is silent. c-ares' queries know neither /etc/hosts
- * nor the search list, so both are applied here; names like `c-m1-0.c-peers.ns.svc` depend on the search list.
+ * Resolves peer names without caching. It uses c-ares, which waits on sockets, because `getaddrinfo` blocks a thread of
+ * the pool that also syncs the log for as long as a name server is unresponsive. c-ares queries ignore /etc/hosts and
+ * the search list, so both are applied here; names like `c-m1-0.c-peers.ns.svc` depend on the search list.
  */
 export class NameResolver {
   readonly #files: { readonly hosts: string; readonly resolv: string };
@@ -13,8 +13,8 @@ export class NameResolver {
   #lookupRuns = false;
 
   /**
-   * @param options.files Other places of /etc/hosts and /etc/resolv.conf.
-   * @param options.servers Name servers to ask instead of the system's.
+   * @param options.files Alternative paths for /etc/hosts and /etc/resolv.conf.
+   * @param options.servers Name servers to query instead of the system's.
    */
   constructor(
     options: {
@@ -56,7 +56,7 @@ export class NameResolver {
     });
   }
 
-  /** Where the SRV records of a name point (RFC 2782), at least one, in the order of their names. */
+  /** Resolves a name's SRV records (RFC 2782) to at least one target, sorted by host. */
   resolveService(name: string, done: (error: Error | undefined, targets: readonly ServiceTarget[]) => void): void {
     readText(this.#files.resolv, (resolv) => {
       const resolver = this.#resolver();
@@ -83,7 +83,7 @@ export class NameResolver {
     return resolver;
   }
 
-  /** Asks for one candidate after the other. The first one with an address is the name that was meant. */
+  /** Queries the candidates in order, and uses the first that has an address. */
   #query(candidates: readonly string[], done: (error: DnsError, addresses: readonly LookupAddress[]) => void): void {
     const resolver = this.#resolver();
     const next = (at: number, error: DnsError): void => {
@@ -94,7 +94,7 @@ export class NameResolver {
       }
       queryBoth(resolver, name, (failure, addresses) => {
         if (addresses.length > 0) done(failure, addresses);
-        // A silent server is silent for the other candidates too, and a wrong candidate must not win by it.
+        // Stop on other errors: the server would fail again, and a wrong candidate must not win because of it.
         else if (failure.code !== undefined && NAME_UNKNOWN.has(failure.code)) next(at + 1, failure);
         else done(failure, []);
       });
@@ -103,8 +103,8 @@ export class NameResolver {
   }
 
   /**
-   * Names that DNS does not know may come from elsewhere (mDNS, NIS), which only `getaddrinfo` asks. Not when the
-   * servers are silent, and one at a time: see above.
+   * Falls back to `getaddrinfo` for names from other sources (mDNS, NIS). It blocks a pool thread, so it runs one
+   * lookup at a time, and never when the name servers are unresponsive.
    */
   #lastResort(
     host: string,
@@ -145,10 +145,10 @@ function targetsOf(records: readonly { readonly name: string; readonly port: num
 
 type DnsError = Error & { readonly code?: string | undefined };
 
-/** What of /etc/resolv.conf decides which names are asked for (resolv.conf(5)). */
+/** The settings of /etc/resolv.conf that decide which names are queried (resolv.conf(5)). */
 export interface ResolvConf {
   readonly search: readonly string[];
-  /** Names with so many dots are tried as they are before the search list. */
+  /** `ndots`: a name with at least this many dots is tried as given before the search list. */
   readonly dots: number;
 }
 
@@ -160,7 +160,7 @@ export function parseResolvConf(text: string): ResolvConf {
       .replace(/[#;].*$/, "")
       .trim()
       .split(/\s+/);
-    // The last of several lines counts.
+    // The last such line wins.
     if (keyword === "search" || keyword === "domain") search = values;
     if (keyword === "options")
       for (const value of values) {
@@ -202,7 +202,7 @@ function queryBoth(
   const take =
     (family: 4 | 6) =>
     (error: DnsError | null, found: readonly string[] | undefined): void => {
-      // A failure that is not "no such name" is the more telling one.
+      // Prefer any error over "no such name", which is less informative.
       if (error !== null && (failure.code === undefined || NAME_UNKNOWN.has(failure.code))) failure = error;
       addresses[family === 4 ? 0 : 1] = (found ?? []).map((address) => ({ address, family }));
       waiting -= 1;
@@ -212,7 +212,7 @@ function queryBoth(
   resolver.resolve6(name, take(6));
 }
 
-/** The text of a file, or nothing where it cannot be read: a system without the file has no such names. */
+/** Reads a file, treating an unreadable one as empty: a system without the file has no such names. */
 function readText(path: string, done: (text: string) => void): void {
   readFile(path, "utf8", (error, text) => done(error === null ? text : ""));
 }

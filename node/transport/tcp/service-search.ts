@@ -3,24 +3,24 @@ import { ConcordError } from "../../contract/errors.ts";
 import { NameResolver, type ServiceTarget } from "./resolver.ts";
 
 export interface ServiceSearch {
-  /** Of the SRV records. */
+  /** Name of the SRV records. */
   readonly service: string;
-  /** Targets to wait for. */
+  /** Number of targets to wait for. */
   readonly size: number;
-  /** First label of the host of a target that must be among them. */
+  /** One of the targets must have a host with this first label. */
   readonly name: string;
-  /** Name servers to ask instead of the system's. */
+  /** Name servers to query instead of the system's. */
   readonly servers?: readonly string[] | undefined;
   readonly timeoutMs: number;
 }
 
-/** Time between two looks. What a name server is asked twice a second it answers from memory. */
+/** Polling interval. A name server serves such frequent queries from its cache. */
 const INTERVAL_MS = 500;
 
 /**
- * The targets of a service, once there are as many as wanted and the wanted one is among them.
+ * Waits until a service has at least `size` targets, including `name`, and returns them.
  *
- * @throws ConcordError `CONCORD_TIMEOUT`, with what was found last.
+ * @throws ConcordError `CONCORD_TIMEOUT`, with the last result.
  */
 export async function findService(search: ServiceSearch): Promise<readonly ServiceTarget[]> {
   const { service, size, name, servers, timeoutMs } = search;

@@ -1,7 +1,7 @@
 import { unlink } from "node:fs/promises";
 import { connect } from "node:net";
 
-/** Removes the file of a socket that nobody listens on any more: a process that was killed leaves it behind. */
+/** Removes a socket file that has no listener, such as one left behind by a killed process. */
 export async function removeStaleSocket(path: string): Promise<void> {
   const reason = await new Promise<string | undefined>((resolve) => {
     const socket = connect(path, () => {

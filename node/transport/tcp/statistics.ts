@@ -1,16 +1,16 @@
 import type { MemberId } from "../../raft/types.ts";
 
 /**
- * Why a frame was dropped before it was sent: there was no connection, too much waited already (`bufferBytesMax`), or it
+ * Why a frame was dropped before it was sent: there was no connection, the buffer was full (`bufferBytesMax`), or it
  * was larger than `frameBytesMax`.
  */
 export type DropReason = "disconnected" | "full" | "tooLarge";
 
-/** What went over the connections with one member since it became a peer. Bytes are those of payloads. */
+/** Traffic with one member since it became a peer. Byte counts cover payloads only. */
 export interface FrameCounters {
-  /** Connections that stood, from either side. */
+  /** Connections established, in either direction. */
   connections: number;
-  /** How often the last one of them ended. */
+  /** Times that the last remaining connection closed. */
   disconnections: number;
   sentFrames: number;
   sentBytes: number;
@@ -40,7 +40,7 @@ export function newCounters(): FrameCounters {
   };
 }
 
-/** Members that are no peers (yet) are not counted. */
+/** Members that are not peers (yet) have no counters. */
 export function countConnection(counters: FrameCounters | undefined): void {
   if (counters !== undefined) counters.connections += 1;
 }

@@ -27,16 +27,18 @@ import {
 } from "./statistics.ts";
 
 export interface TcpTransportOptions {
-  /** `http://host:port`, `https://host:port`, `unix:///path` or `unixs:///path`; port 0 takes a free one, see `urls`. */
+  /**
+   * `http://host:port`, `https://host:port`, `unix:///path` or `unixs:///path`. Port 0 picks a free one; see `urls`.
+   */
   readonly listenUrls: readonly string[];
   readonly identity: TransportIdentity;
-  /** Own peer certificate and the judgement of others'. Needed as soon as one URL, own or a peer's, is `https`. */
+  /** The local certificate and the checks for peers. Required if any URL, local or a peer's, uses TLS. */
   readonly tls?: PeerCredentials;
   readonly limits?: Partial<TransportLimits>;
   readonly logger: TransportLogger;
-  /** Told how long a peer took to answer a ping, ms; about every `pingIntervalMs` on each connection. */
+  /** Reports a ping's round-trip time, about every `pingIntervalMs` on each connection. */
   readonly onRoundTrip?: (memberId: MemberId, durationMs: number) => void;
-  /** Takes what a peer gave to `sendAside`. `payload` is valid during the call only. @default it is dropped */
+  /** Receives what a peer passed to `sendAside`. `payload` is valid during the call only. @default it is dropped */
   readonly onAside?: (from: MemberId, payload: Uint8Array) => void;
   /** @default c-ares with /etc/hosts and the search list of /etc/resolv.conf */
   readonly resolver?: NameResolver;
@@ -44,13 +46,13 @@ export interface TcpTransportOptions {
   readonly random?: () => number;
 }
 
-/** The connections with one member: frames leave over the one dialled to it, or, while there is none, over the one it dialled. */
+/** The connections with one member. Frames use the outgoing one, or the incoming one while there is no other. */
 interface Link {
   incoming: Connection | undefined;
   outgoing: Connection | undefined;
 }
 
-/** Frames over TCP or TLS. Each side dials the other, so that both notice an end at once. */
+/** Carries frames over TCP or TLS. Each side dials the other, so that both notice a disconnect immediately. */
 export class TcpTransport implements Transport {
   readonly #options: TcpTransportOptions;
   readonly #limits: TransportLimits;
@@ -67,7 +69,7 @@ export class TcpTransport implements Transport {
   #lastBeat = 0;
   #closed = false;
 
-  /** @throws ConcordError `CONCORD_CONFIGURATION_INVALID` for URLs or limits that make no sense. */
+  /** @throws ConcordError `CONCORD_CONFIGURATION_INVALID` for invalid URLs or limits. */
   constructor(options: TcpTransportOptions) {
     this.#options = options;
     this.#identity = options.identity;
@@ -163,7 +165,7 @@ export class TcpTransport implements Transport {
     }
   }
 
-  /** Sends a frame that the handler never hears of, whatever becomes of it. A busy connection is left to Raft. */
+  /** Sends a frame that bypasses the handler, even if it is dropped. A busy connection is reserved for Raft. */
   sendAside(to: MemberId, payload: Uint8Array): AsideOutcome {
     const connection = this.#connectionTo(to);
     if (connection === undefined || connection.ended) return "dropped";
@@ -189,7 +191,7 @@ export class TcpTransport implements Transport {
     if (this.#closed) cancel();
   }
 
-  /** Ends everything. The handler hears nothing any more; probes under way end with an error. */
+  /** Closes all connections. The handler gets no more events, and probes in progress fail. */
   close(done: () => void): void {
     this.#closed = true;
     clearInterval(this.#heart);
@@ -242,7 +244,7 @@ export class TcpTransport implements Transport {
     dialer.dialNow();
   }
 
-  /** A removed member loses both connections: it dials again, and is then told. */
+  /** A removed member loses both connections, and learns of its removal when it dials again. */
   #dropPeer(id: MemberId, dialer: Dialer): void {
     this.#dialers.delete(id);
     this.#counters.delete(id);
@@ -278,8 +280,8 @@ export class TcpTransport implements Transport {
       onRoundTrip: (durationMs) => this.#options.onRoundTrip?.(from, durationMs),
       onEnd: () => this.#onEnd(from, connection),
     });
-    // A member has one connection to us. An older one is half-open: its end was lost on the way, as it happens when a
-    // machine loses power and the member comes back elsewhere. The one that we dialled leads to the same dead place.
+    // A member has only one connection to us, so an older one is half-open. That happens when a host loses power and
+    // the member comes back elsewhere. Our outgoing connection leads to the same dead host.
     if (previous !== undefined) {
       previous.destroy("the peer connected again");
       link.outgoing?.destroy("the peer connected again");
@@ -299,7 +301,7 @@ export class TcpTransport implements Transport {
     this.#handler?.onConnectionLost(member);
   }
 
-  /** A member that was just adopted does not know the others' URLs yet: it answers over their connections. */
+  /** A newly adopted member does not know its peers' URLs yet, so it responds over their connections. */
   #connectionTo(member: MemberId): Connection | undefined {
     return this.#dialers.get(member)?.connection ?? this.#links.get(member)?.incoming;
   }
@@ -315,7 +317,7 @@ export class TcpTransport implements Transport {
     return link;
   }
 
-  /** Told once for all frames of a turn, and never from within `send`. */
+  /** Reports once per event loop iteration, and never synchronously from `send`. */
   #reportUnreachable(member: MemberId): void {
     if (this.#closed || this.#unreachable.has(member)) return;
     this.#unreachable.add(member);
@@ -329,7 +331,7 @@ export class TcpTransport implements Transport {
     const now = performance.now();
     const elapsedMs = now - this.#lastBeat;
     this.#lastBeat = now;
-    // This process was stopped or busy for so long that what came meanwhile has not been read yet: accuse nobody.
+    // If this process was stalled, incoming data has not been read yet, so do not count the time against peers.
     const fair = elapsedMs < 2 * this.#limits.pingIntervalMs ? elapsedMs : 0;
     for (const link of [...this.#links.values()]) {
       link.incoming?.beat(fair);
