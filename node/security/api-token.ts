@@ -5,7 +5,7 @@ const API_TOKEN = /^cnc_([0-9a-f]{12})_[0-9a-f]{64}$/;
 const ID_BYTES = 6;
 const SECRET_BYTES = 32;
 
-/** What is stored of a token. The secret is random, so a fast hash protects it. */
+/** The stored form of a token. The secret is random, so a fast hash protects it. */
 export interface TokenDigest {
   readonly id: string;
   readonly hash: string;
@@ -23,7 +23,7 @@ export function digestOf(text: string): TokenDigest | undefined {
   return id === undefined ? undefined : { id, hash: hash("sha256", text) };
 }
 
-/** The text with only the id of each API token in it, and only the prefix of each login token and JWT. */
+/** Redacts each API token to its ID, and each login token and JWT to its prefix. */
 export function withoutSecrets(text: string): string {
   return text
     .replace(/(cnc_[0-9a-f]{12})_[0-9a-f]{64}/g, "$1")

@@ -59,7 +59,7 @@ describe("the owner of a certificate", () => {
   });
 
   it.each([
-    // What node:crypto prints for names with control characters, and what could pass for a second name.
+    // These are node:crypto's output for names with control characters, and text that could pass for a second name.
     ['URI:"concord://u/member/m1\\u0000.evil"', false],
     ['URI:"concord://u/role/admin\\n"', false],
     ['DNS:"x, URI:concord://u/role/admin"', true],

@@ -1,28 +1,29 @@
 import type { X509Certificate } from "node:crypto";
 import { parseAlternativeNames } from "../certificates/certificate.ts";
 
-/** What a certificate of this cluster's authorities names its owner. */
+/** The owner named in a certificate issued by a cluster's CAs. */
 export type CertificateIdentity =
   | { readonly type: "member"; readonly clusterUid: string; readonly name: string }
   | { readonly type: "role"; readonly clusterUid: string; readonly role: CertificateRole };
 
-/** `admin` may do everything, `backup` read all data and the state of members, `monitor` the latter alone. */
+/** `admin` may do everything, `backup` may read all data and member state, and `monitor` only member state. */
 export type CertificateRole = "admin" | "backup" | "monitor";
 
 /**
- * Names of clusters and members in URIs: RFC 3986's unreserved characters alone. There is nothing to decode, so two
- * spellings of one name cannot exist.
+ * Cluster and member names in URIs use only RFC 3986's unreserved characters. There is nothing to decode, so a name
+ * cannot have two spellings.
  */
 const MEMBER = /^concord:\/\/([A-Za-z0-9-]{1,64})\/member\/([A-Za-z0-9._~-]{1,253})$/;
 const ROLE = /^concord:\/\/([A-Za-z0-9-]{1,64})\/role\/(admin|backup|monitor)$/;
 const SCHEME = /^concord:/i;
 
 /**
- * Who owns a certificate, by its URI subject alternative name: `concord://<cluster-uid>/member/<name>` or
- * `concord://<cluster-uid>/role/<role>`, exactly. The certificate's chain must have been verified.
+ * Reads a certificate's owner from its URI subject alternative name, which must be exactly
+ * `concord://<cluster-uid>/member/<name>` or `concord://<cluster-uid>/role/<role>`. The certificate's chain must have
+ * been verified.
  *
- * @returns The identity; undefined where the certificate has no `concord:` URI; an error where it has one that does not
- * read so, or several: a certificate is of one owner.
+ * @returns The identity; undefined if the certificate has no `concord:` URI; an error if it has a malformed one, or
+ * several.
  */
 export function certificateIdentity(
   certificate: Pick<X509Certificate, "subjectAltName">,

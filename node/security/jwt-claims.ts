@@ -1,7 +1,7 @@
-/** Decides what the claims of a JWT with a valid signature are worth to an issuer. */
+/** Validates the claims of a correctly signed JWT against an issuer's settings. */
 import type { IssuerRequest } from "../contract/issuers.ts";
 
-/** A new token must work at a member whose clock is a little behind the issuer's. Its expiry gets no such allowance. */
+/** A new token must work at a member whose clock is slightly behind the issuer's. Expiry gets no such allowance. */
 const CLOCK_SKEW_MS = 60_000;
 const QUOTED_LENGTH_MAX = 200;
 /**
@@ -12,7 +12,7 @@ const OTHER_TYPE = /^(application\/)?(logout|secevent|dpop|token-introspection|o
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
-/** What an issuer vouches for. Times are unix ms. */
+/** Validated claims. Times are unix ms. */
 export interface JwtClaims {
   readonly subjects: readonly string[];
   readonly validFromMs: number;

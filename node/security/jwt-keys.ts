@@ -5,7 +5,7 @@ import { ConcordError } from "../contract/errors.ts";
 import type { Jwk, JwtAlgorithm } from "../contract/issuers.ts";
 import { isObject } from "./jwt-claims.ts";
 
-/** Shorter keys are weak. With longer ones every wrong token would hold up the member. */
+/** Shorter keys are weak. With longer ones, every invalid token would stall the member. */
 const RSA_BITS = { min: 2048, max: 8192 };
 
 const PSS = { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST };
@@ -28,7 +28,7 @@ const SCHEMES: Readonly<Record<JwtAlgorithm, { family: string; hash?: string; op
 const ALL = Object.keys(SCHEMES) as readonly JwtAlgorithm[];
 
 export interface VerifyingKey {
-  /** Without certificates and other members that a signature does not depend on. */
+  /** Excludes certificates and other JWK members that verification does not depend on. */
   readonly jwk: Jwk;
   readonly key: KeyObject;
   /** The key and the administrator decide this. A token only chooses among them. */

@@ -1,4 +1,4 @@
-/** The tokens are made by jose, an independent implementation, which is also asked about damaged ones. */
+/** The tokens are created by jose, an independent implementation, which also cross-checks the damaged ones. */
 import { createHmac, generateKeyPairSync, type KeyObject } from "node:crypto";
 import fc from "fast-check";
 import { CompactSign, jwtVerify } from "jose";
@@ -49,7 +49,7 @@ test.each(JwtAlgorithm.enum)("%s is verified, and no damaged token passes that j
 });
 
 test("a signature has one spelling: neither a letter more nor other spare bits", async () => {
-  // 132 bytes fill their last letter, and 64 leave four bits of it unused.
+  // 132 bytes fill their last base64url character, and 64 leave four bits of it unused.
   const [whole, padded] = [await signed({}, { alg: "ES512" }), await signed({}, { alg: "ES256" })];
   const next = String.fromCharCode(padded.charCodeAt(padded.length - 1) + 1);
   expect([parseJwt(`${whole}A`), parseJwt(padded.slice(0, -1) + next)]).toEqual([undefined, undefined]);

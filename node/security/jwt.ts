@@ -6,7 +6,7 @@ import { hasSigned, type VerifyingKey, verifyingKeys } from "./jwt-keys.ts";
 
 const COMPACT = /^([\w-]+)\.([\w-]+)\.([\w-]+)$/;
 
-/** Taken apart, but not verified. */
+/** A parsed but unverified token. */
 export interface Jwt {
   readonly header: JsonObject;
   readonly claims: JsonObject;
@@ -20,12 +20,12 @@ export function parseJwt(text: string): Jwt | undefined {
   const [header, claims] = [first, second].map(objectIn);
   if (header === undefined || claims === undefined) return undefined;
   const signature = Buffer.from(third, "base64url");
-  // Node.js ignores letters and bits that are left over, which would give one token many spellings.
+  // Node.js ignores trailing characters and bits, which would give one token many spellings.
   if (signature.toString("base64url") !== third) return undefined;
   return { header, claims, signed: Buffer.from(`${first}.${second}`), signature };
 }
 
-/** Verifies the tokens of one issuer. Keys and addresses in a token's header (`jwk`, `jku`, `x5u`) are never looked at. */
+/** Verifies the tokens of one issuer. Keys and URLs in a token's header (`jwk`, `jku`, `x5u`) are ignored. */
 export class JwtVerifier {
   readonly #issuer: IssuerRequest;
   readonly #keys: readonly VerifyingKey[];

@@ -3,7 +3,7 @@ import { createPublicKey, generateKeyPairSync, sign, verify } from "node:crypto"
 /** `cnl_<member>.<public key>.<expiry>.<login id>.<user>.<signature of all before it>`; bytes are in base64url. */
 const LOGIN_TOKEN = /^(cnl_([0-9a-f]{16})\.([\w-]{43})\.(\d{1,15})\.([\w-]{1,32})\.([\w-]{1,1024}))\.([\w-]{86})$/;
 
-/** What a member confirms after it has checked a password. */
+/** The claims that a member signs after checking a password. */
 export interface LoginClaims {
   readonly member: string;
   readonly publicKey: string;
@@ -25,9 +25,9 @@ export class LoginSigner {
 }
 
 /**
- * The claims of a token with a valid signature. Whether they still hold is for the caller to decide.
+ * Returns the claims of a token with a valid signature. The caller checks whether they still hold.
  *
- * @param trusts - whether the key is one of that member's; the token's own word counts for nothing
+ * @param trusts - whether the key belongs to that member, which the token alone cannot prove
  */
 export function readLoginToken(
   text: string,

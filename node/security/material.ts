@@ -9,29 +9,29 @@ import { readRevocations, type Revocations } from "./revocations.ts";
 
 /** Paths of PEM files. */
 export interface TlsFiles {
-  /** The certificate, and behind it the intermediate ones, if any. */
+  /** The certificate, followed by any intermediates. */
   readonly certificateFile: string;
   readonly privateKeyFile: string;
-  /** Authorities whose certificates are accepted from the other side. Several while they are being rotated. */
+  /** CAs whose certificates are accepted from the other side. There are several during a rotation. */
   readonly trustedCaFile?: string | undefined;
-  /** Shown to servers in place of the certificate above, with the file of its key. */
+  /** Presented to servers instead of the certificate above, together with its key. */
   readonly clientCertificateFile?: string | undefined;
   readonly clientPrivateKeyFile?: string | undefined;
-  /** Lists of revoked certificates: one in DER, or any number in PEM. */
+  /** Certificate revocation lists: one in DER, or any number in PEM. */
   readonly revocationsFile?: string | undefined;
 }
 
-/** Versions and suites of TLS; the suites are those of TLS 1.2, as OpenSSL calls them. */
+/** TLS versions, and the TLS 1.2 cipher suites by their OpenSSL names. */
 export interface TlsProtocol {
   readonly ciphers?: string | undefined;
   readonly minVersion?: "TLSv1.2" | "TLSv1.3" | undefined;
   readonly maxVersion?: "TLSv1.2" | "TLSv1.3" | undefined;
 }
 
-/** What the files said when they were read. */
+/** The parsed contents of the files. */
 export interface Loaded {
   readonly material: SecureContextOptions;
-  /** For connections that this side opens. */
+  /** For outgoing connections. */
   readonly clientMaterial: SecureContextOptions;
   readonly context: SecureContext;
   readonly identity: CertificateIdentity | undefined;
@@ -39,16 +39,16 @@ export interface Loaded {
   readonly notAfter: Date;
   readonly status: TlsStatus;
   readonly revocations: Revocations | undefined;
-  /** Whether an authority in the files vouches for the certificate; there may be none. */
+  /** Whether the certificate chains to a trusted CA. Also true if no CA is configured. */
   readonly isTrusted: boolean;
-  /** Of the bytes of all files. */
+  /** Digest of the contents of all files. */
   readonly digest: string;
 }
 
 /** The bytes of the files, by the names in `TlsFiles`. */
 export type Contents = Readonly<Partial<Record<keyof TlsFiles, Buffer>>>;
 
-/** Suites of TLS 1.3 (RFC 8446, section B.4). None of them can be switched off, as in etcd. */
+/** TLS 1.3 cipher suites (RFC 8446, section B.4). As in etcd, none of them can be disabled. */
 const CIPHERS_TLS13 = ["TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256", "TLS_AES_128_GCM_SHA256"];
 /** Forward secrecy and authenticated encryption only (Mozilla's "intermediate", without its DHE suites). */
 const CIPHERS_TLS12 = [
@@ -88,7 +88,7 @@ export function load(contents: Contents, files: TlsFiles, protocol: TlsProtocol 
       ":",
     ),
     honorCipherOrder: true,
-    // A certificate is judged once for a connection, and each further handshake would cost a signature.
+    // A certificate is checked once per connection, and each further handshake would cost a signature.
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
   });
   const material = materialOf(server);
@@ -110,7 +110,6 @@ export function load(contents: Contents, files: TlsFiles, protocol: TlsProtocol 
   };
 }
 
-/** Changes with every byte of the files. */
 export function digestOf(contents: Contents): string {
   const hash = createHash("sha256");
   for (const bytes of Object.values(contents)) hash.update(`${bytes.length} `).update(bytes);

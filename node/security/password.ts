@@ -4,7 +4,7 @@ import { ConcordError } from "../contract/errors.ts";
 
 /** Argon2id with the minimum that OWASP recommends: 19 MiB and two passes. */
 const COST = { memory: 19_456, passes: 2, parallelism: 1 } as const;
-/** Of the PHC string format. Salt and hash follow, each behind a `$`. */
+/** Header of the PHC string format. The salt and hash follow, separated by `$`. */
 const PREFIX = `$argon2id$v=19$m=${COST.memory},t=${COST.passes},p=${COST.parallelism}$`;
 const SALT_BYTES = 16;
 const HASH_BYTES = 32;
@@ -15,7 +15,7 @@ export async function hashPassword(password: string): Promise<string> {
   return PREFIX + parts.map((part) => part.toString("base64").replaceAll("=", "")).join("$");
 }
 
-/** Takes as long for an empty or malformed hash, so that the time does not show whether a user exists. */
+/** Takes equally long for an empty or malformed hash, so that timing does not reveal whether a user exists. */
 export async function verifyPassword(password: string, hash: string): Promise<boolean> {
   const parts = hash.startsWith(PREFIX) ? hash.slice(PREFIX.length).split("$") : [];
   const [salt, wanted] = parts.map((part) => Buffer.from(part, "base64"));

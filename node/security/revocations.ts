@@ -3,16 +3,16 @@ import { ConcordError } from "../contract/errors.ts";
 import { type PemSource, readRevocationLists } from "../certificates/pem.ts";
 import { x509Library } from "../certificates/x509-library.ts";
 
-/** Certificates that their authorities have taken back. */
+/** Certificates that their CAs have revoked. */
 export interface Revocations {
-  /** By serial number alone, as etcd reads them: whose list it is says the flag that names it. */
+  /** Matches by serial number only, as etcd does. The flag that names a list determines whose it is. */
   has(certificate: X509Certificate): boolean;
   readonly size: number;
-  /** When the first of the lists is due to be replaced; undefined where none says so. */
+  /** The earliest next update of any list; undefined if none has one. */
   readonly nextUpdate: Date | undefined;
 }
 
-/** @throws ConcordError with the code of the source, when it holds no list that can be read. */
+/** @throws ConcordError with the source's code, if it holds no readable list. */
 export function readRevocations(source: PemSource): Revocations {
   const { X509Crl } = x509Library();
   const serials = new Set<string>();
@@ -34,5 +34,5 @@ export function readRevocations(source: PemSource): Revocations {
   };
 }
 
-/** Hex digits of a number, without the zeros that one library writes before it and another does not. */
+/** Strips the leading zeros that one library writes and another does not. */
 const plainSerial = (hex: string): string => hex.toLowerCase().replace(/^0+(?=.)/, "");

@@ -9,14 +9,14 @@ const DAYS_PER_YEAR = 365;
 export interface SelfSignedOptions {
   readonly certificateFile: string;
   readonly privateKeyFile: string;
-  /** Names and addresses that it is for. */
+  /** DNS names and IP addresses for the certificate. */
   readonly hosts: readonly string[];
   readonly years: number;
 }
 
 /**
- * Makes the certificate of `--auto-tls` where there is none yet. It is kept, as etcd keeps it, so that clients may trust the
- * file itself.
+ * Creates the certificate for `--auto-tls` unless it exists. As in etcd, it is kept, so that clients can trust the file
+ * itself.
  */
 export async function keepSelfSigned(options: SelfSignedOptions, logger: TlsLogger): Promise<void> {
   const { certificateFile, privateKeyFile, hosts, years } = options;
@@ -29,7 +29,7 @@ export async function keepSelfSigned(options: SelfSignedOptions, logger: TlsLogg
     usages: ["serverAuth", "clientAuth"],
   });
   mkdirSync(dirname(certificateFile), { recursive: true, mode: 0o700 });
-  // The key first: who sees the certificate finds both.
+  // Write the key first, so that a reader that sees the certificate finds both.
   writeFileSync(privateKeyFile, pair.privateKey, { mode: 0o600 });
   writeFileSync(certificateFile, pair.certificate);
   logger.warn("Made a self-signed certificate: connections are encrypted, and nobody is verified", { certificateFile });

@@ -43,7 +43,7 @@ function write(pair: KeyPair, ca = authority.certificate): void {
   writeFileSync(files.certificateFile, pair.certificate);
 }
 
-/** By default nothing but an explicit look finds a change. */
+/** Opens a source whose default polling interval is too long to affect a test. */
 function start(pollIntervalMs = 3_600_000): TlsSource {
   const note = (message: string) => void log.push(message);
   const source = new TlsSource(files, { logger: { info: note, warn: note }, pollIntervalMs });

@@ -21,21 +21,21 @@ export interface TlsLogger {
 
 export interface TlsSourceOptions {
   readonly logger: TlsLogger;
-  /** Milliseconds between two looks at the files, should the file system not tell of a change. @default 60000 */
+  /** Polling interval, in case the file system does not report a change. @default 60000 */
   readonly pollIntervalMs?: number;
   readonly protocol?: TlsProtocol | undefined;
-  /** Of certificates that the other side shows. @default any */
+  /** Names allowed in the other side's certificate. @default any */
   readonly allowed?: AllowedNames | undefined;
-  /** Connections are encrypted, and no certificate is verified: for one that a member signed itself. @default false */
+  /** Encrypts connections without verifying certificates, for use with a self-signed one. @default false */
   readonly acceptsAnyone?: boolean | undefined;
 }
 
 /**
- * A certificate with its key and the authorities trusted beside it, from files that may be replaced at any time (a
- * Kubernetes Secret, cert-manager, an administrator). New connections use the newest valid content; those that stand are
- * not touched. A content that makes no sense is reported, and the old one stays.
+ * A certificate, its key and the trusted CAs, loaded from files that may be replaced at any time (by a Kubernetes
+ * Secret, cert-manager or an administrator). New connections use the newest valid content; existing ones are not
+ * affected. Invalid content is reported, and the previous content stays in use.
  *
- * Emits `changed` after a switch, and `rejected` with an error when new content was not taken.
+ * Emits `changed` after a switch, and `rejected` with an error when new content is invalid.
  *
  * @example
  * ```ts
@@ -65,9 +65,9 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
   }
 
   /**
-   * Reads the files and watches them from now on.
+   * Reads the files and starts watching them.
    *
-   * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` when a file cannot be read or the content makes no sense.
+   * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` if a file is unreadable or invalid.
    */
   open(): void {
     const contents = entries(this.#files).map(([name, path]) => [name, readNow(path)]);
@@ -92,7 +92,7 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
     return this.#present().material;
   }
 
-  /** For connections that this side opens. */
+  /** For outgoing connections. */
   clientMaterial(): SecureContextOptions {
     return this.#present().clientMaterial;
   }
@@ -101,35 +101,35 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
     return this.#options.acceptsAnyone === true;
   }
 
-  /** The same, ready to use; for SNI callbacks and `tls.connect`. */
+  /** The material as a ready context, for SNI callbacks and `tls.connect`. */
   secureContext(): SecureContext {
     return this.#present().context;
   }
 
-  /** Of the certificate; empty if it has only alternative names. */
+  /** The certificate's subject; empty if it has only alternative names. */
   get subject(): string {
     return this.#present().subject ?? "";
   }
 
-  /** End of the certificate's validity. */
+  /** The certificate's expiry. */
   get notAfter(): Date {
     return this.#present().notAfter;
   }
 
-  /** Fingerprints of the certificate and of the authorities. */
+  /** Fingerprints of the certificate and of the CAs. */
   get status(): TlsStatus {
     return this.#present().status;
   }
 
-  /** Whom the certificate names; undefined for certificates from elsewhere. */
+  /** The owner named in the certificate; undefined if it has no `concord:` URI. */
   get identity(): CertificateIdentity | undefined {
     return this.#present().identity;
   }
 
   /**
-   * Gives a server every new content.
+   * Updates a server's secure context now and on every change.
    *
-   * @returns Ends that.
+   * @returns A function that detaches the server.
    */
   attach(server: Pick<Server, "setSecureContext">): () => void {
     const update = (): void => server.setSecureContext(this.material());
@@ -139,9 +139,9 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
   }
 
   /**
-   * Looks at the files now. Never rejects: what is wrong is logged and emitted.
+   * Checks the files now. Never rejects: errors are logged and emitted.
    *
-   * @returns When the look is over and the newest valid content is in use.
+   * @returns A promise that resolves when the newest valid content is in use.
    */
   check(): Promise<void> {
     this.#changedMeanwhile = this.#checking !== undefined;
@@ -150,10 +150,10 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
   }
 
   /**
-   * Judges the certificate of a peer whose chain was verified. Where the own certificate names a member, the peer's must
-   * name one of the same cluster and be good for both roles; host names do not matter then, for the name in the
-   * handshake is compared. Where it names none (peer certificates as for etcd), the peer's must not either, and a
-   * server's must fit the host that was dialled.
+   * Checks the certificate of a peer whose chain was verified. If the local certificate names a member, the peer's must
+   * name a member of the same cluster and allow both client and server use; host names are ignored, because the name in
+   * the handshake is compared instead. Otherwise (etcd-style peer certificates), the peer's must not name one either,
+   * and a server's must match the dialled host.
    */
   judgePeer(certificate: X509Certificate, role: "client" | "server", host: string): CertificateVerdict {
     const reason = this.judgeClient(certificate);
@@ -161,9 +161,9 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
   }
 
   /**
-   * Judges the certificate of a client whose chain was verified.
+   * Checks the certificate of a client whose chain was verified.
    *
-   * @returns why it is not accepted; undefined when it is
+   * @returns the reason for rejecting it, or undefined if it is accepted
    */
   judgeClient(certificate: X509Certificate): string | undefined {
     const { revocations } = this.#present();
@@ -175,7 +175,7 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
     return this.#loaded;
   }
 
-  /** One look at a time. A change during a look may be half seen by it, so that another one follows. */
+  /** Runs one check at a time. A check may see only part of a concurrent change, so another one follows. */
   async #lookUntilQuiet(): Promise<void> {
     do {
       this.#changedMeanwhile = false;
@@ -235,7 +235,7 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
   }
 }
 
-/** The files that there are, by their names in `TlsFiles`. */
+/** The configured files, by their names in `TlsFiles`. */
 function entries(files: TlsFiles): readonly (readonly [string, string])[] {
   return Object.entries(files).flatMap(([name, path]: [string, string | undefined]) =>
     path === undefined ? [] : [[name, path] as const],
@@ -243,7 +243,7 @@ function entries(files: TlsFiles): readonly (readonly [string, string])[] {
 }
 
 function readNow(path: string): Buffer {
-  // The text of a key must not get into a message.
+  // Key material must not appear in an error message.
   if (looksLikePem(path)) throw invalid("A TLS setting holds the text of a PEM file, expected its path");
   try {
     return readFileSync(path);
@@ -252,7 +252,7 @@ function readNow(path: string): Buffer {
   }
 }
 
-/** The mode of the file behind a link counts. */
+/** Follows symbolic links. */
 function isReadableByOthers(path: string): boolean {
   try {
     return (statSync(path).mode & 0o004) !== 0;

@@ -5,7 +5,7 @@ import type { CertificateVerdict } from "../transport/credentials.ts";
 import { certificateIdentity, type CertificateIdentity } from "./identity.ts";
 import type { Revocations } from "./revocations.ts";
 
-/** What a certificate must say of its owner beside being valid, as etcd's `--…-allowed-cn` and `--…-allowed-hostname` want it. */
+/** Name restrictions on valid certificates, as set by etcd's `--…-allowed-cn` and `--…-allowed-hostname`. */
 export interface AllowedNames {
   /** One of these must be the common name. Empty: any. */
   readonly commonNames: readonly string[];
@@ -13,7 +13,7 @@ export interface AllowedNames {
   readonly hostnames: readonly string[];
 }
 
-/** Certificates of a chain that are looked at. */
+/** Maximum chain depth that is checked. */
 const CHAIN_MAX = 10;
 
 /** See `TlsSource.judgePeer`. */
@@ -44,7 +44,7 @@ function judgePlain(certificate: X509Certificate, role: "client" | "server", hos
   return { ok: false, reason: `the certificate is not for the host "${host}"` };
 }
 
-/** @returns why the names in a certificate are not those that are allowed; undefined when they are */
+/** @returns why the certificate's names are not allowed, or undefined if they are */
 export function judgeNames(certificate: X509Certificate, allowed: AllowedNames | undefined): string | undefined {
   const { commonNames = [], hostnames = [] } = allowed ?? {};
   if (commonNames.length > 0) {
@@ -55,7 +55,7 @@ export function judgeNames(certificate: X509Certificate, allowed: AllowedNames |
   return "the certificate is for none of the allowed hosts";
 }
 
-/** @returns why a certificate, or one of those above it, is not to be accepted any more */
+/** @returns the reason if the certificate or one of its issuers has been revoked */
 export function revokedReason(certificate: X509Certificate, revocations: Revocations | undefined): string | undefined {
   if (revocations === undefined) return undefined;
   let each: X509Certificate | undefined = certificate;
@@ -64,7 +64,7 @@ export function revokedReason(certificate: X509Certificate, revocations: Revocat
   return undefined;
 }
 
-/** The last one, where there are several, as in etcd. */
+/** If there are several common names, returns the last one, as etcd does. */
 export function commonName(certificate: X509Certificate): string {
   const name: string | string[] | undefined = certificate.toLegacyObject().subject.CN;
   return (Array.isArray(name) ? name.at(-1) : name) ?? "";
