@@ -4,12 +4,12 @@ import type { Place, Subject } from "./subject.ts";
 
 /** Longest text that `contains` and `matches` search. */
 export const SEARCHED_BYTES_MAX = 4096;
-/** Steps of all searches in one row, about 10 ms at worst. A text that would take more is not judged. */
+/** Limit on search steps per row, about 10 ms at worst. A search that would exceed it evaluates to unknown. */
 export const SEARCH_STEPS_MAX = 160_000;
 const STEPS_PER_UNIT = 64;
-/** `contains` is that much quicker than one instruction of a pattern. */
+/** `contains` is this many times faster than one instruction of a pattern. */
 const BYTES_PER_STEP = 8;
-/** What beginning a search with a pattern costs. */
+/** Fixed cost of starting a pattern search. */
 const PATTERN_STEPS = 32;
 
 /** Undefined is unknown, and combines as NULL does in SQL. */
@@ -22,11 +22,11 @@ export type Condition =
   | { readonly type: "exists"; readonly place: Place }
   | Comparison;
 
-/** Holds if one value at the place passes all of it. */
+/** True if a single value at `place` satisfies all of its operators. */
 export interface Comparison {
   readonly type: "comparison";
   readonly place: Place;
-  /** What `eq`, `startsWith` and the bounds leave. */
+  /** Intersection of `eq`, `startsWith` and the bounds. */
   readonly interval: Interval;
   readonly among: ReadonlySet<Encoded> | undefined;
   /** In the form of `textOf`. */
@@ -34,7 +34,7 @@ export interface Comparison {
   readonly pattern: Pattern | undefined;
 }
 
-/** One test of one row. */
+/** Evaluates a condition against one row. */
 export class Evaluation {
   readonly #subject: Subject;
   #steps = 0;

@@ -5,7 +5,7 @@ import { BACKSLASH, END, NEXT, OPEN_ARRAY, OPEN_OBJECT, QUOTE, START, TOKEN, tok
 import { type Encoded, encodeNumber, encodeScalar, encodeText, type Scalar } from "./order.ts";
 import type { Step } from "./pointer.ts";
 
-/** Larger JSON is not read: one value must not keep a member from its other work. */
+/** Larger JSON is not parsed, so that one value cannot block a member's other work. */
 export const JSON_BYTES_MAX = 1024 * 1024;
 export const TOKENS_MAX = 50_000;
 export const TOO_LARGE = `has more than ${JSON_BYTES_MAX} bytes, or more than ${TOKENS_MAX} names and values`;
@@ -20,8 +20,8 @@ export type Token = number;
 export const ROOT: Token = 0;
 
 /**
- * JSON that is read where it lies. Unlike `JSON.parse` it makes no objects for what nobody asks for, keeps the digits of
- * every number, and shows a member that occurs twice.
+ * A JSON document that is read in place. Unlike `JSON.parse`, it allocates no objects for unused parts, keeps the
+ * digits of every number, and exposes duplicate members.
  */
 export class JsonDocument {
   readonly #bytes: Buffer;
@@ -34,7 +34,7 @@ export class JsonDocument {
     this.#tokens = tokens;
   }
 
-  /** Undefined: the bytes are not JSON in UTF-8. A byte order mark, which some editors write, is skipped. */
+  /** Returns undefined unless the bytes are JSON in UTF-8. A byte order mark, which some editors write, is skipped. */
   static of(bytes: Uint8Array): JsonDocument | "tooLarge" | undefined {
     if (bytes.length > JSON_BYTES_MAX) return "tooLarge";
     const buffer = bufferOf(bytes);
@@ -131,7 +131,7 @@ export class JsonDocument {
     return length === bytes.length;
   }
 
-  /** Remembered, because each path of a `where` passes the same names. */
+  /** Cached, because each path of a `where` visits the same names. */
   #unescaped(token: Token): Scalar {
     this.#names ??= new Map();
     const name = this.#names.get(token) ?? this.scalar(token);

@@ -1,4 +1,4 @@
-/** Checks the grammar of JSON (RFC 8259) in one pass without recursion, and notes where the names and values are. */
+/** Validates JSON (RFC 8259) in one pass without recursion, and records the positions of names and values. */
 
 /** Each token is three numbers: its first byte, the byte after it, and the token after it and all that it contains. */
 export const START = 0;
@@ -25,14 +25,14 @@ const LOWER_U = 0x75;
 const WORDS = new Map(["true", "false", "null"].map((word) => [word.charCodeAt(0), Buffer.from(word)]));
 const ESCAPED = new Set(Buffer.from('"\\/bfnrt'));
 const HEX_DIGITS = new Set(Buffer.from("0123456789abcdefABCDEF"));
-/** In place of a position: the grammar is broken. */
+/** Returned instead of a position on a syntax error. */
 const WRONG = -1;
 const TOP_LEVEL = -1;
 
-/** The tokens in the order of the text, each name before its value. Undefined: the bytes are not JSON. */
+/** Returns the tokens in document order, each name before its value, or undefined if the bytes are not JSON. */
 export function tokensOf(bytes: Uint8Array, from: number, tokensMax: number): number[] | "tooLarge" | undefined {
   const tokens: number[] = [];
-  // While an array or object is open, its NEXT holds the one around it.
+  // While an array or object is open, its NEXT holds the enclosing container.
   let open = TOP_LEVEL;
   let bracket = 0;
   let at = afterSpace(bytes, from);

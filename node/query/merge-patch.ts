@@ -3,7 +3,7 @@ import { rejectJsonPatch } from "../contract/json-patch.ts";
 import { JSON_BYTES_MAX, JsonDocument, ROOT, type Token, TOO_LARGE } from "./json-document.ts";
 
 export const LEVELS_MAX = 64;
-/** Of the objects of a patch, and of those that it changes in a value: a merge is done without a pause. */
+/** Limit on the members of a patch, and of the objects that it changes, because a merge runs without yielding. */
 export const MEMBERS_MAX = 10_000;
 
 /** A JSON merge patch (RFC 7396): the patches of an object's members, or the JSON text that replaces a value. */
@@ -30,7 +30,7 @@ export function parsePatch(bytes: Uint8Array): Patch {
 }
 
 /**
- * What the patch does not name is copied as text, so every number keeps its digits and every member its place.
+ * Applies a patch. Untouched parts are copied as text, so numbers keep their digits and members their order.
  *
  * @param value - undefined for a missing row
  * @throws ConcordError `CONCORD_CONDITION_FAILED` if the value cannot be merged.
@@ -56,7 +56,7 @@ export function applyPatch(value: Uint8Array | undefined, patch: Patch): Uint8Ar
   return Buffer.from(merge(ROOT, patch));
 }
 
-/** Reads the members of objects until there were too many in all. */
+/** Returns a member iterator that throws once the total over all objects exceeds `MEMBERS_MAX`. */
 function memberReader(document: JsonDocument, tooMany: () => Error): (object: Token) => Iterable<[string, Token]> {
   let count = 0;
   return function* (object) {

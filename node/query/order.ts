@@ -1,14 +1,14 @@
-/** What a test compares with, and what an index or a sort orders. */
+/** A value that can be compared, indexed and sorted. */
 export type Scalar = null | boolean | number | string;
 
 /**
- * A scalar as a byte for its type and bytes for its value, one byte in each character (Latin-1). `<` and a comparison of
- * the bytes give the same order: null, false, true, numbers, strings by their UTF-8 bytes. Tests, sorts and indexes all
- * compare this form, so they cannot disagree.
+ * A scalar as a byte for its type and bytes for its value, one byte in each character (Latin-1). `<` and a comparison
+ * of the bytes give the same order: null, false, true, numbers, strings by their UTF-8 bytes. Tests, sorts and indexes
+ * all compare this form, so they cannot disagree.
  */
 export type Encoded = string;
 
-/** From `low` up to `high`, which is not part of it. */
+/** A half-open interval: `high` is excluded. */
 export interface Interval {
   readonly low: Encoded;
   readonly high: Encoded;
@@ -28,7 +28,7 @@ export function encodeScalar(scalar: Scalar): Encoded {
   return typeof scalar === "number" ? encodeNumber(String(scalar)) : encodeText(Buffer.from(scalar));
 }
 
-/** Bytes as a string. They need not be UTF-8. */
+/** Encodes bytes as a string scalar. They need not be UTF-8. */
 export function encodeText(bytes: Buffer, start = 0, end = bytes.length): Encoded {
   return TEXT + bytes.toString("latin1", start, end);
 }

@@ -2,10 +2,10 @@ import { type JsonDocument, ROOT, type Token } from "./json-document.ts";
 import type { Encoded } from "./order.ts";
 import type { Pointer } from "./pointer.ts";
 
-/** Members and elements that are looked at for one path. It bounds the time for a row, and its entries in an index. */
+/** Limit on the members and elements visited for one path. It bounds a row's time and its entries in an index. */
 export const VISITS_MAX = 10_000;
 
-/** What a row has at one place. */
+/** The values of a row at one field or path. */
 export interface Found {
   /** Also true for an object or an empty array, which have no scalars. Undefined: the value was not read. */
   readonly exists: boolean | undefined;
@@ -13,7 +13,7 @@ export interface Found {
   readonly scalars: readonly Encoded[];
   /** There may be more than `scalars`, so a test that none of them passes is unknown. */
   readonly isIncomplete: boolean;
-  /** Members and elements that were looked at. */
+  /** Number of members and elements visited. */
   readonly visits: number;
 }
 
@@ -22,8 +22,8 @@ export const UNREAD: Found = { exists: undefined, scalars: [], isIncomplete: tru
 const TOO_MANY: Found = { ...UNREAD, visits: VISITS_MAX };
 
 /**
- * Finds the values of a path. In an array, a step that is a number picks that element; any other step, and the end of
- * the path, stands for every element. Of two members with one name the last counts, as for `JSON.parse`.
+ * Finds the values at a path. In an array, a numeric step selects that element; any other step, and the end of the
+ * path, applies to every element. For duplicate names the last member wins, as in `JSON.parse`.
  */
 export function scanPath(document: JsonDocument, { steps }: Pointer): Found {
   const scalars: Encoded[] = [];

@@ -2,8 +2,8 @@ import { createRequire } from "node:module";
 import type * as re2js from "re2js";
 
 /**
- * Of all patterns of a `where` together, see `sizeOf`. Matching takes linear time, but compiling cannot be interrupted,
- * and 250 characters can describe a program that takes 300 ms to compile.
+ * Limit on the total `sizeOf` all patterns in a `where`. Matching takes linear time, but compiling cannot be
+ * interrupted, and 250 characters can describe a program that takes 300 ms to compile.
  */
 export const PATTERN_SIZE_MAX = 1000;
 /** A class such as `\pL` has hundreds of ranges. */
@@ -27,12 +27,12 @@ const PART = new RegExp(
 
 /** A regular expression in RE2 syntax. A user's pattern never reaches `RegExp`, which can take exponential time. */
 export interface Pattern {
-  /** A search takes at most so many steps for each character. */
+  /** A search takes at most this many steps per character. */
   readonly instructions: number;
   test(text: string): boolean;
 }
 
-/** @returns what is wrong with the pattern, if it cannot be compiled. */
+/** @returns the compiled pattern, or an error message if it is invalid. */
 export function compilePattern(source: string): Pattern | string {
   // Loaded with the first pattern: most processes never see one.
   const require = createRequire(import.meta.url);
@@ -52,7 +52,7 @@ export function sizeOf(source: string): number {
   const ignoresCase = /\(\?[a-zA-Z]*i/.test(source);
   const groupStarts: number[] = [];
   let size = 0;
-  /** Of what a repetition would repeat. */
+  /** Size of the element that a following repetition would repeat. */
   let last = 0;
   for (const [part, min, max] of source.matchAll(PART)) {
     if (size > PATTERN_SIZE_MAX) break;
@@ -65,7 +65,7 @@ export function sizeOf(source: string): number {
       size += 1;
       last = size - (groupStarts.pop() ?? 0);
     } else if (/^([*+?]|\(\?|\\Q\\E)/.test(part)) {
-      // What stands before such a part can still be repeated after it.
+      // The element before such a part can still be repeated after it.
       size += 1;
       last += 1;
     } else {

@@ -2,24 +2,24 @@ import { ConcordError } from "../contract/errors.ts";
 
 const POINTER_BYTES_MAX = 1024;
 
-/** A place in a JSON document (RFC 6901). */
+/** A JSON Pointer (RFC 6901). */
 export interface Pointer {
-  /** A place has only one spelling, so this identifies it. */
+  /** A location has only one spelling, so the text identifies it. */
   readonly text: string;
   readonly steps: readonly Step[];
 }
 
 export interface Step {
-  /** Of a member. */
+  /** Object member name. */
   readonly name: string;
   /** The name in UTF-8. */
   readonly bytes: Buffer;
-  /** Of an element, if the name is a number. */
+  /** Array index, if the name is a number. */
   readonly index: number | undefined;
 }
 
 /**
- * @param what - the text is, for the message: `sortBy`
+ * @param what - names the argument in error messages, such as `sortBy`
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT`
  */
 export function parsePointer(text: string, what: string): Pointer {

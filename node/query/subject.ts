@@ -7,22 +7,22 @@ import type { Pointer } from "./pointer.ts";
 export const TEXT_FIELDS = ["key", "value", "contentType"] as const;
 export const NUMBER_FIELDS = ["createRevision", "modRevision", "version"] as const;
 
-/** What a test looks at: a field of the row, or a place in the JSON of its value. */
+/** The target of a test: a field of the row, or a path in its JSON value. */
 export type Place = (typeof TEXT_FIELDS)[number] | (typeof NUMBER_FIELDS)[number] | Pointer;
 
-/** What takes about a microsecond, and so counts as one unit of a `Budget`. */
+/** Amounts of work that take about a microsecond, and so count as one `Budget` unit. */
 const BYTES_PER_UNIT = 256;
 const TOKENS_PER_UNIT = 16;
 
-/** A row that is tested, sorted or indexed. Its JSON is read once, and only if somebody asks for a path. */
+/** A row that is tested, sorted or indexed. Its JSON is parsed once, and only if a path is requested. */
 export class Subject {
-  /** What the row has cost so far, in units of a `Budget`. */
+  /** Cost so far, in `Budget` units. */
   units = 1;
   readonly #row: KeyValue;
   #document: JsonDocument | Found | undefined;
   readonly #known: { readonly name: string; readonly found: Found }[] = [];
 
-  /** @param row - with a plain value. One that is still `compressed` could not be read, and is not judged. */
+  /** @param row - a decompressed row. If it is still `compressed`, its value is unreadable and treated as unknown. */
   constructor(row: KeyValue) {
     this.#row = row;
   }
@@ -52,7 +52,7 @@ export class Subject {
     return found;
   }
 
-  /** The document, or else what every path finds. */
+  /** Returns the document or, if there is none, the result for every path. */
   #read(): JsonDocument | Found {
     const { value, compressed } = this.#row;
     if (compressed) return UNREAD;

@@ -32,7 +32,7 @@ interface Part {
   readonly at: string;
 }
 
-/** @throws ConcordError `CONCORD_INVALID_ARGUMENT`, with the place in the JSON. */
+/** @throws ConcordError `CONCORD_INVALID_ARGUMENT`, with the location in the JSON. */
 export function parseCondition(text: string): Condition {
   const document = JsonDocument.ofArgument(Buffer.from(text), "where", WHERE_BYTES_MAX);
   return new Parser(document).object({ token: ROOT, at: "where" }, 1);
@@ -94,7 +94,7 @@ class Parser {
     return { type: "comparison", place, interval, among, contains, pattern };
   }
 
-  /** Nothing lies between a number and a string, so under `not` such a slip would select every row. */
+  /** No value lies between a number and a string, so under `not` such a mistake would select every row. */
   #requireOneType(operators: ReadonlyMap<string, Part>): void {
     const [first, ...others] = [...operators].filter(([operator]) => BOUNDS.includes(operator));
     if (first === undefined) return;
@@ -196,13 +196,13 @@ function placeOf(name: string, part: Part): Place {
   );
 }
 
-/** Undefined: a path can have any type. */
+/** Returns undefined for a path, which can have any type. */
 function typeOf(place: Place): "string" | "number" | undefined {
   if (typeof place !== "string") return undefined;
   return TEXT_FIELDS.some((field) => field === place) ? "string" : "number";
 }
 
-/** For habits from other databases. */
+/** Gives hints for operators from other databases. */
 function hintFor(operator: string): string {
   if (/^\$?(ne|neq|nin|not)$/.test(operator)) return '; to negate a test, write {"not": {"/env": "prod"}}';
   return operator.startsWith("$") ? '; operators have no "$"' : "";

@@ -8,9 +8,9 @@ export { Subject } from "./subject.ts";
 /** Selects rows by their content. docs/queries.md describes the language. */
 export interface Where {
   readonly text: string;
-  /** What an index may rely on. A path can have several, which different elements of an array may satisfy. */
+  /** Constraints that an index may use. A path can have several, which different array elements may satisfy. */
   readonly bounds: readonly Bound[];
-  /** Undefined: the row cannot be judged, and counts as unread. */
+  /** Returns undefined if the row cannot be evaluated. It then counts as `unread`. */
   test(subject: Subject): Verdict;
 }
 
@@ -25,7 +25,7 @@ const ALL_ROWS: Where = { text: "", bounds: [], test: () => true };
 
 /**
  * @param text - JSON, or empty for all rows
- * @throws ConcordError `CONCORD_INVALID_ARGUMENT`, with the place in the JSON.
+ * @throws ConcordError `CONCORD_INVALID_ARGUMENT`, with the location in the JSON.
  */
 export function parseWhere(text: string): Where {
   if (text === "") return ALL_ROWS;
