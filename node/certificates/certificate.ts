@@ -10,7 +10,7 @@ export const CERTIFICATE_USAGES = {
 
 export type CertificateUsage = keyof typeof CERTIFICATE_USAGES;
 
-/** What a certificate says, as far as Concord asks. */
+/** The certificate fields that Concord uses. */
 export interface CertificateInfo {
   readonly subject: string;
   readonly issuer: string;
@@ -20,7 +20,7 @@ export interface CertificateInfo {
   readonly dnsNames: readonly string[];
   readonly ipAddresses: readonly string[];
   readonly uris: readonly string[];
-  /** Empty: the certificate does not restrict its use. */
+  /** Empty if the certificate does not restrict its use. */
   readonly usages: readonly string[];
   readonly isAuthority: boolean;
   /** SHA-256 of the DER form, hex. */
@@ -36,7 +36,7 @@ export function parseCertificate(pemText: string): CertificateInfo {
   return certificateInfo(firstCertificate(pemText));
 }
 
-/** The same for a certificate that node:crypto or a TLS socket has read. */
+/** Like `parseCertificate`, for a certificate from node:crypto or a TLS socket. */
 export function certificateInfo(certificate: X509Certificate): CertificateInfo {
   const names = parseAlternativeNames(certificate.subjectAltName ?? "");
   const valuesOf = (type: string) => names.filter((name) => name.type === type).map((name) => name.value);
@@ -62,9 +62,9 @@ export interface AlternativeName {
 }
 
 /**
- * Takes apart the text node:crypto makes of the subject alternative names: `TYPE:value` joined by `, `, where a value
- * with a comma, a quote or a control character is a JSON string (the answer to CVE-2021-44532). A text that does not
- * read so yields no names at all: a name must never be guessed.
+ * Parses node:crypto's text form of the subject alternative names: `TYPE:value` joined by `, `, where a value with a
+ * comma, a quote or a control character is a JSON string (the fix for CVE-2021-44532). Malformed text yields no names
+ * at all, because a name must never be guessed.
  */
 export function parseAlternativeNames(text: string): readonly AlternativeName[] {
   const names: AlternativeName[] = [];
@@ -91,17 +91,17 @@ export function splitBundle(pemText: string): readonly string[] {
   return readCertificates({ content: pemText, name: "The PEM text" }).map((each) => each.toString());
 }
 
-/** A certificate with its key, as files hold them. */
+/** A certificate chain and its private key. */
 export interface ReadPair {
-  /** That of the key first, then those that lead to its authority, in order; what belongs to neither is last. */
+  /** The key's certificate first, then its issuers in order, then any unrelated certificates. */
   readonly chain: readonly X509Certificate[];
   readonly privateKey: KeyObject;
 }
 
 /**
- * Reads a certificate and its key, in whatever order the certificates stand.
+ * Reads a certificate chain, in any order, and its key.
  *
- * @throws ConcordError with the code of the source that is wrong.
+ * @throws ConcordError with the code of the invalid source.
  */
 export function readPair(certificate: PemSource, privateKey: PemSource): ReadPair {
   const certificates = readCertificates(certificate);
@@ -116,7 +116,7 @@ export function readPair(certificate: PemSource, privateKey: PemSource): ReadPai
   );
 }
 
-/** TLS wants each certificate to be followed by the one that signed it. */
+/** TLS requires each certificate to be followed by its issuer. */
 function inOrder(leaf: X509Certificate, certificates: readonly X509Certificate[]): readonly X509Certificate[] {
   const chain = [leaf];
   const rest = certificates.filter((each) => each !== leaf);
@@ -139,8 +139,8 @@ export function keyMatchesCertificate(certificatePem: string, privateKeyPem: str
 }
 
 /**
- * Whether a chain leads from the first certificate of `certificatePem`, over the others in that text, to a certificate
- * of `bundlePem`. Names and signatures only: dates and usages are the caller's to judge.
+ * Whether the first certificate of `certificatePem` chains, through the others in that text, to a certificate of
+ * `bundlePem`. Only names and signatures are checked; dates and usages are left to the caller.
  */
 export function isSignedBy(certificatePem: string, bundlePem: string): boolean {
   const [leaf, ...intermediates] = readAll(certificatePem);
@@ -154,12 +154,12 @@ export function isSignedBy(certificatePem: string, bundlePem: string): boolean {
   return false;
 }
 
-/** Whether one certificate is signed by another, as OpenSSL sees it: names, key ids and the right to sign count too. */
+/** Whether `issuer` signed the certificate by OpenSSL's rules, including names, key IDs and the CA flag. */
 export function issued(issuer: X509Certificate, certificate: X509Certificate): boolean {
   return issuer.ca && certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
 }
 
-/** The types of node:crypto promise a list of usages; a certificate without the extension has none. */
+/** Widens the type, because `keyUsage` is undefined without the extension, despite node:crypto's declaration. */
 function maybe<T>(value: T): T | undefined {
   return value;
 }

@@ -2,44 +2,44 @@ import type { KeyObject, X509Certificate } from "node:crypto";
 import { ConcordError, type ErrorCode } from "../contract/errors.ts";
 import { decodeText } from "../text/file-text.ts";
 
-/** What somebody gave as PEM, and how a message calls it: `"certs/ca.crt"`, `tls.ca`. */
+/** PEM input, and its name in error messages: `"certs/ca.crt"`, `tls.ca`. */
 export interface PemSource {
   readonly content: string | Uint8Array;
   readonly name: string;
-  /** Of the errors. @default CONCORD_INVALID_ARGUMENT */
+  /** Error code for invalid content. @default CONCORD_INVALID_ARGUMENT */
   readonly code?: ErrorCode;
 }
 
 interface Block {
   readonly label: string;
-  /** Where it begins, from 1. */
+  /** 1-based line on which the block begins. */
   readonly line: number;
   readonly der: Buffer;
   readonly isEncrypted: boolean;
 }
 
-/** RFC 7468, and what stands before that in files of older tools: `X509 CERTIFICATE`, and `TRUSTED` with OpenSSL's notes. */
+/** The RFC 7468 label, and those of older tools: `X509 CERTIFICATE`, and `TRUSTED` with OpenSSL's trust data. */
 const CERTIFICATE = /^(X509 |TRUSTED )?CERTIFICATE$/;
 const LIST = /^(X509 )?CRL$/;
 const PRIVATE_KEY = /PRIVATE KEY$/;
-/** Keys by their first line, as `createPrivateKey` calls their DER forms. */
+/** Maps PEM labels to the DER types of `createPrivateKey`. */
 const KEY_TYPES: Readonly<Record<string, "pkcs8" | "pkcs1" | "sec1">> = {
   "PRIVATE KEY": "pkcs8",
   "RSA PRIVATE KEY": "pkcs1",
   "EC PRIVATE KEY": "sec1",
 };
 const MARK = /-----(BEGIN|END) ([A-Z0-9 ]+)-----/g;
-/** `Proc-Type: 4,ENCRYPTED` and its kin, before an empty line. */
+/** Headers such as `Proc-Type: 4,ENCRYPTED`, followed by an empty line. */
 const HEADERS = /^\s*(?:[A-Za-z][\w-]*: [^\n]*\n(?:[ \t]+\S[^\n]*\n)*)+\s*\n/;
 
-/** Not imported: commands without TLS start sooner. */
+/** Loaded lazily, so that commands without TLS start faster. */
 export const crypto = () => process.getBuiltinModule("node:crypto");
 
 /**
- * All certificates of a text, in order and each once. Whatever stands around them is passed over: notes of `openssl x509 -text`,
- * keys, the line ends of any system.
+ * Returns the distinct certificates of a text, in order. It ignores surrounding content, such as keys and the output of
+ * `openssl x509 -text`, and accepts any line endings.
  *
- * @throws ConcordError when there is none, or when one of them cannot be read: half a bundle would lock out those of the other half.
+ * @throws ConcordError if there is none, or if one is unreadable: a partial bundle would lock out some clients.
  */
 export function readCertificates(source: PemSource): readonly X509Certificate[] {
   const blocks = blocksOf(source);
@@ -86,7 +86,7 @@ export function readPrivateKeys(source: PemSource): readonly KeyObject[] {
 }
 
 /**
- * The lists of revoked certificates in a text, as DER. etcd takes one in DER itself, and so does this.
+ * Returns the revocation lists of a source, as DER. Like etcd, it also accepts a single list in DER.
  *
  * @throws ConcordError when there is none.
  */
@@ -98,12 +98,12 @@ export function readRevocationLists(source: PemSource): readonly Buffer[] {
   return lists;
 }
 
-/** Certificates as one text that every program reads. */
+/** Joins certificates into a standard PEM bundle. */
 export function pemOf(certificates: readonly X509Certificate[]): string {
   return certificates.map((each) => each.toString()).join("");
 }
 
-/** One block, as RFC 7468 wants it. */
+/** Formats one block according to RFC 7468. */
 export function pemBlock(label: string, der: Uint8Array): string {
   const lines =
     Buffer.from(der)
@@ -158,11 +158,11 @@ function textOf(source: PemSource): string {
   if (text.trim() === "") throw refusal(source, "is empty");
   if (typeof content === "string" && !looksLikePem(text) && !text.trim().includes("\n")) {
     if (/^LS0tLS1CRUdJTi/.test(text)) throw refusal(source, "is PEM in base64, expected the PEM text itself");
-    // What has no dot may be a key, which belongs into no message.
+    // Text without a dot may be a key, which must not appear in an error message.
     const found = text.includes(".") ? `is "${text.slice(0, 200)}", ` : "is no PEM, ";
     throw refusal(source, `${found}expected the text of a PEM file and not its path`);
   }
-  // Line ends that a variable of the environment or a JSON text carried as two characters.
+  // Environment variables and JSON often carry line breaks as two-character escapes.
   return text.replace(/\\r|\\n/g, "\n").replace(/\r\n?/g, "\n");
 }
 
@@ -177,7 +177,7 @@ function isDer(content: string | Uint8Array): boolean {
   return typeof content !== "string" && content[0] === 0x30 && (content[1] ?? 0) >= 0x81 && (content[1] ?? 0) <= 0x84;
 }
 
-/** What a file holds in place of what it should: most often, two paths were swapped. */
+/** Names the blocks that a file holds instead, which usually reveals two swapped paths. */
 function instead(blocks: readonly Block[]): string {
   const found = [...new Set(blocks.map(({ label }) => label))];
   return found.length === 0 ? "" : `, but ${found.join(", ")}`;

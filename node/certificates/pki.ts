@@ -12,7 +12,7 @@ export interface KeyPair {
   readonly privateKey: string;
 }
 
-/** Certificates are valid from this long before they were made, so that clocks may differ. */
+/** Certificates are backdated by this much to tolerate clock skew. */
 export const BACKDATE_MS = 5 * 60_000;
 
 /** X.520's upper bound on a common name (RFC 5280, appendix A.1: ub-common-name). */
@@ -20,7 +20,7 @@ export const COMMON_NAME_MAX = 64;
 
 const DAY_MS = 86_400_000;
 const SERIAL_BYTES = 16;
-/** Labels of up to 63 characters; the first may be `*`. Underscores are no letters of host names, and common all the same. */
+/** Labels of up to 63 characters; the first may be `*`. Underscores are invalid in host names, but common. */
 const DNS_NAME =
   /^(\*\.)?[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?(\.[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?)*$/;
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
@@ -42,7 +42,7 @@ export interface CertificateOptions extends AuthorityOptions {
   readonly ipAddresses?: readonly string[];
   /** At least one. */
   readonly usages: readonly CertificateUsage[];
-  /** For an authority whose certificates do not agree about the id of its key. @default false */
+  /** For a CA whose certificates disagree about its key ID. @default false */
   readonly withoutIssuerKeyId?: boolean;
 }
 
@@ -76,9 +76,10 @@ export async function createAuthority(options: AuthorityOptions): Promise<KeyPai
 }
 
 /**
- * Issues a leaf with a new key (ECDSA P-256). It never outlives its authority.
+ * Issues a leaf with a new key (ECDSA P-256). It never outlives its CA.
  *
- * @throws ConcordError `CONCORD_INVALID_ARGUMENT` when a field is malformed, or the authority has ended or does not fit its key.
+ * @throws ConcordError `CONCORD_INVALID_ARGUMENT` if a field is malformed, or the CA has expired or does not match its
+ * key.
  * @example
  * ```ts
  * import { createAuthority, issueCertificate } from "./pki.ts";
@@ -113,7 +114,7 @@ export async function issueCertificate(authority: KeyPair, options: CertificateO
       publicKey: keys.publicKey,
       extensions: [
         ...(await leafExtensions(options, names, keys.publicKey)),
-        // A copy: every authority makes its own in its own way, and OpenSSL looks no further where the two differ.
+        // Copy the key ID: each CA derives it differently, and OpenSSL rejects an issuer whose ID differs.
         ...(issuerKeyId === undefined ? [] : [new library.AuthorityKeyIdentifierExtension(issuerKeyId)]),
       ],
     },
@@ -158,7 +159,7 @@ async function leafExtensions(
   ];
 }
 
-/** Takes a certificate and a key for an authority that can sign. */
+/** Parses a key pair and checks that it is a CA. */
 function readAuthority({ certificate, privateKey }: KeyPair): {
   readonly certificate: X509Certificate;
   readonly privateKey: string;
@@ -173,7 +174,7 @@ function readAuthority({ certificate, privateKey }: KeyPair): {
   return { certificate: signing, privateKey: pair.privateKey.export({ type: "pkcs8", format: "pem" }).toString() };
 }
 
-/** What a certificate calls its own key, hex; undefined where it does not say. */
+/** Returns the subject key identifier in hex, or undefined if there is none. */
 export function subjectKeyId(certificate: X509Certificate): string | undefined {
   return keyIdOf(new (x509Library().X509Certificate)(certificate.raw));
 }
@@ -206,7 +207,7 @@ function alternativeNames(options: Partial<CertificateOptions>): x509.JsonGenera
   ];
 }
 
-/** Without IPv4 within IPv6, which the certificate library does not read. */
+/** Rewrites IPv6 addresses with embedded IPv4 notation, which the certificate library cannot parse. */
 function plainAddress(address: string): string {
   if (!address.includes(":") || !address.includes(".")) return address;
   const mapped = /^::ffff:([0-9.]+)$/i.exec(address)?.[1];
@@ -218,17 +219,17 @@ function validity(options: AuthorityOptions): { notBefore: Date; notAfter: Date 
   return { notBefore: wholeSecond(now - BACKDATE_MS), notAfter: wholeSecond(now + options.days * DAY_MS) };
 }
 
-/** Certificates know no fractions of seconds (RFC 5280, section 4.1.2.5.2). */
+/** Certificate times have no fractional seconds (RFC 5280, section 4.1.2.5.2). */
 export function wholeSecond(unixMs: number): Date {
   return new Date(Math.floor(unixMs / 1000) * 1000);
 }
 
-/** A list form, so that no character of the name is read as syntax. */
+/** Uses the list form, so that no character of the name is read as syntax. */
 function subject(commonName: string): x509.JsonName {
   return [{ CN: [commonName] }];
 }
 
-/** 126 random bits behind a bit that is set: positive, of constant length, below the 20 octets of RFC 5280. */
+/** 126 random bits after a set bit: positive, of constant length, and below the 20 octets of RFC 5280. */
 function randomSerial(): string {
   const bytes = randomBytes(SERIAL_BYTES);
   bytes[0] = ((bytes[0] ?? 0) & 0x3f) | 0x40;
@@ -244,14 +245,14 @@ async function exportKey(key: webcrypto.CryptoKey): Promise<string> {
   return pemBlock("PRIVATE KEY", der);
 }
 
-/** Names of elliptic curves in OpenSSL and in the web's API, with the hash that fits their size (RFC 5758, section 3.2). */
+/** Maps OpenSSL curve names to Web Crypto names and the hash that suits their size (RFC 5758, section 3.2). */
 const CURVES: Readonly<Record<string, { readonly namedCurve: string; readonly hash: string }>> = {
   prime256v1: { namedCurve: "P-256", hash: "SHA-256" },
   secp384r1: { namedCurve: "P-384", hash: "SHA-384" },
   secp521r1: { namedCurve: "P-521", hash: "SHA-512" },
 };
 
-/** What signs with a PEM key, as the certificate library wants it. */
+/** Converts a PEM key to the signing options of the certificate library. */
 export async function signer(privateKeyPem: string) {
   const key = createPrivateKey(privateKeyPem);
   const signingAlgorithm = signatureOf(key);
@@ -272,7 +273,7 @@ function signatureOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }:
   );
 }
 
-/** The library takes the web's Crypto type, which node:crypto implements. */
+/** The library takes the Web Crypto type, which node:crypto implements. */
 function provider(): Parameters<typeof x509.X509CertificateGenerator.create>[1] {
   return webcrypto;
 }

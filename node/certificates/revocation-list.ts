@@ -4,10 +4,10 @@ import { type KeyPair, signer, wholeSecond } from "./pki.ts";
 import { x509Library } from "./x509-library.ts";
 
 /**
- * Signs the list of the certificates that an authority has taken back: those of the list before, and more.
+ * Signs a revocation list with the entries of the previous list and the given serial numbers.
  *
  * @param serialNumbers - hex
- * @throws ConcordError when the authority or the list before cannot be read
+ * @throws ConcordError if the CA or the previous list cannot be read
  */
 export async function revocationList(
   authority: KeyPair,
@@ -27,7 +27,7 @@ export async function revocationList(
     {
       issuer: issuer.subjectName,
       thisUpdate: now,
-      // Nobody has to sign it again while nothing changes.
+      // The list lasts as long as the CA, so it need not be signed again while nothing changes.
       nextUpdate: issuer.notAfter,
       entries: [...entries].map(([serialNumber, revocationDate]) => ({ serialNumber, revocationDate })),
       ...(await signer(key?.export({ type: "pkcs8", format: "pem" }).toString() ?? "")),

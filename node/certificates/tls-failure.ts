@@ -1,4 +1,4 @@
-/** What OpenSSL and node:tls say of a certificate, and what a person makes of it. `%` stands for whose certificate it is. */
+/** Readable messages for the certificate errors of OpenSSL and node:tls. `%` stands for the certificate. */
 const CERTIFICATE_FAULTS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "% has expired, or one above it",
   CERT_NOT_YET_VALID: "% is not valid yet, or one above it; compare the clocks",
@@ -11,7 +11,7 @@ const CERTIFICATE_FAULTS: Readonly<Record<string, string>> = {
   INVALID_PURPOSE: "% is not made for this use: its extended key usage lacks clientAuth or serverAuth",
 };
 
-/** What the other side says in TLS when it ends a handshake, and what it means where it arrives. */
+/** Readable messages for the TLS alerts and errors that end a handshake. */
 const ALERTS: readonly (readonly [RegExp, string])[] = [
   [/NO_APPLICATION_PROTOCOL/, "it is no address for clients, perhaps that of a member for other members"],
   [/CERTIFICATE_REQUIRED/, "it requires a client certificate"],
@@ -34,19 +34,19 @@ interface NodeError extends Error {
 }
 
 /**
- * What is wrong with a certificate that was not accepted.
+ * Explains why a certificate was rejected.
  *
  * @param code - `authorizationError` of a socket, or the code of an error
- * @param whose - `the client certificate "CN=app"`
+ * @param whose - describes the certificate, such as `the client certificate "CN=app"`
  */
 export function certificateFault(code: string, whose: string): string | undefined {
   return Object.hasOwn(CERTIFICATE_FAULTS, code) ? CERTIFICATE_FAULTS[code]?.replace("%", whose) : undefined;
 }
 
 /**
- * Why a connection with TLS failed, in words for who configured it.
+ * Explains a TLS connection failure to the person who configured it.
  *
- * @param whose - the certificate of the other side
+ * @param whose - describes the other side's certificate
  * @returns undefined for errors of another kind
  */
 export function tlsFailure(error: unknown, whose: string): string | undefined {

@@ -6,11 +6,11 @@ export type X509Library = typeof x509;
 let loaded: X509Library | undefined;
 
 /**
- * Loads @peculiar/x509 when it is first needed: it costs tens of milliseconds that most processes never have to pay.
+ * Loads @peculiar/x509 on first use, because it costs tens of milliseconds and most processes never need it.
  *
- * Its container (tsyringe) asks for three functions of the decorator metadata proposal, while its classes are being
- * defined and never again. A library must not change the globals of the process it is embedded in, so they are lent to
- * it for the time of the synchronous load, unless the process has its own.
+ * Its container (tsyringe) needs three functions of the decorator metadata proposal, but only while its classes are
+ * defined. A library must not change the globals of its host process, so they are installed only for the synchronous
+ * load, unless the process has its own.
  */
 export function x509Library(): X509Library {
   if (loaded !== undefined) return loaded;
