@@ -8,8 +8,8 @@ import { knownCommit, learnCommit } from "./voting.ts";
 type Of<Type extends Message["type"]> = Extract<Message, { type: Type }>;
 
 /**
- * Starts an election where this member may lead.
- * @param kind `preVote` asks first whether others would vote (Raft thesis, 9.6); `transfer` was told to by the leader
+ * Starts an election if this member is eligible to lead.
+ * @param kind `preVote` first polls the voters (Raft thesis, 9.6); `transfer` skips that at the leader's request
  */
 export function campaign(state: CoreState, kind: "preVote" | "transfer"): void {
   if (state.role === "leader" || !state.isPromotable()) return;
@@ -17,13 +17,13 @@ export function campaign(state: CoreState, kind: "preVote" | "transfer"): void {
   else becomeCandidate(state, true);
 }
 
-/** One message for a candidate or pre-candidate of the current term. */
+/** Handles a current-term message as a candidate or pre-candidate. */
 export function stepCandidate(state: CoreState, from: MemberId, message: Message): void {
   switch (message.type) {
     case "appendRequest":
     case "heartbeat":
     case "snapshotChunk":
-      // Somebody won this term (paper, 5.2).
+      // Another member won this term (paper, 5.2).
       becomeFollower(state, state.term, from);
       stepFollower(state, from, message);
       return;
@@ -38,7 +38,7 @@ export function stepCandidate(state: CoreState, from: MemberId, message: Message
   }
 }
 
-/** Our own vote is durable: only now it counts. */
+/** Counts this member's own vote once it is durable. */
 export function countOwnVote(state: CoreState): void {
   if (state.role !== "candidate" || !state.hardStateIsDurable()) return;
   state.votes.set(state.id, true);
@@ -89,14 +89,14 @@ function requestVotes(state: CoreState, preVote: boolean, transfer: boolean): vo
 function handleVoteResponse(state: CoreState, from: MemberId, message: Of<"voteResponse">): void {
   learnCommit(state, message.known);
   if (message.preVote !== (state.role === "preCandidate")) return;
-  // A granted pre-vote carries the term it was asked for. One for another campaign says nothing about this one.
+  // A granted pre-vote carries the requested term. Ignore grants from another campaign.
   if (message.preVote && message.granted && message.term !== state.term + 1) return;
   if (!state.votes.has(from)) state.votes.set(from, message.granted);
   countVotes(state);
 }
 
 function countVotes(state: CoreState): void {
-  // A change of the membership turned out to be committed: until it is applied nobody may count.
+  // A membership change turned out to be committed, so votes cannot be counted until it is applied.
   if (!state.isPromotable()) {
     becomeFollower(state, state.term, NONE);
     return;
@@ -106,7 +106,7 @@ function countVotes(state: CoreState): void {
     becomeFollower(state, state.term, NONE);
   } else if (result === "won") {
     if (state.role === "preCandidate") becomeCandidate(state, false);
-    // A leader sends at once, so its term must be durable before it is one.
+    // A leader sends without waiting for the disk, so its term must already be durable.
     else if (state.hardStateIsDurable()) becomeLeader(state);
   }
 }

@@ -4,13 +4,17 @@ import type { Configuration, Entry, HardState, Index, MemberId, SnapshotMeta } f
 /** Settings of a Raft core. Time is counted in ticks of the shell (default 10 ms each). */
 export interface CoreOptions {
   readonly id: MemberId;
-  /** What the log store recovered. `entries` start behind `snapshot.index`. */
+  /** State recovered by the log store. `entries` start after `snapshot.index`. */
   readonly recovered: RecoveredState;
-  /** A follower that hears nothing for this long (plus a random part of as much again) campaigns. Danger below 3 heartbeats. @default 30 */
+  /**
+   * A follower campaigns after this much silence, plus random jitter of up to the same length. Must be at least 3
+   * heartbeats.
+   * @default 30
+   */
   readonly electionTimeoutTicks: number;
   /** @default 5 */
   readonly heartbeatTicks: number;
-  /** Draws the random part of the election timeout: an integer in [0, bound). Injected, so that a seed decides. */
+  /** Returns an integer in [0, bound) for the election timeout's jitter. Injected so that runs can be seeded. */
   readonly random: (bound: number) => number;
   /** Bytes of entries in one append message. @default 1 MiB */
   readonly appendBytesMax: number;
@@ -18,15 +22,26 @@ export interface CoreOptions {
   readonly inflightMessagesMax: number;
   /** Bytes in flight to one peer. @default 16 MiB */
   readonly inflightBytesMax: number;
-  /** Back-pressure: proposals are refused when last − commit exceeds either. @default 64 MiB */
+  /** Backpressure: proposals are rejected when the uncommitted tail exceeds this or the next limit. @default 64 MiB */
   readonly uncommittedBytesMax: number;
   /** @default 20 000 */
   readonly uncommittedEntriesMax: number;
-  /** A learner is promoted only when its match stayed this close to the commit index for one election timeout, at most 100 ticks. @default 1000 */
+  /**
+   * A learner can be promoted only after its match index has stayed this close to the commit index for one election
+   * timeout (at most 100 ticks).
+   * @default 1000
+   */
   readonly promotionLagEntries: number;
-  /** Whether the group is being founded: nobody but its members writes yet, so that learners need not show for long that they keep up. @default never */
+  /**
+   * Whether the group is bootstrapping. No clients write yet, so learners can be promoted as soon as they catch up.
+   * @default never
+   */
   readonly isFounding: () => boolean;
-  /** The log is whole but the machine's state is lost: votes, but asks for a snapshot and neither campaigns nor takes a transfer. Implied while `recovered.configuration` is empty. @default false */
+  /**
+   * The log is intact but the state machine is lost. The member votes and requests a snapshot, but neither campaigns
+   * nor accepts a leadership transfer. Implied while `recovered.configuration` is empty.
+   * @default false
+   */
   readonly machineMissing: boolean;
 }
 
@@ -35,7 +50,7 @@ export interface RecoveredState {
   readonly hardState: HardState;
   /** The state the machine starts from. `index` 0 and an empty configuration for a member that waits to be added. */
   readonly snapshot: SnapshotMeta;
-  /** Entries behind the snapshot, all durable. */
+  /** Entries after the snapshot, all durable. */
   readonly entries: readonly Entry[];
   /** Applied index of the machine; at least `snapshot.index`. */
   readonly applied: Index;
@@ -60,7 +75,7 @@ export const CORE_DEFAULTS = {
 // A follower that misses a beat or two must not campaign.
 const HEARTBEATS_PER_ELECTION_MIN = 3;
 
-/** Relations between the settings. Checked when a core is made. */
+/** Validates the options and the constraints between them. */
 export function checkOptions(options: CoreOptions): void {
   const { electionTimeoutTicks, heartbeatTicks } = options;
   invariant(options.id !== "", "A member needs an id");

@@ -45,14 +45,14 @@ import {
 } from "./types.ts";
 import { answerVote } from "./voting.ts";
 
-/** Entries handed out to be applied in one `ready()`, so that applying goes in slices. */
+/** Maximum number of entries to apply per `ready()`, so that a backlog is applied in batches. */
 export const COMMITTED_ENTRIES_MAX = 1024;
-/** Their bytes; one larger entry is handed out alone. */
+/** Maximum bytes to apply per `ready()`. A larger entry is returned on its own. */
 export const COMMITTED_BYTES_MAX = 8 << 20;
 
 const NOTHING: readonly never[] = [];
 
-/** A hard state on its way to the log. */
+/** A hard state that is being persisted. */
 interface PendingHardState extends HardState {
   readonly ready: number;
 }
@@ -60,8 +60,8 @@ interface PendingHardState extends HardState {
 /**
  * The Raft core of one member. See `types.ts` for the contract.
  *
- * Inputs change the state and collect effects; `ready()` takes the effects. The files beside this one hold the roles;
- * terms, the switch between roles and the order of durability live here.
+ * Inputs change the state and collect effects; `ready()` takes the effects. Sibling files implement the roles;
+ * this one handles terms, role changes and the ordering of durable writes.
  */
 export class RaftCore {
   readonly #state: CoreState;
@@ -132,7 +132,7 @@ export class RaftCore {
     }
   }
 
-  /** Appends normal entries at the leader. Takes all or none. */
+  /** Appends normal entries at the leader, all or none. */
   propose(data: readonly Uint8Array[]): ProposeResult {
     return proposeEntries(this.#state, data);
   }
@@ -158,7 +158,7 @@ export class RaftCore {
     );
   }
 
-  /** Takes everything that has to be done. Each effect is handed out once. */
+  /** Returns the pending effects. Each effect is returned only once. */
   ready(): Ready {
     this.#flush();
     const state = this.#state;
@@ -190,7 +190,6 @@ export class RaftCore {
     return this.#state.leader;
   }
 
-  /** A leader that hands over, and takes no proposal meanwhile. */
   get heartbeatTicks(): number {
     return this.#state.options.heartbeatTicks;
   }
@@ -220,14 +219,14 @@ export class RaftCore {
     return this.#state.log.applied;
   }
 
-  /** Everything else that the outside may know. Makes copies: for every turn there are the getters above. */
+  /** Returns a copy of the full status. Use the getters above on hot paths. */
   status(): Status {
     return statusOf(this.#state);
   }
 
   /**
-   * Drops entries up to `index` from memory, when a checkpoint holds them. Keeps what is not applied or not durable, and
-   * what a peer needs behind the snapshot that it is being sent.
+   * Drops checkpointed entries up to `index` from memory. Keeps entries that are not yet applied or durable, and those
+   * that follow a snapshot being sent to a peer.
    * @returns the new first index
    */
   compact(index: Index): Index {
@@ -245,7 +244,9 @@ export class RaftCore {
     return this.#state.log.termAt(index);
   }
 
-  /** Entries from `from` to `to`, as many as fit into `bytesMax` and at least one; undefined when the log begins later. */
+  /**
+   * Entries from `from` to `to`, as many as fit into `bytesMax` and at least one; undefined when the log begins later.
+   */
   entries(from: Index, to: Index, bytesMax: number): readonly Entry[] | undefined {
     const { log } = this.#state;
     return from < log.firstIndex ? undefined : log.slice(from, bytesMax, Infinity, to);
@@ -279,7 +280,7 @@ export class RaftCore {
 
   #electionTimeout(): void {
     const state = this.#state;
-    // A transfer whose leader is silent is no reason to wait. One that the shell is deciding is.
+    // Abandon a snapshot transfer from a silent leader, unless the shell is already installing it.
     if (state.receiving?.finishing === false) state.receiving = undefined;
     state.restartElectionTimer();
     campaign(state, "preVote");
@@ -339,16 +340,17 @@ export class RaftCore {
   }
 
   /**
-   * Who may say what. A leader is believed even if our configuration does not know it: ours may lag behind. Everybody
-   * else must be a member, so that a removed one cannot disturb. (Vote requests are judged in `voting.ts`.)
+   * Returns whether to accept a message from `from`. A leader is trusted even if it is missing from our configuration,
+   * which may be stale. Other senders must be members, so that a removed one cannot disrupt the cluster. Vote requests
+   * are checked in `voting.ts`.
    */
   #isHeard(from: MemberId, message: Message): boolean {
     if (message.type === "voteRequest" || isFromLeader(message)) return true;
     return from === this.#state.leader || this.#state.isMember(from);
   }
 
-  // A leader of an older term does not know that it is over: an answer in our term tells it, which also lets in a member
-  // whose term ran ahead while it was cut off (etcd-io/raft, "free stuck candidate").
+  // A response in our term makes a stale leader step down. This also lets a member rejoin whose term ran ahead while it
+  // was partitioned (etcd-io/raft, "free stuck candidate").
   #answerOldTerm(from: MemberId, message: Message): void {
     const state = this.#state;
     if (!isFromLeader(message)) return;
@@ -382,7 +384,7 @@ export class RaftCore {
       // The leader removed itself and steps down: no need to wait until its silence is noticed.
       forgetLeader(state, state.leader, 1 + state.options.random(state.options.heartbeatTicks));
     } else if (state.role !== "follower") {
-      // A campaign counts the votes of one configuration. The next timeout begins another.
+      // A campaign counts votes in a single configuration. The next timeout starts a new one.
       becomeFollower(state, state.term, NONE);
     }
   }
@@ -406,8 +408,8 @@ export class RaftCore {
     return this.#handedTerm !== this.#state.term || this.#handedVote !== this.#state.vote;
   }
 
-  // Only a configuration makes its commit worth a write of its own. Any other commit goes along with the next group, so
-  // that a restart has less to hear again.
+  // Only the commit of a configuration justifies its own write. Other commit indexes are piggybacked on the next group,
+  // so that a restarted member has less to relearn.
   #hardStateDue(): boolean {
     return this.#hardStateChanged() || this.#state.log.awaitsRecord(this.#handedCommit);
   }
@@ -429,7 +431,7 @@ function isFromLeader(message: Message): boolean {
   return message.type === "appendRequest" || message.type === "heartbeat" || message.type === "snapshotChunk";
 }
 
-// The reader keeps what it is given, so it gets a copy and never the list that the next inputs add to.
+// The caller keeps the result, so it must not be the list that later inputs append to.
 function takeList<T>(list: T[]): readonly T[] {
   return list.length === 0 ? NOTHING : list.splice(0);
 }

@@ -4,7 +4,7 @@ import { type Index, type MemberId, type Message, NONE, type SnapshotMeta, type 
 
 type Of<Type extends Message["type"]> = Extract<Message, { type: Type }>;
 
-/** Turns into a follower of `leader` (or of nobody yet) in `term`. Whatever the old role held is given up. */
+/** Becomes a follower of `leader` (possibly `NONE`) in `term` and discards the previous role's state. */
 export function becomeFollower(state: CoreState, term: Term, leader: MemberId): void {
   if (term !== state.term) {
     state.term = term;
@@ -21,7 +21,7 @@ export function becomeFollower(state: CoreState, term: Term, leader: MemberId): 
   state.restartElectionTimer();
 }
 
-/** Remembers who leads. What was begun with another leader is given up. */
+/** Records the leader and abandons work started under the previous one. */
 export function setLeader(state: CoreState, leader: MemberId): void {
   if (state.leader === leader) return;
   state.leader = leader;
@@ -30,7 +30,7 @@ export function setLeader(state: CoreState, leader: MemberId): void {
   if (state.receiving?.finishing === false) state.receiving = undefined;
 }
 
-/** One message for a follower of the current term. */
+/** Handles a current-term message as a follower. */
 export function stepFollower(state: CoreState, from: MemberId, message: Message): void {
   switch (message.type) {
     case "appendRequest":
@@ -49,19 +49,19 @@ export function stepFollower(state: CoreState, from: MemberId, message: Message)
       refuseRead(state, from, message);
       return;
     default:
-      // Answers to a campaign or to a leadership that is over.
+      // Ignore responses to a past campaign or leadership.
       return;
   }
 }
 
-/** The follower cannot confirm anything: the sender takes it for the leader by mistake. */
+/** Rejects a read index request that was sent to a member that is not the leader. */
 export function refuseRead(state: CoreState, from: MemberId, message: Of<"readIndexRequest">): void {
   state.reply(from, { type: "readIndexResponse", term: state.term, context: message.context, index: 0 });
 }
 
 /**
- * The connection from `member` is gone, most likely with its process: forget it as leader, which frees our vote, and
- * ask around after `delayTicks` whether others lost it too.
+ * Handles a lost connection from the leader `member`, which has probably exited. Forgetting it frees our vote, and a
+ * pre-vote starts after `delayTicks`.
  */
 export function forgetLeader(state: CoreState, member: MemberId, delayTicks: number): void {
   if (state.role !== "follower" || state.leader !== member) return;
@@ -90,7 +90,7 @@ export function handleSnapshotInstalled(state: CoreState, transfer: number, meta
   acceptAppend(state, state.leader, meta.index, 0);
 }
 
-/** The shell could not install: the leader begins a new transfer. */
+/** Handles a failed snapshot installation. The leader will start a new transfer. */
 export function handleSnapshotFailed(state: CoreState, transfer: number): void {
   const receiving = state.receiving;
   if (receiving?.transfer !== transfer) return;
@@ -98,7 +98,7 @@ export function handleSnapshotFailed(state: CoreState, transfer: number): void {
   if (receiving.from === state.leader) answerChunk(state, receiving.from, transfer, "refused", 0);
 }
 
-// Returns false when another one leads in this term: there is only one, so the message is not what it says.
+// Returns false if this term already has a different leader, in which case the message is invalid.
 function hearLeader(state: CoreState, from: MemberId): boolean {
   if (state.leader !== NONE && state.leader !== from) return false;
   setLeader(state, from);
@@ -109,10 +109,10 @@ function hearLeader(state: CoreState, from: MemberId): boolean {
 
 function handleAppend(state: CoreState, from: MemberId, message: Of<"appendRequest">): void {
   const { log, receiving } = state;
-  // The shell is about to replace the log by a snapshot: what was appended now would be dropped after it was vouched for.
+  // A snapshot is about to replace the log, so entries appended now would be acknowledged and then dropped.
   if (receiving?.finishing === true && !log.holds(receiving.meta)) return;
   if (message.previousIndex < log.commit) {
-    // Late or repeated. Everything up to the commit index is known to match.
+    // The request is stale or a duplicate. Everything up to the commit index is known to match.
     acceptAppend(state, from, log.commit, log.commit);
     return;
   }
@@ -122,7 +122,7 @@ function handleAppend(state: CoreState, from: MemberId, message: Of<"appendReque
     acceptAppend(state, from, matched, matched);
     return;
   }
-  // The leader may skip every index whose term, here, is above that of its own entry: they cannot agree there.
+  // The leader can skip every index at which our term exceeds `previousTerm`, since the logs cannot match there.
   const hintIndex = log.lastIndexNotAbove(message.previousIndex, message.previousTerm);
   state.reply(from, {
     type: "appendResponse",
@@ -152,7 +152,7 @@ function acceptAppend(state: CoreState, to: MemberId, index: Index, durableFrom:
 }
 
 function handleHeartbeat(state: CoreState, from: MemberId, message: Of<"heartbeat">): void {
-  // The leader caps this at what it knows to match here. Beyond our log it can only be a mistake.
+  // The leader caps this at our match index, so a value beyond our log is invalid.
   if (message.commit <= state.log.lastIndex) state.log.commitTo(message.commit);
   state.reply(from, {
     type: "heartbeatResponse",
@@ -166,7 +166,7 @@ function handleChunk(state: CoreState, from: MemberId, message: Of<"snapshotChun
   const { log, machineMissing } = state;
   const meta = message.meta;
   if (state.receiving?.finishing === true) {
-    // Says that we live, while the shell verifies.
+    // Keep the transfer alive while the shell verifies the snapshot.
     if (state.receiving.isOf(from, message)) askForNext(state, state.receiving);
     return;
   }
@@ -191,7 +191,7 @@ function handleChunk(state: CoreState, from: MemberId, message: Of<"snapshotChun
   }
 }
 
-// The transfer that the chunk belongs to. The first chunk of another one replaces it; a later chunk of an unknown one is late.
+// Returns the chunk's transfer. A first chunk starts a new transfer; any other chunk of an unknown transfer is stale.
 function receiverOf(state: CoreState, from: MemberId, message: Of<"snapshotChunk">): SnapshotReceiver | undefined {
   if (state.receiving?.isOf(from, message) === true) return state.receiving;
   if (message.sequence !== 0) return undefined;

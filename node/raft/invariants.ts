@@ -2,7 +2,7 @@ import { invariant } from "./assert.ts";
 import type { CoreState, Leadership } from "./state.ts";
 import { NONE } from "./types.ts";
 
-/** Checks everything that must hold between two inputs. Costs as much as the log is long: for tests and simulation. */
+/** Checks the invariants that hold between inputs. Linear in the log's length, so meant for tests and simulation. */
 export function checkState(state: CoreState): void {
   const { log, role, leadership } = state;
   log.checkInvariants();

@@ -20,7 +20,7 @@ type Of<Type extends Message["type"]> = Extract<Message, { type: Type }>;
 
 const NO_DATA = new Uint8Array(0);
 
-/** Takes office: peers are probed from the end of the log, and an empty entry opens the term (paper, section 8). */
+/** Becomes leader: probes peers from the end of the log and appends a no-op entry (paper, section 8). */
 export function becomeLeader(state: CoreState): void {
   setLeader(state, state.id);
   state.role = "leader";
@@ -46,7 +46,7 @@ export function becomeLeader(state: CoreState): void {
   leadership.uncommittedBytes = state.log.bytesBetween(state.log.commit + 1, state.log.lastIndex);
 }
 
-/** One message for the leader, from a member, in its term. */
+/** Handles a member's current-term message as the leader. */
 export function stepLeader(state: CoreState, from: MemberId, message: Message): void {
   const { leadership } = state;
   const progress = leadership?.peers.get(from);
@@ -72,11 +72,10 @@ export function stepLeader(state: CoreState, from: MemberId, message: Message): 
   }
 }
 
-/** One tick of office. */
 export function tickLeader(state: CoreState, leadership: Leadership): void {
   const { electionTimeoutTicks, heartbeatTicks } = state.options;
   if (state.now - leadership.since >= electionTimeoutTicks && !hasActiveQuorum(state, leadership)) {
-    // CheckQuorum: somebody else may lead by now, and our clients had better look for it.
+    // CheckQuorum: another member may be leader by now, so step down and let clients find it.
     becomeFollower(state, state.term, NONE);
     return;
   }
@@ -92,7 +91,7 @@ export function tickLeader(state: CoreState, leadership: Leadership): void {
   }
 }
 
-/** What is due once per `ready()`: appends for everything that happened since, and one read round for all who wait. */
+/** Runs once per `ready()`: sends the accumulated appends and starts one read round for all waiting reads. */
 export function flushLeader(state: CoreState, leadership: Leadership): void {
   if (leadership.appendsDue) {
     leadership.appendsDue = false;
@@ -111,7 +110,7 @@ export function requestRead(state: CoreState, leadership: Leadership, from: Memb
   if (!leadership.reads.add(read)) failRead(state, read);
 }
 
-/** Starts handing leadership to `to`. Does nothing for a learner, a stranger, ourselves, or a member without machine state. */
+/** Starts a leadership transfer. Does nothing unless `to` is another voter with an intact state machine. */
 export function transferLeadership(state: CoreState, leadership: Leadership, to: MemberId): void {
   const progress = leadership.peers.get(to);
   if (progress === undefined || !state.isVoter(to) || progress.needSnapshot || to === leadership.transferee) return;
@@ -123,7 +122,7 @@ export function transferLeadership(state: CoreState, leadership: Leadership, to:
   maybeSendTimeoutNow(state, leadership, to, progress);
 }
 
-/** Messages to `progress`'s member were lost: probe its position again. */
+/** Probes `member` again after messages to it were lost. */
 export function handleUnreachable(leadership: Leadership, member: MemberId): void {
   const progress = leadership.peers.get(member);
   if (progress?.state !== "replicate") return;
@@ -131,7 +130,7 @@ export function handleUnreachable(leadership: Leadership, member: MemberId): voi
   leadership.appendsDue = true;
 }
 
-/** The shell offers a chunk. */
+/** Sends a snapshot chunk supplied by the shell. */
 export function handleChunkOffer(state: CoreState, leadership: Leadership, to: MemberId, offer: ChunkOffer): void {
   const sender = leadership.peers.get(to)?.sender;
   if (sender?.transfer !== offer.transfer) return;
@@ -141,7 +140,7 @@ export function handleChunkOffer(state: CoreState, leadership: Leadership, to: M
   requestChunk(state, to, sender.transfer, sender.takeRequest());
 }
 
-/** The shell cannot read a snapshot now. */
+/** Abandons a transfer whose snapshot the shell cannot read. */
 export function handleSnapshotUnavailable(
   state: CoreState,
   leadership: Leadership,
@@ -152,7 +151,7 @@ export function handleSnapshotUnavailable(
   if (progress?.sender?.transfer === transfer) abandonTransfer(state, progress);
 }
 
-/** A configuration was applied while we lead. A leader that is no voter any more tells what is committed, and resigns. */
+/** Handles a newly applied configuration. A leader that is no longer a voter sends its commit index and steps down. */
 export function leadConfiguration(state: CoreState, leadership: Leadership, configuration: Configuration): void {
   if (!state.isVoter(state.id)) {
     sendAllAppends(state, leadership);
@@ -164,7 +163,7 @@ export function leadConfiguration(state: CoreState, leadership: Leadership, conf
   }
   addMissingPeers(state, leadership);
   if (leadership.transferee !== NONE && !state.isVoter(leadership.transferee)) leadership.transferee = NONE;
-  // A smaller quorum may be there already.
+  // The new quorum may be smaller and already satisfied.
   maybeCommit(state, leadership);
   answerConfirmedReads(state, leadership);
   leadership.appendsDue = true;
@@ -188,11 +187,11 @@ function handleAppendResponse(
   const { log } = state;
   if (message.index > log.lastIndex) return;
   if (message.refused) {
-    // Skip on our side every index whose term is above what the follower has there.
+    // Skip every index at which our term is higher than the follower's.
     const hint = log.lastIndexNotAbove(message.hintIndex, message.hintTerm);
     if (!progress.maybeDecrease(message.index, hint)) return;
     leadership.appendsDue = true;
-    // Neither log nor machine: the snapshot brings both.
+    // The peer needs a snapshot anyway, and that also catches up its log.
     if (progress.needSnapshot) switchToSnapshot(state, leadership, from, progress);
     return;
   }
@@ -202,7 +201,7 @@ function handleAppendResponse(
   } else if (progress.state === "probe") {
     if (moved || progress.match === message.index) progress.becomeReplicate();
   } else if (progress.match >= log.firstIndex - 1) {
-    // The log reaches the peer again, by whichever way it got there (etcd-io/raft#10308).
+    // The peer can be served from the log again, however it caught up (etcd-io/raft#10308).
     if (!progress.needSnapshot) progress.sender = undefined;
     progress.becomeReplicate();
   }
@@ -221,7 +220,7 @@ function handleHeartbeatResponse(
   message: Of<"heartbeatResponse">,
 ): void {
   progress.paused = false;
-  // It lives and does not have all: the answers, or the requests before them, may be lost.
+  // The peer is alive but lagging, so appends or their responses may have been lost.
   if (progress.state === "replicate" && progress.match < state.log.lastIndex) progress.pingDue = true;
   leadership.appendsDue = true;
   if (message.round === 0) return;
@@ -274,7 +273,7 @@ function maybeSendTimeoutNow(state: CoreState, leadership: Leadership, to: Membe
 
 function sendHeartbeats(state: CoreState, leadership: Leadership): void {
   for (const [id, progress] of leadership.peers) {
-    // Never more than the peer is known to have: its log may differ behind that.
+    // Cap the commit index at the peer's match index, since its log may diverge after that.
     const commit: Index = Math.min(state.log.commit, progress.match);
     state.send(id, { type: "heartbeat", term: state.term, commit, round: leadership.reads.round }, progress.isSpare);
     progress.sentCommit = Math.max(progress.sentCommit, commit);

@@ -7,7 +7,7 @@ function entry(index: Index, term: Term): Entry {
   return { type: "normal", index, term, data: new Uint8Array(10) };
 }
 
-/** A log of these terms behind (`base`, `baseTerm`). */
+/** Builds a log with these terms after (`base`, `baseTerm`). */
 function logOf(terms: readonly Term[], base = 0, baseTerm = 0): RaftLog {
   const entries = terms.map((term, i) => entry(base + 1 + i, term));
   return new RaftLog({ index: base, term: baseTerm }, entries, base);

@@ -2,7 +2,7 @@ import { invariant } from "./assert.ts";
 import { PackedEntries } from "./packed-entries.ts";
 import type { Entry, Index, SnapshotMeta, Term } from "./types.ts";
 
-/** What an entry costs besides its data, in bytes: header of the record and of the message. */
+/** Per-entry overhead of the record and message headers, in bytes. */
 export const ENTRY_OVERHEAD_BYTES = 32;
 
 // The array is rebuilt once packing has left this many unused slots at its start.
@@ -11,11 +11,11 @@ const GARBAGE_SLOTS_MAX = 1024;
 /** Entries handed to the log store in one `ready()` and not reported durable. */
 interface Group {
   readonly ready: number;
-  /** Entries of this group up to here still are what the log holds. Lowered when the log is cut. */
+  /** Last index at which this group still matches the log. Lowered when the log is truncated. */
   lastIndex: Index;
 }
 
-/** Bytes that an entry counts for in every limit of the core. */
+/** Returns the size of an entry as counted by all limits of the core. */
 export function entryBytes(entry: Entry): number {
   return entry.data.length + ENTRY_OVERHEAD_BYTES;
 }
@@ -27,13 +27,14 @@ export function sumBytes(entries: readonly Entry[]): number {
 }
 
 /**
- * The log in memory: everything behind the compacted point, and how far it is durable, committed and applied.
+ * The log in memory: the entries after the compaction point, and how far it is durable, committed and applied.
  *
  * Invariant: base <= applied <= applying <= commit <= lastIndex, and durable <= handed <= lastIndex.
- * Entries are handed out to apply only up to min(commit, durable), and a configuration only up to the durable commit index.
+ * Entries are handed out to apply only up to min(commit, durable), and a configuration only up to the durable commit
+ * index.
  */
 export class RaftLog {
-  // The entry before the first. Its term is known, its data is not.
+  // The entry before the first one. Only its index and term are known.
   #base: Index;
   #baseTerm: Term;
   // The entries up to #packedTo, which were applied. Those after it are in #slots.
@@ -45,17 +46,17 @@ export class RaftLog {
   #lastIndex: Index;
   #lastTerm: Term;
   #commit: Index;
-  // The commit index that a restart begins with, at least.
+  // Lower bound on the commit index after a restart.
   #durableCommit: Index;
   #applying: Index;
   #applied: Index;
   #durable: Index;
   #handed: Index;
   #groups: Group[] = [];
-  // Configuration entries behind the applied index, ascending. At most a few.
+  // Indexes of the few unapplied configuration entries, ascending.
   #configurations: Index[] = [];
 
-  /** `commit`: as it was recorded; what the machine has applied is committed anyway. */
+  /** `commit` is the recorded commit index. Applied entries count as committed regardless. */
   constructor(
     base: { readonly index: Index; readonly term: Term },
     entries: readonly Entry[],
@@ -156,9 +157,9 @@ export class RaftLog {
   }
 
   /**
-   * The follower's side of AppendEntries (paper, 5.3). Entries that are there already stay; the log is cut only at a
-   * real conflict, so that a late or repeated request removes nothing.
-   * @returns the last index known to match the leader's log, or undefined when (`previousIndex`, `previousTerm`) is not in the log
+   * Implements the follower's side of AppendEntries (paper, 5.3). The log is truncated only at a real conflict, so a
+   * stale or duplicate request removes nothing.
+   * @returns the last index known to match the leader's log, or undefined if the previous entry is not in the log
    */
   maybeAppend(previousIndex: Index, previousTerm: Term, entries: readonly Entry[]): Index | undefined {
     if (this.termAt(previousIndex) !== previousTerm) return undefined;
@@ -173,8 +174,8 @@ export class RaftLog {
   }
 
   /**
-   * Where a log that has `term` at `index` may agree with this one at best: the largest index up to `index` whose term
-   * is not above `term`. Terms ascend along the log, so it is found by bisection.
+   * Returns the largest index up to `index` whose term is at most `term`: the last point at which a log with `term` at
+   * `index` can match this one. Terms never decrease along the log, so this is a binary search.
    */
   lastIndexNotAbove(index: Index, term: Term): Index {
     let high = Math.min(index, this.#lastIndex);
@@ -200,7 +201,7 @@ export class RaftLog {
     return this.#handed < this.#lastIndex;
   }
 
-  /** Entries that the log store has not seen, as part of the group of `ready`. */
+  /** Returns the entries not yet passed to the log store and records them as the group of `ready`. */
   takeUnhanded(ready: number): readonly Entry[] {
     if (!this.hasUnhanded()) return [];
     const entries = this.slice(this.#handed + 1, Infinity);
@@ -210,12 +211,12 @@ export class RaftLog {
   }
 
   /**
-   * The groups up to `ready` are durable.
+   * Marks the groups up to `ready` as durable.
    *
-   * The race this guards against: (1) entry 12 of term 1 is handed out, (2) a new leader overwrites it with term 2,
-   * (3) the next one puts the same entry 12 of term 1 back, (4) the report for (1) arrives. The report is about bytes
-   * that (2) is about to overwrite on disk, so (3) is not durable yet although index and term agree. A cut therefore
-   * lowers what every group in flight can vouch for.
+   * This must handle an ABA race: (1) entry 12 of term 1 is handed out, (2) a new leader overwrites it with term 2, (3)
+   * the next leader restores entry 12 of term 1, (4) the completion of (1) arrives. Write (2) is about to overwrite
+   * those bytes, so (3) is not yet durable although index and term match. Truncation therefore lowers the `lastIndex`
+   * of every group in flight.
    */
   persisted(ready: number): void {
     let done = 0;
@@ -227,18 +228,18 @@ export class RaftLog {
     if (done > 0) this.#groups.splice(0, done);
   }
 
-  /** The commit index as far as the log store can vouch for it: it has been given the entries. */
+  /** The commit index, capped at the last entry passed to the log store. */
   get recordableCommit(): Index {
     return Math.min(this.#commit, this.#handed);
   }
 
-  /** True when a configuration waits for its commit to be recorded. `recorded`: what was given to the log store so far. */
+  /** Returns whether a configuration has been committed after `recorded`, the commit index last sent to the store. */
   awaitsRecord(recorded: Index): boolean {
     const commit = this.recordableCommit;
     return commit > recorded && this.#configurations.some((index) => index > recorded && index <= commit);
   }
 
-  /** A restart will begin with this commit index. */
+  /** Records that this commit index is durable. */
   commitPersisted(index: Index): void {
     this.#durableCommit = Math.max(this.#durableCommit, index);
   }
@@ -285,14 +286,12 @@ export class RaftLog {
     this.#baseTerm = term;
   }
 
-  /** True when the log already holds the entry that `meta` ends with: then the log continues after the snapshot. */
+  /** Returns whether the log contains the snapshot's last entry, and so continues after the snapshot. */
   holds(meta: SnapshotMeta): boolean {
     return this.termAt(meta.index) === meta.term;
   }
 
-  /**
-   * The machine's state is that of `meta` now (paper, section 7): the log is kept where it agrees, and reset otherwise.
-   */
+  /** Adopts the snapshot `meta` (paper, section 7). The log is kept if it matches and reset otherwise. */
   install(meta: SnapshotMeta): void {
     if (!this.holds(meta)) {
       this.#base = meta.index;
@@ -341,8 +340,8 @@ export class RaftLog {
     invariant(configurations === this.#configurations.length, "Configuration entries are miscounted");
   }
 
-  // A member that applied a configuration counts majorities by it. If it could forget in a crash that it is committed, it
-  // would go back to the one before, whose members may be gone.
+  // A configuration is applied only once its commit is durable. Otherwise a crash could revert the member to the
+  // previous configuration, whose members may be gone.
   #applicable(): Index {
     const end = Math.min(this.#commit, this.#durable);
     for (const index of this.#configurations) if (index > this.#durableCommit) return Math.min(end, index - 1);
@@ -382,10 +381,9 @@ export class RaftLog {
     }
   }
 
-  // A leader appends a configuration entry only when it has applied the one before. So a member that holds two knows
-  // that the first is committed. That matters after a restart, whose commit index may be older than both: a member that
-  // took the first for undecided would campaign in a configuration two steps old, whose majorities need not overlap
-  // those of the newest.
+  // A leader appends a configuration entry only after applying the previous one, so a member that holds two knows that
+  // the first is committed. This matters after a restart, when the commit index may precede both: the member would
+  // otherwise campaign in a configuration two steps old, whose majorities need not overlap those of the newest.
   #addConfiguration(index: Index): void {
     const previous = this.#configurations.at(-1);
     this.#configurations.push(index);

@@ -39,7 +39,7 @@ describe("refusals", () => {
     isCaughtUp: (member) => caughtUp.includes(member),
   });
   test.each([
-    // configuration, silent, caught up, change, refusal
+    // configuration, silent, caught up, change, rejection
     ["a b c", "", "", "addLearner d", undefined],
     ["a b c", "bc", "", "addLearner d", undefined],
     ["a b c", "", "", "addLearner c", "alreadyMember"],
@@ -48,7 +48,7 @@ describe("refusals", () => {
     ["a b / c", "", "", "promote c", "learnerBehind"],
     ["a b / c", "", "", "promote b", "notLearner"],
     ["a b / c", "", "", "promote x", "unknownMember"],
-    // Three voters, of which one lives: no majority.
+    // Only one of three voters would be alive, which is no majority.
     ["a b / c", "bc", "c", "promote c", "wouldLoseQuorum"],
     ["a b / c", "b", "c", "promote c", undefined],
     ["a b c", "", "", "remove c", undefined],

@@ -20,7 +20,7 @@ export function isMember(configuration: Configuration, member: MemberId): boolea
   return isVoter(configuration, member) || isLearner(configuration, member);
 }
 
-/** The configuration after `change`. A change that has nothing to do, or would leave no voter, changes nothing. */
+/** Returns the configuration after `change`. A redundant change, or one that removes the last voter, is a no-op. */
 export function applyChange(configuration: Configuration, change: ConfigurationChange): Configuration {
   const { voters, learners } = configuration;
   const member = change.member;
@@ -36,21 +36,21 @@ export function applyChange(configuration: Configuration, change: ConfigurationC
   }
 }
 
-/** What the leader knows about its peers when it judges a change. */
+/** Peer state that the leader needs to validate a change. */
 export interface PeerView {
-  /** Heard from within an election timeout. The leader itself is active. */
+  /** Whether the member was heard from within an election timeout. The leader itself is always active. */
   isActive(member: MemberId): boolean;
   isCaughtUp(member: MemberId): boolean;
 }
 
-/** Why `change` must not be proposed, or undefined. */
+/** Returns the reason to reject `change`, or undefined if it is allowed. */
 export function refusalOf(
   configuration: Configuration,
   change: ConfigurationChange,
   peers: PeerView,
 ): Refusal | undefined {
   const member = change.member;
-  // A learner is added once more when more is known of it: that changes who it is, and not who takes part.
+  // Adding an existing learner updates its details without changing the membership.
   if (change.type === "addLearner") return isVoter(configuration, member) ? "alreadyMember" : undefined;
   if (!isMember(configuration, member)) return "unknownMember";
   if (change.type === "promote") {

@@ -2,9 +2,9 @@ import { TERM_MAX } from "./state.ts";
 import type { Configuration, Entry, KnownCommit, Message } from "./types.ts";
 
 /**
- * Whether a message makes sense in itself: whole, non-negative numbers, a believable term, entries without gaps.
- * What fails here is dropped. The transport has authenticated the sender, so this guards against bugs and damage of
- * another version, at the cost of a few comparisons.
+ * Validates a message in isolation: non-negative integers, a plausible term and contiguous entries. Invalid messages
+ * are dropped. The transport has authenticated the sender, so this is a cheap guard against bugs and corruption in
+ * other versions.
  */
 export function isWellFormed(message: Message): boolean {
   if (!isCount(message.term) || message.term > TERM_MAX) return false;
@@ -70,7 +70,7 @@ function isTermFrom(entry: Entry, lowest: number): boolean {
   return Number.isSafeInteger(entry.term) && entry.term >= lowest;
 }
 
-/** A snapshot that is worth installing has a voter, and names nobody twice. */
+/** A valid configuration has at least one voter and no duplicate members. */
 function isSoundConfiguration(configuration: Configuration): boolean {
   const members = [...configuration.voters, ...configuration.learners];
   return configuration.voters.length > 0 && new Set(members).size === members.length;

@@ -52,7 +52,7 @@ export class PackedEntries {
   #runOf(index: Index): Run {
     let low = 0;
     let high = this.#runs.length - 1;
-    // The newest run is the one that the core looks at all the time.
+    // Most lookups hit the newest run.
     if ((this.#runs[high]?.firstIndex ?? 0) <= index) low = high;
     while (low < high) {
       const middle = (low + high + 1) >>> 1;

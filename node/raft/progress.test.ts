@@ -27,7 +27,7 @@ describe("the window of requests under way", () => {
 
 describe("a refused append", () => {
   test.each([
-    // state, match, next, rejected, hint, next afterwards (undefined: the refusal is late)
+    // state, match, next, rejected, hint, next afterwards (undefined: the rejection is stale)
     ["replicate", 5, 10, 5, 5, undefined],
     ["replicate", 5, 10, 4, 4, undefined],
     ["replicate", 5, 10, 9, 9, 6],

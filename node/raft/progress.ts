@@ -10,20 +10,20 @@ export interface WindowLimits {
 /**
  * The leader's view of one peer.
  *
- * - `probe`: where the logs agree is not known. One request at a time, until an answer or a heartbeat's answer.
- * - `replicate`: it is known. Requests are sent ahead of their answers, within the window.
+ * - `probe`: the match point is unknown. One request is sent per append or heartbeat response.
+ * - `replicate`: the match point is known. Requests are pipelined within the window.
  * - `snapshot`: the entry that comes next is compacted. Nothing is appended until a snapshot is installed.
  *
- * Invariant: match < next. In `replicate`, everything from match + 1 to next - 1 is on its way.
+ * Invariant: match < next. In `replicate`, everything from match + 1 to next - 1 is in flight.
  */
 export class Progress {
   /** The highest index known to be durable at the peer and equal to ours. Never falls within a term. */
   match: Index = 0;
   next: Index;
   state: "probe" | "replicate" | "snapshot" = "probe";
-  /** `probe`: a request is under way. */
+  /** In `probe`: a request is in flight. */
   paused = false;
-  /** `replicate`: one request is due even if empty, which finds out what of the window was lost (etcd-io/raft#14633). */
+  /** In `replicate`: a request is due even if empty, to detect lost appends (etcd-io/raft#14633). */
   pingDue = false;
   /** The highest commit index sent. */
   sentCommit: Index = 0;
@@ -31,7 +31,7 @@ export class Progress {
   isSpare = false;
   /** Tick of the last message from the peer in this term, or undefined. */
   heardAt: number | undefined;
-  /** For so many ticks on end the match was near the commit index. */
+  /** Consecutive ticks for which the match index has been close to the commit index. */
   caughtUpTicks = 0;
   /** The peer has a log and no machine state. */
   needSnapshot = false;
@@ -65,7 +65,7 @@ export class Progress {
     this.state = "snapshot";
   }
 
-  /** An accepted append up to `index`. Returns whether it is news. */
+  /** Records an accepted append up to `index`. Returns whether the match index advanced. */
   maybeUpdate(index: Index): boolean {
     const moved = index > this.match;
     if (moved) this.match = index;
@@ -75,10 +75,10 @@ export class Progress {
   }
 
   /**
-   * A refused append.
-   * @param rejected the `previousIndex` of the refused request
-   * @param hint where the logs may agree
-   * @returns false when the refusal is late and says nothing
+   * Records a rejected append.
+   * @param rejected the `previousIndex` of the rejected request
+   * @param hint the last index at which the logs may match
+   * @returns false if the rejection is stale
    */
   maybeDecrease(rejected: Index, hint: Index): boolean {
     if (this.state === "snapshot") return false;
@@ -94,13 +94,13 @@ export class Progress {
     return true;
   }
 
-  /** An empty request would tell the peer about commits it can use. */
+  /** Returns whether an empty append would advance the peer's commit index. */
   canBumpCommit(commit: Index): boolean {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
 }
 
-/** Append requests on their way, a ring of (last index, bytes). */
+/** In-flight append requests, as a ring buffer of (last index, bytes). */
 export class Window {
   readonly #limits: WindowLimits;
   #lasts: Index[] = [];

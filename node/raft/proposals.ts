@@ -21,7 +21,7 @@ export function proposeEntries(state: CoreState, data: readonly Uint8Array[]): P
   return { ok: true, term, firstIndex, lastIndex: log.lastIndex };
 }
 
-/** Appends a configuration entry at the leader, or says why not. */
+/** Appends a configuration entry at the leader, or returns the reason for rejecting it. */
 export function proposeConfiguration(state: CoreState, change: ConfigurationChange, data: Uint8Array): ProposeResult {
   const { leadership, log, term } = state;
   if (leadership === undefined) return { ok: false, reason: "notLeader" };
@@ -49,7 +49,10 @@ function changeRefusal(state: CoreState, leadership: Leadership, change: Configu
 /** Caps how long a learner has to keep up, so that a request to promote it can wait that long. */
 const PROMOTION_TICKS_MAX = 100;
 
-/** The match stayed within `promotionLagEntries` of the commit index for one election timeout; for one tick in a founding. */
+/**
+ * Returns whether the member has stayed within `promotionLagEntries` of the commit index for one election timeout, or
+ * for one tick during bootstrap.
+ */
 export function isCaughtUp(state: CoreState, leadership: Leadership, member: MemberId): boolean {
   const { electionTimeoutTicks, isFounding } = state.options;
   const ticks = leadership.peers.get(member)?.caughtUpTicks ?? 0;
@@ -61,7 +64,7 @@ function isPeerActive(state: CoreState, leadership: Leadership, member: MemberId
   return progress !== undefined && isActive(state, progress);
 }
 
-// A batch larger than the limit is taken when nothing else waits; otherwise it could never be.
+// An oversized batch is accepted when nothing is uncommitted, or it could never be proposed.
 function isOverloaded(state: CoreState, leadership: Leadership, count: number, bytes: number): boolean {
   const { uncommittedBytesMax, uncommittedEntriesMax } = state.options;
   const uncommitted = state.log.lastIndex - state.log.commit;

@@ -50,7 +50,7 @@ describe("the index that a majority has", () => {
 });
 
 describe("the result of an election", () => {
-  // `y` yes, `n` no, `_` no answer yet.
+  // `y` is yes, `n` is no and `_` is no response yet.
   test.each([
     ["", "lost"],
     ["_", "pending"],

@@ -5,7 +5,7 @@ import type { Index, MemberId } from "./types.ts";
  * Raft paper, section 5.2 (votes) and 5.3 (commitment).
  */
 
-/** How many of `voters` are a majority. 0 voters need 1: an empty configuration can decide nothing. */
+/** Returns the majority size. It is 1 for 0 voters, so an empty configuration can decide nothing. */
 export function quorumOf(voters: number): number {
   return (voters >> 1) + 1;
 }
@@ -24,7 +24,7 @@ export type VoteResult = "won" | "lost" | "pending";
 
 /**
  * The state of an election.
- * @param votes answers so far; those of members that are not voters do not count
+ * @param votes the responses so far; those from non-voters are ignored
  * @returns `lost` as soon as a majority of yes votes is out of reach. An empty configuration is always `lost`.
  */
 export function voteResult(voters: readonly MemberId[], votes: ReadonlyMap<MemberId, boolean>): VoteResult {

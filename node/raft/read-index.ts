@@ -1,22 +1,22 @@
 import type { Index, MemberId } from "./types.ts";
 import { quorumOf } from "./quorum.ts";
 
-/** Requests that may wait at one member. More are refused, so that a stuck round does not fill the memory. */
+/** Maximum number of reads queued at one member, so that a stuck round cannot exhaust memory. */
 export const READS_WAITING_MAX = 100_000;
 
-/** Somebody who wants a read index. */
+/** A pending request for a read index. */
 export interface ReadRequest {
-  /** The follower that asks on behalf of its clients, or `NONE` for our own. */
+  /** The follower that forwarded the read, or `NONE` for a local one. */
   readonly from: MemberId;
   readonly context: number;
-  /** Tick at which the request has waited too long. */
+  /** Tick at which the request expires. */
   readonly deadline: number;
 }
 
 /**
- * The leader's side of ReadIndex (Raft thesis, section 6.4), in rounds. A round begins with the requests that wait, the
- * commit index of that moment and a heartbeat that carries the round's number. It is confirmed when a majority answered
- * that number. A request never joins a round that has begun: the answers may have been sent before it arrived.
+ * The leader's side of ReadIndex (Raft thesis, section 6.4). A round captures the waiting requests and the current
+ * commit index, and sends a heartbeat with the round's number. It is confirmed once a majority acknowledges that
+ * number. A request never joins a running round, whose acknowledgements may predate it.
  */
 export class ReadRounds {
   #waiting: ReadRequest[] = [];
@@ -32,7 +32,7 @@ export class ReadRounds {
     return this.#round;
   }
 
-  /** @returns false when too many wait already */
+  /** @returns false if the queue is full */
   add(request: ReadRequest): boolean {
     if (this.#waiting.length >= READS_WAITING_MAX) return false;
     this.#waiting.push(request);
@@ -62,7 +62,7 @@ export class ReadRounds {
     return this.#acks.has(member);
   }
 
-  /** Ends the round when a majority of `voters` has answered. */
+  /** Ends the round if a majority of `voters` has acknowledged it. */
   takeConfirmed(
     voters: readonly MemberId[],
   ): { readonly index: Index; readonly requests: readonly ReadRequest[] } | undefined {
@@ -76,7 +76,7 @@ export class ReadRounds {
     return { index: this.#index, requests };
   }
 
-  /** Takes the requests whose time is over. A round without requests ends. */
+  /** Removes and returns the expired requests. A round left without requests ends. */
   takeExpired(now: number): readonly ReadRequest[] {
     const isExpired = (request: ReadRequest): boolean => request.deadline <= now;
     // Requests are in order of arrival: the first ones are the oldest.
@@ -89,7 +89,7 @@ export class ReadRounds {
     return expired;
   }
 
-  /** Takes all requests: the leader is none any more. */
+  /** Removes and returns all requests when the leader steps down. */
   drain(): readonly ReadRequest[] {
     const all = [...this.#requests, ...this.#waiting];
     this.#requests = [];
@@ -105,8 +105,9 @@ interface ForwardedBatch {
 }
 
 /**
- * The follower's side: the requests of one turn go to the leader as one. A batch's number is never used twice, not even
- * across a restart (it begins at a random number), so that an answer that was long under way serves no newer request.
+ * The follower's side of ReadIndex: requests from one event loop iteration are forwarded as one batch. Batch numbers
+ * start at a random value and are not reused, even across restarts, so a delayed response cannot satisfy a newer
+ * request.
  */
 export class ForwardedReads {
   #nextBatch: number;
@@ -127,7 +128,7 @@ export class ForwardedReads {
     return this.#waiting.length > 0;
   }
 
-  /** Makes a batch of what waits and returns its number. */
+  /** Batches the waiting reads and returns the batch number. */
   send(deadline: number): number {
     const batch = this.#nextBatch;
     this.#nextBatch += 1;
@@ -136,7 +137,7 @@ export class ForwardedReads {
     return batch;
   }
 
-  /** The contexts of an answered batch; none when the answer is late or repeated. */
+  /** Removes a batch and returns its contexts, or none if the response is stale or a duplicate. */
   take(batch: number): readonly number[] {
     const contexts = this.#batches.get(batch)?.contexts ?? [];
     this.#batches.delete(batch);

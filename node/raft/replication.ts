@@ -7,7 +7,7 @@ import type { Entry, Index, MemberId } from "./types.ts";
 
 const NO_ENTRIES: readonly Entry[] = [];
 
-/** Heard from within an election timeout. */
+/** Returns whether the peer was heard from within an election timeout. */
 export function isActive(state: CoreState, progress: Progress): boolean {
   return progress.heardAt !== undefined && state.now - progress.heardAt < state.options.electionTimeoutTicks;
 }
@@ -18,8 +18,8 @@ export function hasCommittedInTerm(state: CoreState): boolean {
 }
 
 /**
- * Commits what a majority of voters has stored, by counting entries of the own term only (paper, 5.4.2), and never
- * beyond what is durable here: a leader that committed from memory could lose in a crash what it has shown to clients.
+ * Commits what a majority of voters has stored, counting only entries of the current term (paper, 5.4.2). Never commits
+ * beyond the local durable index, or a crash could lose entries that clients have already seen.
  * @returns whether the commit index moved
  */
 export function maybeCommit(state: CoreState, leadership: Leadership): boolean {
@@ -37,7 +37,7 @@ export function maybeCommit(state: CoreState, leadership: Leadership): boolean {
   return true;
 }
 
-/** Sends to every peer what it can take. */
+/** Sends each peer as many entries as its window allows. */
 export function sendAllAppends(state: CoreState, leadership: Leadership): void {
   const slices = new SliceCache();
   for (const [id, progress] of leadership.peers) {
@@ -46,7 +46,7 @@ export function sendAllAppends(state: CoreState, leadership: Leadership): void {
   }
 }
 
-/** Peers that are equally far get the same array of entries. */
+/** Shares one array of entries among peers at the same position. */
 class SliceCache {
   #from: Index = -1;
   #entries: readonly Entry[] = NO_ENTRIES;
@@ -97,14 +97,14 @@ function sendAppends(
   }
 }
 
-/** Only a snapshot brings the peer back: the entry before the next one is compacted away, or the peer has nothing. */
+/** Falls back to a snapshot because the peer's previous entry is compacted or the peer has no state. */
 export function switchToSnapshot(state: CoreState, leadership: Leadership, id: MemberId, progress: Progress): void {
   maybeStartTransfer(state, leadership, id, progress);
   if (progress.sender !== undefined) {
     progress.becomeSnapshot();
     return;
   }
-  // Not now. The peer's next sign of life tries again.
+  // No transfer can start yet. The peer's next response triggers a retry.
   progress.becomeProbe(progress.next);
   progress.paused = true;
 }
@@ -117,7 +117,7 @@ export function maybeStartTransfer(state: CoreState, leadership: Leadership, id:
   state.snapshotRequests.push({ to: id, transfer: leadership.lastTransfer, sequence: 0 });
 }
 
-/** Gives a transfer up. The next begins an election timeout later at the earliest. */
+/** Abandons a transfer. The next one can start after an election timeout. */
 export function abandonTransfer(state: CoreState, progress: Progress): void {
   progress.sender = undefined;
   progress.transferNotBefore = state.now + state.options.electionTimeoutTicks;

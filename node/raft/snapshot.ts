@@ -1,27 +1,26 @@
 import type { Index, MemberId, Message, SnapshotMeta, Term } from "./types.ts";
 
-/** Chunks of one transfer that may be on their way or waiting to be stored. */
+/** Maximum number of chunks per transfer that are in flight or waiting to be stored. */
 export const SNAPSHOT_WINDOW_CHUNKS = 4;
 
-/** A transfer without any sign of life from the peer or the shell for so many election timeouts is given up. */
+/** A transfer is abandoned after this many election timeouts without activity from the peer or the shell. */
 export const SNAPSHOT_STALL_TIMEOUTS = 5;
 
 export type ChunkMessage = Extract<Message, { type: "snapshotChunk" }>;
 export type ChunkOffer = Omit<ChunkMessage, "type" | "term">;
 
 /**
- * The leader's end of one transfer. The shell is asked for one chunk at a time; up to `SNAPSHOT_WINDOW_CHUNKS` are kept
- * until the follower has stored them, and sent again when it stays silent.
+ * The leader's end of a snapshot transfer. Chunks are requested from the shell one at a time. Up to
+ * `SNAPSHOT_WINDOW_CHUNKS` are kept until the follower has stored them, and are resent if it stays silent.
  */
 export class SnapshotTransfer {
-  /** Number of the transfer. */
   readonly transfer: number;
   #meta: SnapshotMeta | undefined;
-  // The chunk the shell was asked for and has not offered, or -1.
+  // The outstanding chunk request to the shell, or -1.
   #requested = 0;
-  // The chunk to ask for next.
+  // The chunk to request next.
   #next = 1;
-  // The follower has stored every chunk below.
+  // The follower has stored all chunks before this one.
   #stored = 0;
   #complete = false;
   readonly #unstored = new Map<number, ChunkMessage>();
@@ -32,12 +31,12 @@ export class SnapshotTransfer {
     this.transfer = transfer;
   }
 
-  /** What is being sent; known from the first chunk on. */
+  /** The snapshot being sent. Undefined until the first chunk. */
   get meta(): SnapshotMeta | undefined {
     return this.#meta;
   }
 
-  /** Takes a chunk from the shell. @returns the message to send, or undefined when nobody asked for this chunk */
+  /** Accepts a chunk from the shell. Returns the message to send, or undefined if the chunk was not requested. */
   offer(offer: ChunkOffer, term: Term): ChunkMessage | undefined {
     if (offer.sequence !== this.#requested) return undefined;
     this.#meta ??= offer.meta;
@@ -51,7 +50,7 @@ export class SnapshotTransfer {
     return message;
   }
 
-  /** The chunk to ask the shell for, or undefined: one at a time, and none beyond the window or the end. */
+  /** Returns the next chunk to request, or undefined if one is outstanding, the window is full or all are read. */
   takeRequest(): number | undefined {
     if (this.#requested >= 0 || this.#complete || this.#next - this.#stored >= SNAPSHOT_WINDOW_CHUNKS) return undefined;
     this.#requested = this.#next;
@@ -68,7 +67,7 @@ export class SnapshotTransfer {
     this.#stored = sequence;
   }
 
-  /** @returns `stalled` when the transfer is to be given up, or the chunks to send again */
+  /** @returns `stalled` if the transfer should be abandoned, otherwise the chunks to resend */
   tick(electionTimeoutTicks: number): "stalled" | readonly ChunkMessage[] {
     this.#ticksSinceContact += 1;
     this.#ticksSinceSend += 1;
@@ -79,7 +78,7 @@ export class SnapshotTransfer {
   }
 }
 
-/** What the follower does with a chunk. */
+/** The follower's decision about an incoming chunk. */
 export type ChunkVerdict = "install" | "ignore" | "repeat";
 
 /** The follower's end of one transfer: takes chunks in order, each once. */
@@ -105,8 +104,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * The shell has the last chunk. From here it decides: nothing may come between it and the switch, neither another
-   * transfer, nor entries for the log that it is about to replace, nor entries to apply.
+   * True once the shell has the last chunk. Until the shell reports the outcome, no other transfer may start, nothing
+   * may be appended to a log that is about to be replaced, and nothing may be applied.
    */
   get finishing(): boolean {
     return this.#finishing;
@@ -122,7 +121,7 @@ export class SnapshotReceiver {
     );
   }
 
-  /** @returns `repeat` when the chunk was stored before and the answer may be lost */
+  /** @returns `repeat` if the chunk is a duplicate, in which case our response may have been lost */
   accept(message: ChunkMessage): ChunkVerdict {
     if (message.sequence < this.#stored || (this.#finishing && message.sequence < this.#expected)) return "repeat";
     if (message.sequence !== this.#expected || this.#finishing) return "ignore";
@@ -132,7 +131,7 @@ export class SnapshotReceiver {
     return "install";
   }
 
-  /** The shell stored the chunk `sequence`. @returns false when it was not handed out, or is known */
+  /** Records that the shell stored a chunk. Returns false if it was never handed out or is already recorded. */
   storedChunk(sequence: number): boolean {
     if (sequence < this.#stored || sequence >= this.#expected) return false;
     this.#stored = sequence + 1;

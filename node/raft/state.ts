@@ -16,21 +16,21 @@ import {
   type Term,
 } from "./types.ts";
 
-/** Highest term that is believed. Leaves room to count on, and keeps a forged term from ending the numbers. */
+/** Highest accepted term. The headroom keeps a forged term from exhausting the safe integers. */
 export const TERM_MAX: Term = 2 ** 52;
 
-// Where the numbers of forwarded reads begin: a random multiple, so that no number returns after a restart.
+// Forwarded reads are numbered from a random epoch, so that numbers are not reused after a restart.
 const FORWARD_EPOCHS = 2 ** 30;
 const FORWARDS_PER_EPOCH = 2 ** 20;
 
-/** What only a leader has. Made when it takes office, dropped when it leaves. */
+/** Leader-only state, created on election and dropped on stepping down. */
 export interface Leadership {
   /** Every other member of the applied configuration. */
   readonly peers: Map<MemberId, Progress>;
   readonly reads: ReadRounds;
   /** Tick at which the term began. */
   readonly since: number;
-  /** Bytes of the entries behind the commit index. */
+  /** Total size of the entries after the commit index. */
   uncommittedBytes: number;
   /** Target of a transfer under way, or `NONE`. */
   transferee: MemberId;
@@ -39,7 +39,7 @@ export interface Leadership {
   transferSent: boolean;
   /** Number of the last snapshot transfer. */
   lastTransfer: number;
-  /** Peers may have something to be sent. Looked at once per `ready()`, so that one message carries a whole turn. */
+  /** Peers may have pending appends. Checked once per `ready()`, so that appends are batched. */
   appendsDue: boolean;
 }
 
@@ -65,12 +65,12 @@ export class CoreState {
   /** Ticks since the leader was heard, a vote was given or a campaign began. */
   electionElapsed = 0;
   heartbeatElapsed = 0;
-  /** The timeout drawn for this wait: between one and two election timeouts. */
+  /** The current randomized timeout: between one and two election timeouts. */
   electionTimeout: number;
-  /** The connection from the leader is lost: ticks until the pre-vote. 0 when it is not. */
+  /** Ticks until the pre-vote after losing the connection from the leader, otherwise 0. */
   campaignDelay = 0;
 
-  /** Answers to our campaign. */
+  /** Votes received in the current campaign. */
   readonly votes = new Map<MemberId, boolean>();
   leadership: Leadership | undefined;
   /** A snapshot that is being installed here. */
@@ -94,8 +94,8 @@ export class CoreState {
     this.durableTerm = hardState.term;
     this.durableVote = hardState.vote;
     this.configuration = configuration;
-    // A member that waits to be added has no state either. The log alone would not give it one: the founders are named in
-    // no entry, only in snapshots.
+    // A member waiting to be added has no state either. The log alone cannot provide it, because the initial members
+    // appear only in snapshots.
     this.machineMissing = options.machineMissing || configuration.voters.length === 0;
     this.forwarded = new ForwardedReads(options.random(FORWARD_EPOCHS) * FORWARDS_PER_EPOCH + 1);
     this.electionTimeout = 0;
@@ -108,17 +108,17 @@ export class CoreState {
     this.electionTimeout = this.options.electionTimeoutTicks + this.options.random(this.options.electionTimeoutTicks);
   }
 
-  /** May leave at once. */
+  /** Queues a message that can be sent immediately. */
   send(to: MemberId, message: Message, canWait = false): void {
     this.messages.push(canWait ? { to, message, canWait } : { to, message });
   }
 
-  /** Leaves when the group of the next `ready()` is durable. */
+  /** Queues a message to send once the group of the next `ready()` is durable. */
   sendAfterPersist(to: MemberId, message: Message): void {
     this.messagesAfterPersist.push({ to, message });
   }
 
-  /** An answer that vouches for our term and vote, and for the log up to `index`: it leaves when these are durable. */
+  /** Queues a response to send once our term, our vote and the log up to `index` are durable. */
   reply(to: MemberId, message: Message, index: Index = 0): void {
     if (this.hardStateIsDurable() && index <= this.log.durable) this.send(to, message);
     else this.sendAfterPersist(to, message);
@@ -137,9 +137,9 @@ export class CoreState {
   }
 
   /**
-   * Whether this member may become leader. Not while a committed configuration entry waits to be applied: it would
-   * count votes by a configuration that is over. (An uncommitted one must not keep it: if all that hold the newest log
-   * waited for its commit, nobody could commit it.)
+   * Returns whether this member may become leader. A committed but unapplied configuration prevents this, because votes
+   * would be counted in an obsolete configuration. An uncommitted one must not: if every member with the newest log
+   * waited for its commit, none could commit it.
    */
   isPromotable(): boolean {
     const pending = this.log.unappliedConfiguration;

@@ -4,7 +4,7 @@ import { isLearner } from "./membership.ts";
 import type { CoreState, Leadership } from "./state.ts";
 import { NONE, type PeerStatus, type Status } from "./types.ts";
 
-/** A copy of what the outside may know. */
+/** Returns a copy of the externally visible state. */
 export function statusOf(state: CoreState): Status {
   const { log, leadership } = state;
   return {

@@ -1,30 +1,31 @@
 /**
- * The vocabulary of the Raft core: what goes in, what comes out, what lies in the log.
+ * Inputs, outputs and log entries of the Raft core.
  *
- * The core is a value that reacts. `step(input)` changes it, `ready()` takes what has to be done. It never waits,
+ * The core is a deterministic state machine. `step(input)` changes it, `ready()` returns the effects. It never waits,
  * never reads a clock and never fails halfway. Contract of `ready()`, as in etcd-io/raft's asynchronous storage mode:
  *
- * 1. `messages` may leave at once (the leader sends before its own fsync has finished).
+ * 1. `messages` may be sent immediately (the leader sends before its own fsync has finished).
  * 2. `hardState` and `entries` go to the log as one group.
- * 3. `messagesAfterPersist` leave only when that group and all before it are durable, and so does the input
+ * 3. `messagesAfterPersist` are sent only when that group and all before it are durable, and so is the input
  *    `persisted` with the `number` of this ready. Groups become durable in order: a report for `n` covers all before.
  *    A ready with neither `hardState` nor `entries` has an empty group, which is durable as soon as the one before is;
  *    with nothing outstanding that is at once. Its `persisted` may be left out.
- * 4. `committed` is applied in order; it never holds an entry that is not durable here, nor a configuration whose commit
- *    is not. It is bounded, so a long backlog comes in slices: apply, report `applied`, and ask again while `hasReady()`.
+ * 4. `committed` is applied in order; it never holds an entry that is not durable here, nor a configuration whose
+ *    commit is not. It is bounded, so a long backlog comes in slices: apply, report `applied`, and repeat while
+ *    `hasReady()`.
  * 5. `install`, `reads`, `failedReads` and `snapshotRequests` are for the shell. A read of `index` may be served when
  *    the machine has applied `index`.
  *
- * Snapshots. At the leader, each item of `snapshotRequests` is answered by the input `snapshotChunk` or
+ * Snapshots. At the leader, each item of `snapshotRequests` is completed by the input `snapshotChunk` or
  * `snapshotUnavailable`; a request with `sequence` 0 replaces every earlier transfer to that member. At the follower,
- * each item of `install` is stored in order and answered by `chunkStored`, the last chunk by `snapshotInstalled` or
+ * each item of `install` is stored in order and confirmed by `chunkStored`, the last chunk by `snapshotInstalled` or
  * `snapshotFailed` instead or as well; from the last chunk until then the core hands out nothing to apply. When the
  * shell names the new state in the log, it keeps the log if `termAt(meta.index)` is `meta.term`, and restarts it after
  * the snapshot otherwise: that is what the core does with its own copy. Chunks with `sequence` 0 begin a new transfer;
- * what was stored of an unfinished one is dropped.
+ * the stored chunks of an unfinished one are dropped.
  */
 
-/** A member's id: 16 lower-case hex digits of a random 63-bit number. Drawn with the data directory, never reused. */
+/** A member's id: a random 63-bit number as 16 lowercase hex digits. Generated per data directory and never reused. */
 export type MemberId = string;
 
 /** Position in the log. The first entry has index 1; 0 is "before the log". */
@@ -36,19 +37,19 @@ export type Term = number;
 /** The absence of a member (no leader known, no vote given). */
 export const NONE: MemberId = "";
 
-/** What must survive a crash before any message that depends on it leaves. */
+/** State that must be durable before any message that depends on it is sent. */
 export interface HardState {
   readonly term: Term;
   /** The candidate voted for in `term`, or `NONE`. */
   readonly vote: MemberId;
   /**
-   * Entries up to here are committed, and were durable here before this was written. It may lag behind what the member
-   * knows, but never for a configuration that it has applied.
+   * Entries up to this index are committed and were locally durable before this was written. It may lag the in-memory
+   * commit index, but always covers every applied configuration.
    */
   readonly commit: Index;
 }
 
-/** Who takes part. A configuration takes effect when its entry is applied. */
+/** Cluster membership. A configuration takes effect when its entry is applied. */
 export interface Configuration {
   readonly voters: readonly MemberId[];
   readonly learners: readonly MemberId[];
@@ -61,17 +62,19 @@ export interface ConfigurationChange {
 }
 
 /**
- * The last entry that the sender knows to be committed; index 0 for none. A receiver with the same entry learns that it
- * is committed. Without a leader, members exchange only vote messages, and a candidate may need exactly this: it may be
- * waiting for members of an outdated configuration, while the member that knows better has the shorter log and cannot
- * win.
+ * The last entry that the sender knows to be committed, or index 0. A receiver with the same entry learns that it is
+ * committed. Without a leader only vote messages are exchanged, and a candidate may need this: it may be waiting for
+ * members of an outdated configuration, while the member that knows of the commit has a shorter log and cannot win.
  */
 export interface KnownCommit {
   readonly index: Index;
   readonly term: Term;
 }
 
-/** A log entry. `data` is opaque to the core: an encoded command, or a member's names and URLs. Empty data is the no-op a leader begins with. */
+/**
+ * A log entry. `data` is opaque to the core: an encoded command, or a member's names and URLs. Empty data is a new
+ * leader's no-op.
+ */
 export type Entry =
   | { readonly type: "normal"; readonly index: Index; readonly term: Term; readonly data: Uint8Array }
   | {
@@ -82,7 +85,7 @@ export type Entry =
       readonly change: ConfigurationChange;
     };
 
-/** Names a state of the machine: everything up to `index` is in it. */
+/** Identifies a state machine snapshot that includes all entries up to `index`. */
 export interface SnapshotMeta {
   readonly index: Index;
   readonly term: Term;
@@ -102,10 +105,10 @@ export type Message =
   | {
       readonly type: "appendResponse";
       readonly term: Term;
-      /** Accepted: the last index known to match. Refused: the `previousIndex` of the refused request. */
+      /** If accepted, the last index known to match. If rejected, the request's `previousIndex`. */
       readonly index: Index;
       readonly refused: boolean;
-      /** Refused: the follower's best guess where the logs agree (etcd-io/raft's rejectHint and its term). */
+      /** If rejected, the follower's best guess at where the logs match (etcd-io/raft's rejectHint and its term). */
       readonly hintIndex: Index;
       readonly hintTerm: Term;
       /** The follower holds the log but no machine state: send it a snapshot. */
@@ -125,7 +128,7 @@ export type Message =
       readonly preVote: boolean;
       readonly lastIndex: Index;
       readonly lastTerm: Term;
-      /** Set by a leadership transfer: voters that still hear the leader answer too. */
+      /** Set by a leadership transfer, so that voters respond even if they still hear from the leader. */
       readonly transfer: boolean;
       readonly known: KnownCommit;
     }
@@ -137,13 +140,13 @@ export type Message =
       readonly known: KnownCommit;
     }
   | { readonly type: "timeoutNow"; readonly term: Term }
-  /** A follower asks for a read index on behalf of its clients. `context` is the follower's own number. */
+  /** A follower requests a read index for its clients. `context` is the follower's batch number. */
   | { readonly type: "readIndexRequest"; readonly term: Term; readonly context: number }
   | {
       readonly type: "readIndexResponse";
       readonly term: Term;
       readonly context: number;
-      /** 0: refused, the leader cannot confirm */ readonly index: Index;
+      /** 0 if the leader cannot confirm the read. */ readonly index: Index;
     }
   | {
       readonly type: "snapshotChunk";
@@ -160,7 +163,10 @@ export type Message =
       readonly type: "snapshotResponse";
       readonly term: Term;
       readonly transfer: number;
-      /** `next`: send chunk `sequence`. `installed`: the snapshot is the follower's state. `refused`: start a new transfer. */
+      /**
+       * `next`: send chunk `sequence`. `installed`: the snapshot is the follower's state. `refused`: start a new
+       * transfer.
+       */
       readonly status: "next" | "installed" | "refused";
       readonly sequence: number;
     };
@@ -169,11 +175,13 @@ export type Message =
 export interface Outgoing {
   readonly to: MemberId;
   readonly message: Message;
-  /** No request is likely to wait for this message, so the shell may hold it back briefly and merge it with the next. */
+  /**
+   * No request is likely to wait for this message, so the shell may hold it back briefly and merge it with the next.
+   */
   readonly canWait?: true;
 }
 
-/** Everything that can happen to a replica. */
+/** An event that drives the core. */
 export type Input =
   | { readonly type: "tick" }
   | { readonly type: "message"; readonly from: MemberId; readonly message: Message }
@@ -181,14 +189,17 @@ export type Input =
   | { readonly type: "persisted"; readonly ready: number }
   /** Every entry up to `index` has been applied to the machine. */
   | { readonly type: "applied"; readonly index: Index }
-  /** Asks for an index that, once applied, makes a local read linearizable. Answered in `reads` or `failedReads`. */
+  /** Requests an index that, once applied, makes a local read linearizable. See `reads` and `failedReads`. */
   | { readonly type: "readIndex"; readonly context: number }
   | { readonly type: "transferLeadership"; readonly to: MemberId }
-  /** The authenticated connection from `member` ended with FIN or RST. A follower of it forgets its leader and pre-campaigns after `delayTicks` (a random 0-50 ms). */
+  /**
+   * The authenticated connection from `member` ended with FIN or RST. A follower of it forgets its leader and
+   * pre-campaigns after `delayTicks` (a random 0-50 ms).
+   */
   | { readonly type: "connectionLost"; readonly member: MemberId; readonly delayTicks: number }
   /** Messages to `member` were dropped: go back to probing. (At a leader, `connectionLost` does the same.) */
   | { readonly type: "unreachable"; readonly member: MemberId }
-  /** The shell offers the chunk that `snapshotRequests` asked for. */
+  /** The shell supplies a chunk listed in `snapshotRequests`. */
   | {
       readonly type: "snapshotChunk";
       readonly to: MemberId;
@@ -198,22 +209,22 @@ export type Input =
       readonly last: boolean;
       readonly data: Uint8Array;
     }
-  /** The shell cannot read the snapshot it was asked for. The core asks again later. */
+  /** The shell cannot read the requested snapshot. The core retries later. */
   | { readonly type: "snapshotUnavailable"; readonly to: MemberId; readonly transfer: number }
   /** The follower's shell stored a chunk that `install` handed to it, and wants the next. */
   | { readonly type: "chunkStored"; readonly transfer: number; readonly sequence: number }
-  /** The whole snapshot is verified, durable and named in the log: it is the state now. */
+  /** The snapshot is verified, durable and recorded in the log, and is now the current state. */
   | { readonly type: "snapshotInstalled"; readonly transfer: number; readonly meta: SnapshotMeta }
   | { readonly type: "snapshotFailed"; readonly transfer: number }
-  /** Campaign now, beginning with a pre-vote. Nothing happens where this member may not lead. */
+  /** Starts a campaign with a pre-vote. Ignored if this member is not eligible to lead. */
   | { readonly type: "campaign" };
 
-/** What a `ready()` asks the shell to do. */
+/** The effects that the shell must perform. */
 export interface Ready {
   /** Counts from 1. Given back in the input `persisted`. */
   readonly number: number;
   readonly hardState: HardState | undefined;
-  /** To append. When the first index is not behind the log's end, the log is cut there first. */
+  /** Entries to append. If they overlap the log, it is first truncated at their first index. */
   readonly entries: readonly Entry[];
   readonly messages: readonly Outgoing[];
   readonly messagesAfterPersist: readonly Outgoing[];
@@ -224,7 +235,10 @@ export interface Ready {
     readonly context: number;
     readonly reason: "noLeader" | "leaderChanged" | "timeout";
   }[];
-  /** Leader: chunks to read from a frozen state and to offer by `snapshotChunk`. The shell picks the state when `sequence` is 0. */
+  /**
+   * Leader: chunks to read from a frozen state and to offer by `snapshotChunk`. The shell picks the state when
+   * `sequence` is 0.
+   */
   readonly snapshotRequests: readonly { readonly to: MemberId; readonly transfer: number; readonly sequence: number }[];
   /** Follower: chunks to store, in order. */
   readonly install: readonly {
@@ -239,7 +253,7 @@ export interface Ready {
 
 export type Role = "follower" | "preCandidate" | "candidate" | "leader";
 
-/** What the outside may know. Cheap to take, made of copies. */
+/** A copy of the core's externally visible state. */
 export interface Status {
   readonly id: MemberId;
   readonly role: Role;
@@ -273,12 +287,12 @@ export interface PeerStatus {
   readonly caughtUp: boolean;
 }
 
-/** Why a proposal was not taken. Nothing has happened then. */
+/** Reason for rejecting a proposal. A rejected proposal has no effect. */
 export type Refusal =
   | "notLeader"
   | "transferring"
   | "tooManyUncommitted"
-  /** A change is refused before the leader has committed in its own term (Ongaro 2015). */
+  /** The leader must commit in its own term before changing the membership (Ongaro 2015). */
   | "notCommittedInTerm"
   | "configurationPending"
   | "unknownMember"

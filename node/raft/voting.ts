@@ -4,16 +4,16 @@ import { type KnownCommit, type MemberId, type Message, NONE } from "./types.ts"
 
 type VoteRequest = Extract<Message, { type: "voteRequest" }>;
 
-/** Answers a vote or pre-vote request, in any role. Rules: paper 5.2, 5.4.1 and section 6; Raft thesis 9.6. */
+/** Handles a vote or pre-vote request in any role. See paper 5.2, 5.4.1 and section 6; Raft thesis 9.6. */
 export function answerVote(state: CoreState, from: MemberId, message: VoteRequest): void {
   learnCommit(state, message.known);
   if (!isHeard(state, from, message)) return;
   if (message.term > state.term) {
-    // A member in contact with a leader does not help to depose it, unless the leader itself asked for that.
+    // Do not help depose a live leader, unless that leader requested a transfer.
     if (!message.transfer && hearsLeader(state)) return;
     if (!message.preVote) becomeFollower(state, message.term, NONE);
   } else if (message.term < state.term) {
-    // A pre-candidate must learn our term, or it would ask for ever. A candidate of an old term learns it from the new leader.
+    // A stale pre-candidate must learn our term or it would retry forever. A candidate learns it from the new leader.
     if (message.preVote) answer(state, from, true, false);
     return;
   }
@@ -26,9 +26,9 @@ export function answerVote(state: CoreState, from: MemberId, message: VoteReques
 }
 
 /**
- * A stranger is one of two: a removed member that does not know it, whose log ends before its removal; or a new one that
- * we do not know yet, whose log goes beyond ours. Only the second may be answered, and sometimes must be: it can hold
- * the only log that is able to win. A member that waits for its configuration knows nobody and answers all.
+ * A non-member is either a removed member, whose log ends before its removal, or a new member that we do not know yet,
+ * whose log is ahead of ours. Only the latter gets a response, since it may hold the only log that can win. A member
+ * without a configuration responds to everyone.
  */
 function isHeard(state: CoreState, from: MemberId, message: VoteRequest): boolean {
   if (state.isMember(from) || state.configuration.voters.length === 0) return true;
@@ -39,7 +39,7 @@ function hearsLeader(state: CoreState): boolean {
   return state.leader !== NONE && state.electionElapsed < state.options.electionTimeoutTicks;
 }
 
-// Learners vote when they are asked: they may have been promoted without knowing it yet (etcd-io/raft#10998).
+// Learners vote too, since they may have been promoted without knowing it yet (etcd-io/raft#10998).
 function mayVoteFor(state: CoreState, from: MemberId, message: VoteRequest): boolean {
   if (state.vote === from) return true;
   if (state.vote === NONE && state.leader === NONE) return true;
@@ -47,7 +47,7 @@ function mayVoteFor(state: CoreState, from: MemberId, message: VoteRequest): boo
 }
 
 function answer(state: CoreState, to: MemberId, preVote: boolean, granted: boolean, askedTerm = state.term): void {
-  // A granted pre-vote names the term that was asked for, a refused one the term we are in.
+  // A granted pre-vote carries the requested term, and a rejected one our current term.
   const term = granted ? askedTerm : state.term;
   state.reply(to, { type: "voteResponse", term, preVote, granted, known: knownCommit(state) });
 }
