@@ -2,13 +2,13 @@ import type { ConcordError } from "../contract/errors.ts";
 import type { SnapshotMeta } from "../raft/types.ts";
 
 /**
- * A checkpoint: pages of the machine's state under page numbers, and one meta row that names a whole, consistent set of
- * them. A write becomes visible with its meta row or not at all. The store verifies on load: a checksum per page,
- * group id, format version, page count, and an additive hash over all pages.
+ * A checkpoint consists of numbered state machine pages and a meta row that identifies a complete, consistent set of
+ * them. A write becomes visible atomically with its meta row. On load, the store verifies each page's checksum, the
+ * group id, the format version, the page count and an additive hash over all pages.
  */
 export interface CheckpointMeta {
   readonly snapshot: SnapshotMeta;
-  /** The machine's own words about itself (revisions, versions, members): opaque here. */
+  /** State machine metadata (revisions, versions, members), opaque to the store. */
   readonly machine: Uint8Array;
 }
 
@@ -18,9 +18,9 @@ export interface Page {
 }
 
 /**
- * `damaged` says what is wrong and where. `failed` says nothing against the data: a newer program wrote it, or the machine
- * has no room or no rights just now. A store knows only what it holds: whether a `loaded` or `empty` checkpoint is the one
- * that the log names is for the caller to compare (`meta.snapshot.index`).
+ * `damaged` describes the corruption. `failed` does not imply corruption: a newer release wrote the data, or disk space
+ * or permissions are lacking. The caller must check that a `loaded` or `empty` checkpoint is the one that the log
+ * refers to (`meta.snapshot.index`).
  */
 export type LoadedCheckpoint =
   | { readonly type: "empty" }
@@ -31,17 +31,17 @@ export type LoadedCheckpoint =
 /** Receives the bytes of a finished slice of work, and calls `next` when the next slice may begin. */
 export type Pace = (bytes: number, next: () => void) => void;
 
-/** Completions come later than the call, one for each, in the order of the calls. */
+/** Each call completes asynchronously, exactly once and in call order. */
 export interface CheckpointStore {
   /**
-   * Reads and verifies everything, in slices that do not hold the loop. `onPages` gets pages by ascending number, in batches;
-   * it owns them. The result is only known at the end: pages handed out before a `damaged` result must be thrown away.
+   * Reads and verifies the checkpoint in slices, without blocking the event loop. `onPages` receives batches of pages
+   * in ascending order and owns them. If the result is `damaged`, pages already delivered must be discarded.
    */
   load(onPages: (pages: readonly Page[]) => void, done: (result: LoadedCheckpoint) => void): void;
   /**
-   * Reads the last committed checkpoint back from its files and verifies it as `load` does, without handing out pages.
-   * Only after `loaded` may the log before the checkpoint go. Not while a writer is open. A store that reads in
-   * slices calls `pace` after each.
+   * Rereads the last committed checkpoint from disk and verifies it like `load`, without delivering pages. The log
+   * before the checkpoint may be released only after `loaded`. Must not be called while a writer is open. A store that
+   * reads in slices calls `pace` after each.
    */
   verify(done: (result: LoadedCheckpoint) => void, pace?: Pace): void;
   /** Starts a write on top of the last committed checkpoint; one at a time. Writes to a damaged store fail. */
@@ -53,13 +53,13 @@ export interface CheckpointStore {
 }
 
 /**
- * After an error the writer takes nothing more but `abort`; the last committed checkpoint stays as it is. Calls after
- * the store was closed fail.
+ * After an error the writer accepts only `abort`, and the last committed checkpoint is unchanged. Calls fail once the
+ * store is closed.
  */
 export interface CheckpointWriter {
   /** Adds or replaces pages. Wait for `done` before the next call: that is the back-pressure. */
   put(pages: readonly Page[], done: (error: Error | undefined) => void): void;
-  /** Removes pages; numbers that are not there are passed over. */
+  /** Removes pages. Unknown numbers are ignored. */
   remove(numbers: readonly number[], done: (error: Error | undefined) => void): void;
   /** Makes the write visible and durable (one atomic batch with the meta row). Ends the writer. */
   commit(meta: CheckpointMeta, done: (error: Error | undefined) => void): void;
@@ -68,18 +68,18 @@ export interface CheckpointWriter {
 }
 
 /**
- * Opens checkpoint stores by directory name (`checkpoint-<n>`) under the data directory. Errors of opening are those of
- * the machine it runs on: locked, disk full, no permission. Damage is not an error: the store opens, and says so in `load`.
+ * Opens checkpoint stores by directory name (`checkpoint-<n>`) under the data directory. Opening fails only for
+ * environmental reasons: a lock, a full disk or missing permissions. Corruption is reported by `load`.
  */
 export interface CheckpointFactory {
   open(directory: string, done: (error: Error | undefined, store: CheckpointStore | undefined) => void): void;
   /**
-   * Renames a checkpoint that cannot be read to `checkpoint-<n>.damaged`, and says where it lies now. Opening it by its name
-   * brings it back: the next program may read it. It must not be open.
+   * Renames an unreadable, closed checkpoint to `checkpoint-<n>.damaged` and reports the new path. Opening it by its
+   * original name renames it back, since a later release may be able to read it.
    */
   setAside(directory: string, done: (error: Error | undefined, place: string | undefined) => void): void;
   /** Removes the directory of a checkpoint that no log record names. It must not be open. */
   destroy(directory: string, done: (error: Error | undefined) => void): void;
-  /** Directories that are there, by ascending number, those set aside among them. */
+  /** Lists the checkpoint directories in ascending order, including those set aside. */
   list(): string[];
 }

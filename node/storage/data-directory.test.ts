@@ -14,7 +14,7 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 const MODULE = new URL("./data-directory.ts", import.meta.url).href;
 
-/** A process of its own that holds the directory until it is killed. */
+/** Starts a process that holds the directory until it is killed. */
 async function holder(path: string): Promise<{ pid: number; kill: () => Promise<void> }> {
   const script = `
     const { openDataDirectory } = await import(${JSON.stringify(MODULE)});
@@ -44,7 +44,7 @@ describe("data directory", () => {
       message: expect.stringContaining("holds the data of etcd") as string,
     });
     expect(readdirSync(root)).toEqual(["member"]);
-    // Somebody may have begun to use it before this was refused.
+    // A directory that a member already uses must still open.
     mkdirSync(join(root, "log"));
     (await openDataDirectory(root)).close();
   });

@@ -9,31 +9,31 @@ import { ROOT_TOKEN_NAME, ROOT_TOKEN_WANTED_NAME, RootTokenFile } from "./root-t
 
 /** A data directory that this instance alone uses until `close`. */
 export interface DataDirectory {
-  /** Absolute. */
+  /** Absolute path. */
   readonly path: string;
-  /** What was repaired, or could not be: one sentence each. */
+  /** One sentence for each problem found on opening, whether repaired or not. */
   readonly warnings: readonly string[];
-  /** Gives the directory to the next one. Does nothing the second time. */
+  /** Releases the lock. Idempotent. */
   close(): void;
 }
 
 /** The data directory of a member that is being restored from a backup. */
 export interface RestoredDirectory extends DataDirectory {
-  /** From here on a member may start in it: call it when everything else is durable. */
+  /** Marks the restore as complete, so that a member can start. Call it once everything else is durable. */
   finish(): void;
 }
 
-/** Where a member keeps its log; every one has it. */
+/** Log directory, present for every member. */
 const LOG_NAME = "log";
-/** The audit log. It is no part of the state, and outlasts a repair and a restore. */
+/** The audit log. It is not part of the state and survives repairs and restores. */
 export const AUDIT_NAME = "audit";
 const LOCK_NAME = "lock";
 const HOLDER_NAME = "lock-holder";
-/** Stands in a directory that is being restored, from before the first byte of its data until all of it is durable. */
+/** Marker file that exists from before a restore's first write until all of its data is durable. */
 const RESTORING_NAME = "restoring";
 /**
- * No data: the lock, the journal that SQLite keeps beside it, what many file systems have in their root, and the token of
- * root, which may be the only way into the backup that is restored here.
+ * Names that do not count as data. They include SQLite's journal for the lock, and the root token, which may be the
+ * only credential for the backup being restored.
  */
 const OF_EVERY_DIRECTORY: ReadonlySet<string> = new Set([
   LOCK_NAME,
@@ -44,22 +44,22 @@ const OF_EVERY_DIRECTORY: ReadonlySet<string> = new Set([
   ROOT_TOKEN_NAME,
   ROOT_TOKEN_WANTED_NAME,
 ]);
-/** Only the owner may enter: keys and values lie in there. */
+/** Owner-only access, because the directory contains keys and values. */
 const MODE = 0o700;
 const SQLITE_BUSY = 5;
 
 /**
- * Creates the data directory if need be, sees to it that only its owner may enter, and locks it.
+ * Creates the data directory if necessary, restricts it to its owner and locks it.
  *
- * The lock is one of the operating system, on the empty file `lock`. It ends with the process, however that ends, and
- * holds between containers that share the volume, where a process id means nothing. Node.js offers no file locks of its
- * own, but SQLite inside it does: an exclusive transaction that is never written to. SQLite also tells two instances of
- * one process apart. Nobody else may open and close that file in this process: POSIX would drop the lock.
+ * The lock is an OS lock on the empty file `lock`. It is released however the process exits, and works across
+ * containers that share the volume, where process ids are meaningless. Node.js has no file locking API, so this holds
+ * an empty exclusive transaction in its built-in SQLite, which also excludes other instances in the same process.
+ * Nothing else in this process may open and close that file, or POSIX would drop the lock.
  *
  * @throws ConcordError CONCORD_DATA_DIR_LOCKED, with `details.path` and `details.pid`, when another instance uses it
- * @throws ConcordError CONCORD_STORAGE_FAILED when the directory cannot be made or locked
+ * @throws ConcordError CONCORD_STORAGE_FAILED when the directory cannot be created or locked
  * @throws ConcordError CONCORD_RESTORE_UNFINISHED when a restore was interrupted in it
- * @throws ConcordError CONCORD_CONFIGURATION_INVALID when it holds the data of etcd
+ * @throws ConcordError CONCORD_CONFIGURATION_INVALID when it contains etcd data
  */
 export async function openDataDirectory(path: string): Promise<DataDirectory> {
   refuseDataOfEtcd(resolve(path));
@@ -70,7 +70,7 @@ export async function openDataDirectory(path: string): Promise<DataDirectory> {
   throw new ConcordError("CONCORD_RESTORE_UNFINISHED", message, { details: { path: opened.path } });
 }
 
-/** An empty store beside etcd's data would look as if all of it were lost. */
+/** Starting an empty store next to etcd's data would look like total data loss. */
 function refuseDataOfEtcd(directory: string): void {
   const isOfEtcd = ["wal", "snap"].some((name) => existsSync(join(directory, "member", name)));
   if (!isOfEtcd || existsSync(join(directory, LOG_NAME))) return;
@@ -79,8 +79,8 @@ function refuseDataOfEtcd(directory: string): void {
 }
 
 /**
- * Locks a data directory for a restore, and marks it so that no member starts in it. It must be empty, or hold a restore
- * that did not finish: that is removed.
+ * Locks a data directory for a restore, and marks it so that no member starts in it. It must be empty, or hold a
+ * restore that did not finish: that is removed.
  *
  * @throws ConcordError CONCORD_USAGE when it holds something else
  * @throws ConcordError CONCORD_DATA_DIR_LOCKED, CONCORD_STORAGE_FAILED
@@ -89,7 +89,7 @@ export async function openRestoredDirectory(path: string): Promise<RestoredDirec
   const disk = new NodeDisk();
   const directory = resolve(path);
   const marker = join(directory, RESTORING_NAME);
-  /** What an interrupted restore has left. */
+  /** Lists the files left by an interrupted restore. */
   const leftovers = (): string[] => {
     const found = disk.list(directory).filter((name) => !OF_EVERY_DIRECTORY.has(name));
     if (found.length === 0 || disk.exists(marker)) return found;
@@ -97,7 +97,7 @@ export async function openRestoredDirectory(path: string): Promise<RestoredDirec
   };
   let opened: DataDirectory | undefined;
   try {
-    // Before anything in it is touched, and again once nobody else can.
+    // Check before modifying anything, and again under the lock.
     leftovers();
     opened = await lockDirectory(directory);
     const others = leftovers();
@@ -118,10 +118,10 @@ export async function openRestoredDirectory(path: string): Promise<RestoredDirec
 }
 
 /**
- * Asks the member of a data directory for a new token of root at its next start. It takes no lock: in a container the
+ * Requests a new root token at the member's next start. It takes no lock: in a container the
  * directory can often be reached only while the member runs.
  *
- * @returns The file in which the token will be.
+ * @returns The file that will contain the token.
  * @throws ConcordError CONCORD_USAGE when it is not the directory of a member; CONCORD_STORAGE_FAILED
  */
 export function requestRootToken(path: string): string {
@@ -156,7 +156,7 @@ async function repairMode(directory: string): Promise<string[]> {
     await chmod(directory, MODE);
     return [`${found}, it is 0700 now`];
   } catch (error) {
-    // The root of a volume can belong to somebody else.
+    // The root of a volume may be owned by another user.
     if ((error as NodeJS.ErrnoException).code !== "EPERM") throw error;
     return [`${found}, wanted 0700, and it belongs to another user`];
   }
@@ -178,7 +178,7 @@ function takeLock(directory: string): () => void {
   };
 }
 
-/** For people and error messages only: the lock does not depend on it. */
+/** Records the lock holder for diagnostics. The lock does not depend on it. */
 function writeHolder(directory: string): void {
   writeFileSync(join(directory, HOLDER_NAME), `${process.pid} ${hostname()}\n`, { mode: 0o600 });
 }

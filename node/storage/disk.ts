@@ -1,20 +1,19 @@
 /**
- * The few things the log needs of a file system. One implementation is real, one is simulated (torn and lost writes,
- * bit flips, a full disk, power loss). Opening a log is synchronous, appending to it is not: completions, not promises,
- * so that a simulator can drain them in an order that its seed decides.
+ * File system operations used by the log. There is a real implementation and a simulated one (torn and lost writes, bit
+ * flips, a full disk, power loss). Opening a log is synchronous. Appending uses callbacks rather than promises, so that
+ * a simulator can complete them in a seeded order.
  */
 export interface Disk {
   // Opening: synchronous.
   /** Names in a directory, sorted. Empty when it does not exist. */
   list(directory: string): string[];
   exists(path: string): boolean;
-  /** The whole file. */
   readFile(path: string): Uint8Array;
   /** Creates the directory and its parents, durably. */
   makeDirectory(path: string): void;
-  /** Writes a new file whole and makes it durable, its name too. */
+  /** Writes a new file and makes its contents and directory entry durable. */
   writeFileDurably(path: string, bytes: Uint8Array): void;
-  /** Renames and makes the names of both directories durable. Works for files and directories. */
+  /** Renames a file or directory and syncs both parent directories. */
   renameDurably(from: string, to: string): void;
   /** Removes a file, or a directory with everything in it. Not durable until `syncDirectory`. */
   remove(path: string): void;
@@ -35,7 +34,10 @@ export interface DiskFile {
   size(): number;
   writeSync(bytes: Uint8Array, position: number): void;
   syncSync(): void;
-  /** Writes all bytes one behind the other, then makes them durable. They stay untouched until `done`. A failed sync is never retried: the caller ends the node. */
+  /**
+   * Writes the buffers consecutively and syncs them. They must not be modified until `done`. A failed sync is never
+   * retried: the caller stops the node.
+   */
   writeAndSync(bytes: readonly Uint8Array[], position: number, done: (error: Error | undefined) => void): void;
   close(): void;
 }

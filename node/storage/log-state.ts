@@ -9,8 +9,8 @@ export const NO_CHECKPOINT: CheckpointPointer = {
 };
 
 /**
- * What a log holds at one place, without the entries themselves. Every implementation lets what it is asked to append
- * pass through `check`, and follows it with the other methods.
+ * The state of a log at one position, without its entries. Every log store validates appends with `check` and tracks
+ * them with the other methods.
  */
 export class LogState {
   identity: LogIdentity;
@@ -31,7 +31,7 @@ export class LogState {
     return copy;
   }
 
-  /** @throws InvariantError when the group cannot follow what is there: nobody may rely on what it would do */
+  /** @throws InvariantError if the group is not a valid continuation of the log */
   check(group: LogGroup): void {
     const { identity, hardState, checkpoint, entries = [], resetLog = false } = group;
     if (identity !== undefined) {
@@ -77,7 +77,10 @@ export class LogState {
   }
 }
 
-/** What keeps the entries from following an entry `lastIndex`: a gap, an index out of order, a term that goes back or lies in the future. */
+/**
+ * Returns why the entries cannot follow `lastIndex` (a gap, a misordered index, or a decreasing or future term), or
+ * undefined if they can.
+ */
 export function entriesFault(entries: readonly Entry[], lastIndex: Index, termMax: Term): string | undefined {
   const first = entries[0];
   if (first === undefined) return undefined;
@@ -94,10 +97,10 @@ export function entriesFault(entries: readonly Entry[], lastIndex: Index, termMa
     : undefined;
 }
 
-/** Why `next` cannot replace `identity`, or undefined. */
+/** Returns why `next` cannot replace `identity`, or undefined if it can. */
 export function identityFault(identity: LogIdentity, next: LogIdentity): string | undefined {
   if (next.groupId !== identity.groupId) return `Group id ${next.groupId} replaces ${identity.groupId}`;
-  // The id that was drawn with the directory is final when the member joins a cluster, which may have given it another.
+  // The generated member id becomes final on joining a cluster, which may assign a different one.
   const joins = identity.clusterId === "" && next.clusterId !== "";
   if (next.memberId !== identity.memberId && !joins)
     return `Member id "${next.memberId}" replaces "${identity.memberId}"`;

@@ -1,23 +1,23 @@
 import type { Configuration, Entry, HardState, Index, MemberId, SnapshotMeta } from "../raft/types.ts";
 
-/** Who wrote these files. Stands in every segment and is checked when a log is opened. */
+/** Identifies the log's owner. Stored in every segment and checked on opening. */
 export interface LogIdentity {
   readonly groupId: number;
-  /** 16 hex digits; empty until the member was founded or adopted. */
+  /** 16 hex digits. Empty until the member bootstraps or joins a cluster. */
   readonly clusterId: string;
   readonly memberId: MemberId;
   readonly memberName: string;
 }
 
-/** What a whole log holds. */
+/** Contents of an intact log. */
 export interface RecoveredLog {
   readonly identity: LogIdentity;
   readonly hardState: HardState;
   /** The last checkpoint the log names. `meta.index` 0 when there is none yet. */
   readonly checkpoint: CheckpointPointer;
-  /** Entries behind the checkpoint, without gaps. */
+  /** Contiguous entries after the checkpoint. */
   readonly entries: readonly Entry[];
-  /** How the tail was. `torn`: an unacknowledged group was cut; `bytes` of it. */
+  /** `torn` means that an incomplete, unacknowledged group at this position was discarded. */
   readonly tail:
     { readonly type: "clean" } | { readonly type: "torn"; readonly segment: string; readonly offset: number };
 }
@@ -29,17 +29,17 @@ export interface CheckpointPointer {
   readonly directory: string;
 }
 
-/** Damage: bytes that were acknowledged are wrong. The member must not act under its id again. */
+/** Corruption of acknowledged data. The member must not participate under its id again. */
 export interface LogDamage {
   readonly segment: string;
   readonly offset: number;
   /** One sentence: what was found, what was expected. */
   readonly reason: string;
-  /** Who it was, where that could still be read. */
+  /** The log's identity, if it was readable. */
   readonly identity: LogIdentity | undefined;
-  /** Of the cluster, as far as the log could be read. */
+  /** The cluster configuration, as far as the log was readable. */
   readonly configuration: Configuration;
-  /** Entries up to this index were read whole. */
+  /** Entries up to this index are intact. */
   readonly lastGoodIndex: Index;
 }
 
@@ -56,33 +56,36 @@ export type OpenedLog =
   | { readonly type: "empty" }
   | { readonly type: "damaged"; readonly damage: LogDamage };
 
-/** One group of the log: it is durable whole or not at all. */
+/** An atomic unit of the log: all of it becomes durable or none. */
 export interface LogGroup {
   /**
-   * A new cluster id or member name: a member that waits learns its cluster id when it founds or is adopted. Group id and
-   * member id never change, and a cluster id that is known never does.
+   * A new cluster id or member name. A waiting member learns its cluster id when it bootstraps or joins, and only then
+   * can its member id change. The group id and a known cluster id never change.
    */
   readonly identity?: LogIdentity | undefined;
   readonly hardState?: HardState | undefined;
-  /** Contiguous. When the first index is not behind the log's end, the log is cut there. */
+  /** Contiguous entries. If they overlap the log, it is first truncated at their first index. */
   readonly entries?: readonly Entry[] | undefined;
-  /** Makes a checkpoint the one a restart begins with. For an installed snapshot this record is the commit point; entries before are dropped. */
+  /**
+   * Makes a checkpoint the one a restart begins with. For an installed snapshot this record is the commit point;
+   * entries before are dropped.
+   */
   readonly checkpoint?: CheckpointPointer | undefined;
-  /** The checkpoint came from the leader: the log restarts behind it. */
+  /** The checkpoint came from the leader, and the log restarts after it. */
   readonly resetLog?: boolean | undefined;
 }
 
 /** The durable log of one member. Groups given while one is being synced join the next. */
 export interface LogStore {
   /**
-   * Calls `done` when the group is durable, never before `append` returns, and in order, but that a checkpoint overtakes what
-   * waits for room. An error is final: the store
-   * takes nothing more, the node ends. A group that would leave a gap is a bug of the caller and throws InvariantError.
+   * Calls `done` asynchronously once the group is durable. Groups complete in order, except that a checkpoint overtakes
+   * groups waiting for space. An error is fatal: the store accepts nothing more and the node stops. A group that would
+   * leave a gap is a caller bug and throws InvariantError.
    */
   append(group: LogGroup, done: (error: Error | undefined) => void): void;
   /**
-   * Makes releases that do not know `format` refuse this log, for good. A state needs its `Machine.logFormat`. The format
-   * is durable before any group that is appended later, and needs no room. A failure is reported by the next `append`.
+   * Permanently makes releases that do not know `format` reject this log. A state requires its `Machine.logFormat`. The
+   * format is durable before any later group and needs no extra space. A failure is reported by the next `append`.
    */
   raiseFormat(format: number): void;
   /** The format that is durable. A new log has format 1. */
@@ -90,12 +93,12 @@ export interface LogStore {
   /** Entries up to `index` are in a checkpoint that was read back: their segments may be recycled. */
   release(index: Index): void;
   /**
-   * The log has reached its size limit. It continues in its current segment and waits at the end of it, until a
-   * checkpoint and the release that follows make room.
+   * Whether the log has reached its size limit. Appends fill the current segment and then wait until a checkpoint and
+   * the subsequent release free space.
    */
   readonly full: boolean;
   stats(): LogStats;
-  /** Waits for what was appended. */
+  /** Waits for pending appends and closes the log. */
   close(done: (error: Error | undefined) => void): void;
 }
 

@@ -25,7 +25,7 @@ import type { Disk, DiskFile } from "./disk.ts";
 
 type Done = (error: Error | undefined) => void;
 
-/** The file system of the operating system. What takes time while a node runs goes through the thread pool. */
+/** The real file system. Slow operations at run time go through the thread pool. */
 export class NodeDisk implements Disk {
   list(directory: string): string[] {
     try {
@@ -41,7 +41,7 @@ export class NodeDisk implements Disk {
   }
 
   readFile(path: string): Uint8Array {
-    // A Buffer is a Uint8Array whose `slice` does not copy: nobody who is promised the one expects the other.
+    // Return a plain Uint8Array, because a Buffer's `slice` does not copy.
     const { buffer, byteOffset, length } = readFileSync(path);
     return new Uint8Array(buffer, byteOffset, length);
   }
@@ -119,7 +119,8 @@ class NodeDiskFile implements DiskFile {
       this.#descriptor = openSync(path, "wx+", 0o600);
     }
     try {
-      // Elsewhere O_DSYNC is weaker than the sync of Node.js: on macOS, for example, it leaves data in the drive's cache.
+      // Elsewhere O_DSYNC is weaker than the sync of Node.js: on macOS, for example, it leaves data in the drive's
+      // cache.
       if (process.platform === "linux")
         this.#syncingDescriptor = openSync(path, constants.O_WRONLY | constants.O_DSYNC);
     } catch (error) {

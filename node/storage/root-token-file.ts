@@ -3,12 +3,12 @@ import { ConcordError } from "../contract/errors.ts";
 import { NodeDisk } from "./node-disk.ts";
 
 export const ROOT_TOKEN_NAME = "root-token";
-/** Empty. While it exists, each start of the member makes a new token. */
+/** Empty marker file. While it exists, the member generates a new token at each start. */
 export const ROOT_TOKEN_WANTED_NAME = "root-token-wanted";
 
-/** Root's token in a data directory, and the request for a new one. Failures are `CONCORD_STORAGE_FAILED`. */
+/** The root token file in a data directory, and the request for a new token. Throws `CONCORD_STORAGE_FAILED`. */
 export class RootTokenFile {
-  /** Absolute. */
+  /** Absolute path. */
   readonly path: string;
   readonly #directory: string;
   readonly #request: string;
@@ -30,7 +30,7 @@ export class RootTokenFile {
     return attempt("read", this.path, () => new TextDecoder().decode(this.#disk.readFile(this.path)).trim());
   }
 
-  /** Durably, with mode 0600. */
+  /** Writes the token durably, with mode 0600. */
   write(token: string): void {
     // A file that is overwritten would keep its mode.
     this.remove();

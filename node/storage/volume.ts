@@ -5,20 +5,20 @@ const MIB = 1 << 20;
 const SEGMENT_BYTES_MIN = 2 * MIB;
 const SEGMENT_BYTES_MAX = 64 * MIB;
 const LOG_SHARE = 0.2;
-/** A checkpoint follows this part of what the log may take: the rest is for what comes while it is written. */
+/** Fraction of the log's size limit that triggers a checkpoint. The rest absorbs writes during the checkpoint. */
 const CHECKPOINT_SHARE = 0.3;
 const CHECKPOINT_LOG_BYTES_MAX = 32 * MIB;
 
-/** A file system, bytes. */
+/** Capacity of a file system. */
 export interface Room {
   readonly totalBytes: number;
-  /** For this process. */
+  /** Space available to this process. */
   readonly freeBytes: number;
 }
 
 /** Sizes of a log that leaves the rest of its volume to the checkpoints. */
 export function logSizes({ totalBytes }: Room): Pick<WalOptions, "segmentBytes" | "bytesMax"> & {
-  /** After so much of it a checkpoint is due. */
+  /** Log growth after which a checkpoint is due. */
   readonly checkpointLogBytes: number;
 } {
   let segmentBytes = SEGMENT_BYTES_MAX;

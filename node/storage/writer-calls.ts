@@ -1,6 +1,6 @@
 import { invariant } from "../raft/assert.ts";
 
-/** Holds the caller of a CheckpointWriter to its protocol: one call at a time, none after the end. */
+/** Enforces the CheckpointWriter protocol: one call at a time, and none after it has ended. */
 export class WriterCalls {
   #busy = false;
   #ended = false;
@@ -22,7 +22,7 @@ export class WriterCalls {
     this.#committing = false;
   }
 
-  /** True the first time. */
+  /** Ends the writer. Returns false if it had already ended. */
   end(): boolean {
     invariant(!this.#committing, "Checkpoint writer was aborted during its commit");
     const first = !this.#ended;

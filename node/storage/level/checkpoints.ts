@@ -16,11 +16,11 @@ const DAMAGED = ".damaged";
 export class LevelCheckpoints implements CheckpointFactory {
   readonly #dataDirectory: string;
   readonly #groupId: number;
-  /** One for all stores: LevelDB jobs run one at a time. */
+  /** Shared by all stores, so that LevelDB jobs run one at a time. */
   readonly #jobs = new JobQueue();
   readonly #open = new Set<string>();
 
-  /** @param options `groupId`: stands in every row. @default 0 */
+  /** @param options `groupId` is stored in every row. @default 0 */
   constructor(dataDirectory: string, options: { readonly groupId?: number } = {}) {
     this.#dataDirectory = dataDirectory;
     this.#groupId = options.groupId ?? 0;

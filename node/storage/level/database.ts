@@ -8,15 +8,15 @@ import type { Row } from "./scan.ts";
 type Level = ClassicLevel<Uint8Array, Uint8Array>;
 export type Change = BatchOperation<Level, Uint8Array, Uint8Array>;
 
-/** Rows read in one job, in bytes and number: about a millisecond of work for the loop. */
+/** Limits on the rows read by one job: about a millisecond of event loop time. */
 const SCAN_BYTES = 256 << 10;
 const SCAN_ROWS = 512;
-/** All spelled out: a default that changes must not change how a store lies on disk. */
+/** Every option is explicit, so that a changed default cannot alter the on-disk layout. */
 const OPEN_OPTIONS = {
   createIfMissing: true,
   errorIfExists: false,
   compression: true,
-  // Every row is read once, at start; a cache would only hide what the disk says.
+  // Each row is read once at startup, and a cache would only mask what is on disk.
   cacheSize: 64 << 10,
   writeBufferSize: 4 << 20,
   blockSize: 16 << 10,
@@ -26,7 +26,7 @@ const OPEN_OPTIONS = {
   multithreading: false,
 } as const;
 
-/** The files are not what LevelDB wrote, or cannot be read. */
+/** LevelDB's files are corrupt or unreadable. */
 export class DamagedFilesError extends Error {
   constructor(message: string, options?: ErrorOptions) {
     super(message, options);
@@ -35,15 +35,15 @@ export class DamagedFilesError extends Error {
 }
 
 /**
- * One LevelDB directory. It knows nothing of checkpoints, only of LevelDB's habits (measured on classic-level 3.0.0,
- * which is LevelDB 1.20 without `paranoid_checks` and `verify_checksums`):
+ * Wraps one LevelDB directory and its quirks (observed with classic-level 3.0.0, which is LevelDB 1.20 without
+ * `paranoid_checks` and `verify_checksums`):
  *
- * - A damaged block is handed out as if it were whole: callers check every row.
- * - A damaged log loses its rest without an error: callers count what should be there.
- * - Some damage aborts the process: see `OpenGuard`.
- * - A synced write makes durable what stands before it in the same log file only. When the log was switched in between,
- *   the older file is not synced until its table is written. So `flush` comes before a write that makes others count.
- * - After a failed write nothing more can be relied on until the directory is opened again.
+ * - A corrupt block is returned as if it were intact, so callers verify every row.
+ * - A corrupt log silently loses its tail, so callers check the row count.
+ * - Some corruption aborts the process. See `OpenGuard`.
+ * - A synced write makes earlier writes durable only within the same log file. After a log switch, the older file is
+ *   not synced until its table is written. Call `flush` before a write that commits earlier ones.
+ * - After a failed write, the state is unreliable until the directory is reopened.
  */
 export class Database {
   readonly #path: string;
@@ -56,8 +56,8 @@ export class Database {
   }
 
   /**
-   * @throws DamagedFilesError when LevelDB cannot make sense of the files; ConcordError when they are locked, the disk is
-   * full, or rights are missing.
+   * @throws DamagedFilesError when LevelDB cannot parse the files; ConcordError when they are locked, the disk is
+   * full, or permissions are missing.
    */
   async open(): Promise<void> {
     await this.#checkCurrent();
@@ -83,7 +83,7 @@ export class Database {
     });
   }
 
-  /** Hands out all rows in key order, a slice at a time; other jobs get their turn in between. */
+  /** Visits all rows in key order, in slices, letting other jobs run in between. */
   async scan(visit: (rows: readonly Row[]) => void, pace?: Pace): Promise<void> {
     const iterator = this.#opened.iterator({ fillCache: false, highWaterMarkBytes: SCAN_BYTES });
     try {
@@ -108,11 +108,11 @@ export class Database {
 
   /** Moves everything written so far from LevelDB's log into tables, which are synced. */
   async flush(): Promise<void> {
-    // Compacting a range begins with writing the memory table out; behind the last key there is nothing else to do.
+    // Compaction first flushes the memtable, and a range past the last key leaves nothing else to do.
     const beyond = Uint8Array.of(0xff);
     await this.#jobs.run(() => this.#opened.compactRange(beyond, beyond));
-    // It does not say whether it worked, but after a failure every write fails.
-    // The key is the lowest, because a table from the meta row to `beyond` would be merged with all pages.
+    // Compaction does not report errors, but every write after a failure fails. The lowest key is used because a table
+    // spanning from the meta row to `beyond` would be merged with all pages.
     await this.write([{ type: "del", key: Uint8Array.of(0) }], { sync: false });
   }
 
@@ -129,7 +129,7 @@ export class Database {
     }
   }
 
-  /** LevelDB founds a new store where CURRENT is missing, whatever else is there. */
+  /** LevelDB creates a new store if CURRENT is missing, even when other files exist. */
   async #checkCurrent(): Promise<void> {
     const names = await readdir(this.#path).catch((error: unknown): string[] => {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
@@ -141,7 +141,7 @@ export class Database {
   }
 }
 
-/** A Buffer's `slice` shares memory and a Uint8Array's copies: only the second may get out. */
+/** Converts a Buffer to a plain Uint8Array, because callers expect `slice` to copy. */
 function plain(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -3,9 +3,9 @@ import { link, mkdir, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 /**
- * The files of a database as they were found, by a second name each, until all of them were read whole. Opening them is not
- * harmless: LevelDB drops what it cannot read of its own log, and then removes the file. It changes no file in place, so
- * the second names cost no room, and lead to the very bytes that were there.
+ * Keeps hard links to a database's original files until they have been read successfully. Opening is destructive:
+ * LevelDB drops the unreadable part of its log and then deletes the file. It never modifies files in place, so the
+ * links preserve the original bytes and take no extra space.
  */
 export class FoundFiles {
   readonly #database: string;
@@ -16,7 +16,7 @@ export class FoundFiles {
     this.#kept = kept;
   }
 
-  /** Call before opening. What an earlier start has kept is nearer to the truth, and stays. */
+  /** Call before opening. Links from an earlier start are closer to the original state, so they are kept. */
   async keep(): Promise<void> {
     if (existsSync(this.#kept) || !existsSync(this.#database)) return;
     const making = `${this.#kept}.tmp`;
@@ -25,7 +25,7 @@ export class FoundFiles {
     try {
       for (const name of await readdir(this.#database)) await link(join(this.#database, name), join(making, name));
     } catch (error) {
-      // A file system without second names. A copy would take as long as the start, and as much room as the data.
+      // The file system has no hard links. Copying would double the startup time and disk usage.
       if (!["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EMLINK"].includes((error as NodeJS.ErrnoException).code ?? ""))
         throw error;
       await rm(making, { recursive: true, force: true });
@@ -34,7 +34,7 @@ export class FoundFiles {
     await rename(making, this.#kept);
   }
 
-  /** Everything was read whole. */
+  /** Removes the links after a successful read. */
   async forget(): Promise<void> {
     await rm(this.#kept, { recursive: true, force: true });
   }

@@ -1,17 +1,17 @@
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { basename } from "node:path";
 
-/** Starts in a row that may end while a checkpoint is opened and read, before it counts as damaged. */
+/** Number of consecutive exits during opening or reading after which a checkpoint is considered corrupt. */
 export const OPEN_ATTEMPTS_MAX = 3;
 
 /**
- * Keeps damage from becoming a crash loop. LevelDB can abort the whole process on a damaged file (an assertion in native
- * code, or SIGBUS on a file that is shorter than it says), and nothing in the process can catch that. So a marker file
- * stands beside the files while they are opened and read. It counts the starts that ended there: one may have been a
- * kill or a power cut, `OPEN_ATTEMPTS_MAX` in a row are taken for damage, and the files are not opened again.
+ * Keeps corruption from causing a crash loop. A corrupt file can make LevelDB abort the process (a native assertion, or
+ * SIGBUS on a truncated file), which cannot be caught. A marker file therefore counts the starts that died while
+ * opening or reading. One may be a kill or a power loss, but `OPEN_ATTEMPTS_MAX` in a row are treated as corruption,
+ * and the files are not opened again.
  *
- * Reading touches every block of every table, so what would abort later (a compaction) aborts here. The marker need not
- * be durable: an abort leaves the page cache alone.
+ * Reading touches every block of every table, so anything that would abort a later compaction aborts here. The marker
+ * need not be durable, because an abort leaves the page cache intact.
  */
 export class OpenGuard {
   readonly path: string;
@@ -33,9 +33,9 @@ export class OpenGuard {
     return undefined;
   }
 
-  /** Call when everything was opened and read, or found damaged in an orderly way. Does nothing after a refused `enter`. */
+  /** Call once reading has finished or has reported corruption. Does nothing after a rejected `enter`. */
   async leave(): Promise<void> {
-    // A marker that cannot be removed costs one of the next starts, and no more.
+    // A leftover marker only uses up one later attempt.
     if (this.#entered) await rm(this.path, { force: true }).catch(() => undefined);
     this.#entered = false;
   }

@@ -8,7 +8,7 @@ import type { PendingWrite } from "./pending-write.ts";
 
 type Done = (error: Error | undefined) => void;
 
-/** The completions of CheckpointStore over the promises of PagedCheckpoint: one call after the other, in their order. */
+/** Adapts PagedCheckpoint's promises to CheckpointStore's callbacks and serializes the calls. */
 export class LevelCheckpointStore implements CheckpointStore {
   readonly #checkpoint: PagedCheckpoint;
   readonly #onClosed: () => void;
@@ -16,7 +16,7 @@ export class LevelCheckpointStore implements CheckpointStore {
   #writer: WriterCalls | undefined;
   #closed = false;
 
-  /** @param checkpoint opened */
+  /** @param checkpoint must already be open */
   constructor(checkpoint: PagedCheckpoint, onClosed: () => void) {
     this.#checkpoint = checkpoint;
     this.#onClosed = onClosed;
@@ -98,7 +98,7 @@ class LevelCheckpointWriter implements CheckpointWriter {
     this.#run(
       async (write) => {
         await this.#checkpoint.commit(write, meta);
-        // Behind this call and before the next: the caller need not wait for it, and it may fail, the next write repeats it.
+        // Cleanup runs before the next call. The caller need not wait for it, and the next write retries if it fails.
         void this.#queue.run(() => this.#checkpoint.settle(write));
       },
       (error) => {

@@ -14,23 +14,28 @@ import { META_KEY, metaValue, pageKey, readMetaRow } from "./rows.ts";
 import { CheckpointScan, type ObsoleteRow, type Row } from "./scan.ts";
 import { Witness } from "./witness.ts";
 
-/** Bounds of one batch: about a millisecond of work for the loop, and little for LevelDB to hold twice. */
+/** Batch limits: about a millisecond of event loop time, and little data for LevelDB to duplicate in memory. */
 const BATCH_BYTES_MAX = 1 << 20;
 const BATCH_ROWS_MAX = 200;
 const PAGES_PER_TURN = 1000;
 const UNMAP_BYTES_MIN = 32 << 20;
 
 /**
- * A checkpoint in a directory: LevelDB under `db`, the `witness` of the last commit beside it, and until everything was read,
- * the `opening` marker of the start-up guard and the files `as-found`.
+ * A checkpoint directory: LevelDB under `db` and the `witness` of the last commit. Until the first complete read, it
+ * also holds the startup guard's `opening` marker and the `as-found` links.
  *
- * A write is shadow-paged. 1. Its pages go into rows of their own generation, in as many bounded batches as it takes;
- * nobody sees them. 2. `flush` brings them into synced tables. 3. One synced batch, the meta row, makes the generation
- * visible. 4. The witness remembers it. 5. Rows that do not count any more are deleted in bounded batches. A crash before
- * 3 leaves the last checkpoint and garbage of a higher generation, a crash after it the new one and garbage of lower
- * ones; opening finds both and the next write removes them first.
+ * Writes use shadow paging:
  *
- * One call at a time: the store above sees to that.
+ * 1. Pages are written, in bounded batches, to rows of a new generation that is not yet visible.
+ * 2. `flush` moves them into synced tables.
+ * 3. A synced write of the meta row makes the generation visible.
+ * 4. The witness records the generation.
+ * 5. Obsolete rows are deleted in bounded batches.
+ *
+ * A crash before step 3 leaves the previous checkpoint and garbage of a higher generation. A later crash leaves the new
+ * checkpoint and garbage of lower generations. Opening finds both kinds, and the next write removes them first.
+ *
+ * The enclosing store serializes calls.
  */
 export class PagedCheckpoint {
   readonly #path: string;
@@ -45,12 +50,12 @@ export class PagedCheckpoint {
   #totals = new PageTotals();
   #generation = 0;
   #obsolete: ObsoleteRow[] = [];
-  /** False: the fields above mean nothing before the rows were read. */
+  /** Whether the rows have been read. The fields above are invalid until then. */
   #known = false;
   /** A write failed: nothing can be relied on until LevelDB has reopened its files. */
   #broken = false;
   #damage: string | undefined;
-  /** A newer program wrote it: LevelDB has not opened its files. */
+  /** Set if a newer release wrote the checkpoint. LevelDB is then never opened. */
   #newer: ConcordError | undefined;
   #stopped = false;
 
@@ -69,7 +74,7 @@ export class PagedCheckpoint {
   }
 
   /**
-   * Before anything else. Damage is not an error here: reading reports it.
+   * Must be called first. Corruption is reported by reading, not here.
    *
    * @throws ConcordError, see `Database.open`
    */
@@ -104,7 +109,7 @@ export class PagedCheckpoint {
     });
   }
 
-  /** Starts a write, after the garbage of former ones was removed. */
+  /** Removes the garbage of earlier writes and starts a new one. */
   async begin(): Promise<PendingWrite> {
     if (this.#newer !== undefined) throw this.#newer;
     if (this.#broken && this.#damage === undefined) await this.#attempt(() => this.#reopen());
@@ -135,10 +140,7 @@ export class PagedCheckpoint {
     });
   }
 
-  /**
-   * After a commit: brings the table up to date and deletes what does not count any more. May fail: then the next write
-   * reads the rows again.
-   */
+  /** Updates the page table and deletes obsolete rows after a commit. On failure, the next write rescans the rows. */
   async settle(write: PendingWrite): Promise<void> {
     const work = async (): Promise<void> => {
       let pages = 0;
@@ -153,14 +155,14 @@ export class PagedCheckpoint {
     await this.#attempt(work).catch(() => undefined);
   }
 
-  /** Gives a write up. What cannot be deleted now is found again when the rows are read. */
+  /** Abandons a write. Rows that cannot be deleted now are found by the next scan. */
   async discard(write: PendingWrite): Promise<void> {
     if (this.#broken || this.#stopped) return;
     for (const row of write.rows()) this.#obsolete.push(row);
     await this.#attempt(() => this.#removeObsolete()).catch(() => undefined);
   }
 
-  /** Clean-up that is under way ends at its next batch. */
+  /** Stops any running cleanup at its next batch. */
   stop(): void {
     this.#stopped = true;
   }
@@ -264,7 +266,7 @@ export class PagedCheckpoint {
     }
   }
 
-  /** All rows of one page go in one batch: a mark that a page is gone must not go before what it hides. */
+  /** Deletes all rows of a page in one batch, so that a tombstone is never removed before the rows it hides. */
   async #removeObsolete(): Promise<void> {
     const rows = this.#obsolete;
     while (rows.length > 0 && !this.#stopped) {

@@ -4,8 +4,8 @@ import { type MetaRow, pageKey, pageValue } from "./rows.ts";
 import type { ObsoleteRow, Row } from "./scan.ts";
 
 /**
- * One write on its way to become visible: the rows it made, and the totals that its meta row will name. They are kept up
- * to date page by page, so that a commit costs the same for one page and for a million.
+ * An uncommitted write: its rows and the totals for its meta row. The totals are updated incrementally, so that the
+ * cost of a commit does not depend on the number of pages.
  */
 export class PendingWrite {
   readonly generation: number;
@@ -34,7 +34,7 @@ export class PendingWrite {
     return [key, value];
   }
 
-  /** The row that marks a page as gone; undefined when there is no such page. */
+  /** Returns the page's tombstone row, or undefined if the page does not exist. */
   remove(number: number): Row | undefined {
     if (!this.#forget(number)) return undefined;
     this.#changed.delete(number);
@@ -48,16 +48,13 @@ export class PendingWrite {
     return { generation: this.generation, pageCount: count, pageBytes: bytes, hash, meta };
   }
 
-  /** All rows of this write: garbage, when it is given up. */
+  /** Yields all rows of this write, for deletion if it is abandoned. */
   *rows(): Generator<ObsoleteRow> {
     for (const number of this.#changed.numbers()) yield { number, generation: this.generation };
     for (const number of this.#removed) yield { number, generation: this.generation };
   }
 
-  /**
-   * After the commit: brings the base up to date, one page a step, and names the rows that do not count any more. All
-   * rows of one page come in one step.
-   */
+  /** Updates the base table after the commit, one page per step, and yields all obsolete rows of that page. */
   *apply(): Generator<readonly ObsoleteRow[]> {
     for (const number of this.#changed.numbers()) {
       const old = this.#base.get(number);
@@ -73,7 +70,7 @@ export class PendingWrite {
     }
   }
 
-  /** Takes the page that counts so far out of the totals. */
+  /** Subtracts the page's current version from the totals. */
   #forget(number: number): boolean {
     if (this.#removed.has(number)) return false;
     const page = this.#changed.get(number) ?? this.#base.get(number);

@@ -6,12 +6,12 @@ import type { CheckpointMeta } from "../checkpoint-store.ts";
 /**
  * The rows of a checkpoint in LevelDB:
  *
- *     "p" │ page number │ generation (8 bytes each, big-endian)  →  a page, or a mark that the page is gone
+ *     "p" │ page number │ generation (8 bytes each, big-endian)  →  a page, or a tombstone
  *     "m"                                                       →  the meta row
  *
- * A write (a generation) never touches rows of an earlier one. The page that counts is the one with the highest
+ * A write (a generation) never touches rows of an earlier one. A page's current row is the one with the highest
  * generation up to the meta row's; the meta row makes a generation visible. Every row carries its format version, its
- * group and a CRC over key and value, so a row that lies in the wrong place or comes from elsewhere is noticed.
+ * group and a CRC over key and value, so misplaced and foreign rows are detected.
  */
 export const ROW_VERSION = 1;
 
@@ -25,7 +25,7 @@ export interface PageRow {
   readonly bytes: Uint8Array;
 }
 
-/** What the meta row says of the whole. */
+/** Contents of the meta row. */
 export interface MetaRow {
   readonly generation: number;
   /** Pages that are visible, and the sum of their bytes. */
@@ -56,7 +56,7 @@ export function pageKey(number: number, generation: number): Uint8Array {
   return key;
 }
 
-/** Number and generation, or undefined when this is no key of a page. */
+/** Parses a page key, or returns undefined for any other key. */
 export function readPageKey(key: Uint8Array): { readonly number: number; readonly generation: number } | undefined {
   if (key.length !== KEY_BYTES || key[0] !== PAGE_PREFIX) return undefined;
   const view = new DataView(key.buffer, key.byteOffset, key.byteLength);
@@ -65,7 +65,7 @@ export function readPageKey(key: Uint8Array): { readonly number: number; readonl
   return Number.isSafeInteger(number) && Number.isSafeInteger(generation) ? { number, generation } : undefined;
 }
 
-/** The value of a page's row; without `bytes`, of the mark that the page is gone. `crc` is the row's checksum. */
+/** Encodes a page's row value, or a tombstone if `bytes` is undefined. `crc` is the row's checksum. */
 export function pageValue(
   groupId: number,
   key: Uint8Array,
@@ -75,7 +75,7 @@ export function pageValue(
   return seal(groupId, kind, key, bytes ?? new Uint8Array(0));
 }
 
-/** @throws CodecError when the row is not what its key says, or not whole. */
+/** @throws CodecError if the row is corrupt or does not match its key. */
 export function readPageRow(groupId: number, key: Uint8Array, value: Uint8Array): PageRow {
   const place = readPageKey(key);
   if (place === undefined) throw new CodecError(`Row with the unknown key ${Buffer.from(key).toString("hex")}`);
@@ -92,7 +92,7 @@ export function metaValue(groupId: number, row: MetaRow): Uint8Array {
   return seal(groupId, KIND_META, META_KEY, writer.view()).value;
 }
 
-/** @throws CodecError when the row is not whole. */
+/** @throws CodecError if the row is corrupt. */
 export function readMetaRow(groupId: number, value: Uint8Array): MetaRow {
   const { kind, bytes } = open(groupId, META_KEY, value, "the checkpoint's meta");
   if (kind !== KIND_META) throw new CodecError(`Row of the checkpoint's meta has the unknown kind ${kind}`);
@@ -132,7 +132,7 @@ function open(
   const group = reader.u32();
   const crc = reader.u32();
   const bytes = reader.raw(reader.remaining);
-  // The checksum first: where it does not hold, version and group mean nothing.
+  // Verify the checksum first, since version and group are meaningless without it.
   if (checksum(key, value.subarray(0, HEAD_BYTES), bytes) !== crc)
     throw new CodecError(`Checksum of ${what} does not hold`);
   if (version !== ROW_VERSION)

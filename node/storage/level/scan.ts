@@ -3,7 +3,7 @@ import type { Page } from "../checkpoint-store.ts";
 import { type PageTable, PageTotals } from "./page-table.ts";
 import { META_KEY, type MetaRow, readMetaRow, readPageKey, readPageRow } from "./rows.ts";
 
-/** A row that does not count any more: of an earlier generation, or of a write that never became visible. */
+/** A row that was superseded or belongs to an uncommitted write. */
 export interface ObsoleteRow {
   readonly number: number;
   readonly generation: number;
@@ -18,8 +18,8 @@ interface Candidate {
 }
 
 /**
- * Reads all rows of a checkpoint in key order and finds out whether they are the whole, unharmed checkpoint that the
- * meta row names. Anything else throws a CodecError that says what is wrong and where.
+ * Reads a checkpoint's rows in key order and verifies that they are complete, intact and match the meta row. Otherwise
+ * throws a CodecError that locates the problem.
  */
 export class CheckpointScan {
   readonly obsolete: ObsoleteRow[] = [];
@@ -42,20 +42,20 @@ export class CheckpointScan {
     this.#table = table;
   }
 
-  /** Takes the next rows. Returns the visible pages among them (the last one comes with the next call); they own their bytes. */
+  /** Consumes rows and returns the visible pages, which own their bytes. The last page is held until the next call. */
   rows(rows: readonly Row[]): Page[] {
     const pages: Page[] = [];
     for (const row of rows) this.#row(row, pages);
     return pages;
   }
 
-  /** After the last row. */
+  /** Returns the remaining page and verifies the totals. Call after the last row. */
   end(): Page[] {
     const pages: Page[] = [];
     this.#decide(pages);
     const { count, bytes, hash } = this.totals;
     if (this.#meta === undefined) {
-      // Rows of the first generation alone are what a process leaves that dies in its first write.
+      // A crash during the first write leaves only first-generation rows, which is not corruption.
       if (this.#metaSeen || this.#highestGeneration > 1)
         throw new CodecError(`The meta row is missing, rows up to generation ${this.#highestGeneration} are there`);
       return pages;
@@ -91,7 +91,7 @@ export class CheckpointScan {
     this.#candidate = { number, generation, row };
   }
 
-  /** All rows of the candidate's page up to the meta row's generation were seen: it is the one that counts. */
+  /** Emits the candidate, which is the page's current row once all its committed generations have been seen. */
   #decide(pages: Page[]): void {
     if (this.#candidate === undefined) return;
     const [key, value] = this.#candidate.row;

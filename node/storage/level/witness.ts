@@ -4,12 +4,12 @@ import { crc32 } from "../../codec/crc.ts";
 import { writeDurably } from "./durable-file.ts";
 
 /**
- * Raise this with a format that every checkpoint will have: it is read first, so that an older program finds out before
- * LevelDB has touched a file. A format that only some pages have is announced by those pages.
+ * Increment this for format changes that affect every checkpoint. It is read first, so an older release stops before
+ * LevelDB touches any file. Formats that affect only some pages are declared by those pages.
  */
 const WITNESS_VERSION = 1;
 const BODY_BYTES = 1 + 4 + 8 + 8;
-/** Behind the body, in this and every later version. */
+/** The CRC follows the body, in this and every later version. */
 const CRC_BYTES = 4;
 
 export interface Witnessed {
@@ -19,9 +19,9 @@ export interface Witnessed {
 }
 
 /**
- * Remembers, outside LevelDB, which generation was committed last. Damage in LevelDB's own log makes it drop the latest
- * writes without a word, and what is left can be an older checkpoint, whole in itself, or nothing at all: only somebody
- * who knows better can tell. Written after the commit, so it may lag one generation behind, never be ahead.
+ * Records the last committed generation outside LevelDB. Corruption in LevelDB's log silently drops the latest writes,
+ * which can leave a valid older checkpoint or an empty store, and only an external record can detect that. The witness
+ * is written after the commit, so it may lag by one generation but is never ahead.
  */
 export class Witness {
   readonly #path: string;

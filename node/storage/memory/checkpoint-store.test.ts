@@ -11,7 +11,7 @@ function metaAt(index: number) {
 describe("checkpoints in memory", () => {
   let tasks: (() => void)[];
   let checkpoints: MemoryCheckpoints;
-  /** Runs what was scheduled; the last come first, as a scheduler may choose. */
+  /** Runs the scheduled tasks in reverse order, as a scheduler may. */
   const drain = (): void => {
     for (let run = tasks.pop(); run !== undefined; run = tasks.pop()) run();
   };

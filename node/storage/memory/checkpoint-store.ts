@@ -19,8 +19,8 @@ const DAMAGED = ".damaged";
 const LOAD_BATCH_PAGES = 16;
 
 /**
- * The checkpoint directories of one member, in memory: they outlive the stores that are opened on them, as files outlive
- * a process. For tests, the simulator and nodes without a disk.
+ * The checkpoint directories of one member, in memory: they outlive the stores that are opened on them, as files
+ * outlive a process. For tests, the simulator and nodes without a disk.
  *
  * A commit that has not completed may or may not survive a crash; everything before a commit never does.
  */
@@ -33,7 +33,7 @@ export class MemoryCheckpoints {
     this.#schedule = schedule;
   }
 
-  /** The directories as the present process sees them. */
+  /** Returns a factory bound to the current simulated process. */
   factory(): CheckpointFactory {
     const process = this.#process;
     return {
@@ -57,8 +57,8 @@ export class MemoryCheckpoints {
   }
 
   /**
-   * Kills the present process: none of its completions comes any more, and its factories and stores do nothing.
-   * `keepUnfinishedCommits`: commits that were under way reached the disk, though nobody was told.
+   * Kills the current simulated process: its callbacks never run, and its factories and stores do nothing. With
+   * `keepUnfinishedCommits`, in-flight commits reach the disk without being acknowledged.
    */
   crash(options: { readonly keepUnfinishedCommits: boolean }): void {
     this.#process.alive = false;
@@ -69,7 +69,7 @@ export class MemoryCheckpoints {
     this.#process = new Process();
   }
 
-  /** All directories were moved away; none is open. */
+  /** Simulates moving all directories away. None may be open. */
   setAside(): void {
     invariant(this.#process.open.size === 0, "A checkpoint that is open is set aside");
     this.#directories.clear();
@@ -80,7 +80,7 @@ export class MemoryCheckpoints {
     return [...this.#directory(name).pages.keys()].sort((a, b) => a - b);
   }
 
-  /** Damages a page: one bit of it changes. */
+  /** Corrupts a page by flipping one bit. */
   flipBit(name: string, page: number, bit: number): void {
     const stored = this.#directory(name).pages.get(page);
     invariant(stored !== undefined && stored.bytes.length > 0, "There is no such page to damage");
@@ -88,13 +88,13 @@ export class MemoryCheckpoints {
     stored.bytes[at] = (stored.bytes[at] ?? 0) ^ (1 << (bit % 8));
   }
 
-  /** Damages the checkpoint: a page is gone. */
+  /** Corrupts the checkpoint by dropping a page. */
   losePage(name: string, page: number): void {
     const lost = this.#directory(name).pages.delete(page);
     invariant(lost, "There is no such page to lose");
   }
 
-  /** Damages the checkpoint: the meta row is gone. */
+  /** Corrupts the checkpoint by dropping the meta row. */
   loseMeta(name: string): void {
     this.#directory(name).meta = undefined;
   }
@@ -142,13 +142,13 @@ interface StoredPage extends PageFingerprint {
   readonly bytes: Uint8Array;
 }
 
-/** What lies on the "disk". */
+/** The simulated on-disk state of one checkpoint. */
 class Directory {
   meta: { readonly meta: CheckpointMeta; readonly count: number; readonly hash: bigint } | undefined;
   readonly pages = new Map<number, StoredPage>();
   sum = new PageSum();
   bytes = 0;
-  /** Set while a commit is under way: makes it happen. */
+  /** Applies the in-flight commit, if there is one. */
   unfinished: (() => void) | undefined;
 
   replace(number: number, page: StoredPage | undefined): void {
@@ -189,7 +189,7 @@ class MemoryCheckpointStore implements CheckpointStore {
   readonly #directory: Directory;
   readonly #later: Schedule;
   readonly #release: () => void;
-  /** The first one runs. A scheduler may run what it holds in any order, but a store does one thing after the other. */
+  /** Job queue whose head is running. The scheduler may reorder callbacks, but a store's calls must be serial. */
   readonly #jobs: ((finish: () => void) => void)[] = [];
   #writer: WriterCalls | undefined;
   #checked: LoadedCheckpoint | undefined;

@@ -6,8 +6,8 @@ import type { LogGroup, LogIdentity, LogStats, LogStore } from "../log-store.ts"
 type Done = (error: Error | undefined) => void;
 
 /**
- * A log that keeps nothing: for a node that runs in memory only. It holds its caller to the same rules as the durable one,
- * and completes in the same order. The Raft core keeps the entries themselves.
+ * A log that stores nothing, for in-memory nodes. It enforces the same rules and completion order as the durable log.
+ * The Raft core keeps the entries.
  */
 export class MemoryLogStore implements LogStore {
   readonly #state: LogState;
@@ -18,7 +18,10 @@ export class MemoryLogStore implements LogStore {
   #groups = 0;
   #format = 1;
 
-  /** @param defer runs an action after the present call has returned. A simulator injects its own. @default setImmediate */
+  /**
+   * @param defer runs an action after the present call has returned. A simulator injects its own.
+   * @default setImmediate
+   */
   constructor(identity: LogIdentity, defer: (action: () => void) => void = setImmediate) {
     this.#state = new LogState(identity);
     this.#defer = defer;
@@ -54,7 +57,7 @@ export class MemoryLogStore implements LogStore {
     this.#complete(done);
   }
 
-  /** Everything that was given in one turn completes together, in order. */
+  /** Completes all calls from one event loop iteration together, in order. */
   #complete(done: Done): void {
     this.#waiting.push(done);
     if (this.#waiting.length > 1) return;

@@ -10,38 +10,39 @@ import type { LogIdentity } from "../log-store.ts";
  *     4096   groups, each beginning on a sector boundary
  *     …      zeros, written and synced before the first group
  *
- * What the format relies on: a device writes a sector of 512 bytes whole or not at all, and never changes a sector that
- * it was not asked to write. It relies on no order between the sectors of one write. Because a group owns its sectors
- * alone and none of them is all zero, a sector that is still zero inside a group proves that its write never finished.
+ * The format assumes that a device writes a 512-byte sector atomically, and never changes a sector that
+ * it was not asked to write. It assumes no ordering between the sectors of one write. Because a group has its sectors
+ * to itself and none of them is all zero, a sector that is still zero inside a group proves that its write never
+ * finished.
  */
 export const SECTOR_BYTES = 512;
-/** Groups begin behind this, so that writing them never touches the page of the header. */
+/** Groups start at this offset, so that writing them never touches the header's page. */
 export const GROUPS_OFFSET = 4096;
 /**
- * The newest format of segments. Every release reads it before anything else, and stops at one that it does not know. Formats 1
- * and 2 have the same bytes: 2 says that the entries and the checkpoint may be of machine version 2.
+ * The newest segment format. Every release reads the format first and stops if it is unknown. Formats 1 and 2 have the
+ * same layout, but 2 allows entries and checkpoints of machine version 2.
  */
 export const SEGMENT_FORMAT_MAX = 2;
-/** Of groups, records and watermarks. Who changes one of them needs a new format of segments too. */
+/** Version of groups, records and watermarks. Changing any of them also requires a new segment format. */
 export const FORMAT_VERSION = 1;
-/** Of a member's name, in UTF-8. */
+/** Maximum length of a member name in UTF-8. */
 export const MEMBER_NAME_BYTES_MAX = 255;
 
 const ZEROS = new Uint8Array(SECTOR_BYTES);
 const SEGMENT_MAGIC = 0x4c41_5743;
 const WATERMARK_MAGIC = 0x4b52_4d57;
-/** The checksum of a header sector stands in its last 4 bytes, in this and every later version of the format. */
+/** A header sector's checksum is in its last 4 bytes, in this and every later version of the format. */
 const CHECKSUM_AT = SECTOR_BYTES - 4;
 const CIPHER_NONE = 0;
 const KEY_ID_BYTES = 16;
 
 export interface SegmentHeader {
   readonly format: number;
-  /** Counts up over the life of a log: no two uses of a file have the same. */
+  /** Increases over the life of a log, so that each use of a file has a unique value. */
   readonly generation: number;
   /** Size of the file. */
   readonly bytes: number;
-  /** As it was when the segment was prepared. The cluster id may still be empty; the first group knows better. */
+  /** Identity when the segment was prepared. The cluster id may be empty; the first group is authoritative. */
   readonly identity: LogIdentity;
 }
 
@@ -84,7 +85,7 @@ export function readIdentity(reader: ByteReader): LogIdentity {
   };
 }
 
-/** The header sector. Room for a cipher and a key id is there; so far there is only plain text. */
+/** Encodes the header sector. The cipher and key id fields are reserved: only plaintext is supported. */
 export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   const writer = new ByteWriter(SECTOR_BYTES);
   writer.u32(SEGMENT_MAGIC).u8(header.format).u8(CIPHER_NONE).u16(0).raw(new Uint8Array(KEY_ID_BYTES));
@@ -94,8 +95,8 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
 }
 
 /**
- * @returns a sentence that says what is wrong instead of the header when the bytes are damaged
- * @throws NewerFormatError when the segment is whole but of a format that this version does not read
+ * @returns the header, or a description of the corruption
+ * @throws NewerFormatError if the segment is intact but has an unsupported format
  */
 export function decodeSegmentHeader(bytes: Uint8Array, name: string): SegmentHeader | string {
   const sector = bytes.subarray(0, SECTOR_BYTES);
@@ -118,8 +119,8 @@ export function decodeSegmentHeader(bytes: Uint8Array, name: string): SegmentHea
 }
 
 /**
- * The watermark sector. Zeros that reach from a group to the end of the segment look like a log that ended before that
- * group. The watermark bounds this: whatever lies before it was durable when it was written.
+ * Encodes the watermark sector. Zeroed groups at the end of a segment look like a log that ended earlier. The watermark
+ * limits that undetected loss: everything before it was durable when it was written.
  */
 export function encodeWatermark(generation: number, watermark: Watermark): Uint8Array {
   const writer = new ByteWriter(SECTOR_BYTES);
@@ -127,7 +128,7 @@ export function encodeWatermark(generation: number, watermark: Watermark): Uint8
   return closeSector(writer);
 }
 
-/** The watermark, or undefined where there is none that can be read: it only ever adds a check. */
+/** Returns undefined if the watermark is missing or unreadable, since it is only an additional check. */
 export function decodeWatermark(segment: Uint8Array, generation: number): Watermark | undefined {
   const sector = segment.subarray(SECTOR_BYTES, 2 * SECTOR_BYTES);
   if (sector.length < SECTOR_BYTES || !hasChecksum(sector)) return undefined;

@@ -13,7 +13,7 @@ import type { LogRecord } from "./record.ts";
 
 const PLACE = { groupId: 3, generation: 9, offset: 4096, previousCrc: 0xdeadbeef };
 
-/** Lengths around the places where payloads, sectors and the list of escaped sectors meet. */
+/** Lengths near the boundaries between payloads, sectors and the list of escaped sectors. */
 const length = fc.oneof(fc.integer({ min: 0, max: 2100 }), fc.integer({ min: 200_000, max: 201_000 }));
 
 function entriesOf(lengths: readonly number[], fill: number): LogRecord[] {

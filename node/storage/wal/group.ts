@@ -6,7 +6,7 @@ import { FORMAT_VERSION, isZeroSector, roundToSector, SECTOR_BYTES } from "./for
 import { type LogRecord, type Position, readRecords, recordBytesMax, writeRecord } from "./record.ts";
 
 /**
- * A group: what one write and one sync make durable, whole or not at all. It fills whole sectors.
+ * A group: the atomic unit that one write and one sync make durable. It fills whole sectors.
  *
  *     0 magic u32 · 4 version u8 · 5 type u8 · 6 cipher u8 · 7 reserved u8 · 8 key id u32 · 12 group id u32
  *     16 segment generation u53 · 24 own offset u32 · 28 payload length u32 · 32 escaped sectors u32
@@ -15,7 +15,8 @@ import { type LogRecord, type Position, readRecords, recordBytesMax, writeRecord
  *     then zeros to a multiple of 4 · the numbers of the escaped sectors, u32 each · zeros to the end of the sector
  *
  * The header's checksum covers the payload's, so it stands for the whole group: that is the one the next group repeats.
- * A sector that would be all zero is escaped: its first byte is set and its number is listed. Checksums cover stored bytes.
+ * A sector that would be all zero is escaped: its first byte is set and its number is listed. Checksums cover stored
+ * bytes.
  */
 export const GROUP_HEADER_BYTES = 64;
 
@@ -30,7 +31,7 @@ const ZEROS = new Uint8Array(SECTOR_BYTES);
 const GROUP_TYPES = { start: 1, data: 2, seal: 3 } as const;
 export type GroupType = keyof typeof GROUP_TYPES;
 
-/** Where a group stands. A copy of it anywhere else is not valid. */
+/** A group's location. A copy of the group is invalid anywhere else. */
 export interface GroupPlace {
   readonly groupId: number;
   readonly generation: number;
@@ -42,14 +43,14 @@ export interface GroupPlace {
 export interface DecodedGroup {
   readonly type: GroupType;
   readonly offset: number;
-  /** Offset of the sector behind it. */
+  /** Offset of the sector after the group. */
   readonly end: number;
   readonly crc: number;
   readonly previousCrc: number;
   readonly records: readonly LogRecord[];
 }
 
-/** A group's header whose own checksum holds. */
+/** A group header with a valid checksum. */
 export interface GroupHeader {
   readonly type: GroupType;
   readonly length: number;
@@ -66,11 +67,11 @@ export function groupBytesMax(recordBytes: number): number {
   return roundToSector(plain + 4 * Math.ceil(plain / SECTOR_BYTES));
 }
 
-/** Encodes groups into one buffer that is used again: the bytes of a group hold until the next one. */
+/** Encodes groups into a reused buffer. The result is valid until the next call. */
 export class GroupEncoder {
   readonly #writer = new ByteWriter(4096);
 
-  /** @returns the bytes, a multiple of a sector long, and the checksum that stands for the group */
+  /** @returns the sector-aligned bytes and the group's checksum */
   encode(
     place: GroupPlace,
     type: GroupType,
@@ -91,15 +92,15 @@ export class GroupEncoder {
     return { bytes, crc };
   }
 
-  /** Pads to whole sectors and sees to it that none of them is all zero. */
+  /** Pads to a sector boundary and ensures that no sector is all zero. */
   #escapeZeroSectors(): void {
     const writer = this.#writer;
     writer.raw(ZEROS.subarray(0, -writer.length & 3));
     const payloadEnd = writer.length;
     writer.raw(ZEROS.subarray(0, roundToSector(payloadEnd) - payloadEnd));
     const zeroSectors = findZeroSectors(writer.view());
-    // An entry of the list is never 0 and never crosses a sector, so sectors with entries need no escape. The last
-    // payload sector may be listed although an entry lands in it: then both the entry and the escaped byte stand there.
+    // A list entry is never 0 and never crosses a sector, so sectors with entries need no escape. The last payload
+    // sector may be listed even though an entry lands in it; it then holds both the entry and the escape byte.
     if (zeroSectors.length === 0) return;
     const list = new ByteWriter(4 * zeroSectors.length);
     for (const sector of zeroSectors) list.u32(sector);
@@ -115,13 +116,13 @@ export class GroupEncoder {
   }
 }
 
-/** A seal that says that the segment `next` holds a durable group: one sector. It stands where the log leaves its segment. */
+/** Encodes the one-sector seal that ends a segment and records that segment `next` holds a durable group. */
 export function encodeStartedSeal(groupId: number, at: Position & { readonly crc: number }, next: number): Uint8Array {
   const place = { groupId, generation: at.generation, offset: at.offset, previousCrc: at.crc };
   return new GroupEncoder().encode(place, "seal", 0, [{ type: "seal", next, started: true }]).bytes;
 }
 
-/** @returns a sentence that says what is wrong when the bytes at the place's offset are no header of this place */
+/** @returns the header, or a description of why the bytes are not a valid header for this location */
 export function decodeGroupHeader(segment: Uint8Array, place: Omit<GroupPlace, "previousCrc">): GroupHeader | string {
   const { offset } = place;
   if (offset + SECTOR_BYTES > segment.length) return "Segment ends inside a group header";
@@ -147,14 +148,14 @@ export function decodeGroupHeader(segment: Uint8Array, place: Omit<GroupPlace, "
   return { type, length, escaped, previousCrc, payloadCrc: reader.u32(), crc, end };
 }
 
-/** True when everything behind the header is as it was written. */
+/** Returns whether everything after the header matches its checksum. */
 export function isPayloadWhole(segment: Uint8Array, offset: number, header: GroupHeader): boolean {
   return crc32(segment.subarray(offset + GROUP_HEADER_BYTES, header.end)) === header.payloadCrc;
 }
 
-/** @returns a sentence that says what is wrong when the payload, though whole, is not understood */
+/** @returns the group, or a description of why its intact payload cannot be decoded */
 export function decodePayload(segment: Uint8Array, offset: number, header: GroupHeader): DecodedGroup | string {
-  // A copy: it is changed below, and entries keep views of it, which must not keep the whole segment alive.
+  // Copy the bytes: they are modified below, and the entries' views must not keep the whole segment alive.
   const bytes = new Uint8Array(segment.subarray(offset, header.end));
   const payloadEnd = GROUP_HEADER_BYTES + header.length;
   try {

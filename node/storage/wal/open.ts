@@ -56,11 +56,11 @@ export function openLog(disk: Disk, directory: string, options: WalOptions = {})
 /** How a log continues in a new segment. */
 interface Beginning {
   readonly previous: Position;
-  /** Checksum of the group it follows. */
+  /** Checksum of the preceding group. */
   readonly crc: number;
   readonly generation: number;
   readonly format: number;
-  /** Written with the start, in one group. */
+  /** Records written in the same group as the start record. */
   readonly records: readonly LogRecord[];
   readonly older: readonly LiveSegment[];
 }
@@ -124,12 +124,12 @@ function goOn({ tail, live }: RecoveredFiles): Continuation {
   state.hardState = facts.hardState;
   state.checkpoint = facts.checkpoint;
   state.lastIndex = facts.lastIndex;
-  // When the only group of the last segment moves, nothing of that segment stays in the log.
+  // If the last segment's only group moves, that segment is no longer part of the log.
   const older = cut.generation === moved.generation ? live : live.slice(0, -1);
   return { state, previous: cut, crc: cutCrc, records, older };
 }
 
-/** A log of one segment; undefined where the entries behind the checkpoint are too many. */
+/** Starts over with a single segment. Returns undefined if the entries after the checkpoint are too large to copy. */
 function beginAnew(settings: WalSettings, log: RecoveredLog): Continuation | undefined {
   const { identity, hardState, checkpoint, entries } = log;
   const moving: LogRecord = { type: "entries", entries };
@@ -137,7 +137,7 @@ function beginAnew(settings: WalSettings, log: RecoveredLog): Continuation | und
   const state = new LogState(identity);
   state.checkpoint = checkpoint;
   state.lastIndex = checkpoint.meta.index;
-  // Entries count as committed once they are there.
+  // The commit index must not pass the last entry, so it is restored after the entries.
   state.hardState = { ...hardState, commit: Math.min(hardState.commit, state.lastIndex) };
   const records: LogRecord[] = entries.length === 0 ? [] : [moving, { type: "hardState", hardState }];
   return { state, previous: { generation: 0, offset: 0 }, crc: 0, records, older: [] };

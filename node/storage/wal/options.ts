@@ -1,26 +1,33 @@
 import { invariant } from "../../raft/assert.ts";
 import { GROUPS_OFFSET, SECTOR_BYTES } from "./format.ts";
 
-/** Sizes of a log. A small volume and tests make them small. */
+/** Size settings of a log. Small volumes and tests reduce them. */
 export interface WalOptions {
-  /** Raft group whose log this is. Segments of another one are refused. @default 0 */
+  /** The Raft group that owns the log. Segments of other groups are rejected. @default 0 */
   readonly groupId?: number;
   /** Size of a segment, in bytes; one that begins with a larger group is larger. @default 64 MiB */
   readonly segmentBytes?: number;
-  /** What all segments may take together, where a checkpoint can let some go. @default Infinity */
+  /** Total size limit of all segments, enforced when a checkpoint can free some. @default Infinity */
   readonly bytesMax?: number;
   /**
-   * Size of the segment that opening or creating a log writes before it returns, in bytes. Those behind it double until
+   * Size of the segment that opening or creating a log writes before it returns, in bytes. Later segments double until
    * they reach `segmentBytes`. @default the smaller of 16 MiB and `segmentBytes`
    */
   readonly firstSegmentBytes?: number;
-  /** Bytes of records in one group: the bound of what one sync makes durable. @default 4 MiB, at most 1/4 of a first segment */
+  /**
+   * Bytes of records in one group: the bound of what one sync makes durable.
+   * @default 4 MiB, at most 1/4 of a first segment
+   */
   readonly groupBytes?: number;
-  /** Segments are filled with zeros in slices of this many bytes, each synced alone, so that the log's own syncs never wait for long. @default 256 KiB */
+  /**
+   * Segments are filled with zeros in slices of this many bytes, each synced alone, so that the log's own syncs never
+   * wait for long.
+   * @default 256 KiB
+   */
   readonly zeroSliceBytes?: number;
-  /** Groups between two watermarks. Zeros at the very end of a log can hide at most so many groups after a crash. @default 16 */
+  /** Groups between watermarks. After a crash, a zeroed tail can hide at most this many groups. @default 16 */
   readonly watermarkGroups?: number;
-  /** Called as a group of so many bytes goes to the disk; what it returns is called when that is durable. @default nothing */
+  /** Called when a group's write starts. The returned function is called once it is durable. @default nothing */
   readonly onWriting?: (bytes: number) => () => void;
 }
 
@@ -28,7 +35,7 @@ export type WalSettings = Required<WalOptions>;
 
 const MIB = 1 << 20;
 
-/** @throws InvariantError for sizes that do not fit together */
+/** @throws InvariantError if the sizes are inconsistent */
 export function walSettings(options: WalOptions): WalSettings {
   const { groupId = 0, segmentBytes = 64 * MIB, zeroSliceBytes = MIB / 4, watermarkGroups = 16 } = options;
   const { bytesMax = Infinity, onWriting = () => () => undefined } = options;
@@ -44,7 +51,7 @@ export function walSettings(options: WalOptions): WalSettings {
   return { groupId, segmentBytes, bytesMax, firstSegmentBytes, groupBytes, zeroSliceBytes, watermarkGroups, onWriting };
 }
 
-/** What is copied into the first segment of an opened log at most, bytes, and the bound of a group: half of it. */
+/** Returns the limit on a group and on the data copied into a reopened log's first segment: half of that segment. */
 export function copiedBytesMax(firstSegmentBytes: number): number {
   return Math.floor(firstSegmentBytes / 2);
 }

@@ -11,7 +11,7 @@ export interface Position {
   readonly offset: number;
 }
 
-/** All that is known at one place of the log, without the entries. */
+/** The state of the log at one position, without its entries. */
 export interface LogFacts {
   readonly identity: LogIdentity;
   readonly hardState: HardState;
@@ -20,9 +20,9 @@ export interface LogFacts {
   readonly lastIndex: Index;
 }
 
-/** What a group is made of, in the order in which it takes effect. */
+/** A record in a group. Records take effect in order. */
 export type LogRecord =
-  /** First in every segment: what was known before it, and the place it follows. `previous.generation` 0: the log begins here. */
+  /** First record of a segment: the preceding state and position. `previous.generation` is 0 if the log starts here. */
   | { readonly type: "start"; readonly previous: Position; readonly facts: LogFacts }
   | { readonly type: "identity"; readonly identity: LogIdentity }
   | { readonly type: "hardState"; readonly hardState: HardState }
@@ -39,7 +39,7 @@ const ENTRIES = 5;
 const SEAL = 6;
 
 const DIRECTORY_NAME_BYTES_MAX = 255;
-/** Voters and learners together. Far above every sensible cluster; a length beyond it is a lie. */
+/** Limit on voters plus learners. It far exceeds any real cluster, so a larger count indicates corruption. */
 const MEMBERS_MAX = 1024;
 
 export function writeRecord(writer: ByteWriter, record: LogRecord): void {
@@ -75,7 +75,7 @@ export function writeRecord(writer: ByteWriter, record: LogRecord): void {
   }
 }
 
-/** Upper bound of the byte form of a record, cheap to know. */
+/** Returns a cheap upper bound on a record's encoded size. */
 export function recordBytesMax(record: LogRecord): number {
   switch (record.type) {
     case "start":
@@ -93,7 +93,7 @@ export function recordBytesMax(record: LogRecord): number {
   }
 }
 
-/** @throws CodecError when the bytes are no records of this version */
+/** @throws CodecError if the bytes are not valid records of this version */
 export function readRecords(reader: ByteReader): LogRecord[] {
   const records: LogRecord[] = [];
   while (reader.remaining > 0) records.push(readRecord(reader));
@@ -128,7 +128,7 @@ function readRecord(reader: ByteReader): LogRecord {
   }
 }
 
-/** Lets the state follow a record that is being written. */
+/** Applies a record that is being written to `state`. */
 export function followRecord(state: LogState, record: LogRecord): void {
   if (record.type === "identity") state.identity = record.identity;
   else if (record.type === "hardState") state.hardState = record.hardState;

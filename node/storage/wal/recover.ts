@@ -11,12 +11,12 @@ import type { LogFacts, LogRecord, Position } from "./record.ts";
 import { Replay } from "./replay.ts";
 import { failedScan, type ScannedSegment, scanSegment } from "./scan.ts";
 
-/** A segment that the log still consists of. */
+/** A segment that is still part of the log. */
 export interface LiveSegment {
   readonly name: string;
   readonly generation: number;
   readonly bytes: number;
-  /** No entry that is still in force and stands in this segment has a higher index. */
+  /** Upper bound on the indexes of this segment's entries that have not been overwritten. */
   maxIndex: Index;
 }
 
@@ -29,17 +29,17 @@ export interface RecoveredFiles {
   /** The last group may never have been synced. Its records go to the fresh segment, which follows `cut`. */
   readonly tail: {
     readonly records: readonly LogRecord[];
-    /** State in front of those records. */
+    /** State before those records. */
     readonly facts: LogFacts;
     readonly cut: Position;
     readonly cutCrc: number;
-    /** Where the group stands that is moved. */
+    /** Location of the group being moved. */
     readonly moved: Position & { readonly name: string };
   };
-  /** Segments that the log does not need: prepared and never used, or given up by an earlier opening. */
+  /** Segments that were prepared but never used, or abandoned by an earlier recovery. */
   readonly unused: readonly string[];
   readonly generationMax: number;
-  /** Of the last segment, which has the newest. */
+  /** Format of the last segment, which is the highest. */
   readonly format: number;
 }
 
@@ -47,13 +47,13 @@ export type RecoverResult =
   { readonly type: "empty" } | { readonly type: "damaged"; readonly damage: LogDamage } | RecoveredFiles;
 
 /**
- * Reads a log back. Changes nothing on the disk.
+ * Recovers a log without modifying the disk.
+ *
+ * The newest segment with a group is the tail. Its first group points to a position in an older segment, and so on back
+ * to the segment with the first entry after the checkpoint. Data past such a position was abandoned when the fresh
+ * segment was started.
  *
  * @throws ConcordError CONCORD_DATA_NEWER
- *
- * The newest segment with a group is the tail. Its first group names the place it follows, in an older segment, and so
- * on back to the one that holds the first entry behind the checkpoint. What lies behind such a place was given up when a
- * fresh segment was begun there.
  */
 export function recoverLog(disk: Disk, directory: string, groupId: number): RecoverResult {
   const reader = new SegmentReader(disk, directory, groupId);
@@ -67,7 +67,7 @@ export function recoverLog(disk: Disk, directory: string, groupId: number): Reco
   }
 }
 
-/** Ends the reading at the first damage. Never leaves this file. */
+/** Aborts recovery at the first corruption. Never escapes this file. */
 class DamageFound extends Error {
   readonly segment: string;
   readonly offset: number;
@@ -106,8 +106,7 @@ class SegmentReader {
     try {
       bytes = this.#disk.readFile(`${this.#directory}/${name}`);
     } catch (error) {
-      // A device that cannot give the bytes back has lost them. Every other error (no permission, no descriptors) is
-      // not about the data.
+      // EIO means that the data is lost. Other errors (permissions, descriptor limits) say nothing about the data.
       if ((error as NodeJS.ErrnoException).code !== "EIO") throw error;
       return failedScan(name, generation, "Segment cannot be read: input/output error");
     }
@@ -149,7 +148,7 @@ function readChain(reader: SegmentReader): Chain {
   for (let segment = tail; ;) {
     const start = startOf(segment);
     if (start === undefined) throw new DamageFound(segment.name, 0, "Segment has no first group");
-    // Whatever is in force behind the checkpoint stands in this segment and those that follow.
+    // All live entries after the checkpoint are in this segment or later ones.
     if (start.facts.lastIndex <= checkpointed) break;
     const older = readPredecessor(reader, segment, start.previous);
     if (older === undefined) break;
@@ -160,7 +159,7 @@ function readChain(reader: SegmentReader): Chain {
   return { segments };
 }
 
-/** The segment that `segment` follows, read up to the place it names. Undefined when it was recycled, or never was. */
+/** Reads the predecessor of `segment` up to `at`. Returns undefined if it was recycled or there is none. */
 function readPredecessor(reader: SegmentReader, segment: ScannedSegment, at: Position): ScannedSegment | undefined {
   if (at.generation === 0) return undefined;
   if (at.generation >= segment.generation)
@@ -188,17 +187,17 @@ function checkSeal(segment: ScannedSegment, newer: readonly ScannedSegment[]): v
   if (end.type !== "sealed") return;
   const next = newer.find((candidate) => candidate.generation === end.next);
   if (next === undefined) throw new DamageFound(segment.name, end.offset, `Segment ${end.next} that follows is gone`);
-  // A segment without a start is in front of the tail here, so the group that was durable in the next one is gone.
+  // Segments newer than the tail have no start record, so a first group that was durable has been lost.
   if (end.started)
     throw new DamageFound(next.name, next.end.offset, "First group of the segment was durable and is gone");
 }
 
-/** Files of another member or another cluster, copied in. */
+/** Detects files copied in from another member or cluster. */
 function checkIdentity(segment: ScannedSegment, tail: ScannedSegment): void {
   const identity = segment.header?.identity;
   const wanted = startOf(tail)?.facts.identity;
   if (identity === undefined || wanted === undefined) return;
-  // One of them may be from before the member joined its cluster: the header, or, in front of a newer one that was prepared, the tail.
+  // Either identity may predate joining the cluster: the header's, or the tail's if this is a newer prepared segment.
   const isEarlier = identity.clusterId === "" && wanted.clusterId !== "";
   const fault = isEarlier ? identityFault(identity, wanted) : identityFault(wanted, identity);
   if (fault !== undefined) throw new DamageFound(segment.name, 0, `Segment is from elsewhere: ${fault}`);
@@ -292,7 +291,7 @@ function factsOf(replay: Replay): LogFacts {
   return { identity, hardState, checkpoint, lastIndex };
 }
 
-/** Where the log is cut so that the group `moved` can be written again, and the records to write. */
+/** Returns where to truncate the log in order to rewrite the group `moved`, and the records to rewrite. */
 function cutOf(tail: ScannedSegment, moved: DecodedGroup): { records: LogRecord[]; cut: Position; cutCrc: number } {
   const records = moved.records.filter((record) => record.type !== "seal" && record.type !== "start");
   const start = moved.type === "start" ? startOf(tail) : undefined;
@@ -300,7 +299,7 @@ function cutOf(tail: ScannedSegment, moved: DecodedGroup): { records: LogRecord[
   return { records, cut, cutCrc: moved.previousCrc };
 }
 
-/** Adds what else can be said about a damaged log: whose it is, and how far it is whole in front of the damage. */
+/** Adds context to a corruption report: the log's owner and how much is intact before the corruption. */
 function describe(reader: SegmentReader, found: DamageFound): LogDamage {
   let identity: LogIdentity | undefined;
   let checkpoint = NO_CHECKPOINT.meta;

@@ -5,7 +5,7 @@ import type { LogRecord } from "./record.ts";
 /** Builds the state and the entries of a log from its records, in order. */
 export class Replay {
   readonly state: LogState;
-  /** Entries behind `base`, without gaps. */
+  /** Contiguous entries after `base`. */
   entries: Entry[] = [];
   /** Entries up to here are not known: they are in a checkpoint, or in segments that were recycled. */
   base: Index;
@@ -20,7 +20,7 @@ export class Replay {
     this.base = facts.lastIndex;
   }
 
-  /** @returns a sentence that says what is wrong when the record cannot follow what was replayed */
+  /** @returns a description of the problem if the record cannot follow those already replayed */
   apply(record: LogRecord): string | undefined {
     switch (record.type) {
       case "start":
@@ -74,7 +74,7 @@ export class Replay {
     return undefined;
   }
 
-  /** A segment repeats what was known before it: the two must agree. */
+  /** Checks that a segment's start record matches the state replayed so far. */
   #compare(record: LogRecord & { readonly type: "start" }): string | undefined {
     const { facts } = record;
     const { identity, hardState, checkpoint, lastIndex } = this.state;

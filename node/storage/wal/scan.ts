@@ -17,24 +17,24 @@ import {
 } from "./format.ts";
 import type { LogRecord } from "./record.ts";
 
-/** What stands in one segment. */
+/** Contents of one segment. */
 export interface ScannedSegment {
   readonly name: string;
   readonly generation: number;
   /** Undefined only when the header is damaged. */
   readonly header: SegmentHeader | undefined;
-  /** The whole groups from the start on, without gaps. */
+  /** The contiguous intact groups from the start of the segment. */
   readonly groups: readonly DecodedGroup[];
   readonly end: SegmentEnd;
 }
 
 /**
- * How a segment ends behind its last whole group.
+ * How a segment ends after its last intact group.
  *
  * - `clean`: only zeros follow, or nothing.
  * - `sealed`: the last group says where the log continues; what follows is ignored.
- * - `torn`: the write of one more group was cut off by a loss of power. It was never acknowledged.
- * - `damaged`: bytes that may have been acknowledged are wrong.
+ * - `torn`: the write of one more group was interrupted by a power loss. It was never acknowledged.
+ * - `damaged`: bytes that may have been acknowledged are corrupt.
  */
 export type SegmentEnd =
   | { readonly type: "clean" | "torn"; readonly offset: number }
@@ -43,15 +43,15 @@ export type SegmentEnd =
 
 export interface ScanLimits {
   readonly groupId: number;
-  /** Another segment says that this one counts only up to here. What follows was given up and is not looked at. */
+  /** Offset at which the next segment takes over. Data after it was abandoned and is not read. */
   readonly until?: number;
 }
 
 /**
- * Reads a segment group by group and tells a torn end from damage.
+ * Reads a segment group by group and distinguishes a torn write from corruption.
  *
- * A group is written only after the one before it is durable. So at most the last group can be torn, nothing but zeros
- * can stand behind it, and each of its sectors is either as written or still zero. Whatever does not fit this is damage.
+ * A group is written only after the previous one is durable. So only the last group can be torn, only zeros can follow
+ * it, and each of its sectors is either fully written or still zero. Anything else is corruption.
  */
 export function scanSegment(name: string, generation: number, bytes: Uint8Array, limits: ScanLimits): ScannedSegment {
   const header = decodeSegmentHeader(bytes, name);
@@ -61,7 +61,7 @@ export function scanSegment(name: string, generation: number, bytes: Uint8Array,
   return { name, generation, header, groups, end: checkWatermark(bytes, header, limits, groups, end) };
 }
 
-/** The result for a segment of which nothing can be used. */
+/** Returns the result for an entirely unusable segment. */
 export function failedScan(name: string, generation: number, reason: string): ScannedSegment {
   return { name, generation, header: undefined, groups: [], end: { type: "damaged", offset: 0, reason } };
 }
@@ -82,7 +82,7 @@ function readGroups(bytes: Uint8Array, header: SegmentHeader, limits: ScanLimits
   return { type: "clean", offset };
 }
 
-/** The group at the place, or how the segment ends there. */
+/** Returns the group at `place`, or how the segment ends there. */
 function readGroup(bytes: Uint8Array, place: GroupPlace, first: boolean): DecodedGroup | SegmentEnd {
   const { offset } = place;
   if (isZeroSector(bytes, offset)) return endAtZeros(bytes, place);
@@ -100,7 +100,7 @@ function readGroup(bytes: Uint8Array, place: GroupPlace, first: boolean): Decode
   return misplaced === undefined ? group : damaged(offset, misplaced);
 }
 
-/** The sector where the next group would begin was never written: the end, a torn group, or damage. */
+/** Classifies a zero sector where the next group would start: a clean end, a torn group or corruption. */
 function endAtZeros(bytes: Uint8Array, place: GroupPlace): SegmentEnd {
   const { offset } = place;
   let torn = false;
@@ -113,7 +113,7 @@ function endAtZeros(bytes: Uint8Array, place: GroupPlace): SegmentEnd {
   return { type: torn ? "torn" : "clean", offset };
 }
 
-/** The header is whole, something behind it is not. */
+/** Classifies a group whose header is intact but whose payload is not. */
 function endAtBadPayload(bytes: Uint8Array, place: GroupPlace, header: GroupHeader): SegmentEnd {
   const { offset } = place;
   for (let at = header.end; at < bytes.length; at += SECTOR_BYTES)
@@ -124,7 +124,7 @@ function endAtBadPayload(bytes: Uint8Array, place: GroupPlace, header: GroupHead
   return damaged(offset, "Checksum of a group is wrong, though all its sectors were written");
 }
 
-/** A clean or torn end in front of the watermark means that durable groups have become zeros. */
+/** A clean or torn end before the watermark means that durable groups have been zeroed. */
 function checkWatermark(
   bytes: Uint8Array,
   header: SegmentHeader,

@@ -14,15 +14,14 @@ type Taken = (error: Error | undefined, segment: PreparedSegment | undefined) =>
 type Done = (error: Error | undefined) => void;
 type Job = (done: Done) => void;
 
-/** Name of a file on its way to become a segment. Whatever has it when a log is opened is removed. */
+/** Name of a segment file under preparation. A leftover is removed when the log is opened. */
 export const PREPARING_NAME = "preparing.tmp";
 
 /**
- * Prepares segments ahead of need and takes released ones back. All of it off the hot path: one small step at a time,
- * each a completion of the disk.
+ * Preallocates segments and recycles released ones, off the hot path and one small disk operation at a time.
  *
- * The order of the steps is what a crash cannot break: a released segment loses its name, durably, before its bytes
- * change; zeros and header are durable before a file gets the name of a segment.
+ * Crash safety depends on the order: a released segment is durably renamed before its contents change, and the zeros
+ * and header are durable before a file gets a segment name.
  */
 export class SegmentPool {
   readonly #disk: Disk;
@@ -31,7 +30,7 @@ export class SegmentPool {
   readonly #label: () => Label;
   #generation: number;
   #nextBytes: number;
-  /** Of the segment that is being waited for. */
+  /** Minimum size of the requested segment. */
   #bytesMin = 0;
   #ready: PreparedSegment | undefined;
   #wanted = false;
@@ -64,15 +63,15 @@ export class SegmentPool {
     return (this.#ready?.bytes ?? 0) + (this.#recyclable === undefined ? 0 : this.#settings.segmentBytes);
   }
 
-  /** Sees to it that a segment will be ready. */
+  /** Ensures that a segment is being prepared or is ready. */
   prepare(): void {
     this.#wanted = true;
     this.#run();
   }
 
   /**
-   * Hands over a prepared segment of at least `bytes`, at once where one is ready. An error says that none could be made when
-   * it was needed.
+   * Supplies a prepared segment of at least `bytes`, synchronously if one is ready. An error means that none could be
+   * created on demand.
    */
   take(bytes: number, taken: Taken): void {
     invariant(this.#taker === undefined, "One segment is taken at a time");
@@ -89,7 +88,7 @@ export class SegmentPool {
     this.prepare();
   }
 
-  /** What was prepared before a larger one was asked for. */
+  /** Discards the prepared segment if it is smaller than requested. */
   #dropSmall(): void {
     const ready = this.#ready;
     if (ready === undefined || ready.bytes >= this.#bytesMin) return;
@@ -99,7 +98,7 @@ export class SegmentPool {
     this.#removable.push(ready.name);
   }
 
-  /** Replaces bytes of a segment that the log has left. Comes before the segment can be recycled. */
+  /** Overwrites bytes in a sealed segment. Runs before the segment can be recycled. */
   rewrite(name: string, bytes: Uint8Array, position: number): void {
     this.#rewrites.push({ name, bytes, position });
     this.#run();
@@ -112,7 +111,7 @@ export class SegmentPool {
     this.#run();
   }
 
-  /** Stops after the step that is under way. What is half prepared stays behind and is removed by the next opening. */
+  /** Stops after the current step. A partly prepared file is removed when the log is next opened. */
   close(done: () => void): void {
     this.#closed = () => {
       this.#ready?.file.close();
@@ -151,7 +150,7 @@ export class SegmentPool {
       }
       const taker = this.#taker;
       if (taker !== undefined) this.#dropSmall();
-      // A failure from before the segment was needed does not count: what failed in the background is tried once more.
+      // A background failure from before the segment was requested is retried once instead of reported.
       if (taker !== undefined && (asked || error === undefined) && (error !== undefined || this.#ready !== undefined)) {
         this.#taker = undefined;
         const ready = this.#ready;
@@ -219,14 +218,14 @@ export class SegmentPool {
         else next(position + zeros.length);
       });
     };
-    // The sector of an old header goes first with the rest: the file has no name that counts.
+    // An old header is zeroed along with the rest, which is safe while the file has no segment name.
     next(0);
   }
 
   #name(file: DiskFile, preparing: string, made: SegmentHeader, done: Done): void {
     const name = segmentName(made.generation);
     this.#disk.renameAndSync(preparing, `${this.#directory}/${name}`, (error) => {
-      // The name may have become durable all the same, so the generation is used up.
+      // Even a failed rename may have become durable, so the generation is used up.
       this.#generation = made.generation;
       this.#nextBytes = Math.min(2 * made.bytes, this.#settings.segmentBytes);
       if (error === undefined) this.#ready = { name, file, ...made };
@@ -243,9 +242,7 @@ export class SegmentPool {
 }
 
 /**
- * Makes a segment with its first group at once. For creating and opening a log: when it returns, both are durable.
- *
- * @param encodeGroup encodes the first group, to stand at the given offset
+ * Synchronously creates a segment with its first group, when a log is created or opened. Both are durable on return.
  */
 export function createSegment(
   disk: Disk,

@@ -19,7 +19,7 @@ import { factsOf, followRecord, type LogRecord, type Position } from "./record.t
 import { type LiveSegment, noteIndexes } from "./recover.ts";
 import { type PreparedSegment, SegmentPool } from "./segment-pool.ts";
 
-/** A write to come: goes to the disk in one group, with others or alone. */
+/** A queued write. It is never split across groups, but may share one. */
 interface Unit {
   readonly records: readonly LogRecord[];
   readonly bytes: number;
@@ -29,7 +29,7 @@ interface Unit {
 
 type Done = (error: Error | undefined) => void;
 
-/** The durable log of one member on a disk. `createLog` and `openLog` make it. */
+/** The durable on-disk log of one member. Created by `createLog` or `openLog`. */
 export class WriteAheadLog implements LogStore {
   readonly #settings: WalSettings;
   readonly #directory: string;
@@ -38,7 +38,7 @@ export class WriteAheadLog implements LogStore {
   /** Oldest first; the last one is `#active`. */
   readonly #live: LiveSegment[];
   #active: PreparedSegment;
-  /** Of the last segment with a durable group: the one that decides when the log is opened. */
+  /** Format of the last segment with a durable group, which is the format that recovery sees. */
   #format: number;
   /** No group is written into a segment of an older format than this. */
   #formatWanted: number;
@@ -50,13 +50,16 @@ export class WriteAheadLog implements LogStore {
   readonly #accepted: LogState;
   /** State with everything that was given to the disk. */
   readonly #written: LogState;
-  /** Index of the checkpoint that is durable, and the highest index that was released. Nothing beyond either is recycled. */
+  /**
+   * Index of the checkpoint that is durable, and the highest index that was released. Nothing beyond either is
+   * recycled.
+   */
   #durableCheckpoint: Index;
   #released: Index = 0;
   readonly #queue: Unit[] = [];
   /** True from the start of a write, or of the wait for a segment, until it is done. */
   #busy = false;
-  /** False while the first group of the active segment is on its way: until then the log needs the segment before it. */
+  /** False while the active segment's first group is in flight, during which the previous segment is still needed. */
   #begun = true;
   #failure: ConcordError | undefined;
   #closing: Done | undefined;
@@ -100,7 +103,7 @@ export class WriteAheadLog implements LogStore {
     this.#pool.prepare();
   }
 
-  /** Gives up a store that was never started. */
+  /** Closes a store that was never started. */
   abandon(): void {
     this.#active.file.close();
   }
@@ -158,12 +161,12 @@ export class WriteAheadLog implements LogStore {
     this.#finishWhenIdle();
   }
 
-  /** Cuts an append into units that fit a group. Only what is larger than a group is cut, between entries. */
+  /** Splits an append that exceeds the group size into units, at entry boundaries. */
   #units(group: LogGroup, done: Done): Unit[] {
     const head: LogRecord[] = [];
     const { identity, hardState, checkpoint, entries = [], resetLog = false } = group;
     if (identity !== undefined) head.push({ type: "identity", identity });
-    // In this order: what a checkpoint brings is there when the hard state says that it is committed.
+    // The checkpoint goes first, so that the hard state's commit index never refers to missing data.
     if (checkpoint !== undefined) head.push({ type: "checkpoint", checkpoint, reset: resetLog });
     if (hardState !== undefined) head.push({ type: "hardState", hardState });
     const pieces: Entry[][] = [[]];
@@ -210,7 +213,7 @@ export class WriteAheadLog implements LogStore {
     this.#writeGroup("data", records, (error) => this.#completed(error, dones));
   }
 
-  /** Writes the header again, in place: a sector is written whole or not at all, and a new segment would need time and room. */
+  /** Rewrites the header in place. Sector writes are atomic, and a new segment would need time and space. */
   #reformat(segment: PreparedSegment, done: (error: Error | undefined, segment: PreparedSegment) => void): void {
     if (segment.format === this.#formatWanted) {
       done(undefined, segment);
@@ -223,7 +226,10 @@ export class WriteAheadLog implements LogStore {
     });
   }
 
-  /** What comes next has no room. A checkpoint makes some, so it goes first; it stands for nothing that waits in front of it. */
+  /**
+   * Returns whether the next unit must wait for space. A checkpoint frees space, so it jumps the queue; it never covers
+   * entries queued ahead of it.
+   */
   #waits(): boolean {
     const first = this.#queue[0];
     if (first === undefined || this.#fits(first.bytes) || !this.full || this.#closing !== undefined) return false;
@@ -234,13 +240,13 @@ export class WriteAheadLog implements LogStore {
     return at < 0;
   }
 
-  /** Of a segment that begins with these records. */
+  /** Returns the minimum size of a segment that starts with these records. */
   #segmentBytesFor(recordBytes: number): number {
     const start: LogRecord = { type: "start", previous: { generation: 0, offset: 0 }, facts: factsOf(this.#written) };
     return GROUPS_OFFSET + groupBytesMax(recordsBytesMax([start]) + recordBytes) + SECTOR_BYTES;
   }
 
-  /** Room for these records, and behind them for the seal. */
+  /** Returns whether the active segment has space for these records and a seal. */
   #fits(recordBytes: number): boolean {
     return this.#offset + groupBytesMax(recordBytes) + SECTOR_BYTES <= this.#active.bytes;
   }
@@ -286,8 +292,8 @@ export class WriteAheadLog implements LogStore {
   }
 
   /**
-   * The first group of a segment holds the state before it and the records that did not fit the last one. It follows the
-   * last group in front of the seal: the seal itself is written again once the new segment has begun.
+   * Writes a segment's first group: the preceding state and the records that did not fit in the previous segment. It
+   * chains to the last group before the seal, because the seal is rewritten once the new segment has started.
    */
   #beginSegment(next: PreparedSegment, end: Position & { readonly crc: number }, sealed: string): void {
     const previous = { generation: end.generation, offset: end.offset };
@@ -311,7 +317,7 @@ export class WriteAheadLog implements LogStore {
     });
   }
 
-  /** Off the hot path: the loss of everything in the new segment would not be noticed otherwise. */
+  /** Rewrites the seal in the background. Otherwise, losing all groups of the new segment would go undetected. */
   #markBegun(sealed: string, end: Position & { readonly crc: number }, next: number): void {
     const bytes = encodeStartedSeal(this.#settings.groupId, end, next);
     this.#pool.rewrite(sealed, bytes, end.offset);
@@ -329,7 +335,7 @@ export class WriteAheadLog implements LogStore {
     try {
       this.#maybeWriteWatermark(type);
     } catch (error) {
-      // The caller of `append` learns of a failure from its completion alone.
+      // `append` reports failures only through its callback.
       queueMicrotask(() => done(error as Error));
       return;
     }
@@ -347,7 +353,9 @@ export class WriteAheadLog implements LogStore {
     this.#crc = crc;
   }
 
-  /** Everything before the group that is about to be written is durable. The sync of that group carries the watermark. */
+  /**
+   * Everything before the group that is about to be written is durable. The sync of that group carries the watermark.
+   */
   #maybeWriteWatermark(type: GroupType): void {
     this.#groupsSinceWatermark += 1;
     if (type === "start" || this.#groupsSinceWatermark < this.#settings.watermarkGroups) return;
@@ -380,11 +388,11 @@ export class WriteAheadLog implements LogStore {
       this.#live.shift();
       this.#pool.give(oldest.name, oldest.bytes);
     }
-    // What waited for room may have it now.
+    // Writes that were waiting for space may now proceed.
     this.#flush();
   }
 
-  /** Final: what the kernel does with pages after a failed sync is not known, so nothing is ever tried again. */
+  /** Fails permanently. The state of the page cache is unknown after a failed sync, so nothing is retried. */
   #fail(cause: Error | undefined, dones: readonly Done[] = []): void {
     const failure = storageFailed(`Cannot write to the log "${this.#directory}"`, cause);
     this.#failure = failure;
@@ -429,12 +437,12 @@ export function checkName(identity: LogIdentity): void {
   invariant(bytes <= MEMBER_NAME_BYTES_MAX, () => `Member name has ${bytes} bytes, at most ${MEMBER_NAME_BYTES_MAX}`);
 }
 
-/** The one error of a log whose disk failed. */
+/** Creates the error reported for any disk failure of the log. */
 export function storageFailed(what: string, cause: Error | undefined): ConcordError {
   return new ConcordError("CONCORD_STORAGE_FAILED", `${what}: ${cause?.message ?? "no reason given"}`, { cause });
 }
 
-/** Completions never run inside the call that asked for them. */
+/** Defers the failure, because callbacks must never run synchronously. */
 function refuse(done: Done, error: Error): void {
   queueMicrotask(() => done(error));
 }
