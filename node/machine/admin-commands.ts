@@ -12,7 +12,7 @@ import type { Members } from "./tables/members.ts";
 
 type AdminCommand = AccessCommand | Extract<Command, { readonly type: "found" | "publish" | "alarm" }>;
 
-/** Applies a command about the members, or about who may do what. @returns why it was refused, or undefined. */
+/** Applies a membership or access control command. Returns the reason if it is rejected. */
 export function* administer(
   members: Members,
   store: Store,
@@ -20,7 +20,7 @@ export function* administer(
   wallTimeMs: number,
   budget: Budget,
 ): Sliced<RefusedReason | undefined> {
-  // Before anything changes: readers and checkpoints see the state between two slices.
+  // Count before changing anything, because readers and checkpoints see the state between slices.
   const counted = yield* countTenants(store, newTenants(store.access, putsOf(command)), budget);
   const refused = apply(members, store.access, command, wallTimeMs);
   if (refused === undefined) for (const [account, count] of counted) store.access.ledger.open(account, count);

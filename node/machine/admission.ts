@@ -3,7 +3,7 @@ import type { Command, RefusedReason } from "./commands.ts";
 import { checkCommand, LIMIT_CEILINGS } from "./limits.ts";
 import type { Members } from "./tables/members.ts";
 
-/** What stands against a command before its operations are looked at, or undefined. */
+/** Returns the reason to reject a command before evaluating its operations, or undefined. */
 export function admission(members: Members, version: number, command: Command): RefusedReason | undefined {
   if (command.type === "found") return members.isFounded ? "alreadyFounded" : undefined;
   if (!members.isFounded) return "notFounded";

@@ -1,4 +1,4 @@
-/** A bug in Concord. Never handled, only reported: the replica that meets one stops. */
+/** Signals a bug in Concord. It is reported and never handled: the replica that hits one stops. */
 export class InvariantError extends Error {
   constructor(message: string) {
     super(message);
@@ -6,12 +6,12 @@ export class InvariantError extends Error {
   }
 }
 
-/** Throws when `condition` does not hold. Give a constant, or a function where the text costs something. */
+/** Throws if `condition` is false. Pass a function if the message is expensive to build. */
 export function invariant(condition: boolean, message: string | (() => string)): asserts condition {
   if (!condition) throw new InvariantError(typeof message === "string" ? message : message());
 }
 
-/** For the end of an exhaustive switch. */
+/** Marks the default branch of an exhaustive switch. */
 export function unreachable(value: never): never {
   throw new InvariantError(`Unreachable: ${JSON.stringify(value)}`);
 }

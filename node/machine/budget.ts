@@ -14,7 +14,7 @@ export class Budget {
     this.reply = reply;
   }
 
-  /** For work that is known to be short. */
+  /** Returns an unlimited budget, for work that is known to be short. */
   static endless(reply?: ReplyMeter): Budget {
     const budget = new Budget(reply);
     budget.fill(Infinity);
@@ -31,7 +31,7 @@ export class Budget {
     return this.#left <= 0;
   }
 
-  /** For a key with its value: big values take longer. */
+  /** Charges for one key and its value. Large values cost more. */
   spendBytes(bytes: number): boolean {
     return this.spend(1 + (bytes >>> BYTES_SHIFT));
   }
@@ -40,7 +40,7 @@ export class Budget {
 /** Work that yields where a slice may end. */
 export type Sliced<T> = Generator<undefined, T, undefined>;
 
-/** For work with an endless budget. */
+/** Runs work with an unlimited budget to completion. */
 export function atOnce<T>(work: Sliced<T>): T {
   const { done, value } = work.next();
   invariant(done === true, "Short work was cut into slices");

@@ -7,35 +7,35 @@ import type { Pin } from "./tables/pins.ts";
 import { findKey } from "./tables/tree-node.ts";
 import type { Store } from "./store.ts";
 
-/** Changes of whole revisions, or a part of one that is too large to be read at once. */
+/** The changes of complete revisions, or part of one revision that is too large to read at once. */
 export interface Changes {
   readonly events: readonly ChangeEvent[];
-  /** The rows before the events, when they were asked for; undefined where there was none, or where it is compacted. */
+  /** Each event's previous row, if requested. Undefined if there was none or it is compacted. */
   readonly previousRows: readonly (KeyValue | undefined)[];
   /** Position to continue at. */
   readonly next: number;
-  /** All changes up to this revision lie before `next`; of this one only a part, when the slice is `partial`. */
+  /** All changes up to this revision precede `next`. If `partial`, only some of this revision's changes do. */
   readonly revision: number;
   readonly partial: boolean;
 }
 
 export interface ChangeSlice {
   readonly previous: boolean;
-  /** Changes to look at, and bytes of rows to return. Whatever is reached first ends the slice. */
+  /** Limits on changes scanned and row bytes returned. The slice ends when either is reached. */
   readonly units: number;
   readonly bytes: number;
-  /** Values are cut to this, unless they are compressed. The filter sees them whole. */
+  /** Uncompressed values are truncated to this length. The filter sees the full values. */
   readonly valueBytesMax?: number | undefined;
   /**
-   * Sees each event with the row before it, and spends what its work costs. Its reader must hold the changes up to the
-   * compacted revision, or those rows may be gone.
+   * Receives each event with its previous row and charges its work to the budget. The reader must pin the changes back
+   * to the compacted revision, or those rows may be gone.
    */
   readonly filter?: { inspect(event: ChangeEvent, before: KeyValue | undefined, budget: Budget): void } | undefined;
 }
 
 /**
- * The committed changes, in their order. Each has a position, which counts from the machine's first change and stays the
- * same for as long as the change can be read.
+ * The committed changes, in their order. Each has a position, which counts from the machine's first change and stays
+ * the same for as long as the change can be read.
  */
 export class ChangeHistory {
   readonly #store: Store;
@@ -44,7 +44,7 @@ export class ChangeHistory {
     this.#store = store;
   }
 
-  /** Position of the oldest change that can still be read. Compaction moves it when memory is given back, and no pin holds it. */
+  /** Position of the oldest readable change. It advances when compacted changes are freed, unless they are pinned. */
   get start(): number {
     return this.#store.changes.start;
   }
@@ -64,7 +64,7 @@ export class ChangeHistory {
     return this.#store.versions.modRevision(this.#store.changes.at(position));
   }
 
-  /** Place of a change among those of its revision, from 0 on. */
+  /** Returns the zero-based index of a change within its revision. */
   placeAt(position: number): number {
     return this.#store.versions.sub(this.#store.changes.at(position));
   }
@@ -91,7 +91,7 @@ export class ChangeHistory {
     return false;
   }
 
-  /** Keeps the changes from a position on, whatever is compacted meanwhile. */
+  /** Pins the changes from `position` on, so that they survive compaction. */
   hold(position: number): Pin {
     return this.#store.pin(this.revisionAt(position) - 1);
   }
@@ -116,7 +116,7 @@ export class ChangeHistory {
         [revision, begun, whole] = [modRevision, position, events.length];
       } else if (isFull) {
         if (whole === 0) return { events, previousRows, next: position, revision, partial: true };
-        // Whole revisions come first. The part of this one is read again.
+        // Return only the complete revisions. The next call rereads this one.
         const cut = { events: events.slice(0, whole), previousRows: previousRows.slice(0, whole) };
         return { ...cut, next: begun, revision: revision - 1, partial: false };
       }
@@ -124,7 +124,7 @@ export class ChangeHistory {
       const event = eventOf(store, version, valueBytesMax);
       events.push(event);
       read += bytesOf(event.row, valueBytesMax);
-      // Whether or not the sweep has taken the row before a compacted change, all members leave it out.
+      // All members omit the previous row of a compacted change, whether or not they have swept it yet.
       const isShown = previous && modRevision > store.compactRevision;
       const row = isShown || filter !== undefined ? rowBefore(store, version, valueBytesMax) : undefined;
       filter?.inspect(
@@ -145,7 +145,7 @@ function touches({ keys }: Store, range: KeyRange, slot: number): boolean {
   return order >= 0 && (isOpenEnd(range.rangeEnd) || keys.compare(slot, range.rangeEnd) < 0);
 }
 
-/** A small slice of compressed values may be a large one of plain ones, and the reverse once they are cut. */
+/** Counts the larger of a row's stored size and its size after decompression and truncation. */
 function bytesOf({ key, value, compressed }: KeyValue, valueBytesMax = Infinity): number {
   return key.length + Math.max(value.length, compressed ? Math.min(plainLength(value), valueBytesMax) : 0);
 }
@@ -165,7 +165,7 @@ function eventOf(store: Store, version: number, valueBytesMax: number | undefine
   return { type, row: store.row(version, false, valueBytesMax), sub: versions.sub(version) };
 }
 
-/** Compaction keeps what each key was at its revision, so the row before is there for every later change. */
+/** Compaction keeps each key's value as of the compacted revision, so every later change has its previous row. */
 function rowBefore(store: Store, version: number, valueBytesMax: number | undefined): KeyValue | undefined {
   const before = store.versions.previous(version);
   return before === 0 || store.versions.isTombstone(before) ? undefined : store.row(before, false, valueBytesMax);

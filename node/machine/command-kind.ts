@@ -9,12 +9,12 @@ export function isReadOnly(command: Command): boolean {
   return command.type === "range" || (command.type === "txn" && !hasOperation(command, isWrite));
 }
 
-/** Whether a command may put, add or grant, which takes room. */
+/** Whether a command may need more space: a put, an add or a lease grant. */
 export function mayPut(command: Command): boolean {
   return isPut(command) || command.type === "leaseGrant" || (command.type === "txn" && hasOperation(command, isPut));
 }
 
-/** Commands that wait for the founding: what changes keys, their history or who may use them. */
+/** Whether a command changes keys, history or permissions. Such commands must wait for bootstrap to complete. */
 export function isClientWrite(command: Command): boolean {
   switch (command.type) {
     case "put":

@@ -1,13 +1,16 @@
 /**
- * What the log carries, after decoding: one command an entry, and the reply that applying it gives. The operations are
- * etcd's; `codec/command.ts` turns them to bytes and back.
+ * Decoded log commands, one per entry, and the replies from applying them. The operations are etcd's.
+ * `codec/command.ts` encodes and decodes them.
  */
 import type { AccessCommand, AccessObject } from "./access/objects.ts";
 
 /** Raw bytes, compared as raw bytes. */
 export type Bytes = Uint8Array;
 
-/** Which keys: `rangeEnd` empty = only `key`; one zero byte = everything from `key` on; else [key, rangeEnd). */
+/**
+ * A key range. An empty `rangeEnd` means only `key`, a zero byte means all keys from `key` on, and anything else means
+ * [key, rangeEnd).
+ */
 export interface KeyRange {
   readonly key: Bytes;
   readonly rangeEnd: Bytes;
@@ -21,27 +24,30 @@ export interface PutOperation extends KeyOnly {
   readonly previous: boolean;
   readonly ignoreValue: boolean;
   readonly ignoreLease: boolean;
-  /** How long the row lives, ms of the cluster's time; left out, it has no end. */
+  /** Time to live in ms of cluster time. If omitted, the row never expires. */
   readonly ttlMs?: number;
-  /** In place of `ttlMs`: the row ends when it would have ended without this put. */
+  /** Keeps the row's current expiry. Mutually exclusive with `ttlMs`. */
   readonly keepTtl?: true;
-  /** What the value is, as a media type: printable ASCII, at most `CONTENT_TYPE_MAX` characters. Left out, nothing is said. */
+  /** Media type of the value: printable ASCII, at most `CONTENT_TYPE_MAX` characters. */
   readonly contentType?: string;
   /** The value is compressed, see compressed-value.ts. The put's proposer decides. */
   readonly compressed?: true;
 }
 
-/** Adds to a counter (see counter.ts); a missing row counts as 0. Keeps the lease, the time to live and the content type. */
+/**
+ * Adds to a counter (see counter.ts); a missing row counts as 0. Keeps the lease, the time to live and the content
+ * type.
+ */
 export interface AddOperation extends KeyOnly {
   readonly type: "add";
   /** Signed, 64 bits. */
   readonly delta: bigint;
 }
 
-/** Sets how long a row lives from now on, and changes nothing else: no revision, no event. */
+/** Resets a row's time to live without creating a revision or an event. */
 export interface TouchOperation extends KeyOnly {
   readonly type: "touch";
-  /** 0 = without end. */
+  /** 0 = never expires. */
   readonly ttlMs: number;
 }
 
@@ -83,10 +89,10 @@ export interface TxnOperation {
 
 export type Operation = PutOperation | AddOperation | RangeOperation | DeleteOperation | TouchOperation | TxnOperation;
 
-/** What became of one key since the last compaction, newest first. No command: only a member's memory is asked. */
+/** Reads a key's changes since the last compaction, newest first. Served from memory, never through the log. */
 export interface HistoryOperation extends KeyOnly {
   readonly type: "history";
-  /** Changes from this revision on. 0: all that compaction has left, the row as it was then included. */
+  /** First revision to include. 0 returns all retained history, including the row as of the compaction. */
   readonly fromRevision: number;
   /** Up to this revision; 0 = the newest. */
   readonly toRevision: number;
@@ -94,7 +100,7 @@ export interface HistoryOperation extends KeyOnly {
   readonly limit: number;
 }
 
-/** What can be asked without the log. A txn among them has no writes. */
+/** An operation that can be served without the log. A txn must be read-only. */
 export type ReadOperation = RangeOperation | TxnOperation | HistoryOperation;
 
 export type CompareResult = "equal" | "greater" | "less" | "notEqual";
@@ -117,35 +123,38 @@ export interface Member {
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly learner: boolean;
-  /** It was heard of as running at least once (it published its client URLs). */
+  /** The member has run at least once and published its client URLs. */
   readonly joined: boolean;
-  /** Of a learner that was added as a voter: it is promoted by itself once it has everything. */
+  /** Set on a learner that was added as a voter. It is promoted automatically once it has caught up. */
   readonly promoteWhenReady?: true | undefined;
   /**
-   * The id was given before there was a process, and this is the one that its data directory had drawn for itself: no other
-   * may take the id. Until it has joined.
+   * For a member added before its process started: the id that the claiming data directory generated for itself, so
+   * that no other process can claim the member. Cleared once it has joined.
    */
   readonly drawnId?: string | undefined;
 }
 
-/** Added before its process ran, and nobody has come for the id yet. */
+/** Returns whether a member was added in advance and no process has claimed its id yet. */
 export function isUnclaimed({ name, joined, drawnId }: Member): boolean {
   return name === "" && !joined && drawnId === undefined;
 }
 
-/** How the cluster was founded; the first command of its log. */
+/** Bootstraps the cluster. This is the first command in its log. */
 export interface FoundCommand {
   readonly type: "found";
   /** 16 hex digits. */
   readonly clusterId: string;
-  /** Unique id given by the founder's environment (the custom resource's UID), or empty. */
+  /** Unique id from the bootstrapping member's environment (the custom resource's UID), or empty. */
   readonly clusterUid: string;
   /** No client write is accepted before this many members vote. */
   readonly size: number;
   readonly founder: Member;
-  /** The other members of the founding list, still to be added. */
+  /** The other initial members, which are still to be added. */
   readonly awaited: readonly { readonly name: string; readonly peerUrls: readonly string[] }[];
-  /** The machine version and the first users: a cluster that is founded with auth never exists without it. @default version 1 */
+  /**
+   * The initial machine version and users, so that a cluster bootstrapped with auth never runs without it.
+   * @default version 1
+   */
   readonly initial?: { readonly version: number; readonly access: readonly AccessObject[] };
 }
 
@@ -154,7 +163,7 @@ export type Command =
   | { readonly type: "compact"; readonly revision: number }
   | FoundCommand
   | AccessCommand
-  /** A member tells its name and URLs (at its start, and when they change). */
+  /** Publishes a member's name and URLs, at startup and whenever they change. */
   | {
       readonly type: "publish";
       readonly member: string;
@@ -166,15 +175,15 @@ export type Command =
   | { readonly type: "alarm"; readonly action: "set" | "clear"; readonly alarm: "noSpace"; readonly member: string }
   /** `id` is not 0: the proposer has chosen one. The minimum TTL is 2 s, see `LEASE_TTL_MIN_SECONDS`. */
   | { readonly type: "leaseGrant"; readonly id: bigint; readonly ttlSeconds: number }
-  /** Takes the lease and its keys away. */
+  /** Deletes the lease and its keys. */
   | { readonly type: "leaseRevoke"; readonly id: bigint }
-  /** Renewals that came together. */
+  /** A batch of lease renewals. */
   | { readonly type: "leaseKeepAlive"; readonly ids: readonly bigint[] }
-  /** The leader saw that the lease has ended. Does nothing when it was renewed in between. */
+  /** Expires a lease on the leader's behalf. Does nothing if it was renewed in the meantime. */
   | { readonly type: "leaseExpire"; readonly id: bigint; readonly deadlineMs: number }
-  /** The leader saw that rows have ended, in the order of their keys. Those whose end has moved stay. */
+  /** Expires rows on the leader's behalf, in key order. Rows whose deadline has changed are kept. */
   | { readonly type: "expireRows"; readonly rows: readonly { readonly key: Bytes; readonly endMs: number }[] }
-  /** A read; in the log, because only an entry knows the cluster's time. */
+  /** A read that goes through the log, because only entries carry the cluster time. */
   | { readonly type: "leaseTimeToLive"; readonly id: bigint; readonly keys: boolean }
   /** Carries only its stamps, so that cluster time advances even without writes. */
   | { readonly type: "advanceTime" }
@@ -189,13 +198,13 @@ export interface KeyValue {
   readonly modRevision: number;
   readonly version: number;
   readonly lease: bigint;
-  /** What was left of its time when it was read, ms; absent from a row without an end, and from one that is history. */
+  /** Remaining time to live in ms when read. Absent for historical rows and rows that never expire. */
   readonly ttlMs?: number;
   /** Absent when the put named none. */
   readonly contentType?: string;
-  /** The length of the whole value; only where `value` is less than that. */
+  /** Full length of the value. Present only if `value` is truncated. */
   readonly valueBytes?: number;
-  /** The value is compressed; it is plain before anybody outside the runtime sees it. */
+  /** The value is compressed. It is decompressed before it leaves the runtime. */
   readonly compressed?: true;
 }
 
@@ -204,20 +213,20 @@ export type Reply =
   | { readonly type: "add"; readonly sum: bigint }
   | { readonly type: "range"; readonly rows: readonly KeyValue[]; readonly count: number; readonly more: boolean }
   | { readonly type: "delete"; readonly deleted: number; readonly previous: readonly KeyValue[] }
-  /** False: there is no such row. */
+  /** `touched` is false if the row does not exist. */
   | { readonly type: "touch"; readonly touched: boolean }
   | { readonly type: "txn"; readonly succeeded: boolean; readonly replies: readonly Reply[] }
   | { readonly type: "compact" }
   | { readonly type: "leaseGrant"; readonly id: bigint; readonly ttlSeconds: number }
-  | { readonly type: "leaseRevoke"; /** Keys that went with it. */ readonly deleted: number }
-  /** Seconds for each id of the command; 0 for a lease that is not there. */
+  | { readonly type: "leaseRevoke"; /** Number of keys deleted. */ readonly deleted: number }
+  /** TTL in seconds for each id in the command; 0 if the lease does not exist. */
   | { readonly type: "leaseKeepAlive"; readonly ttls: readonly number[] }
   | {
       readonly type: "leaseTimeToLive";
-      /** What is left; −1 for a lease that is not there. */
+      /** Remaining seconds; −1 if the lease does not exist. */
       readonly ttlSeconds: number;
       readonly grantedSeconds: number;
-      /** In order; empty unless they were asked for. */
+      /** Attached keys in order; empty unless requested. */
       readonly keys: readonly Bytes[];
     }
   | { readonly type: "ok" };
@@ -231,7 +240,7 @@ export interface HistoryReply {
 
 export type ReadReply = Reply | HistoryReply;
 
-/** Why the machine refused a command. Nothing was applied. Expected outcomes, so they are values. */
+/** Reason for rejecting a command, which then has no effect. Rejections are expected, so they are values. */
 export type RefusedReason =
   | "keyEmpty"
   | "keyTooLong"
@@ -259,18 +268,18 @@ export type RefusedReason =
   | "leaseTtlTooLarge"
   | "tooManyLeases"
   | "ttlTooLarge"
-  /** No whole number between −(2^53 − 1) and 2^53 − 1, or a `delta` beyond 64 bits. */
+  /** A number is not a safe integer, or a `delta` exceeds 64 bits. */
   | "numberInvalid"
   /** Another request had the same idempotency key. */
   | "idempotencyConflict"
-  /** No room for another idempotency key or write session. */
+  /** There is no space for another idempotency key or write session. */
   | "tooManyRecords"
-  /** The client said before that it needs no answer to this write any more. */
+  /** The client has already acknowledged this write and no longer needs a response. */
   | "writeAcknowledged"
   /** Auth is on, and the entry has no actor, or one whose credential is no longer valid. */
   | "unauthenticated"
   | "permissionDenied"
-  /** The change concerns rights that its actor does not have. */
+  /** The change involves permissions that its actor lacks. */
   | "beyondOwnRights"
   /** Another change of users, roles or tokens came first. */
   | "accessChanged"
@@ -281,10 +290,10 @@ export type RefusedReason =
   | "tenantConflict"
   | "userNotFound"
   | "roleNotFound"
-  /** Auth cannot be enabled without them. */
+  /** Auth cannot be enabled without the root user and its role. */
   | "rootUserMissing"
   | "rootRoleMissing"
-  /** Neither can be removed while auth is on. */
+  /** The root user and role cannot be removed while auth is on. */
   | "rootRequired";
 
 export type Outcome =
@@ -292,7 +301,7 @@ export type Outcome =
       readonly ok: true;
       /** The store's revision after the command. */ readonly revision: number;
       readonly reply: Reply;
-      /** The command was applied at an earlier attempt: the revision is of then, and rows compacted since are left out. */
+      /** An earlier attempt applied the command. The revision is the original one, and compacted rows are omitted. */
       readonly replayed?: true;
       /** The command was applied, but its reply was too large and lacks rows. Clients never receive such a reply. */
       readonly isIncomplete?: true;

@@ -7,9 +7,8 @@ import type { Store, View } from "./store.ts";
 import { compareValue } from "./value-order.ts";
 
 /**
- * Whether a compare holds: for its key, or for every key that exists in its range. A key that is not there, or a range
- * without keys, has 0 for every number and no value at all: a compare of the value then never holds.
- * Only `count` is about the range as a whole.
+ * Evaluates a compare for its key, or for every existing key in its range. A missing key or empty range has 0 for every
+ * number and no value, so a value compare always fails. Only `count` applies to the range as a whole.
  */
 export function* evaluateCompare(store: Store, view: View, compare: Compare, budget: Budget): Sliced<boolean> {
   if (compare.target === "count") {

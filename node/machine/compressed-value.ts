@@ -1,18 +1,18 @@
 import type { Bytes } from "./commands.ts";
 
 /**
- * A compressed value is the length of the plain one (u32), and bytes that only `Decompress` understands. The machine keeps
- * it as it came, so memory, checkpoints and snapshots have the small form that the log has.
+ * A compressed value is its uncompressed length (u32) followed by bytes that only `Decompress` understands. The machine
+ * stores it as is, so memory, checkpoints and snapshots stay as small as the log.
  */
 export const PLAIN_LENGTH_BYTES = 4;
 
 /**
- * The plain value, or undefined for bytes that give none, or one of another length than they say. The outcome of a txn may
- * depend on it, so it is the same on all members.
+ * Returns the uncompressed value, or undefined if the bytes are invalid or the length does not match. Must be
+ * deterministic across members, because a txn's outcome may depend on it.
  */
 export type Decompress = (value: Bytes) => Bytes | undefined;
 
-/** Length of the plain value, as the compressed one at `offset` says. */
+/** Reads the uncompressed length from the compressed value at `offset`. */
 export function plainLength(bytes: Bytes, offset = 0): number {
   const [first, second, third, fourth] = [bytes[offset], bytes[offset + 1], bytes[offset + 2], bytes[offset + 3]];
   return (first as number) + ((second as number) << 8) + ((third as number) << 16) + (fourth as number) * 0x100_0000;

@@ -4,7 +4,7 @@ import { EMPTY } from "./key-range.ts";
 /** Longest content type of a value, characters. Its length takes one byte in tables and pages. */
 export const CONTENT_TYPE_MAX = 255;
 
-/** Whether a text is printable ASCII within the limit. What it means is the clients' affair. */
+/** Returns whether the text is printable ASCII within the limit. Its meaning is up to the clients. */
 export function isContentType(text: string): boolean {
   return text.length <= CONTENT_TYPE_MAX && PRINTABLE.test(text);
 }

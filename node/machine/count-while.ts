@@ -1,4 +1,4 @@
-/** A binary search: for how many of the indexes below `length` it holds. Those must come first. */
+/** Binary search that counts the indexes below `length` that satisfy `holds`. They must form a prefix. */
 export function countWhile(length: number, holds: (index: number) => boolean): number {
   let [low, high] = [0, length];
   while (low < high) {

@@ -18,7 +18,7 @@ export function checkAdd(store: Store, version: number, delta: bigint): RefusedR
   return isInt64(counter + delta) ? undefined : "counterOverflow";
 }
 
-/** `checkAdd` has found nothing against it. */
+/** Returns the sum. `checkAdd` must have passed. */
 export function sumOf(store: Store, version: number, delta: bigint): bigint {
   const counter = counterIn(store, version);
   if (counter === undefined) throw new InvariantError("The row of an add is no counter");

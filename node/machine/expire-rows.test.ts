@@ -30,7 +30,7 @@ describe("rows with a time to live", () => {
     at.apply(put("c", "2"));
     at.apply(remove("d"));
     const before = at.machine.revision;
-    // Their end is not there yet by the stamp of this entry.
+    // By this entry's timestamp, the rows have not expired yet.
     expect(at.say(seen)).toMatchObject({ deleted: 0 });
     for (let i = 0; i < 10; i += 1) at.apply({ type: "advanceTime" });
     expect(at.say(seen)).toEqual({ type: "delete", deleted: 1, previous: [] });
@@ -64,7 +64,7 @@ describe("rows with a time to live", () => {
     whole.close();
     at.apply(touch("k150", 1_000_000));
     const changed = at.machine.freeze({ onlyDirty: true });
-    // What comes behind the freeze is not in it.
+    // Changes after the freeze are not included.
     at.apply(touch("k150", 5));
     const changedPages = pagesOf(changed);
     expect(changedPages).toHaveLength(1);

@@ -3,10 +3,10 @@ import type { Bytes, Reply } from "./commands.ts";
 import type { Store } from "./store.ts";
 import { findKey } from "./tables/tree-node.ts";
 
-/** A row that has ended, as the leader saw it. */
+/** A row that the leader found to be expired. */
 export interface EndedRow {
   readonly key: Bytes;
-  /** Cluster time, ms. */
+  /** Expiry deadline in ms of cluster time. */
   readonly endMs: number;
 }
 
@@ -27,7 +27,7 @@ export function* expireRows(store: Store, rows: readonly EndedRow[], budget: Bud
   return { type: "delete", deleted, previous: [] };
 }
 
-/** At most `count` rows that have ended by `nowMs`, those first that ended first. */
+/** Returns up to `count` rows that have expired by `nowMs`, earliest first. */
 export function endedRows({ ends, keys }: Store, nowMs: number, count: number): EndedRow[] {
   return ends.due(nowMs, count).map((slot) => ({ key: keys.read(slot), endMs: ends.get(slot) }));
 }

@@ -2,7 +2,7 @@ const TWO_32 = 0x1_0000_0000;
 const textEncoder = new TextEncoder();
 const textDecoder = new TextDecoder("utf-8", { fatal: true });
 
-/** Writes little-endian fields into one growing buffer: what pages, messages and log records are made of. */
+/** Writes little-endian fields into a growing buffer. Used for pages, messages and log records. */
 export class FieldWriter {
   #bytes: Uint8Array;
   #view: DataView;
@@ -35,7 +35,7 @@ export class FieldWriter {
     return this;
   }
 
-  /** A whole number from −1 to 2^53 − 1, in 8 bytes; −1 is all ones. */
+  /** Writes an integer from −1 to 2^53 − 1 in 8 bytes; −1 is all ones. */
   u53(value: number): this {
     const at = this.#grow(8);
     const high = Math.floor(value / TWO_32);
@@ -67,7 +67,7 @@ export class FieldWriter {
     return this.u32(bytes.length).raw(bytes);
   }
 
-  /** Encoded in place: with auth on every entry has a text, and a buffer for each would cost more than its check. */
+  /** Encodes in place: with auth on, every entry has a string, and allocating would cost more than the auth check. */
   string(value: string): this {
     const at = this.#grow(4 + 3 * value.length);
     const { written } = textEncoder.encodeInto(value, this.#bytes.subarray(at + 4));
@@ -75,7 +75,7 @@ export class FieldWriter {
     return this.patchU32(at, written);
   }
 
-  /** Room for `length` bytes, to be filled by the caller at once. */
+  /** Reserves `length` bytes, which the caller must fill before the next write. */
   reserve(length: number): { readonly bytes: Uint8Array; readonly offset: number } {
     const offset = this.#grow(length);
     return { bytes: this.#bytes, offset };
@@ -102,7 +102,7 @@ export class FieldWriter {
     return this;
   }
 
-  /** Makes room behind what is written; buffer and view may be others afterwards. @returns where it begins */
+  /** Extends the output by `more` bytes and returns their offset. May replace the buffer and the view. */
   #grow(more: number): number {
     const at = this.#length;
     const needed = at + more;
@@ -118,8 +118,8 @@ export class FieldWriter {
 }
 
 /**
- * Reads what a FieldWriter wrote. Every read is checked against the end, and lengths before anything is made of them;
- * what does not fit goes to `fail`, which throws the error of the format.
+ * Reads a FieldWriter's output. Every read is bounds-checked, and lengths are validated before use. Violations go to
+ * `fail`, which throws the format's error.
  */
 export abstract class FieldReader {
   readonly #bytes: Uint8Array;
@@ -153,7 +153,7 @@ export abstract class FieldReader {
     return this.#int32At(this.#take(4)) >>> 0;
   }
 
-  /** A whole number from `min` (0 or −1) to 2^53 − 1. */
+  /** Reads an integer from `min` (0 or −1) to 2^53 − 1. */
   u53(min: 0 | -1 = 0): number {
     const at = this.#take(8);
     const value = this.#int32At(at + 4) * TWO_32 + (this.#int32At(at) >>> 0);
@@ -179,7 +179,7 @@ export abstract class FieldReader {
     return this.#bytes.subarray(at, at + length);
   }
 
-  /** Length in 4 bytes, then the bytes: a view, not a copy. `max` guards against lengths that lie. */
+  /** Reads a 4-byte length and returns a view of that many bytes. `max` guards against corrupt lengths. */
   bytes(max = Number.MAX_SAFE_INTEGER): Uint8Array {
     const length = this.u32();
     if (length > max) this.fail(`field of ${length} bytes, at most ${max} are allowed`);
@@ -195,7 +195,7 @@ export abstract class FieldReader {
     }
   }
 
-  /** Nothing may be left. */
+  /** Fails if any bytes remain. */
   end(): void {
     if (this.remaining !== 0) this.fail(`${this.remaining} bytes behind the end`);
   }

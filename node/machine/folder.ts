@@ -7,13 +7,13 @@ import { spanOf, successor } from "./tables/slot-walk.ts";
 
 export interface FolderRead {
   readonly prefix: Bytes;
-  /** Not empty. */
+  /** Must not be empty. */
   readonly separator: Bytes;
   /** The first entry has this key or prefix, or a later one. */
   readonly from: Bytes;
   /** At least 1. */
   readonly limit: number;
-  /** All keys that exist for the reader: within the prefix, in order, and without overlap. */
+  /** The ranges visible to the reader: within the prefix, sorted and non-overlapping. */
   readonly ranges: readonly KeyRange[];
 }
 
@@ -52,7 +52,7 @@ export function readFolder(store: Store, { prefix, separator, from, limit, range
 class VisibleRows {
   readonly #store: Store;
   readonly #spans: readonly Bounds[];
-  /** The spans before this one are behind the reader. */
+  /** Index of the reader's current span. */
   #at = 0;
 
   constructor(store: Store, ranges: readonly KeyRange[]) {
@@ -71,7 +71,7 @@ class VisibleRows {
     return 0;
   }
 
-  /** @param start - not behind the end of the span that the reader is in */
+  /** @param start - must not be past the end of the current span */
   usageUpTo(start: Bytes, end: Bytes | undefined): Usage {
     let usage = NO_USAGE;
     for (let at = this.#at; at < this.#spans.length; at += 1) {
@@ -83,7 +83,7 @@ class VisibleRows {
   }
 }
 
-/** The key up to and with the first separator from `offset` on; undefined if it has none. */
+/** Returns the key through the first separator at or after `offset`, or undefined if there is none. */
 function folderOf(key: Bytes, offset: number, separator: Bytes): Bytes | undefined {
   for (let at = offset; at + separator.length <= key.length; at += 1) {
     let same = 0;
@@ -93,7 +93,7 @@ function folderOf(key: Bytes, offset: number, separator: Bytes): Bytes | undefin
   return undefined;
 }
 
-/** The first key behind all that begin with the prefix; undefined if there is none. */
+/** Returns the first key after all keys with this prefix, or undefined if there is none. */
 function endOfPrefix(prefix: Bytes): Bytes | undefined {
   const last = prefix.findLastIndex((byte) => byte !== 0xff);
   return last < 0 ? undefined : prefix.subarray(0, last + 1).with(last, (prefix[last] as number) + 1);

@@ -10,9 +10,9 @@ import { LeafCursor } from "./tables/tree-node.ts";
 type StoreHash = { readonly revision: number; readonly compactRevision: number; readonly hash: string };
 
 /**
- * Hash of all rows that can be reached from a store that was compacted at `compactRevision`, as of `revision`. The hashes of the
- * rows are added up, so order, pages and how far the sweep has come make no difference: members have the same hash for the
- * same bounds, or one of them is wrong. Two lanes of 32 bits; it finds faults, not forgeries.
+ * Hashes all rows reachable as of `revision` in a store compacted at `compactRevision`. Row hashes are summed, so the
+ * result is independent of order, paging and sweep progress, and must match across members for equal bounds. The hash
+ * has two 32-bit lanes and detects faults, not tampering.
  *
  * @param bounds - from the compacted revision to the store's current one
  */
@@ -38,7 +38,7 @@ function* hashLeaves(store: Store, cursor: LeafCursor, bounds: RevisionBounds, b
   return { ...bounds, hash: hex(high) + hex(low) };
 }
 
-/** The two lanes over everything that a row says. */
+/** Computes both lanes over all fields of a row. */
 class RowHash {
   low = 0;
   high = 0;
@@ -70,7 +70,7 @@ class RowHash {
 
   #bytes(bytes: Uint8Array, offset: number, length: number): void {
     this.#word(length);
-    // The lanes in locals: this loop is where the time goes.
+    // Keep the lanes in locals, because this is the hot loop.
     let { low, high } = this;
     let at = offset;
     for (const end = offset + (length & ~3); at < end; at += 4) {

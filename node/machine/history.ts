@@ -5,8 +5,8 @@ import type { Store, View } from "./store.ts";
 import { findKey } from "./tables/tree-node.ts";
 
 /**
- * The versions of one key, newest first: all since `compactRevision`, and the row as it was at that revision. What
- * older versions the sweep has not come to yet are left out, as members sweep at their own pace and answer alike.
+ * Reads a key's versions, newest first: all since `compactRevision`, plus the row as of that revision. Older unswept
+ * versions are omitted, so that members respond identically regardless of their sweep progress.
  */
 export function* readHistory(
   store: Store,
@@ -22,7 +22,7 @@ export function* readHistory(
   const rows: KeyValue[] = [];
   for (let at = slot === 0 ? 0 : store.keys.head(slot); at !== 0; at = versions.previous(at)) {
     const revision = versions.modRevision(at);
-    // A tombstone that old may be gone, and only says what no row says too.
+    // A tombstone this old may already be swept, and is equivalent to no row.
     const shown = revision >= compactRevision || !versions.isTombstone(at);
     if (revision < operation.fromRevision || !shown) break;
     if (revision <= newest) {

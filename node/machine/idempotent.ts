@@ -10,7 +10,7 @@ import { SESSION_WINDOW, type WriteSessions } from "./tables/write-sessions.ts";
 
 const MS_PER_SECOND = 1000;
 
-/** Whether idempotency makes a difference to a command: it changes something, and a client asked for it. */
+/** Returns whether idempotency applies to a command, which is the case for client writes. */
 export function isKeyed(command: Command): command is KeyedCommand {
   switch (command.type) {
     case "put":
@@ -49,7 +49,7 @@ export function* once(
 ): Sliced<Outcome> {
   const { key, request, inSession, ttlMs, budgetBytes } = idempotency;
   const { records, sessions } = store;
-  // Rounded so that nothing is forgotten before its time.
+  // Round so that nothing expires early.
   const times = {
     nowSeconds: Math.floor(nowMs / MS_PER_SECOND),
     expiresAtSeconds: Math.ceil((nowMs + ttlMs) / MS_PER_SECOND),
@@ -80,17 +80,17 @@ export function isRecorded({ records, sessions, nowMs }: Store, { key, inSession
 
 interface Times {
   readonly nowSeconds: number;
-  /** Of what is kept now. */
+  /** Expiry of a record created now. */
   readonly expiresAtSeconds: number;
 }
 
-/** What is kept of a write. */
+/** The stored record of a write. */
 type Kept = Pick<WriteRecord, "request" | "revision" | "facts">;
 
 interface Memory {
-  /** Undefined: the write was not done. */
+  /** Undefined if the write has not been applied. */
   readonly known: Kept | undefined;
-  /** A write that is done needs room in the budget. */
+  /** Whether recording the write requires free space in the budget. */
   readonly takesRoom: boolean;
   readonly keep: (kept: Kept) => void;
 }
@@ -122,7 +122,7 @@ function ofSession(
   if (sessions.isAcknowledged(slot, sequence)) return "writeAcknowledged";
   return {
     known: sessions.find(slot, sequence),
-    // Its client gives room back with every answer that it acknowledges.
+    // The client frees space with every response that it acknowledges.
     takesRoom: false,
     keep: (kept) => sessions.add(slot, { sequence, ...kept }),
   };

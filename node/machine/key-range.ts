@@ -1,6 +1,6 @@
 import type { Bytes, KeyRange } from "./commands.ts";
 
-/** Compares raw bytes; a prefix comes before what it begins. Negative, zero or positive. */
+/** Compares bytes lexicographically, returning a negative number, zero or a positive number. */
 export function compareBytes(a: Bytes, b: Bytes): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i += 1) {

@@ -10,7 +10,7 @@ export type LeaseCommand = Extract<
   { readonly type: "leaseGrant" | "leaseRevoke" | "leaseKeepAlive" | "leaseExpire" | "leaseTimeToLive" }
 >;
 
-/** Why a lease command cannot be done, or undefined. */
+/** Returns the reason to reject a lease command, or undefined. */
 export function checkLease({ leases }: Store, command: LeaseCommand): RefusedReason | undefined {
   switch (command.type) {
     case "leaseGrant":
@@ -25,7 +25,7 @@ export function checkLease({ leases }: Store, command: LeaseCommand): RefusedRea
   }
 }
 
-/** `nowMs`: cluster time of the entry. The command was checked. */
+/** Applies a command that has passed `checkLease`. `nowMs` is the entry's cluster time. */
 export function* applyLease(store: Store, command: LeaseCommand, nowMs: number, budget: Budget): Sliced<Reply> {
   switch (command.type) {
     case "leaseGrant": {
@@ -38,7 +38,7 @@ export function* applyLease(store: Store, command: LeaseCommand, nowMs: number, 
     case "leaseKeepAlive":
       return { type: "leaseKeepAlive", ttls: command.ids.map((id) => renew(store, id, nowMs)) };
     case "leaseExpire": {
-      // Renewed since the leader looked, or gone: nothing to do. The leader's clock is never ahead of its entry's stamp.
+      // Skip a lease that was renewed or revoked meanwhile. The leader's clock is never ahead of its entry's stamp.
       const lease = store.leases.get(command.id);
       if (lease?.deadlineMs !== command.deadlineMs || lease.deadlineMs > nowMs) return { type: "ok" };
       return { type: "leaseRevoke", deleted: yield* revoke(store, command.id, budget) };
@@ -60,7 +60,7 @@ function renew({ leases }: Store, id: bigint, nowMs: number): number {
   return lease.ttlSeconds;
 }
 
-/** Takes the lease and all its keys away, in the order of the keys, in one revision. @returns how many keys */
+/** Deletes the lease and its keys, in key order and in one revision. Returns the number of keys. */
 function* revoke(store: Store, id: bigint, budget: Budget): Sliced<number> {
   const slots = yield* sortedKeys(store, id, budget);
   store.begin();

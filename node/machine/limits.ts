@@ -8,29 +8,29 @@ import { LEASE_TTL_MAX_SECONDS } from "./tables/leases.ts";
 import { EMPTY as NO_END } from "./key-range.ts";
 import { hasDuplicateKey } from "./txn-keys.ts";
 
-/** Renewals in one command. */
+/** Maximum number of renewals in one command. */
 export const LEASE_RENEWALS_MAX = 1_000;
-/** Rows that end in one command. */
+/** Maximum number of rows expired by one command. */
 export const ROW_EXPIRIES_MAX = 500;
-/** Longest time to live of a row, as that of a lease. */
+/** Maximum time to live of a row, the same as for a lease. */
 export const ROW_TTL_MS_MAX = LEASE_TTL_MAX_SECONDS * 1000;
 
-/** Sizes a command may have. */
+/** Size limits of a command. */
 export interface MachineLimits {
-  /** Bytes of a key that is put. @default 1024 at the native doors */
+  /** Maximum length of a written key. @default 1024 in the native APIs */
   readonly keyBytesMax: number;
   /** @default 1.5 MiB */
   readonly valueBytesMax: number;
-  /** Operations (or compares) of a txn, those of nested txns counted on top of the level above, as etcd counts. */
+  /** Maximum operations (or compares) in a txn. As in etcd, a nested txn's are added to its parent's. */
   readonly operationsMax: number;
-  /** Txns inside txns; 1 is a txn without another one inside. */
+  /** Maximum txn nesting depth; 1 allows no nested txns. */
   readonly nestingMax: number;
 }
 
 /**
- * What apply refuses. Configured limits may differ between members while they are being changed, and members that
- * judge an entry differently diverge for ever; so configured limits are checked before a command is proposed, and apply
- * checks these, which are the same everywhere. They change with the machine version only.
+ * Limits enforced by apply. Configured limits may differ between members during a rollout, and members that evaluate an
+ * entry differently diverge permanently. Configured limits are therefore checked before proposing, and apply checks
+ * these fixed ones, which change only with the machine version.
  */
 export const LIMIT_CEILINGS: MachineLimits = {
   keyBytesMax: 16 * 1024 * 1024,
@@ -39,7 +39,7 @@ export const LIMIT_CEILINGS: MachineLimits = {
   nestingMax: 16,
 };
 
-/** @throws InvariantError when a limit is no positive whole number, or above its ceiling. */
+/** @throws InvariantError if a limit is not a positive integer or exceeds its ceiling. */
 export function checkLimits(limits: MachineLimits): void {
   for (const name of ["keyBytesMax", "valueBytesMax", "operationsMax", "nestingMax"] as const) {
     const limit = limits[name];
@@ -48,7 +48,7 @@ export function checkLimits(limits: MachineLimits): void {
   }
 }
 
-/** Why a command has no valid shape, or undefined. Looks at the command alone, not at the state. */
+/** Returns why a command is malformed, or undefined. Does not depend on the state. */
 export function checkCommand(command: Command, limits: MachineLimits): RefusedReason | undefined {
   switch (command.type) {
     case "put":
@@ -86,7 +86,7 @@ export function checkCommand(command: Command, limits: MachineLimits): RefusedRe
   }
 }
 
-/** Why a read has no valid shape, or undefined. */
+/** Returns why a read is malformed, or undefined. */
 export function checkRead(operation: ReadOperation, limits: MachineLimits): RefusedReason | undefined {
   if (operation.type === "history") {
     const { fromRevision, toRevision, limit } = operation;
@@ -95,7 +95,7 @@ export function checkRead(operation: ReadOperation, limits: MachineLimits): Refu
   return checkCommand(operation, limits);
 }
 
-/** Why a read of one key has no valid shape, or undefined. */
+/** Returns why a single-key read is malformed, or undefined. */
 export function checkGet(key: Bytes, revision: number, limits: MachineLimits): RefusedReason | undefined {
   return Number.isSafeInteger(revision) ? checkRangeKey(key, NO_END, limits) : "numberInvalid";
 }
@@ -155,7 +155,7 @@ function checkTxn(
       const reason = checkOperation(operation, limits, operationsLeft - operations, depth + 1);
       if (reason !== undefined) return reason;
     }
-  // Below the outermost txn the keys were compared with it.
+  // The check of the outermost txn covers the keys of nested ones.
   return depth === 0 && hasDuplicateKey(txn) ? "duplicateKey" : undefined;
 }
 
@@ -177,7 +177,7 @@ function areRangeNumbersWhole(range: RangeOperation): boolean {
   return areWhole(limit, revision, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision);
 }
 
-/** Entries have room for nothing else, and by then it is too late to refuse. */
+/** Entries can encode only safe integers, and it is too late to reject a command during encoding. */
 function areWhole(...numbers: readonly number[]): boolean {
   return numbers.every((number) => Number.isSafeInteger(number));
 }

@@ -25,14 +25,14 @@ export function firstRow(store: Store, start: Bytes, node = store.committed.root
   return version;
 }
 
-/** What the committed rows within the bounds use. Reads two paths of the tree, and at most half of two leaves. */
+/** Returns the usage of the committed rows within the bounds. Reads two tree paths and at most half of two leaves. */
 export function usageWithin(store: Store, { start, end }: Bounds): Usage {
   const sum = { keys: 0, bytes: 0 };
   addNode(store, sum, store.committed.root, start, end);
   return sum;
 }
 
-/** A bound that is undefined lies outside the node. */
+/** An undefined bound lies outside the node. */
 function addNode(store: Store, sum: Sum, node: Node, start: Bytes | undefined, end: Bytes | undefined): void {
   if (start === undefined && end === undefined) {
     sum.keys += node.live;

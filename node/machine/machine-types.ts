@@ -4,7 +4,7 @@ import type { Bytes, ReadReply } from "./commands.ts";
 import type { Decompress } from "./compressed-value.ts";
 import type { MachineLimits } from "./limits.ts";
 
-/** The leader's two stamps on an entry, and its place in the log. */
+/** An entry's log index and the leader's two timestamps. */
 export interface EntryContext {
   readonly index: number;
   readonly clusterTimeMs: number;
@@ -21,35 +21,35 @@ export interface EntryContext {
  * limits, so that all members apply the same ones.
  */
 export interface Idempotency {
-  /** Digest of the key that the write has for itself, or of the id of its client's write session; 16 bytes. */
+  /** 16-byte digest of the write's idempotency key, or of its client's write session id. */
   readonly key: Bytes;
-  /** Of a write in a session. */
+  /** Set if the write belongs to a session. */
   readonly inSession?: WriteNumber | undefined;
-  /** Digest of the actor and the command, 8 bytes: the same key for something else is a conflict. */
+  /** 8-byte digest of the actor and the command. Reusing the key for a different request is a conflict. */
   readonly request: Bytes;
   /** How long a retry is recognised, in the cluster's time; in a session, counted from its last write. */
   readonly ttlMs: number;
-  /** All records together; beyond it new keys and sessions are refused. */
+  /** Size limit of all records together. Beyond it, new keys and sessions are rejected. */
   readonly budgetBytes: number;
 }
 
-/** Where a write stands among those of a client that numbers them. */
+/** A write's position in its client's session. */
 export interface WriteNumber {
-  /** From 1 on. The same at every attempt, and of no other write of the session. */
+  /** Starts at 1. Unique within the session and unchanged across retries. */
   readonly sequence: number;
-  /** The client needs no answer any more to writes with lower numbers, and sends none of them again. */
+  /** The client needs no more responses to lower-numbered writes and will not retry them. */
   readonly acknowledgedBelow: number;
 }
 
 export interface MachineOptions {
-  /** What `check` refuses. Apply refuses `LIMIT_CEILINGS`. */
+  /** Limits enforced by `check`. Apply enforces `LIMIT_CEILINGS`. */
   readonly limits: MachineLimits;
   /** Bytes of live rows, history and bookkeeping beyond which `overQuota` is true. */
   readonly quotaBytes: number;
-  /** For compares of values and sorts by them; everything else leaves compressed values as they are. */
+  /** Used to compare and sort by value. Other operations leave values compressed. */
   readonly decompress: Decompress;
   /**
-   * A state that is loaded did not come from this cluster's log, so its compressed values are looked at, some 20 µs each.
+   * Verifies compressed values on load (about 20 µs each), for a state that did not come from this cluster's log.
    * @default false
    */
   readonly checkValues?: boolean;
@@ -57,11 +57,11 @@ export interface MachineOptions {
   readonly pageBytesMax?: number | undefined;
 }
 
-/** A read that was sliced off its caller: `advance` until it returns a reply. */
+/** A read that runs in slices. Call `advance` until it returns a result. */
 export interface ReadTask {
-  /** Works on at most `units` keys. Undefined: not finished. */
+  /** Processes at most `units` keys. Returns undefined if not finished. */
   advance(units: number): ReadResult | undefined;
-  /** Gives the frozen root back. Idempotent; needed when the task is abandoned. */
+  /** Releases the frozen root. Idempotent, and required if the task is abandoned. */
   close(): void;
 }
 
@@ -91,7 +91,7 @@ export interface PageBytes {
 export interface FrozenState {
   readonly revision: number;
   readonly appliedIndex: number;
-  /** Encoded meta: revisions, members, founding, alarms, machine version, cluster time. */
+  /** Encoded meta: revisions, members, bootstrap state, alarms, machine version, cluster time. */
   readonly meta: Uint8Array;
   /**
    * The next pages, about `bytes` of them; with `onlyDirty`, those changed since the last committed checkpoint. Empty
@@ -100,30 +100,30 @@ export interface FrozenState {
   nextPages(bytes: number): readonly PageBytes[] | undefined;
   /** Estimates the size of the key pages that `nextPages` returns, and of all key pages. */
   estimate(): { readonly includedBytes: number; readonly totalBytes: number };
-  /** Page numbers that are gone since the last committed checkpoint. Complete once all pages were taken. */
+  /** Page numbers removed since the last committed checkpoint. Complete once all pages have been taken. */
   readonly removedPages: readonly number[];
   close(): void;
 }
 
 /** Builds a machine from the pages and meta of a frozen state. */
 export interface MachineLoader<M> {
-  /** Takes pages in any order, but the parts of a page one after the other. @throws CorruptPageError */
+  /** Accepts pages in any order, but the parts of one page consecutively. @throws CorruptPageError */
   page(number: number, bytes: Uint8Array): void;
-  /** @throws CorruptPageError when pages and meta do not fit together. */
+  /** @throws CorruptPageError if the pages and the meta are inconsistent. */
   finish(meta: Uint8Array): M;
-  /** The same for a running member. It spends a few units for each version. */
+  /** Like `finish`, but in slices for a running member. Spends a few units per version. */
   finishInSlices(meta: Uint8Array, budget: Budget): Sliced<M>;
 }
 
-/** The same for a state that becomes that of a new cluster; its meta was given. */
+/** A loader that restores a state into a new cluster. The meta is supplied up front. */
 export interface MachineRestorer<M> extends Pick<MachineLoader<M>, "page"> {
-  /** @throws CorruptPageError when pages and meta do not fit together. */
+  /** @throws CorruptPageError if the pages and the meta are inconsistent. */
   finish(): M;
 }
 
 /** The hash of one revision of the store, in slices. */
 export interface HashTask {
-  /** Works on at most `units` versions. Undefined: not finished. */
+  /** Processes at most `units` versions. Returns undefined if not finished. */
   advance(
     units: number,
   ): { readonly revision: number; readonly compactRevision: number; readonly hash: string } | undefined;
@@ -135,14 +135,14 @@ export interface MachineStats {
   readonly compactRevision: number;
   readonly keys: number;
   readonly versions: number;
-  /** What the quota counts. */
+  /** Bytes counted against the quota. */
   readonly bytes: number;
   readonly leases: number;
   /** Idempotency keys and write sessions that are remembered, and the bytes they count for. */
   readonly records: number;
   readonly sessions: number;
   readonly recordBytes: number;
-  /** Versions whose values are compressed, and how much longer these would be as they were put. */
+  /** Number of compressed versions, and the bytes saved by compressing them. */
   readonly compressed: number;
   readonly savedBytes: number;
   /** Bytes of live rows alone (etcd's dbSizeInUse). */

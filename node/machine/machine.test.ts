@@ -171,7 +171,7 @@ describe("compaction", () => {
     at.apply(remove("\0", "\0"));
     at.apply({ type: "compact", revision: at.machine.revision });
     expect(at.machine.sweep(1000)).toBe(false);
-    // New keys must not take the places of those that are still read.
+    // New keys must not reuse slots that are still being read.
     for (let i = 0; i < 20; i += 1) at.apply(put(`x${i}`, "new"));
     expect(plain(scan.advance(1000))).toMatchObject({ revision: then, reply: { count: 20 } });
     at.sweepAll();

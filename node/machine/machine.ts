@@ -62,9 +62,9 @@ export class Machine {
   #current:
     { readonly context: EntryContext; readonly command: Command; work: Sliced<Outcome> | undefined } | undefined;
   readonly #budget = new Budget();
-  /** What changed up to these epochs is in the checkpoint. */
+  /** Changes up to these epochs are in the checkpoint. */
   #checkpointed = ALL_CLEAN;
-  /** A command threw. The state before it is in force, and nothing more is applied. */
+  /** A command threw. The previous state remains visible, and nothing more is applied. */
   #broken = false;
 
   constructor(options: MachineOptions) {
@@ -118,7 +118,7 @@ export class Machine {
     this.#current = { context, command, work: undefined };
   }
 
-  /** Works on at most `units` keys. Undefined: not finished, call again. */
+  /** Processes at most `units` keys. Returns undefined if it must be called again. */
   advance(units: number): Outcome | undefined {
     const current = this.#current;
     if (this.#broken || current === undefined) throw new InvariantError("No command is being applied");
@@ -136,7 +136,7 @@ export class Machine {
     }
   }
 
-  /** `start` and `advance` to the end. */
+  /** Runs `start` and `advance` to completion. */
   apply(context: EntryContext, command: Command): Outcome {
     this.start(context, command);
     for (;;) {
@@ -153,7 +153,7 @@ export class Machine {
     this.#appliedIndex = index;
   }
 
-  /** A configuration entry: moves the applied index and changes the members. Raft has judged the change already. */
+  /** Applies a configuration entry, which Raft has already validated. */
   applyMembership(
     index: number,
     change: { readonly type: "addLearner" | "promote" | "remove"; readonly member: string },
@@ -185,7 +185,7 @@ export class Machine {
     return this.#members.state.clusterUid;
   }
 
-  /** `complete` once as many members vote as were asked for; it stays so. */
+  /** Bootstrap progress. `complete` becomes permanently true once the requested number of members vote. */
   get founding(): { readonly size: number; readonly complete: boolean; readonly awaited: readonly AwaitedMember[] } {
     const { foundingSize, foundingComplete, awaited } = this.#members.state;
     return { size: foundingSize, complete: foundingComplete, awaited };
@@ -207,27 +207,27 @@ export class Machine {
     return permits(this.#store, rights, access);
   }
 
-  /** Rows that have an end. */
+  /** Number of rows with an expiry. */
   get rowsWithEnd(): number {
     return this.#store.ends.count;
   }
 
-  /** At most `count` rows that have ended by a cluster time, those first that ended first. */
+  /** Returns up to `count` rows that have expired by this cluster time, earliest first. */
   endedRows(clusterTimeMs: number, count: number): readonly EndedRow[] {
     return endedRows(this.#store, clusterTimeMs, count);
   }
 
-  /** Revision of the write that had this idempotency key (its digest); undefined when none had, or it is forgotten. */
+  /** Returns the revision of the write with this idempotency key digest, or undefined if unknown or expired. */
   writeRevision(key: Uint8Array): number | undefined {
     return this.#store.records.find(key, Math.floor(this.#clusterTimeMs / 1000))?.revision;
   }
 
-  /** The store is larger than this member's quota; somebody should set the NOSPACE alarm. */
+  /** Whether the store exceeds this member's quota, in which case the NOSPACE alarm should be raised. */
   get overQuota(): boolean {
     return this.#store.bytes > this.#options.quotaBytes;
   }
 
-  /** A tenth of the quota is free: writes that are taken again do not end at once. */
+  /** Whether a tenth of the quota is free, so that resumed writes do not immediately exceed it again. */
   get hasRoom(): boolean {
     return this.#store.bytes < 0.9 * this.#options.quotaBytes;
   }
@@ -248,7 +248,7 @@ export class Machine {
     return readTask(this.#store, operation, checkRead(operation, this.#options.limits), valueBytesMax, meter, arena);
   }
 
-  /** What writes would cost, and may cost. */
+  /** Cost estimates and limits for writes. */
   get costs(): WriteCosts {
     return new WriteCosts(this.#store);
   }
@@ -261,12 +261,11 @@ export class Machine {
     return reason === undefined ? undefined : this.#refusal(reason);
   }
 
-  /** What changed since the last compaction. */
+  /** The changes since the last compaction. */
   get changes(): ChangeHistory {
     return new ChangeHistory(this.#store);
   }
 
-  /** For queries and indexes. */
   get rows(): Rows {
     return new Rows(this.#store);
   }
@@ -290,7 +289,7 @@ export class Machine {
    * compacted.
    *
    * @param revision - as if nothing had been written since, from `compactRevision` on; 0 = the current one
-   * @param history - of the rows that can be reached as well: equal on members with equal compact revisions
+   * @param history - also hashes retained history, which is equal only on members with equal compact revisions
    */
   hash(revision = 0, { history = true } = {}): HashTask {
     const { revision: current, compactRevision } = this.#store;
@@ -312,7 +311,7 @@ export class Machine {
     return new FrozenStore(this.#store, meta, options.onlyDirty ? this.#checkpointed : NOTHING_CLEAN);
   }
 
-  /** The pages of this frozen state are durable now, all of them: what it held is no longer dirty. */
+  /** Marks a frozen state's changes as clean once all of its pages are durable. */
   checkpointed(frozen: FrozenState): void {
     if (!(frozen instanceof FrozenStore && frozen.isOf(this.#store)))
       throw new InvariantError("Frozen state is not of this machine");
@@ -364,7 +363,7 @@ export class Machine {
   #begin(command: Command, context: EntryContext): Sliced<Outcome> {
     this.#store.nowMs = this.#timeOf(context);
     this.#budget.reply = meterOfWrite(this.#store, context.skipsRows === true);
-    // Before idempotency: a replayed outcome contains rows too.
+    // Authorize before the idempotency check, because a replayed outcome contains rows too.
     const denied = denial(this.#store, command, context);
     const work = this.#execute(command, context, denied);
     const { idempotency } = context;
@@ -428,7 +427,7 @@ export class Machine {
   }
 
   #raiseVersion(version: number): Outcome {
-    // Refusing here what other members can do would make this one differ from them; so it stops instead.
+    // Rejecting a command that other members accept would make this member diverge, so it stops instead.
     if (version > Machine.versionMax)
       throw new InvariantError(
         `Cluster runs machine version ${version}, this member runs up to ${Machine.versionMax}: upgrade it`,

@@ -1,6 +1,6 @@
 import type { PutOperation, RangeOperation } from "./commands.ts";
 
-/** A range of which only what is named differs from the plainest one. */
+/** Builds a range operation with defaults for the omitted options. */
 export function rangeOf(
   options: Pick<RangeOperation, "key" | "rangeEnd" | "revision"> & Partial<RangeOperation>,
 ): RangeOperation {

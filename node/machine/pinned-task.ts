@@ -2,7 +2,7 @@ import { invariant } from "./assert.ts";
 import { Budget, type Sliced } from "./budget.ts";
 import type { Pin } from "./tables/pins.ts";
 
-/** Work on the state of the moment it began, in slices. A caller that gives it up closes it. */
+/** Runs sliced work against the state as of its start. The caller must close it if it is abandoned. */
 export class PinnedTask<T> {
   readonly #pin: Pin;
   readonly #budget: Budget;
@@ -15,7 +15,7 @@ export class PinnedTask<T> {
     this.#work = begin(this.#budget);
   }
 
-  /** Spends at most `units`. @returns undefined: not finished */
+  /** Spends at most `units`. Returns undefined if not finished. */
   advance(units: number): T | undefined {
     invariant(this.#work !== undefined, "Task was closed");
     this.#budget.fill(units);

@@ -19,7 +19,7 @@ export function* readRange(store: Store, view: View, operation: RangeOperation, 
   }
   const inKeyOrder = isInKeyOrder(operation);
   const all = !inKeyOrder || hasFilters(operation);
-  // Sorting and filters need all of the range; without them, one key beyond the limit tells that there are more.
+  // Sorting and filtering need the entire range. Otherwise one key beyond the limit is enough to set `more`.
   const wanted = all || operation.limit <= 0 ? Infinity : operation.limit + 1;
   const found = yield* collectRange(store, view, operation, wanted, budget);
   let { versions } = found;
@@ -40,7 +40,7 @@ export function* readRange(store: Store, view: View, operation: RangeOperation, 
   return { type: "range", rows, count: found.count, more };
 }
 
-/** A range that is one key. */
+/** Reads a single-key range. */
 export function readSingle(store: Store, view: View, operation: RangeOperation, budget: Budget): RangeReply {
   const version = store.find(view, operation.key);
   if (version === 0) return { type: "range", rows: [], count: 0, more: false };
@@ -79,7 +79,7 @@ function* collectRange(
     const version = store.versionOf(view, slot);
     if (version !== 0) {
       count += 1;
-      // A write needs all versions whatever the meter says, so here only the driver of a read acts on it.
+      // A write needs all versions regardless of the meter, so only a read's driver acts on it here.
       if (versions.length < wanted) {
         versions.push(version);
         budget.reply.add(COLLECTED_BYTES);
@@ -106,7 +106,7 @@ function endOf(range: KeyRange): Bytes | undefined {
   return isOpenEnd(range.rangeEnd) ? undefined : range.rangeEnd;
 }
 
-/** Whether a range must pass all its keys even if it returns few. Only the newest state knows its counts. */
+/** Whether a range must scan all its keys even if it returns few. Counts exist only for the newest revision. */
 export function passesAllKeys(operation: RangeOperation): boolean {
   return operation.revision > 0 || (!operation.countOnly && (!isInKeyOrder(operation) || hasFilters(operation)));
 }
@@ -136,7 +136,7 @@ function passes({ versions }: Store, version: number, operation: RangeOperation)
   );
 }
 
-/** Another target than the key without an order means ascending. Equals stay in key order, both ways. */
+/** A non-key sort target without an order sorts ascending. Ties stay in key order in both directions. */
 function comparison(store: Store, operation: RangeOperation, budget: Budget): (left: number, right: number) => number {
   const sign = operation.sortOrder === "descend" ? -1 : 1;
   const { versions, keys } = store;
@@ -156,7 +156,7 @@ function comparison(store: Store, operation: RangeOperation, budget: Budget): (l
   }
 }
 
-/** A range of one key with nothing asked for besides. */
+/** Builds a single-key range with default options. */
 export function singleKeyRange(key: Bytes, revision: number): RangeOperation {
   return {
     type: "range",

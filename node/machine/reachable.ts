@@ -3,9 +3,9 @@ import type { VersionTable } from "./tables/versions.ts";
 import type { RevisionBounds } from "./txn.ts";
 
 /**
- * Starts a walk over the versions of a key that some reader or watch from `compactRevision` to `revision` can see, newest
- * first. Tombstones are among them, at the compacted revision too: a watch that begins there is told of them. How far the
- * sweep has come makes no difference. While the history is pinned, the walk may pause at any version.
+ * Starts a walk over the versions of a key that some reader or watch from `compactRevision` to `revision` can see,
+ * newest first. Tombstones are among them, at the compacted revision too: a watch that begins there receives them. The
+ * result is independent of sweep progress. While the history is pinned, the walk may pause at any version.
  *
  * @returns 0 if there is none
  */

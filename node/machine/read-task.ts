@@ -22,9 +22,9 @@ import {
 type ReadReason = Extract<ReadResult, { ok: false }>["reason"];
 
 /**
- * A read on the state of the moment it began.
+ * Starts a read of the current state.
  *
- * @param refused - what the shape of the operation is refused for, if anything
+ * @param refused - the operation's validation error, if any
  */
 export function readTask(
   store: Store,
@@ -72,7 +72,7 @@ function* read(store: Store, views: FrozenViews, operation: ReadOperation, budge
   return views.reply(yield* applyPlan(store, views, plan, budget));
 }
 
-/** The states that could be read at one moment. */
+/** The revisions that were readable when the read started. */
 class FrozenViews implements Views, RevisionBounds {
   readonly #view: View;
   readonly compactRevision: number;
@@ -114,7 +114,7 @@ function oldestRevision(operation: Operation): number {
   return oldest;
 }
 
-/** Narrows to what a read can be refused for. */
+/** Narrows a reason to those that can apply to a read. */
 export function readReason(reason: RefusedReason): ReadReason {
   switch (reason) {
     case "compacted":
@@ -126,7 +126,7 @@ export function readReason(reason: RefusedReason): ReadReason {
     case "numberInvalid":
       return reason;
     default:
-      // A value to compare with that is longer than any value may be: the compare cannot hold, the txn is malformed.
+      // A compare operand that exceeds the value size limit can never match, so the txn is malformed.
       invariant(reason === "valueTooLong", () => `Read was refused with ${reason}`);
       return "keyTooLong";
   }

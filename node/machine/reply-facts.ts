@@ -29,9 +29,8 @@ interface Recorded {
 }
 
 /**
- * What a reply says that cannot be read from the store later: which branches of txns ran, how many keys were deleted,
- * the sum of an add, the id and time to live of a lease. Rows that it showed are not in here; they are read again
- * at the write's revision.
+ * Encodes the parts of a reply that cannot be reread from the store: the txn branches taken, delete counts, the sum of
+ * an add, and a lease's id and time to live. Rows are not included, and are reread at the write's revision.
  */
 export function factsOf(reply: Reply): Uint8Array {
   if (reply.type === "put" || reply.type === "compact") return EMPTY;
@@ -73,11 +72,11 @@ function writeFacts(writer: FieldWriter, reply: Reply): void {
 }
 
 /**
- * The reply of a write that was applied before, for its retry. Rows are read as the write saw them: those before it, and
- * within a txn those after the operations before. What has been compacted since is left out of it.
+ * Rebuilds the reply of an applied write for its retry. Rows are read as the write saw them, including the effects of
+ * earlier operations in a txn. Rows that have since been compacted are omitted.
  *
- * @returns undefined if the facts are those of another command. The digest of a request is so short that a client can
- *   find two requests that share one, and that must not stop the members.
+ * @returns undefined if the facts belong to another command. Request digests are short enough for a client to find a
+ * collision, and that must not crash the members.
  */
 export function* replyAgain(
   store: Store,
@@ -153,7 +152,7 @@ class Replay {
   readonly #store: Store;
   readonly #revision: number;
   readonly #budget: Budget;
-  /** Changes made so far; all of the revision's when the operation made none, so that the revision is not its own. */
+  /** Changes replayed so far. `ALL_CHANGES` if the operation made none, since the revision is then another write's. */
   #changes: number;
 
   constructor(store: Store, revision: number, changes: number, budget: Budget) {

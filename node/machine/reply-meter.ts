@@ -1,10 +1,10 @@
 import type { Store } from "./store.ts";
 
-/** What the objects of one row take in memory on their way to a client, beside the key and the value. */
+/** Memory overhead of one row's objects on their way to a client, excluding the key and the value. */
 export const ROW_BYTES = 256;
-/** What a key costs that a range collects, for example to sort it. */
+/** Memory cost of each key that a range collects, for example to sort it. */
 export const COLLECTED_BYTES = 8;
-/** What one request may return in addition to everything in the store, by reading keys more than once. */
+/** How much one request may return beyond the size of the store, by reading keys more than once. */
 export const REPEATED_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
@@ -43,7 +43,9 @@ export function replyBytesMax({ bytes, versions }: Store): number {
   return REPEATED_BYTES_MAX + bytes + versions.savedBytes + (ROW_BYTES + COLLECTED_BYTES) * versions.count;
 }
 
-/** The estimate before a write is proposed can be outdated when it is applied, so every member applies this limit too. */
+/**
+ * The estimate before a write is proposed can be outdated when it is applied, so every member applies this limit too.
+ */
 export function meterOfWrite(store: Store, skipsRows: boolean): ReplyMeter {
   const bytesMax = replyBytesMax(store);
   const meter = new ReplyMeter((bytes) => bytes <= bytesMax);

@@ -11,7 +11,7 @@ interface Tables {
   readonly slab: Slab;
 }
 
-/** Makes the objects that readers get of a version. A compressed value stays as it is. */
+/** Creates the row objects that readers receive. Compressed values stay compressed. */
 export class RowMaker {
   readonly #tables: Tables;
   readonly #arena = new ByteArena();
@@ -32,7 +32,7 @@ export class RowMaker {
     return row.value.length === valueBytes ? row : { ...row, valueBytes };
   }
 
-  /** A compressed value comes whole or not at all: only who decompresses it can cut it. */
+  /** A compressed value is returned in full or not at all, since it can be truncated only after decompression. */
   withKey(version: number, key: Bytes, valueBytesMax: number, arena = this.#arena): KeyValue {
     const { versions, slab } = this.#tables;
     const compressed = valueBytesMax > 0 && versions.isCompressed(version);
@@ -42,7 +42,7 @@ export class RowMaker {
     return this.#rowOf(version, key, value, compressed);
   }
 
-  /** Its bytes are those of the slab: valid only while the version is kept. */
+  /** Returns a row that aliases the slab and is valid only while the version is retained. */
   inPlace(version: number): KeyValue {
     const { keys, versions, slab } = this.#tables;
     const slot = versions.key(version);

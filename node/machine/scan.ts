@@ -9,7 +9,7 @@ import type { QueueView } from "./tables/queues.ts";
 import { isInSpan, type SlotWalk, type Span, walkSpan } from "./tables/slot-walk.ts";
 import { countBetween } from "./tables/tree-node.ts";
 
-/** What a decompression costs: about 20 µs, and one more for each KiB. */
+/** Cost of a decompression: about 20 µs, plus 1 µs per KiB. */
 const DECOMPRESSION_UNITS = 20;
 const PLAIN_BYTES_PER_UNIT = 1024;
 
@@ -21,8 +21,8 @@ export interface RowChange {
 }
 
 /**
- * The rows of a store, for readers that judge them by their content. Keys are named by slots and rows by versions, so
- * that a reader can keep many without copying them. Both numbers are valid only while a pin keeps them.
+ * Row access for readers that filter by content. Keys are identified by slots and rows by versions, so a reader can
+ * hold many without copying. Both numbers are valid only while pinned.
  */
 export class Rows {
   readonly #store: Store;
@@ -31,17 +31,17 @@ export class Rows {
     this.#store = store;
   }
 
-  /** Those of locks and elections. They are whole only between commands. */
+  /** The queues of locks and elections. They are consistent only between commands. */
   get queues(): QueueView {
     return this.#store.queues;
   }
 
-  /** The state at a revision that is not compacted. To read it in a later turn, `pin` it in this one. */
+  /** Returns the state at an uncompacted revision. To read it asynchronously, `pin` it first. */
   viewAt(revision: number): View {
     return this.#store.committedAt(revision);
   }
 
-  /** Keeps the present views from a revision on. */
+  /** Pins the current views from `revision` on. */
   pin(revision: number): Pin {
     return this.#store.pin(revision);
   }
@@ -57,13 +57,13 @@ export class Rows {
     return walkSpan(view.root, this.#store.keys, span);
   }
 
-  /** Rows that a span has now, in O(log n). */
+  /** Counts the current rows in a span, in O(log n). */
   count(span: Span): number {
     const { committed, keys } = this.#store;
     return countBetween(committed.root, keys, span, (slot) => this.versionOf(committed, slot) !== 0);
   }
 
-  /** The children that a prefix has now. */
+  /** Lists the current children of a prefix. */
   folder(read: FolderRead): FolderPage {
     return readFolder(this.#store, read);
   }
@@ -84,7 +84,7 @@ export class Rows {
     return this.#store.keys.compareSlots(left, right);
   }
 
-  /** 0: the key has no row in the view. */
+  /** Returns 0 if the key has no row in the view. */
   versionOf(view: View, slot: number): number {
     return this.#store.versionOf(view, slot);
   }
@@ -106,8 +106,8 @@ export class Rows {
   }
 
   /**
-   * A row as it is stored, so its value may be compressed. Its bytes are those of the store: copy what is to be kept
-   * beyond the pin.
+   * Returns a row as stored, so its value may be compressed. It aliases the store's memory: copy anything that must
+   * outlive the pin.
    */
   stored(version: number, budget: Budget): KeyValue {
     const row = this.#store.rowInPlace(version);
@@ -115,13 +115,13 @@ export class Rows {
     return row;
   }
 
-  /** The row with its plain value. A damaged one stays `compressed`. */
+  /** Returns the row with its value decompressed. A corrupt value stays `compressed`. */
   plain(row: KeyValue, budget: Budget): KeyValue {
     if (!row.compressed) return row;
     budget.spend(DECOMPRESSION_UNITS + plainLength(row.value) / PLAIN_BYTES_PER_UNIT);
     const value = this.#store.decompress(row.value);
     if (value === undefined) return row;
-    // zlib returns a Buffer, which programs can tell from the bytes of other rows.
+    // zlib returns a Buffer, which callers could distinguish from other rows' plain Uint8Arrays.
     const plain = { ...row, value: new Uint8Array(value.buffer, value.byteOffset, value.length) };
     delete plain.compressed;
     return plain;

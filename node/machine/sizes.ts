@@ -1,4 +1,4 @@
-/** Bytes that a version and a key take in tables and tree besides their content; for the quota. */
+/** Bookkeeping overhead that is charged to the quota in addition to the content. */
 export const VERSION_OVERHEAD_BYTES = 64;
 export const KEY_OVERHEAD_BYTES = 32;
 export const LEASE_BYTES = 200;

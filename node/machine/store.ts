@@ -25,17 +25,17 @@ import { VersionTable } from "./tables/versions.ts";
 import { WriteRecords } from "./tables/write-records.ts";
 import { WriteSessions } from "./tables/write-sessions.ts";
 
-/** What a reader sees: the keys under a root, each as it was at a revision. */
+/** A reader's view: the keys under a root, as of a revision. */
 export interface View {
   readonly root: Node;
   readonly revision: number;
-  /** The live counts of the root are those of the revision. */
+  /** Whether the root's live counts are valid for this revision. */
   readonly counted: boolean;
-  /** Only so many changes of the revision are seen; `ALL_CHANGES` for a state as it was committed. */
+  /** Number of the revision's changes that are visible; `ALL_CHANGES` for a committed state. */
   readonly changes: number;
-  /** The writer's own: it sees what it has set of the ends of rows. */
+  /** Whether this is the writer's view, which includes its staged expiry deadlines. */
   readonly writer: boolean;
-  /** Values are cut to this, and a row that lacks some of its value tells the length. Never in the view of a command. */
+  /** Values are truncated to this length, and truncated rows report their full length. Never set for a command. */
   readonly valueBytesMax?: number | undefined;
   readonly arena?: ByteArena | undefined;
 }
@@ -47,9 +47,9 @@ function viewOf(root: Node, revision: number, writer = false, counted = true): V
 }
 
 /**
- * All versions of all keys since the last compaction, its own revision included. One writer at a time: `begin`, any number
- * of `put` and `remove`, `commit`. Versions carry their revision, so a put of an existing key changes no tree node: readers
- * skip versions that are newer than what they look at. A key has at most one change per revision.
+ * All versions of all keys from the last compacted revision on. There is one writer at a time: `begin`, any number of
+ * `put` and `remove` calls, then `commit`. Versions carry their revision and readers skip newer ones, so overwriting a
+ * key changes no tree node. A key has at most one change per revision.
  */
 export class Store {
   readonly keys: KeyTable;
@@ -73,10 +73,10 @@ export class Store {
   #compactRevision = -1;
   #liveBytes = 0;
   #committedLiveBytes = 0;
-  /** Epoch of the writer at work; 0 for none. */
+  /** Epoch of the active writer; 0 for none. */
   #writerEpoch = 0;
   #sub = 0;
-  /** Cluster time of the newest command, the one at work included, ms. */
+  /** Cluster time of the newest command, including one in progress, in ms. */
   nowMs = 0;
 
   constructor(decompress: Decompress, pageBytesMax?: number) {
@@ -108,7 +108,7 @@ export class Store {
     return this.#committedPages;
   }
 
-  /** The state as the writer at work has it so far. */
+  /** The state including the active writer's uncommitted changes. */
   get working(): View {
     if (this.#sub === 0) return viewOf(this.#committed.root, this.revision, true);
     return viewOf(this.tree.root, this.revision + 1, true);
@@ -148,15 +148,15 @@ export class Store {
   }
 
   /**
-   * Begins a writer. What `committed` gives stays as it is until `commit`; unless that comes `atOnce`, before anybody can
-   * look: then a new key costs no copy of all nodes above it, several kilobytes.
+   * Starts a writer. The `committed` view stays unchanged until `commit`. Pass `atOnce` if the commit will happen
+   * before any reader can run: inserting a key then avoids copying its path, which is several kilobytes.
    */
   begin(atOnce = false): void {
     invariant(this.#writerEpoch === 0, "Another writer is at work");
     this.#writerEpoch = atOnce ? this.tree.epoch : this.tree.nextEpoch();
   }
 
-  /** Ends the writer: its changes are the next revision; without changes there is none. */
+  /** Commits the writer's changes as the next revision. Without changes, no revision is created. */
   commit(): void {
     invariant(this.#writerEpoch !== 0, "No writer is at work");
     if (this.#sub > 0) this.#setCommitted(viewOf(this.tree.root, this.revision + 1));
@@ -167,8 +167,9 @@ export class Store {
   }
 
   /**
-   * Writes a version of `key`. The lease, unless it is 0, is there. `endMs`: cluster time at which the row ends, 0 for
-   * none. @returns the live version before it, or 0.
+   * Writes a version of `key`. The lease must exist or be 0. `endMs` is the expiry in cluster time, or 0 for none.
+   *
+   * @returns the previous live version, or 0
    */
   put(key: Bytes, value: Bytes, lease: bigint, endMs = 0, contentType = EMPTY, compressed = false): number {
     const revision = this.#nextRevision();
@@ -200,7 +201,9 @@ export class Store {
     return live ? head : 0;
   }
 
-  /** Writes a tombstone for `key`. @returns the live version before it; 0 when there was none, and nothing was written. */
+  /**
+   * Writes a tombstone for `key` and returns the previous live version. Writes nothing and returns 0 if there is none.
+   */
   remove(key: Bytes): number {
     const revision = this.#nextRevision();
     const slot = this.tree.seek(key);
@@ -227,18 +230,18 @@ export class Store {
     return head;
   }
 
-  /** Sets when a live row ends, 0 for never: no version, no revision. @returns whether the key is live. */
+  /** Sets a live row's expiry (0 for never) without creating a version or revision. Returns whether the key is live. */
   touch(key: Bytes, endMs: number): boolean {
     invariant(this.#writerEpoch !== 0, "No writer is at work");
     const slot = this.tree.seek(key);
     if (slot === 0 || !this.isLive(slot)) return false;
     this.ends.stage(slot, endMs);
-    // Its page is to be written again.
+    // Mark the key's page as dirty.
     this.tree.touch(0, 0);
     return true;
   }
 
-  /** Whether the newest version of the key, the writer's included, is no tombstone. */
+  /** Whether the key's newest version, committed or not, is not a tombstone. */
   isLive(slot: number): boolean {
     const head = this.keys.head(slot);
     return head !== 0 && !this.versions.isTombstone(head);
@@ -261,7 +264,7 @@ export class Store {
     return this.versionOf(view, findKey(view.root, this.keys, key));
   }
 
-  /** A version as a row, with copies of its bytes; a compressed value as it is. */
+  /** Returns a version as a row with copied bytes. A compressed value stays compressed. */
   row(version: number, keysOnly = false, valueBytesMax?: number, arena?: ByteArena): KeyValue {
     return this.#rowMaker.copied(version, keysOnly, valueBytesMax, arena);
   }
@@ -275,7 +278,7 @@ export class Store {
     return this.#withTtl(view, version, this.#rowMaker.withKey(version, key, Infinity, arena));
   }
 
-  /** A row that a reader of the view sees, with what is left of its time when it has an end. */
+  /** Returns a row as seen from the view, with its remaining time to live if it expires. */
   rowIn(view: View, version: number, keysOnly: boolean): KeyValue {
     return this.#withTtl(view, version, this.row(version, keysOnly, view.valueBytesMax, view.arena));
   }
@@ -285,7 +288,7 @@ export class Store {
     return endMs === 0 ? row : { ...row, ttlMs: Math.max(0, endMs - STAMP_GRAIN_MS - this.nowMs) };
   }
 
-  /** Only the newest version has an end; for all but the writer that is the newest committed one. */
+  /** Only the newest version has an expiry. For readers other than the writer, that is the newest committed one. */
   #endOf({ writer }: View, version: number): number {
     if (this.ends.count === 0 && !this.ends.isStaging) return 0;
     const slot = this.versions.key(version);
@@ -299,12 +302,12 @@ export class Store {
   pin(oldestRevision: number): Pin {
     const epoch = this.#writerEpoch === 0 ? this.tree.epoch : this.#writerEpoch - 1;
     const pin = this.pins.add(epoch, oldestRevision);
-    // While a writer is at work, its epoch already keeps it off the committed root.
+    // An active writer's epoch already keeps it from modifying the committed root.
     if (this.#writerEpoch === 0) this.tree.nextEpoch();
     return pin;
   }
 
-  /** Keeps the committed root and everything that compaction has left until now, the changes at its revision too. */
+  /** Pins the committed root and all retained history, including the changes at the compacted revision. */
   pinHistory(): Pin {
     return this.pin(this.#compactRevision - 1);
   }
@@ -315,7 +318,7 @@ export class Store {
     this.changes.compact(revision);
   }
 
-  /** Continues the sweep, unless a writer is at work. @returns whether nothing is left to free. */
+  /** Continues the sweep unless a writer is active. Returns whether nothing is left to free. */
   sweep(units: number): boolean {
     if (this.#writerEpoch !== 0) return false;
     const isDone = this.sweeper.sweep(units);
@@ -323,7 +326,7 @@ export class Store {
     return isDone;
   }
 
-  /** After the tables were filled from a checkpoint. */
+  /** Finishes initialization after the tables have been loaded from a checkpoint. */
   loaded(revision: number, compactRevision: number, liveBytes: number): void {
     this.#compactRevision = compactRevision;
     this.#liveBytes = liveBytes;

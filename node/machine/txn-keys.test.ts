@@ -77,7 +77,7 @@ describe("duplicate keys in a txn", () => {
     );
     const before = process.cpuUsage();
     expect(hasDuplicateKey(operation)).toBe(false);
-    // In pairs it would be minutes.
+    // A pairwise comparison would take minutes.
     expect(process.cpuUsage(before).user).toBeLessThan(5_000_000);
   });
 });

@@ -2,21 +2,20 @@ import type { Bytes, KeyRange, Operation, TxnOperation } from "./commands.ts";
 import { compareBytes, isOpenEnd, isSingleKey } from "./key-range.ts";
 
 /**
- * A key may change once in a txn. True when some way through the branches puts a key twice, or puts it and deletes it.
- * The two branches of one txn exclude each other, so they may touch the same key; a key deleted twice is deleted once.
- * An add counts as a put.
+ * Returns whether some path through a txn's branches puts a key twice, or both puts and deletes it. The two branches of
+ * a txn are exclusive, so they may touch the same key. Deleting a key twice is allowed, and an add counts as a put.
  *
- * etcd's `checkIntervals`, but for two txns side by side, of which the second deletes what the first puts: etcd looks
- * at them in one order only and lets them pass.
+ * This matches etcd's `checkIntervals`, except for sibling txns where the second deletes what the first puts: etcd
+ * checks them in one order only and accepts them.
  */
 export function hasDuplicateKey(txn: TxnOperation): boolean {
   return collectTouched(txn) === undefined;
 }
 
 interface Touched {
-  /** Keys that some way puts, sorted. */
+  /** Keys put on any path, sorted. */
   readonly puts: readonly Bytes[];
-  /** What some way deletes: intervals in order that do not overlap. */
+  /** Intervals deleted on any path, sorted and non-overlapping. */
   readonly deletes: readonly Interval[];
 }
 
@@ -36,7 +35,7 @@ interface Delete extends Interval {
 }
 const OWN = 0;
 
-/** What the txn may touch; undefined when a key is touched twice on one way. */
+/** Returns the keys that the txn may touch, or undefined if one path touches a key twice. */
 function collectTouched(txn: TxnOperation): Touched | undefined {
   const success = collectBranch(txn.success);
   const failure = success === undefined ? undefined : collectBranch(txn.failure);
@@ -76,7 +75,7 @@ function pushDelete(deletes: Delete[], operation: KeyRange): void {
   else if (compareBytes(key, rangeEnd) < 0) deletes.push({ start: key, end: rangeEnd, owner: OWN });
 }
 
-/** The smallest key behind `key`. */
+/** Returns the smallest key after `key`. */
 function keyAfter(key: Bytes): Bytes {
   const after = new Uint8Array(key.length + 1);
   after.set(key);
@@ -84,9 +83,9 @@ function keyAfter(key: Bytes): Bytes {
 }
 
 /**
- * Whether some put lies in some delete; both are sorted. A nested txn's put and its own delete do not count: they are in
- * different branches of it, or it would not have got here. So besides the delete that reaches furthest, the one that
- * reaches furthest among those of other owners is kept.
+ * Returns whether any put falls within any delete; both lists are sorted. A nested txn's puts do not conflict with its
+ * own deletes, since it has passed this check and they must be in different branches. The scan therefore tracks the
+ * furthest-reaching delete, and also the furthest-reaching one with a different owner.
  */
 function anyDeleted(puts: readonly Put[], deletes: readonly Delete[]): boolean {
   let furthest: Delete | undefined;

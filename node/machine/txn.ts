@@ -40,7 +40,7 @@ export interface Plan {
   readonly nested: readonly Plan[];
 }
 
-/** One operation is one revision, or none when it changes nothing. @returns why it cannot be done, or its reply. */
+/** Applies an operation as one revision, or none if nothing changes. Returns its reply or rejection reason. */
 export function* operate(store: Store, operation: Operation, budget: Budget): Sliced<Reply | RefusedReason> {
   const hasTenants = !store.access.ledger.isEmpty;
   if (operation.type === "txn") {
@@ -68,7 +68,7 @@ export function* operate(store: Store, operation: Operation, budget: Budget): Sl
   return reply;
 }
 
-/** A few keys, each by its name: that takes no slice of its own. */
+/** Returns whether a plan touches only a few single keys, and so need not be sliced. */
 function isShort({ operations, nested }: Plan): boolean {
   if (nested.length > 0 || operations.length > SHORT_OPERATIONS_MAX) return false;
   let bytes = 0;
@@ -90,7 +90,7 @@ function endAfter({ nowMs }: Store, ttlMs: number): number {
   return nowMs + STAMP_GRAIN_MS + ttlMs;
 }
 
-/** When the row of a live version ends, an earlier `touch` of the same txn included. 0: never, or there is no row. */
+/** Returns a live version's expiry, including an earlier `touch` in the same txn; 0 for no expiry or no row. */
 function endOf({ ends, versions }: Store, version: number): number {
   return version === 0 ? 0 : ends.working(versions.key(version));
 }
@@ -110,7 +110,7 @@ export function* planTxn(store: Store, view: View, txn: TxnOperation, budget: Bu
   return { succeeded, operations, nested };
 }
 
-/** Why an operation on the chosen way cannot be done, or undefined. Asked before anything is applied. */
+/** Returns the reason to reject an operation on the chosen path, or undefined. Called before anything is applied. */
 export function checkPlan(store: Store, bounds: RevisionBounds, plan: Plan): RefusedReason | undefined {
   let nested = 0;
   for (const operation of plan.operations) {
@@ -123,7 +123,7 @@ export function checkPlan(store: Store, bounds: RevisionBounds, plan: Plan): Ref
   return undefined;
 }
 
-/** Why an operation cannot be done in the present state, or undefined. */
+/** Returns the reason to reject an operation in the current state, or undefined. */
 export function checkApplicable(
   store: Store,
   bounds: RevisionBounds,
@@ -135,7 +135,7 @@ export function checkApplicable(
         return "keyNotFound";
       return operation.lease === 0n || store.leases.has(operation.lease) ? undefined : "leaseNotFound";
     case "add":
-      // A txn changes a key once, so the row is still the same when its turn comes.
+      // A txn changes each key at most once, so the row will be unchanged when the add runs.
       return checkAdd(store, store.find(store.committed, operation.key), operation.delta);
     case "range":
       return checkRevision(bounds, operation.revision);
@@ -147,14 +147,14 @@ export function checkApplicable(
   }
 }
 
-/** Why nothing can be read at `revision`, or undefined. 0 and below: the current revision. */
+/** Returns why `revision` cannot be read, or undefined. 0 and below mean the current revision. */
 export function checkRevision(bounds: RevisionBounds, revision: number): "futureRevision" | "compacted" | undefined {
   if (revision <= 0) return undefined;
   if (revision > bounds.revision) return "futureRevision";
   return revision < bounds.compactRevision ? "compacted" : undefined;
 }
 
-/** Does what was planned; with the store itself as `views`, reads see the writes before them. */
+/** Executes a plan. With the store itself as `views`, reads see the preceding writes. */
 export function* applyPlan(store: Store, views: Views, plan: Plan, budget: Budget): Sliced<Reply> {
   const replies: Reply[] = [];
   let nested = 0;

@@ -53,7 +53,7 @@ export class ValueIndex {
     return removed + entries.length;
   }
 
-  /** In O(log n). */
+  /** Counts the entries in a span, in O(log n). */
   count(span: Span): number {
     return countBetween(this.#tree.root, this.#entries, span, () => true);
   }

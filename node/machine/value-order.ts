@@ -3,12 +3,12 @@ import type { Bytes, Compare } from "./commands.ts";
 import { compareBytes, EMPTY } from "./key-range.ts";
 import type { Store } from "./store.ts";
 
-/** What a decompression counts for beside its bytes: about 20 µs. */
+/** Fixed cost of a decompression: about 20 µs. */
 const DECOMPRESSION_UNITS = 20;
-/** Decompressed values that a sort keeps, bytes. */
+/** Size limit of a sort's cache of decompressed values. */
 const KEPT_BYTES_MAX = 16 * 1024 * 1024;
 
-/** How the value of a version stands to the operand of a compare. Values of another length are unequal unseen. */
+/** Compares a version's value with the operand. Equality checks skip decompression if the lengths differ. */
 export function compareValue(
   store: Store,
   version: number,
@@ -22,7 +22,7 @@ export function compareValue(
   return compareBytes(plainValue(store, version, budget), operand);
 }
 
-/** Orders versions by their plain values, for a sort: what it decompressed it keeps, up to a limit. */
+/** Orders versions by their uncompressed values, with a bounded cache of decompression results. */
 export class ValueOrder {
   readonly #store: Store;
   readonly #budget: Budget;
@@ -55,7 +55,7 @@ export class ValueOrder {
   }
 }
 
-/** What is damaged counts as empty: all members must come to the same end, and none may stop. */
+/** A corrupt value counts as empty, because all members must reach the same result and none may stop. */
 function plainValue({ versions, decompress }: Store, version: number, budget: Budget): Bytes {
   const value = versions.value(version);
   if (!versions.isCompressed(version)) return value;

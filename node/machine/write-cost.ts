@@ -20,9 +20,9 @@ export const REPEATED_VISITS_MAX = 20_000;
 /** Sorting a key takes about as long as returning this many. */
 const SORTED_VISITS = 2;
 
-/** What applying a write is expected to take, along its most expensive branches. */
+/** The estimated cost of applying a write, along its most expensive branches. */
 export interface WriteCost {
-  /** Keys that its ranges pass. All later writes wait for that. */
+  /** Number of keys that its ranges scan. All later writes wait for the scan. */
   readonly visits: number;
   readonly replyBytes: number;
 }

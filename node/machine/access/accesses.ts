@@ -6,16 +6,16 @@ import type { Capability, Verb } from "./objects.ts";
 /** One thing a request touches. A request is allowed when all of its accesses are. */
 export type Access =
   | { readonly type: Verb; readonly range: KeyRange }
-  /** `read` on some part of the range. The answer must leave the other parts out. */
+  /** Requires `read` on some part of the range. The response must omit the other parts. */
   | { readonly type: "browse"; readonly range: KeyRange }
-  /** A lease, without a look at its keys. Every user may. */
+  /** Access to a lease but not its keys. Allowed for every user. */
   | { readonly type: "lease" }
   /** The keys that are attached to a lease, or to any lease. */
   | { readonly type: "leaseKeys"; readonly verb: Verb; readonly id: bigint | "all" }
-  /** Members and the state of the node, without keys or values. Every user may. */
+  /** Access to members and node status, without keys or values. Allowed for every user. */
   | { readonly type: "status" }
   | { readonly type: Capability }
-  /** What no capability allows. */
+  /** Requires the root role. No capability grants it. */
   | { readonly type: "root" };
 
 /** Everything that a command touches, in both branches of a txn. */
@@ -45,7 +45,7 @@ export function accessesOf(command: Command | HistoryOperation): readonly Access
     case "raiseVersion":
       return [{ type: "operate" }];
     case "access":
-      // What more it needs depends on the objects that it replaces: see `mayChange`.
+      // Further requirements depend on the objects being replaced. See `mayChange`.
       return [{ type: "status" }];
     case "found":
     case "leaseExpire":
@@ -59,7 +59,7 @@ export function accessesOf(command: Command | HistoryOperation): readonly Access
   }
 }
 
-/** A lease belongs to those who may delete all of its keys. */
+/** A user controls a lease if they may delete all of its keys. */
 function owning(id: bigint): Access {
   return { type: "leaseKeys", verb: "delete", id };
 }

@@ -15,7 +15,7 @@ export function dayOf(timeMs: number): number {
   return timeMs - (timeMs % DAY_MS);
 }
 
-/** Applies a command that its actor may give. @returns why it was refused, or undefined. */
+/** Applies an authorized command. Returns the reason if it is rejected. */
 export function applyAccess(
   table: AccessTable,
   members: Members,
@@ -39,7 +39,7 @@ export function applyAccess(
   }
 }
 
-/** Applies all of a change, or nothing. @returns why it was refused, or undefined. */
+/** Applies a change atomically. Returns the reason if it is rejected. */
 export function applyChange(table: AccessTable, asked: AccessChange): RefusedReason | undefined {
   if (tenantConflict(table, asked) !== undefined) return "tenantConflict";
   const change = withBelongings(table, asked);
@@ -62,7 +62,7 @@ export function applyChange(table: AccessTable, asked: AccessChange): RefusedRea
   return undefined;
 }
 
-/** A new tenant gets its role. A deleted one takes its users and roles along: nothing would limit them any more. */
+/** Adds each new tenant's role. A deleted tenant's users and roles are deleted too, as nothing would limit them. */
 function withBelongings(table: AccessTable, change: AccessChange): AccessChange {
   const belongings = change.deletes.flatMap(({ kind, name }) => {
     const tenant = kind === "tenant" ? table.get(kind, name) : undefined;
@@ -106,7 +106,7 @@ function sharedSubject(table: AccessTable, { puts }: AccessChange, after: Lookup
   return undefined;
 }
 
-/** While auth is on there is a user root with the role root, as in etcd. */
+/** While auth is on, the root user must exist and have the root role, as in etcd. */
 function lockout(table: AccessTable, { deletes }: AccessChange, after: Lookup): RefusedReason | undefined {
   if (after("setting", AUTH_SETTING)?.value !== "on") return undefined;
   const root = after("user", ROOT);
@@ -116,7 +116,7 @@ function lockout(table: AccessTable, { deletes }: AccessChange, after: Lookup): 
   return root === undefined || root.disabled ? "rootUserMissing" : "rootRoleMissing";
 }
 
-/** Only growth is refused, so that rights can always be taken away. */
+/** Only growth is rejected, so that permissions can always be revoked. */
 function excess(table: AccessTable, { puts, deletes }: AccessChange): RefusedReason | undefined {
   const gone = [...new Set([...puts, ...deletes].flatMap(({ kind, name }) => table.get(kind, name) ?? []))];
   const exceeds = (now: number, max: number, weigh: (object: AccessObject) => number): boolean => {

@@ -1,12 +1,12 @@
-/** Who may change which users, roles and tokens. */
+/** Rules for who may change which users, roles and tokens. */
 import { type AccessChange, type AccessObject, type Actor, CERTIFICATE_USER_SETTING, type User } from "./objects.ts";
 import { Rights, rightsOfRole, type RoleRights, ROOT_RIGHTS } from "./rights.ts";
 import type { AccessView } from "./table.ts";
 import { isTenantsName, roleOfTenant, tenantOfName, tenantOfObject } from "./tenants.ts";
 
 /**
- * Nobody can give away rights that they do not have, nor change anybody who has more: setting root's password would be
- * as good as being root. So the actor's rights must include those of every object, before and after the change.
+ * Prevents privilege escalation: an actor can neither grant permissions it lacks nor modify a more privileged user,
+ * such as by setting root's password. Its permissions must include those of every object, before and after the change.
  */
 export function mayChange(table: AccessView, actor: Actor, rights: Rights, { puts, deletes }: AccessChange): boolean {
   if (rights.isRoot) return true;
@@ -23,7 +23,7 @@ export function mayChange(table: AccessView, actor: Actor, rights: Rights, { put
   };
   const mayReplace = (old: AccessObject | undefined, next: AccessObject | undefined): boolean =>
     isSelfService(actor, old, next) || (administers(old, next) && isWithin(old) && isWithin(next));
-  // The certificate of a deleted user proves this one instead, unless it has the name of a tenant's user.
+  // A deleted user's certificate authenticates as this fallback user, unless its name belongs to a tenant.
   const heir = table.get("user", table.get("setting", CERTIFICATE_USER_SETTING)?.value ?? "");
   const bequeaths = deletes.some(({ kind, name }) => kind === "user" && !isTenantsName(table, name));
   if (bequeaths && !isWithin(heir)) return false;
@@ -42,14 +42,14 @@ function inclusionIn(rights: Rights): (role: RoleRights) => boolean {
   };
 }
 
-/** Whether an object has the name of a tenant that the rights manage, only its roles, and no right that reaches beyond it. */
+/** Returns a check that an object belongs to a managed tenant and has no roles or permissions outside it. */
 function membershipIn(table: AccessView, rights: Rights): (object: AccessObject) => boolean {
   const bounds = new Map<string, (role: RoleRights) => boolean>();
   return (object) => {
     const tenant = table.get("tenant", tenantOfObject(object) ?? "");
     if (tenant === undefined || !rights.manages(tenant.name)) return false;
     const user = object.kind === "token" ? table.get("user", object.user) : object;
-    // By name, so that the answer does not tell which other roles exist.
+    // Compare by name, so that the response does not reveal which other roles exist.
     if (user?.kind === "user" && user.roles.some((role) => (tenantOfName(role) ?? role) !== tenant.name)) return false;
     const isInside =
       bounds.get(tenant.name) ??
@@ -59,7 +59,7 @@ function membershipIn(table: AccessView, rights: Rights): (object: AccessObject)
   };
 }
 
-/** Roles and users that the same change puts are judged as objects of their own. */
+/** Roles and users written by the same change are checked separately. */
 function rolesBehind(table: AccessView, object: AccessObject): readonly RoleRights[] {
   switch (object.kind) {
     case "role":
@@ -77,8 +77,8 @@ function rolesBehind(table: AccessView, object: AccessObject): readonly RoleRigh
 }
 
 /**
- * People who signed in with their password may change it, and manage their tokens. A token may only revoke itself, and a
- * certificate or a JWT nothing: a credential that could create others would survive its own revocation.
+ * Users who signed in with a password may change it and manage their tokens. A token may only revoke itself, and a
+ * certificate or JWT may do nothing: a credential that could create others would outlive its own revocation.
  */
 function isSelfService(actor: Actor, old: AccessObject | undefined, next: AccessObject | undefined): boolean {
   if (actor.kind === "token") return old?.kind === "token" && old.name === actor.id && next === undefined;

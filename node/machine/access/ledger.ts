@@ -4,7 +4,7 @@ import { KEY_OVERHEAD_BYTES, VERSION_OVERHEAD_BYTES } from "../sizes.ts";
 import type { KeyTable } from "../tables/keys.ts";
 import type { VersionTable } from "../tables/versions.ts";
 
-/** Of live rows. A row's bytes are those of its key, its content type, and its value as it was put, uncompressed. */
+/** Usage by live rows. A row's bytes are those of its key, its content type and its uncompressed value. */
 export interface Usage {
   readonly keys: number;
   readonly bytes: number;
@@ -36,7 +36,7 @@ export function bytesOfVersion({ keys, versions }: Rows, version: number): numbe
   return keys.length(versions.key(version)) + versions.plainLength(version) + versions.typeLength(version);
 }
 
-/** Those of its newest version, which may be the writer's. */
+/** Returns the size of a key's newest version, which may be uncommitted. */
 export const bytesOfKey = (rows: Rows, slot: number): number => bytesOfVersion(rows, rows.keys.head(slot));
 
 /** The bytes of the quota that a tombstone or a replaced version takes. A tombstone keeps its key in memory too. */
@@ -51,12 +51,12 @@ export interface Count {
   readonly historyBytes: number;
 }
 
-/** What each tenant uses. It follows from the rows, so no page has it: a store that is loaded counts again. */
+/** Tracks each tenant's usage. It is derived from the rows, so it is recounted on load rather than stored. */
 export class Ledger {
-  /** In the order of their keys. They do not overlap. */
+  /** Non-overlapping accounts, sorted by key. */
   #accounts: Account[] = [];
   readonly #committed = new Map<string, Usage>();
-  /** As the writer at work has it so far. */
+  /** Usage including the uncommitted changes of the current write. */
   readonly #staged = new Map<string, Usage>();
   readonly #historyBytes = new Map<string, number>();
 
@@ -95,7 +95,7 @@ export class Ledger {
     this.#historyBytes.delete(tenant);
   }
 
-  /** The writer has added this version, or tombstone, to its key. */
+  /** Accounts for a version or tombstone that the writer has added. */
   record(rows: Rows, version: number): void {
     const tenant = this.tenantOfVersion(rows, version);
     if (tenant === undefined) return;
@@ -109,7 +109,7 @@ export class Ledger {
     this.#historyBytes.set(tenant, this.historyBytesOf(tenant) + replaced + tombstone);
   }
 
-  /** The sweep is about to free this version. */
+  /** Accounts for a version that the sweep is about to free. */
   release(rows: Rows, version: number): void {
     const tenant = this.tenantOfVersion(rows, version);
     if (tenant !== undefined)

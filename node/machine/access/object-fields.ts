@@ -1,8 +1,10 @@
-/** Users, roles and tokens as bytes. Log entries and pages use the same layout: u8 kind │ name │ the fields of the kind. */
+/**
+ * Users, roles and tokens as bytes. Log entries and pages use the same layout: u8 kind │ name │ the fields of the kind.
+ */
 import { type FieldReader, FieldWriter } from "../fields.ts";
 import { type AccessObject, CAPABILITIES, type Kind, type LoginKeys, type Token, type User, VERBS } from "./objects.ts";
 
-/** The place in this list is stored: append only. */
+/** Positions in this list are persisted, so only append to it. */
 export const KINDS: readonly Kind[] = ["role", "user", "token", "setting", "loginKeys", "issuer", "tenant"];
 
 /** Flags of a user. */
@@ -146,7 +148,7 @@ function readBits<T>(reader: FieldReader, all: readonly T[]): T[] {
 
 const PRINTABLE_ASCII = /^[ -~]*$/;
 
-/** Only its length means something. It skips the encoding of texts, which is most of the time that writing takes. */
+/** A writer that only measures. It skips text encoding, which dominates the cost of writing. */
 class Measure extends FieldWriter {
   override string(value: string): this {
     if (!PRINTABLE_ASCII.test(value)) return super.string(value);

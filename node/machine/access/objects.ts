@@ -1,22 +1,22 @@
-/** Users, roles and tokens: what the cluster stores about who may do what, and the commands that change it. */
+/** The stored users, roles and tokens, and the commands that change them. */
 import type { KeyRange } from "../commands.ts";
 
-/** The first machine version that has any of this. */
+/** The first machine version with access control. */
 export const ACCESS_VERSION = 2;
-/** The role that has all rights, stored or not, and the user that must have it while auth is on. */
+/** The all-powerful role, whether stored or not, and the user that must have it while auth is on. */
 export const ROOT = "root";
 /** The setting whose value is an `AuthMode`. */
 export const AUTH_SETTING = "auth";
-/** The setting that names the user of all client certificates that have none of their own. */
+/** The setting that names the fallback user for client certificates without a matching user. */
 export const CERTIFICATE_USER_SETTING = "certificateUser";
 
-// The place in these two lists is stored: append only.
+// Positions in the next two lists are persisted, so only append to them.
 export const VERBS = ["read", "write", "delete"] as const;
 export const CAPABILITIES = ["monitor", "compact", "backup", "operate", "access", "audit"] as const;
 export const AUTH_MODES = ["off", "observe", "on"] as const;
 
 export type Verb = (typeof VERBS)[number];
-/** A right that concerns no particular key. */
+/** A permission that is not tied to a key. */
 export type Capability = (typeof CAPABILITIES)[number];
 export type AuthMode = (typeof AUTH_MODES)[number];
 
@@ -35,34 +35,34 @@ export interface User {
   readonly kind: "user";
   readonly name: string;
   readonly roles: readonly string[];
-  /** `<issuer>:<subject>`: a JWT with one of these proves this user. No two users share one. */
+  /** JWT subjects (`<issuer>:<subject>`) that authenticate as this user. Each belongs to at most one user. */
   readonly subjects: readonly string[];
   /** In the PHC string format; empty for a user without a password. */
   readonly passwordHash: string;
-  /** Random, and part of every login token of this user. Replacing it ends them all. */
+  /** A random value included in each of this user's login tokens. Replacing it revokes them all. */
   readonly loginId: string;
   readonly disabled: boolean;
-  /** At each member; 0 = no limit. */
+  /** Rate limit per member; 0 = no limit. */
   readonly requestsPerSecond: number;
 }
 
 /** An API token. Times are unix ms. */
 export interface Token {
   readonly kind: "token";
-  /** Its id, which is no secret. */
+  /** The token's id, which is not secret. */
   readonly name: string;
   readonly user: string;
-  /** Of its user's roles only these count. Undefined: all. */
+  /** Restricts the token to these of its user's roles. Undefined means all of them. */
   readonly roles: readonly string[] | undefined;
   /** SHA-256 of the whole token, in hex digits. */
   readonly hash: string;
   readonly description: string;
-  /** A member wrote it to a file, so that root can get in before it has another credential. */
+  /** The bootstrap token, which a member writes to a file so that root can sign in before it has other credentials. */
   readonly initial: boolean;
   readonly createdMs: number;
   /** 0 = never. */
   readonly expiresMs: number;
-  /** The start of that day in UTC; 0 = never. */
+  /** Day of last use, rounded down to midnight UTC; 0 = never. */
   readonly lastUsedMs: number;
 }
 
@@ -71,7 +71,7 @@ export interface Tenant {
   readonly kind: "tenant";
   readonly name: string;
   readonly prefix: string;
-  /** 0 = no limit. The requests are those of all its users, at each member. */
+  /** 0 = no limit. The request rate applies to all of the tenant's users together, per member. */
   readonly limits: { readonly keys: number; readonly bytes: number; readonly requestsPerSecond: number };
 }
 
@@ -81,11 +81,11 @@ export interface Setting {
   readonly value: string;
 }
 
-/** Somebody whose JWTs are accepted. */
+/** An identity provider whose JWTs are accepted. */
 export interface Issuer {
   readonly kind: "issuer";
   readonly name: string;
-  /** JSON that only doors read, so that a new algorithm needs no new machine version. */
+  /** JSON that only the API servers parse, so that a new algorithm needs no new machine version. */
   readonly definition: string;
 }
 
@@ -97,33 +97,36 @@ export interface LoginKeys {
   readonly keys: readonly string[];
 }
 
-/** What administrators change. */
+/** An object that administrators can change. */
 export type AccessObject = Role | User | Token | Setting | Issuer | Tenant;
 
-/** `epoch`: of the change that made it what it is. */
+/** `epoch` identifies the change that last wrote the object. */
 export type Stored<T = AccessObject | LoginKeys> = T & { readonly epoch: number };
 export type Kind = Stored["kind"];
 export type StoredOf<K extends Kind> = Extract<Stored, { readonly kind: K }>;
 
-/** Applied as a whole. A user's tokens are deleted with it, and a deleted role is taken from its users. */
+/** An atomic change. Deleting a user deletes its tokens, and deleting a role removes it from its users. */
 export interface AccessChange {
   readonly puts: readonly AccessObject[];
   readonly deletes: readonly Pick<AccessObject, "kind" | "name">[];
 }
 
 export type AccessCommand =
-  /** `epoch`: of the state from which the change was computed. It is refused if another one came first. */
+  /** `epoch` is that of the state the change was computed from. The change is rejected if it is stale. */
   | ({ readonly type: "access"; readonly epoch: number } & AccessChange)
   | { readonly type: "loginKey"; readonly member: string; readonly publicKey: string }
   | { readonly type: "tokensUsed"; readonly ids: readonly string[] };
 
-/** In whose name a command is applied. A door has verified the proof; whether it still holds is decided by the state. */
+/**
+ * The identity on whose behalf a command is applied. An API server has verified the credential, and the state decides
+ * whether it is still valid.
+ */
 export type Actor =
-  /** Has all rights: a member itself, the program that embeds it, or an administrator's certificate. */
+  /** Has all permissions: a member itself, the embedding program or an administrator's certificate. */
   | { readonly kind: "member" }
   | { readonly kind: "certificate"; readonly user: string }
   | { readonly kind: "login"; readonly user: string; readonly loginId: string }
-  /** `issuerEpoch`: of the issuer whose key has verified the JWT. */
+  /** `issuerEpoch` is the epoch of the issuer whose key verified the JWT. */
   | { readonly kind: "subject"; readonly user: string; readonly subject: string; readonly issuerEpoch: number }
   | { readonly kind: "token"; readonly id: string };
 

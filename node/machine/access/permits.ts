@@ -8,12 +8,12 @@ import type { Verb } from "./objects.ts";
 import { ALL_KEYS, hullOf, type Rights } from "./rights.ts";
 
 /**
- * Only doors judge whether a token has expired. The wall time of the log never goes back: after one leader whose clock was
- * a year ahead, it would end every token for a year.
+ * Only the API servers check token expiry. The log's wall time never goes back, so one leader with a clock a year ahead
+ * would otherwise expire every token for a year.
  */
 export const BEFORE_ANY_EXPIRY = 0;
 
-/** The one function that decides what a user may do. Doors ask it to refuse early, and `apply` asks it again. */
+/** The single authorization check. API servers call it to reject early, and `apply` calls it again. */
 export function permits(store: Store, rights: Rights, access: Access): boolean {
   switch (access.type) {
     case "read":
@@ -37,7 +37,7 @@ export function permits(store: Store, rights: Rights, access: Access): boolean {
   }
 }
 
-/** Why the actor of an entry may not do what it says. An entry without one is refused, so a forgotten check fails closed. */
+/** Returns why an entry is denied, if it is. Entries without an actor are denied, so a missed check fails closed. */
 export function denial(store: Store, command: Command, { actor }: EntryContext): RefusedReason | undefined {
   if (store.access.mode !== "on") return undefined;
   const rights = actor === undefined ? undefined : store.access.rightsOf(actor, BEFORE_ANY_EXPIRY);
@@ -48,9 +48,9 @@ export function denial(store: Store, command: Command, { actor }: EntryContext):
 }
 
 /**
- * Looking at all keys for each one that is attached would take quadratic time. So a lease remembers ranges in which its
- * keys lie. That is a fact about the keys and not about anybody's rights: a member that has forgotten it decides the same.
- * The ranges are no wider than the keys need, so that they also serve other users who share the lease.
+ * Checking all of a lease's keys on every attach would take quadratic time, so the lease caches ranges that contain its
+ * keys. The cache describes keys, not permissions, so a member without it reaches the same decision. The ranges are as
+ * narrow as possible, so that they also serve other users of the lease.
  */
 function coversLease({ leases, keys }: Store, rights: Rights, verb: Verb, id: bigint): boolean {
   const bounds = leases.boundsOf(id);

@@ -7,7 +7,7 @@ import { tenantOfName } from "./tenants.ts";
 const FIRST_KEY = Uint8Array.of(0);
 export const ALL_KEYS: KeyRange = { key: FIRST_KEY, rangeEnd: Uint8Array.of(0) };
 
-/** The ranges of each verb are sorted, have an end, and neither overlap nor touch. */
+/** Each verb's ranges are sorted, have an explicit end, and neither overlap nor touch. */
 type Ranges = Readonly<Record<Verb, readonly KeyRange[]>>;
 
 /** A role, prepared for lookups. */
@@ -30,12 +30,12 @@ export function rightsOfRole({ name, permissions, capabilities }: Role): RoleRig
   return { name, capabilities, read: of("read"), write: of("write"), delete: of("delete") };
 }
 
-/** What some roles allow together. */
+/** The combined permissions of a set of roles. */
 export class Rights {
   readonly roles: readonly RoleRights[];
   /**
-   * The roles, or their union. Most requests are decided by a few lookups, long before a union would be built. One that
-   * spans many ranges of many roles would take quadratic time without it, so it is built when it has paid for itself.
+   * The roles, or their union. Most requests need only a few lookups, but one that spans many ranges of many roles
+   * would take quadratic time, so the union is built once the misses have cost as much as building it.
    */
   #searched: readonly Ranges[];
   #missesUntilUnion: number;
@@ -58,8 +58,8 @@ export class Rights {
   }
 
   /**
-   * Whether the capability `access` reaches the tenant; without one, whether it is limited to none. In a role called
-   * `shop/…` it is limited to `shop`, also while there is no such tenant.
+   * Returns whether the `access` capability covers `tenant` or, without a tenant, is unrestricted. In a role named
+   * `shop/…` it is restricted to `shop`, even if that tenant does not exist.
    */
   manages(tenant?: string): boolean {
     return this.roles.some(
@@ -78,7 +78,7 @@ export class Rights {
     }
   }
 
-  /** A range in which the verb is allowed and the key lies. */
+  /** Returns a range that contains the key and allows the verb, if there is one. */
   rangeAround(verb: Verb, key: Bytes): KeyRange | undefined {
     if (this.#missesUntilUnion < 0 && this.#searched.length > 1) this.#searched = [unionOf(this.roles)];
     for (const ranges of this.#searched) {
@@ -101,7 +101,7 @@ export class Rights {
       }));
   }
 
-  /** Whether the role would add nothing to these rights. */
+  /** Returns whether these permissions include all of the role's. */
   includes(role: RoleRights): boolean {
     if (this.isRoot) return true;
     return (
@@ -148,7 +148,7 @@ export function merged(ranges: readonly KeyRange[]): KeyRange[] {
   return result;
 }
 
-/** The key that follows a key is that key with a zero byte. */
+/** Gives a single-key range an explicit end: the key followed by a zero byte. */
 function withEnd({ key, rangeEnd }: KeyRange): KeyRange {
   if (rangeEnd.length > 0) return { key, rangeEnd };
   const next = new Uint8Array(key.length + 1);

@@ -1,4 +1,4 @@
-/** What users, roles and tokens may look like. `apply` checks it too, so the limits change with the machine version only. */
+/** Limits on users, roles and tokens. `apply` enforces them, so they can change only with the machine version. */
 import { compareBytes, isOpenEnd, isSingleKey } from "../key-range.ts";
 import { sizeOf } from "./object-fields.ts";
 import {
@@ -17,16 +17,16 @@ export const ACCESS_LIMITS = {
   rolesOfUser: 100,
   subjectsOfUser: 100,
   subjectLength: 1_024,
-  /** Users create their own tokens. These two keep one of them from using up the room of all. */
+  /** Users create their own tokens. These two limits keep one user from exhausting the shared space. */
   tokensOfUser: 100,
   bytesOfToken: 8 * 1024,
-  /** The same for the users, roles and tokens of a tenant together. */
+  /** Equivalent limits for all users, roles and tokens of a tenant. */
   objectsOfTenant: 2_000,
   bytesOfTenant: 1024 * 1024,
   requestsPerSecond: 1_000_000_000,
-  /** Characters of a name or a description. */
+  /** Maximum length of a name or description, in characters. */
   textLength: 256,
-  /** Characters of a setting, and of the definition of an issuer. */
+  /** Maximum length of a setting or issuer definition, in characters. */
   settingLength: 16_384,
   objectsOfChange: 1_000,
   bytesOfChange: 1024 * 1024,
@@ -36,10 +36,12 @@ export const ACCESS_LIMITS = {
 const LOGIN_ID = /^[\w-]{1,32}$/;
 const ISSUER_NAME = /^[\w.-]+$/;
 const SUBJECT = /^[\w.-]+:./;
-/** Terminals act on control characters. Half surrogates and a byte order mark do not survive being written and read. */
+/**
+ * Terminals interpret control characters. Lone surrogates and byte order marks do not survive an encoding round trip.
+ */
 const NOT_PLAIN = /[\p{Cc}\p{Cs}\uFEFF]/u;
 
-/** Says in a sentence what is wrong with a change, whatever the state; undefined if nothing is. */
+/** Validates a change independently of the state. Returns an error message, or undefined if it is valid. */
 export function flawOf({ puts, deletes }: AccessChange): string | undefined {
   const all = [...puts, ...deletes];
   if (new Set(all.map(({ kind, name }) => `${kind} ${name}`)).size < all.length) return "An object is changed twice";

@@ -18,12 +18,12 @@ import { historyLimitName, markName, tenantOfObject } from "./tenants.ts";
 export const ACCESS_BUCKETS = 1024;
 
 export interface AccessBucket {
-  /** `AccessTable.writes` after its last change; 0 if it is as it was loaded. */
+  /** `AccessTable.writes` as of the bucket's last change; 0 if unchanged since loading. */
   readonly stamp: number;
   readonly objects: readonly Stored[];
 }
 
-/** What the meta of a state says about its table. */
+/** The access table's part of a state's meta. */
 export interface AccessMeta {
   readonly epoch: number;
   readonly authRevision: number;
@@ -32,7 +32,7 @@ export interface AccessMeta {
 
 export const NO_ACCESS: AccessMeta = { epoch: 0, authRevision: 1, objects: 0 };
 
-/** What readers see of the table. */
+/** A read-only view of the table. */
 export type AccessView = Readonly<
   Pick<
     AccessTable,
@@ -56,11 +56,11 @@ export type AccessView = Readonly<
 
 const ALL_RIGHTS = new Rights([ROOT_RIGHTS]);
 
-/** Users, roles, tokens and settings. It remembers no decision: rights are looked up for every request. */
+/** Users, roles, tokens and settings. Decisions are not cached: permissions are looked up for every request. */
 export class AccessTable {
   /** Counts the `access` commands that were applied. */
   epoch = NO_ACCESS.epoch;
-  /** The same as etcd counts: from 1, and without enabling auth. */
+  /** Counts changes as etcd does: it starts at 1, and enabling auth does not increment it. */
   authRevision = NO_ACCESS.authRevision;
   readonly ledger = new Ledger();
   readonly #objects: Readonly<Record<Kind, Map<string, Stored>>> = {
@@ -103,7 +103,7 @@ export class AccessTable {
     return this.#objects[kind].get(name) as StoredOf<K> | undefined;
   }
 
-  /** In no particular order. */
+  /** Returns all objects of a kind, in no particular order. */
   all<K extends Kind>(kind: K): StoredOf<K>[] {
     return [...this.#objects[kind].values()] as StoredOf<K>[];
   }
@@ -112,7 +112,7 @@ export class AccessTable {
     return this.#objects[kind].size;
   }
 
-  /** In no particular order. */
+  /** Returns a user's tokens, in no particular order. */
   tokensOf(user: string): readonly StoredOf<"token">[] {
     return this.#tokens.get(user) ?? [];
   }
@@ -153,7 +153,7 @@ export class AccessTable {
     return actor.kind === "login" && actor.loginId !== user.loginId ? undefined : user;
   }
 
-  /** Undefined if the actor proves nobody. */
+  /** Returns undefined if the actor does not authenticate as any user. */
   rightsOf(actor: Actor, nowMs: number): Rights | undefined {
     if (actor.kind === "member") return ALL_RIGHTS;
     const user = this.userOf(actor, nowMs);
@@ -193,7 +193,7 @@ export class AccessTable {
     );
   }
 
-  /** Takes a bucket of a checkpoint. */
+  /** Loads a bucket from a checkpoint. */
   load(bucket: number, objects: readonly Stored[]): void {
     this.#buckets.set(bucket, { stamp: 0, objects: new Set(objects) });
     for (const object of objects) this.#index(object);

@@ -1,4 +1,4 @@
-/** Counts what tenants use, and finds the writes that would take one beyond its limits. */
+/** Counts tenants' usage and detects writes that would exceed their limits. */
 import type { Budget, Sliced } from "../budget.ts";
 import type { AddOperation, KeyRange, Operation, PutOperation } from "../commands.ts";
 import { plainLength } from "../compressed-value.ts";
@@ -43,8 +43,8 @@ export function* countTenants(store: Store, tenants: readonly Tenant[], budget: 
 }
 
 /**
- * Whether the operations, taken together, make a tenant grow and leave it above a limit. No key among them is put twice,
- * or put and deleted (see `hasDuplicateKey`), so each can be weighed against the state before all of them.
+ * Returns whether the operations together grow a tenant beyond a limit. No key is put twice, or both put and deleted
+ * (see `hasDuplicateKey`), so each operation can be measured against the initial state.
  */
 export function* overfills(store: Store, operations: readonly Operation[], budget: Budget): Sliced<boolean> {
   const growths = new Map<Account, Usage>();
@@ -57,7 +57,7 @@ export function* overfills(store: Store, operations: readonly Operation[], budge
   let deleted: readonly KeyRange[] | undefined;
   for (const [account, growth] of growths) {
     if (fits(store, account, growth)) continue;
-    // Counting what is deleted can take long, so it is done only where it matters.
+    // Counting deleted keys can be slow, so do it only when it affects the result.
     deleted ??= merged(operations.filter((operation) => operation.type === "delete"));
     let rest = growth;
     for (const range of deleted) rest = minus(rest, yield* count(store, partIn(account, range), budget));
@@ -82,7 +82,7 @@ function contentAfter(store: Store, version: number, operation: PutOperation | A
   return (compressed ? plainLength(value) : value.length) + contentType.length;
 }
 
-/** What does not grow always fits, so a tenant whose limit was lowered can work its way down. */
+/** A write that does not increase usage is always allowed, so a tenant can shrink to meet a lowered limit. */
 function fits({ access }: Store, { tenant }: Account, growth: Usage): boolean {
   const { limits } = access.get("tenant", tenant) as Tenant;
   const after = plus(access.usageOf(tenant), growth);
@@ -97,7 +97,7 @@ function partIn(account: Account, { key, rangeEnd }: KeyRange): KeyRange {
   };
 }
 
-/** The range has an end, and no writer is at work. */
+/** Requires a bounded range and no write in progress. */
 function* count(
   store: Store,
   { key, rangeEnd }: KeyRange,

@@ -1,4 +1,4 @@
-/** What belongs to a tenant: the keys under its prefix, the role of its name, and the users and roles called `<name>/…`. */
+/** A tenant owns the keys under its prefix, the role with its name, and the users and roles named `<name>/…`. */
 import type { KeyRange } from "../commands.ts";
 import {
   type AccessChange,
@@ -66,7 +66,7 @@ export function newTenants(access: AccessView, puts: readonly AccessObject[]): T
   return puts.filter((object) => object.kind === "tenant").filter(({ name }) => !access.get("tenant", name));
 }
 
-/** Says in a sentence why a change does not fit the tenants; undefined if it does. */
+/** Returns a message describing how a change conflicts with the tenants, or undefined. */
 export function tenantConflict(access: AccessView, { puts, deletes }: AccessChange): string | undefined {
   const tenants = puts.filter((object) => object.kind === "tenant");
   for (const { kind, name } of [...puts, ...deletes])
@@ -77,7 +77,7 @@ export function tenantConflict(access: AccessView, { puts, deletes }: AccessChan
   for (const { name, prefix } of tenants) {
     const old = access.get("tenant", name);
     if (old?.prefix === prefix) continue;
-    // Its roles would keep their rights on the old prefix, where nothing limits them.
+    // Its roles would keep their permissions on the old prefix, where no limits apply.
     if (old !== undefined) return `The prefix of the tenant "${name}" cannot change. Add another tenant`;
     if (access.get("role", name) !== undefined) return `There is a role "${name}" already. Choose another name`;
     const other = [...access.all("tenant"), ...tenants].find(

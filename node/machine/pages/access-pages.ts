@@ -20,12 +20,12 @@ export function isAccessPage(number: number): boolean {
   return number >= FIRST_ACCESS_PAGE && number < FIRST_ACCESS_PAGE + ACCESS_BUCKETS;
 }
 
-/** Pages of a frozen table, one after the other. A bucket that became empty has a page too, to replace the old one. */
+/** Iterates over a frozen table's pages. An emptied bucket also gets a page, to replace the old one. */
 export class AccessPages {
   readonly #left: (readonly [number, AccessBucket])[];
   readonly #writer: PageWriter;
 
-  /** `cleanStamp`: changes up to it are in the checkpoint already; −1 for a checkpoint that begins with nothing. */
+  /** Changes up to `cleanStamp` are already checkpointed; −1 means a full checkpoint. */
   constructor(buckets: ReadonlyMap<number, AccessBucket>, cleanStamp: number, writer: PageWriter) {
     this.#left = [...buckets]
       .filter(([, { stamp, objects }]) => (cleanStamp < 0 ? objects.length > 0 : stamp > cleanStamp))
@@ -37,7 +37,7 @@ export class AccessPages {
     return this.#left.length === 0;
   }
 
-  /** Undefined at the end. */
+  /** Returns the next page, or undefined at the end. */
   next(): PageBytes | undefined {
     const next = this.#left.pop();
     if (next === undefined) return undefined;
@@ -85,7 +85,7 @@ function decodePage(number: number, bytes: Bytes): Stored[] {
   return objects;
 }
 
-/** @throws CorruptPageError when a page is missing: it might be the one that says that auth is on. */
+/** @throws CorruptPageError if a page is missing, since it might be the one that enables auth. */
 export function finishAccess(table: AccessTable, { access }: Meta): void {
   const { objects } = table.meta;
   if (objects !== access.objects)

@@ -4,9 +4,8 @@ import type { RevisionBounds } from "../txn.ts";
 import type { VersionTable } from "../tables/versions.ts";
 
 /**
- * Orders the changes from `compactRevision` on by revision and place in it, and checks that none is missing: every
- * revision has at least one change, and their places count from 0. So the place of each is known by counting, without a
- * comparison.
+ * Sorts the changes from `compactRevision` on by revision and sub-revision, and checks that none is missing. Every
+ * revision has at least one change and sub-revisions count from 0, so a counting sort suffices.
  */
 export function* sortChanges(
   versions: VersionTable,
@@ -14,12 +13,12 @@ export function* sortChanges(
   bounds: RevisionBounds,
   budget: Budget,
 ): Sliced<Uint32Array> {
-  // What is at the compacted revision itself is kept.
+  // Changes at the compacted revision itself are kept.
   const first = Math.max(bounds.compactRevision, 2);
-  // Where there are more revisions than changes, one of the first is without.
+  // With more revisions than changes, one of the first `slots.length + 1` is empty, so no more need counting.
   const revisions = Math.min(bounds.revision - first + 1, slots.length + 1);
   const ends = new Uint32Array(revisions + 1);
-  // An iterator over a million numbers would make a million objects, twice.
+  // Use indexed loops, because an iterator would allocate an object per element.
   for (let at = 0; at < slots.length; at += 1) {
     const revision = versions.modRevision(slots[at] as number) - first;
     if (revision < revisions) ends[revision + 1] = (ends[revision + 1] as number) + 1;

@@ -15,7 +15,7 @@ import { type Leaf, LeafCursor, type Node } from "../tables/tree-node.ts";
 import { RecordPages, recordPage } from "./write-record-pages.ts";
 import { SessionPages } from "./write-session-pages.ts";
 
-/** How far something has come: of the tree, the leases, the write records, the write sessions and the users. */
+/** Change counters of the tree, the leases, the write records, the write sessions and the access table. */
 export interface Epochs {
   readonly tree: number;
   readonly leases: number;
@@ -25,10 +25,10 @@ export interface Epochs {
 }
 
 export const NOTHING_CLEAN: Epochs = { tree: -1, leases: -1, records: -1, sessions: -1, access: -1 };
-/** Of a store that is new, or was just loaded. */
+/** Epochs of a new or freshly loaded store. */
 export const ALL_CLEAN: Epochs = { tree: 0, leases: 0, records: 0, sessions: 0, access: 0 };
 
-/** The later of each. */
+/** Returns the element-wise maximum. */
 export function laterEpochs(a: Epochs, b: Epochs): Epochs {
   return {
     tree: Math.max(a.tree, b.tree),
@@ -77,7 +77,7 @@ export class FrozenStore implements FrozenState {
   readonly epochs: Epochs;
   readonly #store: Store;
   readonly #moment: PageMoment;
-  /** Decided now, because the caller has prepared the log for this answer. Leaves may grow later. */
+  /** Fixed at freeze time, because the caller has chosen the log format accordingly. Leaves may grow later. */
   readonly #maySplit: boolean;
   /** The number of parts of each page that is split now, or was before. */
   readonly #partCounts = new Map<number, number>();
@@ -94,7 +94,7 @@ export class FrozenStore implements FrozenState {
   #hasKeyPages = true;
   #closed = false;
 
-  /** `clean`: epochs of the last committed checkpoint, to page out what changed since; `NOTHING_CLEAN` for everything. */
+  /** Pages out the changes since `clean`, the last checkpoint's epochs. Pass `NOTHING_CLEAN` for all pages. */
   constructor(store: Store, machine: MachineMeta, clean: Epochs) {
     const meta = metaOf(store, machine);
     this.#store = store;

@@ -21,7 +21,7 @@ const deleted = (key: string, revision: number): ImportedChange => ({
   row: row(key, [0, revision, 0]),
 });
 
-/** The state as whoever restores it has it: every page and number is checked on the way. */
+/** Loads the state as a restore would, validating every page and count. */
 function machineOf(store: ImportedStore, leases: readonly ImportedLease[] = []): Machine {
   const frozen = store.freeze(leases, ORIGIN);
   const loader = Machine.loader(OPTIONS);

@@ -14,12 +14,12 @@ import { PAGE_KEY_BYTES, PAGE_VERSION_BYTES } from "./page-sizes.ts";
 import { STAMP_GRAIN_MS } from "../stamp-grain.ts";
 import { Store } from "../store.ts";
 
-/** A row as it is in another store of etcd's model. */
+/** A row from another store with etcd's data model. */
 export type ImportedRow = Pick<KeyValue, "key" | "value" | "createRevision" | "modRevision" | "version" | "lease">;
 
 export interface ImportedChange {
   readonly type: "put" | "delete";
-  /** Of a delete, only the key and the mod revision count. */
+  /** For a delete, only the key and the mod revision are used. */
   readonly row: ImportedRow;
 }
 
@@ -36,11 +36,11 @@ export interface ImportOrigin {
   readonly wallTimeMs: number;
 }
 
-/** Newest revisions whose changes are kept, at least; twice as many at most. */
+/** Minimum number of recent revisions whose changes are kept. At most twice as many are kept. */
 const HISTORY_REVISIONS = 50_000;
-/** The first one: it has all that rows of others need. */
+/** The first machine version supports everything that imported rows need. */
 const MACHINE_VERSION = 1;
-/** In a store without a write. */
+/** Revision of a store that was never written to. */
 const FRESH_REVISION = 1;
 
 /**
@@ -75,7 +75,7 @@ export class ImportedStore {
     return statsOf(this.#store);
   }
 
-  /** Takes the next row of the base, in the order of keys. @returns false when there can be no such row there */
+  /** Adds the next base row, in key order. Returns false if the row is invalid or out of order. */
   add(row: ImportedRow): boolean {
     const { key, value, createRevision, modRevision, version, lease } = row;
     invariant(!this.#based, "A row comes behind a change");
@@ -103,9 +103,9 @@ export class ImportedStore {
   }
 
   /**
-   * Takes all changes of the next revision, in their order.
+   * Applies all changes of the next revision, in order.
    *
-   * @returns false when they cannot follow on what is there; the store is of no use then
+   * @returns false if they are inconsistent with the current state, which leaves the store unusable
    */
   change(changes: readonly ImportedChange[]): boolean {
     this.#settle();
@@ -133,7 +133,7 @@ export class ImportedStore {
     return true;
   }
 
-  /** Takes a role, or a user whose roles it has. @returns why it cannot, or undefined */
+  /** Adds a role, or a user whose roles have been added. Returns an error message on failure. */
   addAccess(object: Role | User): string | undefined {
     const change = { puts: [object], deletes: [] };
     const flaw = flawOf(change);
@@ -144,8 +144,8 @@ export class ImportedStore {
   }
 
   /**
-   * The state, with the leases that are there now; keys of others go as soon as there is a leader to end them. Nothing can
-   * be added any more.
+   * Freezes the state with the currently live leases. Keys of other leases expire as soon as there is a leader. Nothing
+   * can be added afterwards.
    */
   freeze(leases: Iterable<ImportedLease>, { clusterId, wallTimeMs }: ImportOrigin): FrozenState {
     this.#settle();
@@ -157,7 +157,7 @@ export class ImportedStore {
       if (store.leases.keyCount(id) > 0 && !store.leases.has(id))
         store.leases.set({ id, ttlSeconds: LEASE_TTL_MIN_SECONDS, deadlineMs: deadline(0) });
     if (store.revision === this.#base && this.#base !== FRESH_REVISION) this.#goOn();
-    // What changed at the base itself is not known, so nobody may watch from there.
+    // The changes at the base revision are unknown, so watches must not start there.
     if (store.revision > this.#base && store.compactRevision <= this.#base) store.compact(this.#base + 1);
     const meta = {
       appliedIndex: 1,
@@ -180,7 +180,7 @@ export class ImportedStore {
     if (lease !== 0n) this.#leases.add(lease);
   }
 
-  /** Two revisions that change nothing: a key that nobody has comes and goes. */
+  /** Advances by two revisions without changing the data, by creating and deleting an unused key. */
   #goOn(): void {
     const store = this.#store;
     let key = new Uint8Array(1);
@@ -193,7 +193,7 @@ export class ImportedStore {
     store.commit();
   }
 
-  /** From now on the rows are a revision that others follow. */
+  /** Completes the base revision, so that changes can follow it. */
   #settle(): void {
     if (this.#based) return;
     this.#based = true;

@@ -16,14 +16,14 @@ export function isLeasePage(number: number): boolean {
   return number >= FIRST_PAGE && number < FIRST_PAGE + LEASE_BUCKETS;
 }
 
-/** Pages of frozen leases, one after the other. A bucket that became empty has a page too, to take the place of the old one. */
+/** Iterates over frozen lease pages. An emptied bucket also gets a page, to replace the old one. */
 export class LeasePages {
   readonly #frozen: FrozenLeases;
   readonly #cleanEpoch: number;
   readonly #writer: PageWriter;
   #next = 0;
 
-  /** `cleanEpoch`: changes up to it are in the checkpoint already; −1 for a checkpoint that begins with nothing. */
+  /** Changes up to `cleanEpoch` are already checkpointed; −1 means a full checkpoint. */
   constructor(frozen: FrozenLeases, cleanEpoch: number, writer: PageWriter) {
     this.#frozen = frozen;
     this.#cleanEpoch = cleanEpoch;
@@ -34,7 +34,7 @@ export class LeasePages {
     return this.#next === LEASE_BUCKETS;
   }
 
-  /** Undefined at the end. */
+  /** Returns the next page, or undefined at the end. */
   next(): PageBytes | undefined {
     while (this.#next < LEASE_BUCKETS) {
       const number = this.#next++;

@@ -34,9 +34,8 @@ interface OpenPage {
 }
 
 /**
- * Builds a store from pages. A page may have been written long before the meta, when less was compacted, so versions
- * that cannot be reached any more are dropped. Everything else must fit together exactly: what a checkpoint lost would
- * else be served as truth.
+ * Builds a store from pages. A page may predate compactions recorded in the meta, so unreachable versions are dropped.
+ * Everything else must be exactly consistent, or a checkpoint that lost data would be served as correct.
  */
 export class StoreLoader {
   readonly #store: Store;
@@ -150,7 +149,7 @@ export class StoreLoader {
     queues.add(keys.head(slot));
   }
 
-  /** Drops what is compacted, and collects the changes since the compacted revision. @returns the leaf of what is left. */
+  /** Drops compacted versions, collects the changes since the compacted revision and returns the resulting leaf. */
   *#settle(
     { number, slots, isOversized }: KeyPage,
     meta: Meta,
@@ -198,7 +197,7 @@ export class StoreLoader {
   }
 }
 
-/** As many as there are versions: an array that grew to them would be the largest object of the heap. */
+/** A preallocated list with a slot per version. A plain array of that size would be the largest object on the heap. */
 class ChangedVersions {
   readonly #slots: Uint32Array;
   #count = 0;

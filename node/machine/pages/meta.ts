@@ -4,7 +4,7 @@ import type { Bytes, Member } from "../commands.ts";
 import type { ClusterState } from "../tables/members.ts";
 import { NewerStateError, PageReader, PageWriter } from "./page-bytes.ts";
 
-/** What a frozen state says besides its pages. */
+/** The metadata that accompanies a frozen state's pages. */
 export interface Meta {
   readonly revision: number;
   readonly compactRevision: number;
@@ -12,7 +12,7 @@ export interface Meta {
   readonly clusterTimeMs: number;
   readonly wallTimeMs: number;
   readonly machineVersion: number;
-  /** Pages of the tree, live keys and leases of the state; a load that finds others is refused. */
+  /** Expected numbers of tree pages, live keys and leases. Loading fails on a mismatch. */
   readonly pages: number;
   readonly liveKeys: number;
   readonly leases: number;
@@ -21,7 +21,7 @@ export interface Meta {
   readonly nextRecordSegment: number;
   /** Sessions of clients that number their writes. */
   readonly sessions: number;
-  /** Every page number below it may be taken. */
+  /** All page numbers in use by the tree are below this. */
   readonly nextPage: number;
   readonly cluster: ClusterState;
   /** Stored from machine version 2 on. */
@@ -29,8 +29,8 @@ export interface Meta {
 }
 
 /**
- * Members that were added before their process ran need the newer version. A state without any is written in the older one,
- * which the members of a cluster that is being upgraded read too.
+ * The newer format is needed only for members that were added before their process started. Other states use the older
+ * one, so that all members can read them during an upgrade.
  */
 const META_FORMAT_VERSION = 5;
 const WITHOUT_ARRIVALS = 4;
@@ -63,7 +63,7 @@ export function encodeMeta(meta: Meta): Uint8Array {
 }
 
 /**
- * @param machineVersionMax - a state of a newer machine version is refused: it may hold what this code cannot keep
+ * @param machineVersionMax - a state of a newer machine version is rejected, as this code might drop some of its data
  * @throws CorruptPageError
  */
 export function decodeMeta(bytes: Bytes, machineVersionMax: number): Meta {

@@ -1,6 +1,6 @@
 import { FieldReader, FieldWriter } from "../fields.ts";
 
-/** Bytes of a page or of the meta that do not mean what their format says, or do not fit together. */
+/** A page or the meta is malformed or inconsistent. */
 export class CorruptPageError extends Error {
   constructor(message: string) {
     super(message);
@@ -8,7 +8,7 @@ export class CorruptPageError extends Error {
   }
 }
 
-/** What a newer Concord wrote: nothing is wrong with it, but this one would misread it. */
+/** The data is intact, but a newer release wrote it and this one would misread it. */
 export class NewerStateError extends CorruptPageError {
   constructor(message: string) {
     super(message);
@@ -19,7 +19,7 @@ export class NewerStateError extends CorruptPageError {
 /** The bytes end in the middle of a field. */
 export class TruncatedPageError extends CorruptPageError {}
 
-/** Twice a usual page. */
+/** Twice the size of a typical page. */
 const CAPACITY_BYTES = 32_768;
 
 /** Writes the fields of pages and of the meta. */
@@ -41,9 +41,9 @@ export class PageWriter extends FieldWriter {
   }
 }
 
-/** Reads what a PageWriter wrote; whatever does not fit is a CorruptPageError. */
+/** Reads a PageWriter's output and throws CorruptPageError if it is malformed. */
 export class PageReader extends FieldReader {
-  /** What is read, for messages. */
+  /** Name of the data being read, for error messages. */
   readonly #what: string;
 
   constructor(bytes: Uint8Array, what: string) {
@@ -51,7 +51,7 @@ export class PageReader extends FieldReader {
     this.#what = what;
   }
 
-  /** The format version that everything begins with. */
+  /** Reads and checks the leading format version. */
   version(known: number, oldest = known): number {
     const format = this.u8();
     const reason = `has format version ${format}, this member reads ${known}`;

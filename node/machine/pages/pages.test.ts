@@ -80,7 +80,7 @@ describe("pages", () => {
     const frozen = at.machine.freeze({ onlyDirty: false });
     const { compactRevision } = at.machine;
     const expected = plain(changesFrom(at.machine, compactRevision).events);
-    // A later compaction gives them up, but not while they are being written.
+    // A later compaction discards them, but not while they are being written.
     at.apply(put("z", "1"));
     at.apply({ type: "compact", revision: at.machine.revision });
     at.machine.sweep(1e6);
@@ -319,7 +319,7 @@ describe("hash", () => {
       hashOf(put("a", bytes("long".repeat(99) + "gnol"))),
     ];
     expect(new Set(hashes).size).toBe(hashes.length);
-    // Members of different versions of this code compare hashes, so the function stays.
+    // Members of different releases compare hashes, so the hash function must not change.
     expect(hashes[1]).toMatchInlineSnapshot(`"dd6efe9eaeeb6d46"`);
   });
 });

@@ -20,7 +20,7 @@ import type { VersionFields } from "../tables/versions.ts";
  *                │ u53 cluster time at which the row ends, if flagged; only the newest version
  *                │ u8 length │ content type, if flagged │ u32 length │ value; compressed, if flagged
  *
- * An unknown flag refuses the page: it may say how the value is to be read.
+ * A page with an unknown flag is rejected, because the flag may affect how the value is read.
  */
 const PAGE_FORMAT_VERSION = 1;
 const TOMBSTONE = 1;
@@ -30,7 +30,7 @@ const CONTENT_TYPE = 8;
 const COMPRESSED = 16;
 const KNOWN_FLAGS = TOMBSTONE | LEASE | ENDS | CONTENT_TYPE | COMPRESSED;
 
-/** The moment that a page is of. */
+/** The point in time that a page captures. */
 export interface PageMoment extends RevisionBounds {
   readonly ends: FrozenEnds;
 }
@@ -49,7 +49,7 @@ export function encodePage(store: Store, leaf: Leaf, moment: PageMoment, writer:
 function encodeKey(store: Store, slot: number, moment: PageMoment, writer: PageWriter): boolean {
   const { keys, versions } = store;
   const head = keys.head(slot);
-  // Most keys have one version, and anybody sees it.
+  // Fast path: most keys have a single version that is visible to all readers.
   const isPlain =
     head !== 0 &&
     versions.previous(head) === 0 &&
@@ -108,7 +108,7 @@ export function writeVersion({ versions, slab }: Store, version: number, endMs: 
   slab.copyTo(versions.valueAddress(version), length, room.bytes, room.offset);
 }
 
-/** Takes the keys and versions of a page into the store. The page may arrive in pieces that are cut at any byte. */
+/** Loads a page's keys and versions into the store. The page may arrive in pieces split at any byte. */
 export class PageDecoder {
   readonly #store: Store;
   readonly #name: string;
@@ -155,11 +155,14 @@ export class PageDecoder {
     const reader = new PageReader(this.#pending?.raw(piece).view() ?? piece, this.#name);
     while (this.#readNext(reader));
     reader.end();
-    // The leaf takes the array over for life; one that grew has room to spare.
+    // Copy to drop the spare capacity, because the leaf keeps this array for its lifetime.
     return this.#slots.slice();
   }
 
-  /** Reads the head, a key or a version, and can be repeated if that is truncated. @returns false at the end of the page */
+  /**
+   * Reads the head, a key or a version, and can be repeated if that is truncated.
+   * @returns false at the end of the page
+   */
   #readNext(reader: PageReader): boolean {
     if (this.#keysLeft === undefined) {
       reader.version(PAGE_FORMAT_VERSION);
@@ -198,7 +201,7 @@ export class PageDecoder {
   }
 }
 
-/** One for all versions of a page: a million of them would be most of what a start leaves to the garbage collector. */
+/** Reused for all versions of a page. An object per version would be most of the garbage created at startup. */
 type Fields = { -readonly [Name in keyof VersionFields]: VersionFields[Name] };
 const NO_FIELDS: VersionFields = {
   key: 0,
@@ -223,7 +226,7 @@ function readVersion(
   const modRevision = reader.u53() + revisionBump;
   const sub = reader.u32();
   const created = reader.u53();
-  // Of a tombstone it is 0.
+  // A tombstone's create revision is 0.
   const createRevision = created === 0 ? 0 : created + revisionBump;
   const version = reader.u53();
   const flags = reader.u8();

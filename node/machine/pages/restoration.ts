@@ -9,7 +9,7 @@ import { CorruptPageError } from "./page-bytes.ts";
 import { isRecordPage } from "./write-record-pages.ts";
 import { isSessionPage } from "./write-session-pages.ts";
 
-/** What the state of a backup becomes in a new cluster. */
+/** Options for restoring a backup into a new cluster. */
 export interface Restoration {
   /**
    * Added to every revision; everything before the newest then counts as compacted. If it exceeds the old cluster's
@@ -19,28 +19,31 @@ export interface Restoration {
   readonly revisionBump: number;
   readonly clusterId: string;
   readonly clusterUid: string;
-  /** All of them vote. */
+  /** The initial members, all voters. */
   readonly members: readonly Member[];
-  /** So many must vote before the first write. @default as many as there are */
+  /** Number of voters required before the first write. @default the number of `members` */
   readonly size?: number;
-  /** Drops all API tokens and passwords: the backup cannot know which were revoked or changed after it. @default false */
+  /**
+   * Drops all API tokens and passwords: the backup cannot know which were revoked or changed after it.
+   * @default false
+   */
   readonly newCredentials?: boolean;
 }
 
-/** The entry that the state of a restored cluster counts as applied: its log begins behind it, as after a founding. */
+/** Applied index of a restored state. The log starts after it, as it does after bootstrap. */
 export const RESTORED_INDEX = 1;
 /** Far more than any cluster writes, and far below the largest revision. */
 export const REVISION_BUMP_MAX = 10 ** 12;
 
-/** A store in which nothing was ever written: there is no revision that anybody could have seen. */
+/** Revision of a store that was never written to, and so has no revisions that a client could have seen. */
 const FRESH_REVISION = 1;
 
 /**
  * Builds the machine of a new cluster from the state of another one. Leases and rows keep the time they have left: the
  * cluster's time resumes where it stopped. Idempotency keys and write sessions are dropped: their responses refer to
- * revisions of the old cluster. Users and roles stay. Logins end, even where a member gets its old id again.
+ * revisions of the old cluster. Users and roles stay. Logins are revoked, even where a member gets its old id again.
  *
- * @param metaBytes - of that state: its pages are read by what it says
+ * @param metaBytes - the source state's meta, which determines how its pages are read
  * @throws CorruptPageError
  */
 export function machineRestorer(
@@ -67,7 +70,7 @@ export function machineRestorer(
   };
 }
 
-/** The ways into a state, for whoever restores it. Expired tokens count too: no clock is asked. */
+/** Summarizes the credentials in a state being restored. Expired tokens are counted too. */
 export function accessSummary(access: AccessView): {
   auth: AuthMode;
   users: number;
@@ -83,7 +86,7 @@ function restoredObject(object: Stored, { newCredentials = false }: Restoration)
   if (object.kind === "loginKeys") return undefined;
   if (!newCredentials) return object;
   if (object.kind === "token") return undefined;
-  // Whoever knows an old password could sign in and make new tokens.
+  // Anyone who knows an old password could sign in and create new tokens.
   return object.kind === "user" ? { ...object, passwordHash: "" } : object;
 }
 
@@ -93,7 +96,8 @@ function restoredMeta(
   { clusterId, clusterUid, members, size = members.length }: Restoration,
 ): Meta {
   const revision = meta.revision + bump;
-  // The id of the source cluster is retired like that of a member, which records the lineage in a field that 0.1.0 reads.
+  // The id of the source cluster is retired like that of a member, which records the lineage in a field that 0.1.0
+  // reads.
   const retired = [...meta.cluster.removed, meta.cluster.clusterId];
   return {
     ...meta,

@@ -2,7 +2,7 @@ import { CorruptPageError } from "./page-bytes.ts";
 import type { Store } from "../store.ts";
 import { LeafCursor } from "../tables/tree-node.ts";
 
-/** Makes every compressed value plain once. @throws CorruptPageError when one cannot be. */
+/** Verifies that every compressed value decompresses. @throws CorruptPageError */
 export function checkValues({ committed, keys, versions, decompress }: Store): void {
   const cursor = new LeafCursor(committed.root, keys);
   for (let { leaf } = cursor; leaf !== undefined; leaf = cursor.leaf) {

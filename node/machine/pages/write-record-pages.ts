@@ -27,14 +27,14 @@ export function recordPage(segment: number): number {
   return FIRST_PAGE + segment;
 }
 
-/** Pages of frozen records, one after the other. */
+/** Iterates over the pages of frozen records. */
 export class RecordPages {
   readonly #frozen: FrozenRecords;
   readonly #cleanEpoch: number;
   readonly #writer: PageWriter;
   #next = 0;
 
-  /** `cleanEpoch`: changes up to it are in the checkpoint already; −1 for a checkpoint that begins with nothing. */
+  /** Changes up to `cleanEpoch` are already checkpointed; −1 means a full checkpoint. */
   constructor(frozen: FrozenRecords, cleanEpoch: number, writer: PageWriter) {
     this.#frozen = frozen;
     this.#cleanEpoch = cleanEpoch;
@@ -45,7 +45,7 @@ export class RecordPages {
     return this.#next === this.#frozen.segments.length;
   }
 
-  /** Undefined at the end. */
+  /** Returns the next page, or undefined at the end. */
   next(): PageBytes | undefined {
     while (!this.isDrained) {
       const frozen = this.#frozen.segments[this.#next++];
@@ -85,9 +85,9 @@ export function decodeRecordPage(number: number, bytes: Bytes): RecordSegment {
 }
 
 /**
- * Takes the segments of a checkpoint, in any order.
+ * Loads a checkpoint's segments, given in any order.
  *
- * @throws CorruptPageError when some are missing or one does not fit to the others
+ * @throws CorruptPageError if a segment is missing or inconsistent with the others
  */
 export function loadRecords(
   records: WriteRecords,

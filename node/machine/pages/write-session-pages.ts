@@ -18,7 +18,8 @@ import {
  * A page of write sessions, numbered far above those of write records.
  *
  *     u8 format version │ u32 sessions
- *     a session: u8 place in the page │ 16 bytes digest of its id │ u53 acknowledged below │ u32 expiry, s │ u53 turn │ u32 writes
+ *     a session: u8 place in the page │ 16 bytes digest of its id │ u53 acknowledged below │ u32 expiry, s
+ *                │ u53 turn │ u32 writes
  *     a write: u53 number │ 8 bytes request digest │ u53 revision │ u32 length │ facts
  */
 const SESSION_PAGE_FORMAT_VERSION = 1;
@@ -28,14 +29,14 @@ export function isSessionPage(number: number): boolean {
   return number >= FIRST_PAGE && number < FIRST_ACCESS_PAGE;
 }
 
-/** Pages of frozen sessions, one after the other. A page that became empty is there too, to take the place of the old one. */
+/** Iterates over frozen session pages. An emptied page is included too, to replace the old one. */
 export class SessionPages {
   readonly #frozen: FrozenSessions;
   readonly #cleanEpoch: number;
   readonly #writer: PageWriter;
   #next = 0;
 
-  /** `cleanEpoch`: changes up to it are in the checkpoint already; −1 for a checkpoint that begins with nothing. */
+  /** Changes up to `cleanEpoch` are already checkpointed; −1 means a full checkpoint. */
   constructor(frozen: FrozenSessions, cleanEpoch: number, writer: PageWriter) {
     this.#frozen = frozen;
     this.#cleanEpoch = cleanEpoch;
@@ -46,7 +47,7 @@ export class SessionPages {
     return this.#next === this.#frozen.pages.length;
   }
 
-  /** Undefined at the end. */
+  /** Returns the next page, or undefined at the end. */
   next(): PageBytes | undefined {
     while (!this.isDrained) {
       const number = this.#next++;
@@ -100,15 +101,15 @@ function readWrites(reader: PageReader, acknowledgedBelow: number): NumberedWrit
     const request = reader.raw(REQUEST_DIGEST_BYTES);
     const revision = reader.u53();
     const facts = reader.bytes();
-    // A copy, for the page need not stay in memory.
+    // Copy the bytes so that they do not keep the page in memory.
     return { sequence, request, revision, facts: facts.length === 0 ? EMPTY : facts.slice() };
   });
 }
 
 /**
- * The sessions of a checkpoint are all there.
+ * Finishes loading a checkpoint's sessions.
  *
- * @throws CorruptPageError when there are more or fewer than its meta tells of
+ * @throws CorruptPageError if their number does not match the meta
  */
 export function finishSessions(sessions: WriteSessions, meta: { readonly sessions: number }): void {
   sessions.loaded();

@@ -1,10 +1,10 @@
 /**
- * The bytes of the live rows below a node of the tree. They change in place in any epoch, because an overwrite that had to
- * copy the nodes above it would cost several kilobytes. So an old root has no sums to rely on. The committed one has: what
- * was there before the writer at work is kept beside them.
+ * Total bytes of the live rows under a tree node. Sums are updated in place in any epoch, because copying the path on
+ * every overwrite would cost several kilobytes. They are therefore invalid for old roots. They are valid for the
+ * committed root, because the value from before the active writer is kept too.
  */
 export class ByteSum {
-  /** With the changes of the writer at work. */
+  /** Includes the active writer's changes. */
   bytes = 0;
   #before = 0;
   #changedAt = 0;

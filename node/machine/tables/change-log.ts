@@ -2,9 +2,9 @@ import { invariant } from "../assert.ts";
 import type { VersionTable } from "./versions.ts";
 
 /**
- * Every change in the order it happened, as slots of the version table. Positions count from 0 for ever; the log holds
- * [start, end). As in etcd, the changes of the compacted revision itself can still be read: what lies before `live` is
- * older and waits for the sweep, which gives it back.
+ * Every change in the order it happened, as slots of the version table. Positions increase monotonically from 0; the
+ * log holds [start, end). As in etcd, the changes of the compacted revision itself can still be read: changes before
+ * `live` are older and wait for the sweep to free them.
  *
  * Invariant: start <= live <= compacted <= end and start <= swept <= compacted.
  */
@@ -48,12 +48,12 @@ export class ChangeLog {
     return this.#end;
   }
 
-  /** Position behind the changes of the newest revision: those of a command at work come after it. */
+  /** Position after the last committed change. Changes of a command in progress start here. */
   get committed(): number {
     return this.#committed;
   }
 
-  /** The changes so far make a revision. */
+  /** Marks all changes so far as committed. */
   commit(): void {
     this.#committed = this.#end;
   }
@@ -89,7 +89,7 @@ export class ChangeLog {
     this.#swept = this.#start;
   }
 
-  /** Takes the sweep one change further. @returns whether the change left the log. */
+  /** Advances the sweep by one change. Returns whether the change left the log. */
   sweep(): boolean {
     invariant(this.#swept < this.#compacted, "Only compacted changes are swept");
     const leaves = this.#swept < this.#live;

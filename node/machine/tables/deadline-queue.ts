@@ -1,10 +1,10 @@
 /**
- * Ends in their order: a binary heap in two arrays, so that a million of them are no objects. What is renewed or taken
- * away stays where it is, and is put right when its old end comes up, so that a renewal costs nothing here.
+ * A binary heap of deadlines, stored in two arrays to avoid an object per entry. Renewed and removed entries are
+ * corrected lazily when their old deadline comes up, so a renewal costs nothing here.
  */
 export class DeadlineQueue<Id extends bigint | number> {
   #ids: Id[] = [];
-  /** Ends as they were when they were added. */
+  /** Deadlines as of insertion. */
   #times: number[] = [];
 
   get length(): number {
@@ -17,7 +17,6 @@ export class DeadlineQueue<Id extends bigint | number> {
     this.#rise(this.#ids.length - 1);
   }
 
-  /** Rebuilds the queue from scratch. */
   rebuild(all: Iterable<{ readonly id: Id; readonly deadlineMs: number }>): void {
     this.#ids = [];
     this.#times = [];
@@ -29,9 +28,9 @@ export class DeadlineQueue<Id extends bigint | number> {
   }
 
   /**
-   * At most `count` ids whose end is not after `nowMs`, the earliest first. They stay in the queue until they are gone.
+   * Returns up to `count` ids that are due by `nowMs`, earliest first. They stay queued until they no longer exist.
    *
-   * @param endOf - the present end of an id, or undefined when it is gone
+   * @param endOf - returns an id's current deadline, or undefined if it no longer exists
    */
   due(nowMs: number, count: number, endOf: (id: Id) => number | undefined): Id[] {
     const due: Id[] = [];

@@ -1,11 +1,11 @@
 import { invariant } from "../assert.ts";
 
 /**
- * Finds records by digest: open addressing over positions, in parts that grow on their own, so that no growth takes
- * long. Digests are cryptographic, so their bytes are the hash. What a position's digest is, the caller knows.
+ * An open-addressing index from digests to record positions. It is partitioned so that no resize takes long. Digests
+ * are cryptographic, so their bytes serve as the hash. The digests themselves live in the `DigestStore`.
  */
 export class DigestIndex {
-  /** Made when they are needed. */
+  /** Allocated on demand. */
   readonly #parts: (Part | undefined)[] = new Array<undefined>(PARTS).fill(undefined);
   readonly #store: DigestStore;
 
@@ -24,7 +24,7 @@ export class DigestIndex {
     }
   }
 
-  /** The digest is not in the index. */
+  /** The digest must not be in the index yet. */
   add(digest: Uint8Array, position: number): void {
     invariant(position >= 0 && position < POSITIONS_MAX, "Position of a record is out of range");
     const part = this.#partOf(digest);
@@ -33,7 +33,7 @@ export class DigestIndex {
     part.used += 1;
   }
 
-  /** Does nothing when another record has taken its place. */
+  /** Does nothing if another record has replaced this one. */
   remove(digest: Uint8Array, position: number): void {
     const part = this.#partOf(digest);
     const { slots } = part;
@@ -43,7 +43,7 @@ export class DigestIndex {
       if (slots[hole] === 0) return;
       hole = (hole + 1) & mask;
     }
-    // What stands behind moves up, so that no search ends at the hole before it.
+    // Shift later entries back, so that no probe sequence stops early at the hole.
     for (let at = (hole + 1) & mask; slots[at] !== 0; at = (at + 1) & mask) {
       const home = this.#store.hashAt((slots[at] as number) - 1) & mask;
       if (((at - home) & mask) < ((at - hole) & mask)) continue;
@@ -74,17 +74,17 @@ export interface DigestStore {
 }
 
 interface Part {
-  /** Position + 1, 0 for a free slot. A power of two of them. */
+  /** Each slot holds position + 1, or 0 if free. The length is a power of two. */
   slots: Uint32Array;
   used: number;
 }
 
-/** Of 100 million records each has 24 000: growing one takes no longer than a slice of other work. */
+/** With 100 million records each part holds about 24,000, so resizing one takes no longer than a slice of work. */
 const PARTS = 4096;
 const SLOTS_MIN = 8;
 const POSITIONS_MAX = 0xffff_ffff;
 
-/** Four bytes of a digest that stands at `at`; the two behind them choose the part. */
+/** Returns the first four bytes of the digest at `at`. The next two bytes select the part. */
 export function hashOf(bytes: Uint8Array, at: number): number {
   return (
     ((bytes[at] as number) |

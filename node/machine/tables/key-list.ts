@@ -2,14 +2,13 @@ import type { Bytes } from "../commands.ts";
 import { type KeyTable, markOf } from "./keys.ts";
 
 /**
- * Keys in order, as slots. The bytes of a key lie somewhere in memory, and a search that reads them for every comparison
- * waits for memory most of its time. So the list notes a mark for each key: four of its bytes as a number, from where the
- * keys of the list begin to differ. Only keys with equal marks are read.
+ * A sorted list of key slots. Reading each key's bytes during a search would mostly incur cache misses, so the list
+ * stores a mark per key: the four bytes after the common prefix, as a number. Keys are read only when marks are equal.
  */
 export class KeyList {
   readonly #slots: number[];
   readonly #marks: number[];
-  /** So many bytes are the same in all keys, at least. */
+  /** Lower bound on the length of the keys' common prefix. */
   #common: number;
 
   private constructor(slots: number[], marks: number[], common: number) {
@@ -18,7 +17,7 @@ export class KeyList {
     this.#common = common;
   }
 
-  /** Takes over an array of slots that are in order. */
+  /** Takes ownership of a sorted array of slots. */
   static of(keys: KeyTable, slots: number[]): KeyList {
     const last = slots.at(-1);
     const common = last === undefined ? 0 : keys.commonLength(slots[0] as number, last, Infinity);
@@ -70,7 +69,7 @@ export class KeyList {
   insert(keys: KeyTable, at: number, slot: number): void {
     const slots = this.#slots;
     if (slots.length === 0) this.#common = keys.length(slot);
-    // What lies between two keys begins as both do.
+    // A key between two others shares their common prefix, so only the ends need checking.
     else if (at === 0) this.#share(keys, slot, slots.at(-1) as number);
     else if (at === slots.length) this.#share(keys, slot, slots[0] as number);
     slots.splice(at, 0, slot);
@@ -82,7 +81,7 @@ export class KeyList {
     this.#marks.splice(at, 1);
   }
 
-  /** The slot at a place that `countBefore` gave for `key`, if it is that key; else 0. */
+  /** Returns the slot at the index that `countBefore` gave for `key` if it holds that key, otherwise 0. */
   slotIfAt(keys: KeyTable, key: Bytes, at: number): number {
     if (at === this.#slots.length || this.#marks[at] !== markOf(key, this.#common, key.length)) return 0;
     const slot = this.#slots[at] as number;

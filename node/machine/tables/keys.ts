@@ -4,8 +4,8 @@ import { lastingMemory } from "./lasting-memory.ts";
 import { offsetOf, type Slab } from "./slab.ts";
 
 /**
- * The keys that exist or have history. A key is a slot number; the tree orders slots, this table knows their bytes and
- * their newest version. Slot 0 is none. What is known of a key is four words that lie together.
+ * The keys that exist or have history, identified by slot number (0 means none). The tree orders slots, and this table
+ * holds each key's bytes and newest version in four adjacent words.
  */
 export class KeyTable {
   readonly #slab: Slab;
@@ -47,7 +47,7 @@ export class KeyTable {
     return slot;
   }
 
-  /** Frees the bytes and the slot. The caller knows that nobody holds the slot any more. */
+  /** Frees the key's bytes and slot. The caller must ensure that the slot is no longer referenced. */
   free(slot: number): void {
     const length = this.length(slot);
     const address = this.address(slot);
@@ -150,13 +150,13 @@ export class KeyTable {
 }
 
 /**
- * Four bytes of a key from an offset on as a number; what is missing counts as 0. Keys that are alike before it are in the
- * order of their marks, or have equal ones.
+ * Returns four bytes of a key, starting at `from` and zero-padded, as a number. For keys that are equal before that
+ * offset, marks preserve order but may tie.
  */
 export function markOf(bytes: Bytes, from: number, end: number): number {
   let mark = 0;
   for (let i = from; i < from + MARK_BYTES; i += 1) mark = (mark << 8) | (i < end ? (bytes[i] as number) : 0);
-  // The sign bit turned: a small integer of the engine, in the order of the bytes.
+  // Flipping the sign bit yields a V8 small integer that sorts like the bytes.
   return mark ^ 0x8000_0000;
 }
 
@@ -165,7 +165,7 @@ const MARK_BYTES = 4;
 const SLOT_WORDS = 4;
 const ADDRESS = 0;
 const HEAD = 1;
-/** Its upper bits are those of the weight: the history of one key may be larger than 4 GiB. */
+/** The upper bits hold the high bits of the weight, because one key's history may exceed 4 GiB. */
 const LENGTH = 2;
 const WEIGHT = 3;
 /** Enough for the largest key that is ever applied, see `LIMIT_CEILINGS`. */

@@ -1,5 +1,5 @@
 /**
- * Memory for keys, values and their tables, which stay. The more bytes there are in ordinary buffers, the more often V8
- * looks for garbage, in vain here; those of shared ones it does not count. Nobody else gets them.
+ * Allocates long-lived memory for keys, values and their tables. Ordinary buffers count towards V8's garbage collection
+ * pressure and would trigger useless collections, while shared ones do not. The buffers are never actually shared.
  */
 export const lastingMemory = (bytes: number): ArrayBufferLike => new SharedArrayBuffer(bytes);

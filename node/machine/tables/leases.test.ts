@@ -4,7 +4,7 @@ import { changesFrom, Fixture, load, pagesOf, put, range, txn } from "../../../t
 import { DeadlineQueue } from "./deadline-queue.ts";
 import { bucketOf, LEASE_BUCKETS, Leases } from "./leases.ts";
 
-/** The fixture's cluster time is the index of the entry: it stands still beside a lease. */
+/** The fixture's cluster time is the entry's index in ms, which is negligible next to a lease's time to live. */
 describe("leases", () => {
   it("are granted once, for at least two seconds and at most etcd's longest time", () => {
     const at = new Fixture();
@@ -148,7 +148,7 @@ describe("deadline queue", () => {
             const before = ends.get(BigInt(id));
             if (gone) ends.delete(BigInt(id));
             else ends.set(BigInt(id), atMs);
-            // As `Leases` does it: a later end is not told.
+            // As in `Leases`, an extended deadline is not queued.
             if (!gone && (before === undefined || atMs < before)) queue.add(BigInt(id), atMs);
           }
           const due = queue.due(now, count, (id) => ends.get(id));

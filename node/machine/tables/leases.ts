@@ -2,26 +2,26 @@ import { InvariantError, invariant } from "../assert.ts";
 import type { KeyRange } from "../commands.ts";
 import { DeadlineQueue } from "./deadline-queue.ts";
 
-/** A lease as it is granted or renewed; a renewal makes another one. */
+/** An immutable lease. A renewal creates a new object. */
 export interface Lease {
   readonly id: bigint;
-  /** Seconds it was granted for, and is renewed for. */
+  /** Time to live of the grant and of each renewal. */
   readonly ttlSeconds: number;
-  /** Cluster time at which it ends, ms. */
+  /** Expiry in ms of cluster time. */
   readonly deadlineMs: number;
 }
 
-/** Leases with equal buckets share a page of the checkpoint. */
+/** Leases in the same bucket share a checkpoint page. */
 export const LEASE_BUCKETS = 256;
 
 /** etcd's shortest time to live, from its default election timeout of one second. */
 export const LEASE_TTL_MIN_SECONDS = 2;
-/** etcd's longest, about 285 years (server/lease/lessor.go). */
+/** etcd's longest time to live, about 285 years (server/lease/lessor.go). */
 export const LEASE_TTL_MAX_SECONDS = 9_000_000_000;
-/** More are refused. They take about 200 bytes each. */
+/** Maximum number of leases. Each takes about 200 bytes. */
 export const LEASES_MAX = 1_000_000;
 
-/** The leases of one page. Once it was frozen, a change makes a copy of it. */
+/** The leases of one page. Copied on write once frozen. */
 export interface LeaseBucket {
   /** Epoch of its last change. */
   readonly stamp: number;
@@ -33,9 +33,9 @@ interface WorkingBucket extends LeaseBucket {
   readonly leases: Map<bigint, Lease>;
 }
 
-/** The leases of one moment. */
+/** A point-in-time snapshot of the leases. */
 export interface FrozenLeases {
-  /** Changes up to this epoch are in it. */
+  /** Includes the changes up to this epoch. */
   readonly epoch: number;
   readonly buckets: readonly LeaseBucket[];
 }
@@ -46,11 +46,11 @@ export interface LeaseBounds {
   readonly attachedSince: Set<number>;
 }
 
-/** Fewer keys are looked at faster than their bounds are kept. */
+/** With fewer keys, checking them directly is cheaper than maintaining bounds. */
 const BOUNDED_KEYS_MIN = 4;
 const NO_KEYS: ReadonlySet<number> = new Set();
 
-/** What readers see of the leases. */
+/** A read-only view of the leases. */
 export type LeaseView = Pick<Leases, "count" | "get" | "list" | "page" | "due" | "keysOf">;
 
 /**
@@ -64,7 +64,7 @@ export class Leases {
   }));
   /** Slots of the live keys of a lease, the writer's included. A lease without keys has no entry. */
   readonly #keys = new Map<bigint, Set<number>>();
-  /** Not stored: they only save time. */
+  /** A cache that is not persisted. */
   readonly #bounds = new Map<bigint, LeaseBounds>();
   readonly #deadlines = new DeadlineQueue<bigint>();
   #epoch = 1;
@@ -74,7 +74,7 @@ export class Leases {
     return this.#count;
   }
 
-  /** Ends in the queue, some of leases that are gone. */
+  /** Number of queued deadlines, including stale ones. */
   get queued(): number {
     return this.#deadlines.length;
   }
@@ -87,12 +87,14 @@ export class Leases {
     return this.#bucketOf(id).leases.has(id);
   }
 
-  /** In the order of their ids. */
+  /** Returns all leases, sorted by id. */
   list(): Lease[] {
     return this.#buckets.flatMap(({ leases }) => [...leases.values()]).sort(byId);
   }
 
-  /** At most `count` leases behind an id, by bucket and then by id: in that order a page sorts few besides its own. */
+  /**
+   * Returns up to `count` leases after an id, ordered by bucket and then id, so that each page needs little sorting.
+   */
   page(after: bigint | undefined, count: number): Lease[] {
     const first = after === undefined ? 0 : bucketOf(after);
     const found: Lease[] = [];
@@ -110,18 +112,18 @@ export class Leases {
     const known = leases.get(lease.id);
     leases.set(lease.id, lease);
     if (known === undefined) this.#count += 1;
-    // A later end is found when the earlier one is looked at.
+    // An extended deadline is picked up when the earlier one comes due.
     if (known === undefined || lease.deadlineMs < known.deadlineMs) this.#enqueue(lease);
   }
 
-  /** Its keys must be gone. */
+  /** Deletes a lease, which must have no keys. */
   delete(id: bigint): void {
     invariant(!this.#keys.has(id), "A lease with keys is taken away");
     if (!this.#writable(id).leases.delete(id)) throw new InvariantError("A lease is taken away that is not there");
     this.#count -= 1;
   }
 
-  /** At most `count` leases that have ended by `clusterTimeMs`, those first that ended first. */
+  /** Returns up to `count` leases that have expired by `clusterTimeMs`, earliest first. */
   due(clusterTimeMs: number, count: number): Lease[] {
     const due = this.#deadlines.due(clusterTimeMs, count, (id) => this.get(id)?.deadlineMs);
     return due.map((id) => this.get(id) as Lease);
@@ -157,7 +159,7 @@ export class Leases {
     return [...this.#keys.keys()];
   }
 
-  /** Slots of the keys that hang on it, in no particular order. */
+  /** Returns the slots of the lease's keys, in no particular order. */
   keysOf(id: bigint): ReadonlySet<number> {
     return this.#keys.get(id) ?? NO_KEYS;
   }
@@ -166,21 +168,21 @@ export class Leases {
     return this.#keys.get(id)?.size ?? 0;
   }
 
-  /** Keys that hang on any lease. */
+  /** Number of keys attached to any lease. */
   get attachments(): number {
     let count = 0;
     for (const slots of this.#keys.values()) count += slots.size;
     return count;
   }
 
-  /** Costs as much as there are buckets, however many leases there are. */
+  /** Takes a snapshot in time proportional to the number of buckets, not leases. */
   freeze(): FrozenLeases {
     const frozen = { epoch: this.#epoch, buckets: this.#buckets.slice() };
     this.#epoch += 1;
     return frozen;
   }
 
-  /** Takes a bucket of a checkpoint. */
+  /** Loads a bucket from a checkpoint. */
   load(bucket: number, leases: readonly Lease[]): void {
     invariant(this.#buckets[bucket]?.leases.size === 0, "A bucket of leases is loaded twice");
     this.#buckets[bucket] = { stamp: 0, leases: new Map(leases.map((lease) => [lease.id, lease])) };
@@ -195,7 +197,7 @@ export class Leases {
   #writable(id: bigint): WorkingBucket {
     const number = bucketOf(id);
     let bucket = this.#buckets[number] as WorkingBucket;
-    // Every change since the last freeze bears the present epoch: such a bucket was not frozen yet.
+    // A bucket stamped with the current epoch has not been frozen and can be modified in place.
     if (bucket.stamp !== this.#epoch) {
       bucket = { stamp: this.#epoch, leases: new Map(bucket.leases) };
       this.#buckets[number] = bucket;
@@ -210,14 +212,14 @@ export class Leases {
   }
 }
 
-/** Ends of leases that are gone may stay in the queue until there are as many of them as there are leases, and this. */
+/** The queue is rebuilt when its stale deadlines outnumber the leases by this much. */
 const QUEUE_SLACK = 64;
 
 function byId(left: Lease, right: Lease): number {
   return left.id < right.id ? -1 : Number(left.id > right.id);
 }
 
-/** Ids may be drawn by chance or counted up: both spread. */
+/** Spreads both random and sequential ids evenly over the buckets. */
 export function bucketOf(id: bigint): number {
   const word = Number(BigInt.asUintN(32, id ^ (id >> 32n)));
   return Math.imul(word, 0x9e3779b1) >>> 24;

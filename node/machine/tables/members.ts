@@ -1,6 +1,6 @@
 import { type FoundCommand, isUnclaimed, type Member } from "../commands.ts";
 
-/** Ids of removed members that are remembered. */
+/** Maximum number of removed member ids that are remembered. */
 export const REMOVED_MEMBERS_MAX = 10_000;
 
 export interface AwaitedMember {
@@ -13,22 +13,22 @@ export interface Alarm {
   readonly alarm: "noSpace";
 }
 
-/** What the machine keeps about the cluster besides keys. */
+/** The machine's cluster metadata. */
 export interface ClusterState {
   readonly clusterId: string;
   readonly clusterUid: string;
   readonly foundingSize: number;
   readonly foundingComplete: boolean;
   readonly awaited: readonly AwaitedMember[];
-  /** In the order of their ids. */
+  /** Sorted by id. */
   readonly members: readonly Member[];
   /** Ids of removed members, and of the clusters that this one was restored from, oldest first. */
   readonly removed: readonly string[];
-  /** In the order of the members' ids. */
+  /** Sorted by member id. */
   readonly alarms: readonly Alarm[];
 }
 
-/** The members of the cluster and how it came to be. Values are replaced, never changed, so they can be handed out. */
+/** Cluster membership and bootstrap state. Values are immutable, so they can be shared with callers. */
 export class Members {
   #state: ClusterState;
   #removed: ReadonlySet<string>;
@@ -66,7 +66,7 @@ export class Members {
     });
   }
 
-  /** What the member says about itself. @returns false when it is no member. */
+  /** Records a member's name and URLs. Returns false if it is not a member. */
   publish(member: Pick<Member, "id" | "name" | "peerUrls" | "clientUrls">): boolean {
     const known = this.#state.members.find(({ id }) => id === member.id);
     if (known === undefined) return false;
@@ -74,12 +74,12 @@ export class Members {
     return true;
   }
 
-  /** A change that Raft has committed. Done twice it is done once. */
+  /** Applies a committed configuration change. Idempotent. */
   change(type: "addLearner" | "promote" | "remove", id: string, added: Member | undefined): void {
     switch (type) {
       case "addLearner": {
         const known = this.#state.members.find((member) => member.id === id);
-        // An id is of one data directory for good.
+        // Once claimed, an id permanently belongs to one data directory.
         if (known !== undefined && !isUnclaimed(known)) return;
         const member = added ?? { id, name: "", peerUrls: [], clientUrls: [], learner: true, joined: false };
         this.#put({ ...member, id, learner: true });
@@ -126,7 +126,7 @@ export class Members {
     });
   }
 
-  /** The founding is complete once as many members vote as were asked for, and stays so whatever happens later. */
+  /** Bootstrap is permanently complete once the requested number of members vote. */
   #set(state: ClusterState): void {
     const voters = state.members.filter(({ learner }) => !learner).length;
     const foundingComplete = state.foundingComplete || (state.clusterId !== "" && voters >= state.foundingSize);
@@ -145,7 +145,7 @@ const UNFOUNDED: ClusterState = {
   alarms: [],
 };
 
-/** By code unit, in every locale. */
+/** Compares by code unit, independently of the locale. */
 function byText(a: string, b: string): number {
   return a < b ? -1 : Number(a > b);
 }

@@ -1,6 +1,6 @@
 /**
- * Who still reads an older state. A pin says which roots its holder may look at (those up to its epoch) and the oldest
- * revision it may read; the sweep keeps what a pin needs.
+ * Tracks readers of older states. A pin records which roots its holder may use (those up to its epoch) and the oldest
+ * revision it may read. The sweep keeps everything that a pin needs.
  */
 export class Pins {
   /** A `Set` would keep released pins alive until the next full garbage collection. */
@@ -23,14 +23,14 @@ export class Pins {
     return this.#pins.length;
   }
 
-  /** Oldest revision that somebody may read; Infinity without pins. */
+  /** Oldest pinned revision; Infinity without pins. */
   get oldestRevision(): number {
     let oldest = Infinity;
     for (const pin of this.#pins) oldest = Math.min(oldest, pin.oldestRevision);
     return oldest;
   }
 
-  /** Oldest epoch whose root somebody holds; Infinity without pins. */
+  /** Oldest pinned epoch; Infinity without pins. */
   get oldestEpoch(): number {
     let oldest = Infinity;
     for (const pin of this.#pins) oldest = Math.min(oldest, pin.epoch);

@@ -5,30 +5,30 @@ import type { KeyTable } from "./keys.ts";
 import { offsetOf, type Slab } from "./slab.ts";
 import type { VersionTable } from "./versions.ts";
 
-/** Longer keys are left out, so that a name fits into a cursor. The native doors allow no longer ones. */
+/** Longer keys are ignored, so that a name fits into a cursor. The native APIs do not allow them. */
 const KEY_BYTES_MAX = 1024;
 /** A slash, a sign and 16 digits. */
 const SUFFIX_BYTES_MAX = 18;
 const SLASH = 0x2f;
-/** A run that grows beyond this is cut in two. */
+/** A run that grows beyond this is split in two. */
 const RUN_MAX = 512;
 
 /** The contenders of one lock or election. */
 export interface Queue {
   readonly name: Bytes;
   readonly length: number;
-  /** The versions of the first ones; the very first is the holder. */
+  /** Versions of the leading contenders, starting with the holder. */
   readonly first: readonly number[];
 }
 
 type Position = readonly [run: number, at: number];
 
-/** What readers see of the queues. */
+/** A read-only view of the queues. */
 export type QueueView = Pick<Queues, "next">;
 
 /**
- * The live rows `<name>/<lease id in hex>` that are attached to that very lease, the writer's included: as versions, in
- * the order of name and create revision. They follow from the rows, so they are neither stored nor hashed.
+ * Indexes the live rows `<name>/<lease id in hex>` that are attached to that same lease, including uncommitted ones, by
+ * name and create revision. The index is derived from the rows, so it is neither stored nor hashed.
  */
 export class Queues {
   readonly #slab: Slab;
@@ -85,7 +85,7 @@ export class Queues {
     return { name, length, first };
   }
 
-  /** Of the first version that is not before; else the end of the last run. */
+  /** Returns the position of the first version for which `isBefore` is false, or the end of the last run. */
   #seek(isBefore: (version: number) => boolean): Position {
     const runs = this.#runs;
     const index = countWhile(runs.length - 1, (each) => isBefore(runs[each]?.at(-1) as number));
@@ -129,7 +129,9 @@ export class Queues {
     return true;
   }
 
-  /** Bytes before the last slash; −1 if no lease id is long enough to follow it. */
+  /**
+   * Returns the number of bytes before the last slash, or −1 if there is none within a lease id's length of the end.
+   */
   #nameLength(slot: number): number {
     const address = this.#keys.address(slot);
     const [bytes, offset, length] = [this.#slab.bytesAt(address), offsetOf(address), this.#keys.length(slot)];

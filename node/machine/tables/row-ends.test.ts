@@ -11,7 +11,7 @@ test("ends are seen when the writer commits, in the order in which they come", (
   expect([ends.count, ends.get(3), ends.isStaging]).toEqual([3, 10, false]);
   expect(ends.due(25, 10)).toEqual([3, 4]);
   expect(ends.due(100, 2)).toEqual([3, 4]);
-  // One goes, one comes later, one earlier.
+  // Remove one deadline, postpone one and advance one.
   ends.set(3, 0);
   ends.set(4, 50);
   ends.set(700, 5);

@@ -1,27 +1,27 @@
 import { DeadlineQueue } from "./deadline-queue.ts";
 
-/** Slots that share a chunk: 4 KiB, which is what a change behind a freeze copies. */
+/** A chunk is 4 KiB, which is the unit of copy-on-write after a freeze. */
 const CHUNK_SHIFT = 9;
 const CHUNK_SLOTS = 1 << CHUNK_SHIFT;
 const CHUNK_MASK = CHUNK_SLOTS - 1;
-/** Ends of rows that have none any more may stay in the queue until there are as many of them as of others, and this. */
+/** The queue is rebuilt when its stale deadlines outnumber the live ones by this much. */
 const QUEUE_SLACK = 64;
 
 interface Chunk {
-  /** Epoch of its last change: once it was frozen, a change makes a copy of it. */
+  /** Epoch of the last change. A frozen chunk is copied on write. */
   readonly stamp: number;
   readonly ends: Float64Array;
 }
 
-/** The ends of one moment. */
+/** A point-in-time snapshot of the expiry deadlines. */
 export interface FrozenEnds {
-  /** Cluster time at which the row in this slot of the key table ends, ms; 0: it has no end. */
+  /** Returns the expiry of the row in this key slot, in ms of cluster time; 0 if it never expires. */
   get(slot: number): number;
 }
 
 /**
- * When rows end that have a time to live: cluster time by the slot of the key. Only the newest version of a key has an
- * end. What a writer sets is seen by others when it commits.
+ * Expiry deadlines of rows with a time to live, in cluster time and indexed by key slot. Only a key's newest version
+ * has one. A writer's changes become visible when it commits.
  */
 export class RowEnds {
   #chunks: (Chunk | undefined)[] = [];
@@ -30,12 +30,12 @@ export class RowEnds {
   #epoch = 1;
   #count = 0;
 
-  /** Rows that have an end. */
+  /** Number of rows with an expiry. */
   get count(): number {
     return this.#count;
   }
 
-  /** Ends in the queue, some of rows that have none any more. */
+  /** Number of queued deadlines, including stale ones. */
   get queued(): number {
     return this.#queue.length;
   }
@@ -44,7 +44,7 @@ export class RowEnds {
     return endIn(this.#chunks, slot);
   }
 
-  /** As the writer at work has it. */
+  /** Returns the deadline including the active writer's staged changes. */
   working(slot: number): number {
     return this.#staged.get(slot) ?? this.get(slot);
   }
@@ -53,7 +53,7 @@ export class RowEnds {
     return this.#staged.size > 0;
   }
 
-  /** For the writer at work. 0: the row has no end. */
+  /** Stages a deadline for the active writer; 0 means no expiry. */
   stage(slot: number, endMs: number): void {
     if (this.working(slot) !== endMs) this.#staged.set(slot, endMs);
   }
@@ -65,17 +65,17 @@ export class RowEnds {
     this.#staged.clear();
   }
 
-  /** Not by a writer: from a checkpoint. */
+  /** Sets a deadline without staging it, on commit or when loading a checkpoint. */
   set(slot: number, endMs: number): void {
     const known = this.get(slot);
     if (known === endMs) return;
     this.#writable(slot).ends[slot & CHUNK_MASK] = endMs;
     this.#count += Number(endMs !== 0) - Number(known !== 0);
-    // A later end is found when the earlier one is looked at.
+    // An extended deadline is picked up when the earlier one comes due.
     if (endMs !== 0 && (known === 0 || endMs < known)) this.#enqueue(slot, endMs);
   }
 
-  /** At most `count` slots whose rows have ended by `nowMs`, those first that ended first. */
+  /** Returns up to `count` slots whose rows have expired by `nowMs`, earliest first. */
   due(nowMs: number, count: number): number[] {
     return this.#queue.due(nowMs, count, (slot) => {
       const endMs = this.get(slot);
@@ -83,7 +83,7 @@ export class RowEnds {
     });
   }
 
-  /** Costs as much as there are chunks. */
+  /** Takes a snapshot in time proportional to the number of chunks. */
   freeze(): FrozenEnds {
     const chunks = this.#chunks.slice();
     this.#epoch += 1;

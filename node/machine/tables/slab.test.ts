@@ -25,7 +25,7 @@ describe("slab", () => {
         for (const { address, content } of blocks)
           expect(Buffer.compare(slab.read(address, content.length), content)).toBe(0);
         for (const { address, content } of blocks) slab.free(address, content.length);
-        // What is left is at most one chunk that is being filled for each size.
+        // At most one partly filled chunk remains per size class.
         expect(slab.reservedBytes).toBeLessThanOrEqual(64 * 262_144);
       }),
       { numRuns: 30, seed: 5 },

@@ -3,12 +3,12 @@ import type { Bytes } from "../commands.ts";
 import { lastingMemory } from "./lasting-memory.ts";
 
 /**
- * Memory for keys and values. Blocks of like size share a chunk of 256 KiB, so that the garbage collector sees some
- * thousand chunks instead of millions of keys. A chunk whose blocks are all free goes back to the pool and may serve
- * another size next; a freed block is used again before a new chunk is taken. Blocks beyond 64 KiB are buffers of
- * their own.
+ * A slab allocator for keys and values. Blocks of one size class share a 256 KiB chunk, so the garbage collector sees
+ * thousands of chunks instead of millions of keys. Freed blocks are reused before a new chunk is taken, and an empty
+ * chunk returns to the pool for any size class. Blocks over 64 KiB get their own buffer.
  *
- * An address is a 32-bit number: chunk × 32 768 + offset in units of 8 bytes. 0 is no address. That reaches 32 GiB.
+ * An address is a 32-bit number: chunk × 32,768 + offset in units of 8 bytes, which spans 32 GiB. 0 is the null
+ * address.
  */
 export class Slab {
   readonly #chunks: (Chunk | undefined)[] = [undefined];
@@ -22,7 +22,7 @@ export class Slab {
     return this.#reservedBytes;
   }
 
-  /** Copies `bytes`, and `more` behind them, into a block. Nothing takes no block and has address 0. */
+  /** Copies `bytes` followed by `more` into a block. Empty input takes no block and returns address 0. */
   store(bytes: Bytes, more: Bytes = NOTHING): number {
     if (bytes.length + more.length === 0) return 0;
     const address = this.#allocate(bytes.length + more.length);
@@ -34,7 +34,7 @@ export class Slab {
     return address;
   }
 
-  /** Gives a block back. `length` is what it was stored with. */
+  /** Frees a block. `length` must be the length it was stored with. */
   free(address: number, length: number): void {
     if (length === 0) return;
     const index = address >>> CHUNK_SHIFT;
@@ -63,7 +63,7 @@ export class Slab {
     return copy;
   }
 
-  /** No copy: it must not be changed, and is valid until the block is freed. */
+  /** Returns a view that must not be modified and is valid until the block is freed. */
   view(address: number, length: number): Uint8Array {
     return length === 0 ? NOTHING : new Uint8Array(this.#chunk(address).buffer, offsetOf(address), length);
   }
@@ -77,7 +77,7 @@ export class Slab {
     else for (let i = 0; i < length; i += 1) target[at + i] = bytes[offset + i] as number;
   }
 
-  /** The chunk's bytes, and where the block begins in them; for loops that must not allocate. Valid until the next change. */
+  /** Returns the block's chunk (see `offsetOf`), for loops that must not allocate. Valid until the next change. */
   bytesAt(address: number): Uint8Array {
     return address === 0 ? NOTHING : this.#chunk(address).bytes;
   }
@@ -172,7 +172,7 @@ export function offsetOf(address: number): number {
 
 interface Chunk {
   readonly bytes: Uint8Array;
-  /** Of `bytes`, whose getter is a call into the engine. */
+  /** Caches `bytes.buffer`, whose getter calls into the engine. */
   readonly buffer: ArrayBufferLike;
   readonly words: Uint32Array;
   readonly sizeClass: number;
@@ -198,11 +198,11 @@ const CHUNKS_MAX = 2 ** (32 - CHUNK_SHIFT);
 const SHARED_BYTES_MAX = 65_536;
 const NO_BLOCK = 0xffff_ffff;
 const COPY_LOOP_MAX = 32;
-/** Empty chunks kept for the next need. */
+/** Maximum number of empty chunks kept for reuse. */
 const POOL_CHUNKS_MAX = 16;
 const NOTHING = new Uint8Array(0);
 
-/** Block sizes: every 8 bytes up to 256, then four to a doubling. */
+/** Block sizes: every 8 bytes up to 256, then four per power of two. */
 const SIZES: readonly number[] = blockSizes();
 const SMALL_MAX = 256;
 

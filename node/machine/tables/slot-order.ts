@@ -1,21 +1,21 @@
 const SLOTS_MIN = 64;
 
-/** Slots in an order of their own, from the first to the last. Slot 0 is none: it closes the ring. */
+/** A circular doubly linked list of slots. Slot 0 is the sentinel. */
 export class SlotOrder {
   #before = new Uint32Array(SLOTS_MIN);
   #after = new Uint32Array(SLOTS_MIN);
 
-  /** 0: there is none. */
+  /** The first slot, or 0 if the list is empty. */
   get first(): number {
     return this.#after[0] as number;
   }
 
-  /** 0 behind the last one. */
+  /** Returns 0 after the last slot. */
   next(slot: number): number {
     return this.#after[slot] as number;
   }
 
-  /** Puts a slot that is not there behind the last one. */
+  /** Appends a slot, which must not be in the list. */
   append(slot: number): void {
     if (slot >= this.#after.length) this.#grow(slot + 1);
     this.#link(this.#before[0] as number, slot);

@@ -4,10 +4,10 @@ import type { Budget, Sliced } from "../budget.ts";
 const RUN_LENGTH = 512;
 
 /**
- * Sorts slots in place and stably, in slices: short runs first, then merges of neighbours. The comparison must give the
- * same answer every time, which it does for versions under a pinned view.
+ * Sorts slots in place with a stable, sliced merge sort. The comparison must be consistent across slices, as it is for
+ * versions under a pinned view.
  *
- * @param isLong - a comparison may take as long as a slice, so a slice may end behind each
+ * @param isLong - a single comparison may take a full slice, so check the budget after each
  */
 export function* sortSlots(
   slots: number[],

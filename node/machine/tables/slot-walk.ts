@@ -3,10 +3,10 @@ import { isOpenEnd, isSingleKey } from "../key-range.ts";
 import type { KeyTable } from "./keys.ts";
 import { Branch, childIndex, KeyCursor, type Node } from "./tree-node.ts";
 
-/** The keys from `start` up to `end`, which is not part of them, and the direction in which they are read. */
+/** The keys in [start, end) and the direction in which they are read. */
 export interface Span {
   readonly start: Bytes;
-  /** Undefined: there is no end. */
+  /** Undefined if unbounded. */
   readonly end: Bytes | undefined;
   readonly descending: boolean;
 }
@@ -20,7 +20,7 @@ export function spanOf(range: KeyRange, descending = false): Span {
   return { start: key, end: isOpenEnd(rangeEnd) ? undefined : rangeEnd, descending };
 }
 
-/** What is left of a span once `key` has been read. */
+/** Returns the rest of a span after `key` has been read. */
 export function spanAfter(span: Span, key: Bytes): Span {
   return span.descending ? { ...span, end: key } : { ...span, start: successor(key) };
 }
@@ -45,7 +45,7 @@ export function walkSpan(root: Node, keys: KeyTable, { start, end, descending }:
   };
 }
 
-/** Joins walks that are each in the given order. A slot that several of them have comes once. */
+/** Merges sorted walks and removes duplicate slots. */
 export function mergeWalks(walks: readonly SlotWalk[], order: (left: number, right: number) => number): SlotWalk {
   if (walks.length <= 1) return walks[0] ?? ((): number => 0);
   const half = walks.length >>> 1;

@@ -12,7 +12,7 @@ export class Leaf extends ByteSum {
   readonly keys: KeyList;
   /** Keys whose newest version is no tombstone. */
   live = 0;
-  /** Bytes in a page, about. */
+  /** Approximate encoded size in a page. */
   weight = 0;
   /** Epoch of the last change to a key or version in it. */
   stamp = 0;
@@ -78,7 +78,7 @@ export class Branch extends ByteSum {
 export const BRANCH_CHILDREN_MAX = 64;
 export const BRANCH_CHILDREN_MIN = 16;
 
-/** The child that `key` belongs to: the last one that does not begin behind it, else the first. */
+/** Returns the child that `key` belongs to: the last one that does not start after it, or else the first. */
 export function childIndex(branch: Branch, keys: KeyTable, key: Bytes): number {
   return Math.max(0, branch.firsts.countBefore(keys, key, true) - 1);
 }
@@ -90,7 +90,7 @@ export function findKey(root: Node, keys: KeyTable, key: Bytes): number {
   return node.keys.slotIfAt(keys, key, node.keys.countBefore(keys, key));
 }
 
-/** Live keys from `start` up to `end`, which is not one of them. */
+/** Counts the live keys in [start, end). */
 export function countBetween(
   root: Node,
   keys: KeyTable,
@@ -140,7 +140,7 @@ export class LeafCursor {
     this.#leaf = node;
   }
 
-  /** The leaf the cursor stands on; undefined behind the last. */
+  /** The current leaf; undefined after the last. */
   get leaf(): Leaf | undefined {
     return this.#leaf;
   }

@@ -15,7 +15,7 @@ import {
   type Node,
 } from "./tree-node.ts";
 
-/** A tree of keys without versions: what is in it is live. */
+/** A tree of keys without versions, so that every key is live. */
 class Keys {
   readonly table = new KeyTable(new Slab());
   readonly tree = new Tree(this.table, () => true);

@@ -13,14 +13,13 @@ import {
 } from "./tree-node.ts";
 
 /**
- * Copy-on-write B+tree over key slots, in the order of the raw key bytes. A root that somebody holds never changes its
- * keys: a node is changed in place only when it was made in the current epoch, else it is copied first. So a snapshot
- * is a root and a new epoch.
+ * A copy-on-write B+tree over key slots, ordered by raw key bytes. A node is modified in place only if it was created
+ * in the current epoch, and is copied first otherwise. A snapshot is therefore just a root and a new epoch.
  *
- * A leaf is also a page of the checkpoint: it has a page number for life, and a stamp that says when its content last
- * changed. Weight and stamp are bookkeeping, not content, and change in place in any epoch.
+ * A leaf is also a checkpoint page, with a permanent page number and a stamp of its last content change. Weight and
+ * stamp are bookkeeping and are updated in place in any epoch.
  *
- * Changing the tree is two steps: `seek` finds the place, then one of `insert`, `touch` and `remove` works there.
+ * A modification takes two steps: `seek` finds the position, then `insert`, `touch` or `remove` acts on it.
  */
 export class Tree {
   readonly #keys: KeyTable;
@@ -32,17 +31,17 @@ export class Tree {
   #pageCount: number;
   #weightMax = 0;
   #removedPages: { readonly page: number; readonly epoch: number }[] = [];
-  /** The place found by `seek`: branches from the root down, the child taken in each, the leaf, the position in it. */
+  /** The path found by `seek`: branches from the root down, the child taken in each, the leaf and the position. */
   readonly #branches: Branch[] = [];
   readonly #indexes: number[] = [];
   #leaf: Leaf;
   #position = 0;
 
   /**
-   * The store knows versions, the tree does not.
+   * The tree knows nothing about versions, so the store supplies these callbacks.
    *
-   * @param isLive - whether the newest version of a key is no tombstone
-   * @param bytesOf - what that version counts for in the sums of `addBytes`
+   * @param isLive - whether a key's newest version is not a tombstone
+   * @param bytesOf - that version's contribution to the sums of `addBytes`
    */
   constructor(keys: KeyTable, isLive: (slot: number) => boolean, bytesOf: (slot: number) => number = () => 0) {
     this.#keys = keys;
@@ -56,8 +55,8 @@ export class Tree {
   }
 
   /**
-   * Replaces everything by leaves that were read from a checkpoint, in key order; without a leaf there is one empty page.
-   * `emptyPages` were there too, but nothing of them is left.
+   * Replaces the tree with checkpoint leaves, given in key order. Without leaves it gets one empty page. `emptyPages`
+   * are checkpoint pages with no remaining keys, which are marked as removed.
    */
   load(leaves: readonly Leaf[], nextPage: number, emptyPages: readonly number[]): void {
     this.#epoch += 1;
@@ -90,12 +89,12 @@ export class Tree {
     return this.#epoch;
   }
 
-  /** Every number below it was given to a page. */
+  /** The next unassigned page number. */
   get nextPage(): number {
     return this.#nextPage;
   }
 
-  /** Pages that are no more, and the epoch in which they went; until `forgetRemovedPages`. */
+  /** Removed pages and the epochs of their removal, kept until `forgetRemovedPages`. */
   get removedPages(): readonly { readonly page: number; readonly epoch: number }[] {
     return this.#removedPages;
   }
@@ -104,13 +103,13 @@ export class Tree {
     this.#removedPages = this.#removedPages.filter((removed) => removed.epoch > epoch);
   }
 
-  /** From now on nothing reachable from the present root is changed. */
+  /** Starts a new epoch, which freezes everything reachable from the current root. */
   nextEpoch(): number {
     this.#epoch += 1;
     return this.#epoch;
   }
 
-  /** Slot of `key`, or 0; remembers the place. */
+  /** Returns the slot of `key`, or 0, and remembers the position. */
   seek(key: Bytes): number {
     let node = this.#root;
     let level = 0;
@@ -126,14 +125,14 @@ export class Tree {
     return node.keys.slotIfAt(this.#keys, key, this.#position);
   }
 
-  /** The row at the sought place grows or shrinks in `revision`. Comes before `insert` or `touch`, which may split its leaf. */
+  /** Records a size change of the sought row. Call it before `insert` or `touch`, which may split the leaf. */
   addBytes(bytes: number, revision: number): void {
     if (bytes === 0) return;
     for (const branch of this.#branches) branch.addBytes(bytes, revision);
     this.#leaf.addBytes(bytes, revision);
   }
 
-  /** Puts a live key at the sought place. */
+  /** Inserts a live key at the sought position. */
   insert(slot: number, weight: number): void {
     this.#own();
     const leaf = this.#leaf;
@@ -153,7 +152,7 @@ export class Tree {
     this.#reweigh(weight, false);
   }
 
-  /** Takes the sought key, which is not live, out. `weight`: what it weighed. */
+  /** Removes the sought key, which must not be live, and subtracts its `weight`. */
   remove(weight: number): void {
     this.#own();
     const leaf = this.#leaf;
@@ -174,7 +173,7 @@ export class Tree {
     if (this.#leaf.weight > LEAF_BYTES_MAX && this.#leaf.keys.length > 1) this.#splitLeaf(appended);
   }
 
-  /** Copies what lies on the way and belongs to an older epoch. */
+  /** Copies the nodes on the path that belong to an older epoch. */
   #own(): void {
     const epoch = this.#epoch;
     for (let level = 0; level < this.#branches.length; level += 1) {
@@ -189,7 +188,7 @@ export class Tree {
     this.#replace(this.#branches.length, this.#leaf);
   }
 
-  /** Hangs `node` in where the way passes at `level` (0 is the root). */
+  /** Replaces the path's node at `level` (0 is the root). */
   #replace(level: number, node: Node): void {
     if (level === 0) this.#root = node;
     else (this.#branches[level - 1] as Branch).children[this.#indexes[level - 1] as number] = node;
@@ -200,7 +199,7 @@ export class Tree {
     this.#leaf.live += live;
   }
 
-  /** What hangs below the branch at `from` begins with another key now: tells the branches that noted the old one. */
+  /** Propagates a subtree's new first key to its ancestors, starting at level `from`. */
   #firstChanged(slot: number, from = this.#branches.length - 1): void {
     for (let level = from; level >= 0; level -= 1) {
       const index = this.#indexes[level] as number;
@@ -215,7 +214,7 @@ export class Tree {
     this.#own();
     const leaf = this.#leaf;
     const bounds: number[] = [];
-    // Keys that arrive in order leave full pages behind, not half-empty ones.
+    // Split off only the last key on append, so that sequential inserts leave full pages.
     const { slots } = leaf.keys;
     const last = slots.length - 1;
     if (appended && leaf.weight - this.#keys.weight(slots[last] as number) <= LEAF_BYTES_MAX) bounds.push(0, last);
@@ -232,7 +231,7 @@ export class Tree {
     this.#replaceByParts(this.#branches.length, parts);
   }
 
-  /** Cuts [from, to) in halves of like weight until each fits a page; pushes where the pieces begin. */
+  /** Bisects [from, to) by weight until each piece fits a page, and pushes the start of each piece. */
   #splitBounds(keys: readonly number[], from: number, to: number, weight: number, bounds: number[]): void {
     if (weight <= LEAF_BYTES_MAX || to - from === 1) {
       bounds.push(from);
@@ -250,7 +249,7 @@ export class Tree {
     this.#splitBounds(keys, middle, to, weight - left, bounds);
   }
 
-  /** Puts the pieces of a node in its place, and splits the branch above when it is full. */
+  /** Replaces a node with its parts, and splits the parent if it overflows. */
   #replaceByParts(level: number, parts: readonly Node[]): void {
     if (level === 0) {
       this.#root = parts.length === 1 ? (parts[0] as Node) : Branch.of(this.#epoch, this.#keys, parts);
@@ -259,7 +258,7 @@ export class Tree {
     const parent = this.#branches[level - 1] as Branch;
     const index = this.#indexes[level - 1] as number;
     parent.children.splice(index, 1, ...parts);
-    // The first part begins as the whole did.
+    // The first part keeps the original node's first key.
     for (let i = 1; i < parts.length; i += 1) parent.firsts.insert(this.#keys, index + i, (parts[i] as Node).first);
     if (parent.children.length <= BRANCH_CHILDREN_MAX) return;
     const pieces = Math.ceil(parent.children.length / (BRANCH_CHILDREN_MAX / 2));
@@ -270,7 +269,7 @@ export class Tree {
     this.#replaceByParts(level - 1, halves);
   }
 
-  /** Takes the child on the way out of the branch at `level`; an empty leaf that is the root stays. */
+  /** Removes the path's child from the branch at `level`. An empty root leaf stays. */
   #removeChild(level: number): void {
     if (level < 0) return;
     const branch = this.#branches[level] as Branch;
@@ -288,7 +287,7 @@ export class Tree {
     this.#shrink(level);
   }
 
-  /** A branch lost a child: the root gives way to an only child, another one joins a neighbour when both fit in one. */
+  /** Rebalances after a removal: collapses a single-child root, or merges a small branch with a sibling if both fit. */
   #shrink(level: number): void {
     const branch = this.#branches[level] as Branch;
     if (level === 0) {
@@ -311,7 +310,7 @@ export class Tree {
     }
   }
 
-  /** A leaf became light: joins it with a neighbour when the two make no more than three quarters of a page. */
+  /** Merges an underfull leaf with a sibling if together they fill at most three quarters of a page. */
   #mergeLeaf(): void {
     const level = this.#branches.length - 1;
     const parent = this.#branches[level];
@@ -337,7 +336,7 @@ export class Tree {
 
   #joinAt(parent: Branch, at: number, joined: Node): void {
     parent.children.splice(at, 2, joined);
-    // It begins as the left one did.
+    // The joined node keeps the left node's first key.
     parent.firsts.remove(at + 1);
   }
 

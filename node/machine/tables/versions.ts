@@ -5,12 +5,12 @@ import { EMPTY } from "../key-range.ts";
 import { lastingMemory } from "./lasting-memory.ts";
 import { offsetOf, type Slab } from "./slab.ts";
 
-/** What a version says, apart from its value. A tombstone has a mod revision only. */
+/** A version's metadata. A tombstone has only a mod revision. */
 export interface VersionFields {
   /** Slot of the key. */
   readonly key: number;
   readonly modRevision: number;
-  /** Place among the changes of its revision, from 0. */
+  /** Zero-based index among the changes of its revision. */
   readonly sub: number;
   readonly createRevision: number;
   readonly version: number;
@@ -23,13 +23,13 @@ export interface VersionFields {
 }
 
 /**
- * All versions of all keys: one slot each in chunks of memory, values in the slab. The versions of a key are a list from
- * the newest to the oldest. Slot 0 is none.
+ * All versions of all keys, one slot each (0 means none), with values in the slab. A key's versions form a linked list
+ * from newest to oldest.
  *
- * The fields of a version lie together: among a million keys, each separate array would be another wait for memory.
+ * A version's fields are adjacent in memory, because separate arrays would each add a cache miss.
  */
 export class VersionTable {
-  /** Versions that are gone. */
+  /** Total number of versions freed. */
   freed = 0;
   readonly #slab: Slab;
   readonly #chunks: VersionChunk[] = [];
@@ -55,12 +55,12 @@ export class VersionTable {
     return this.#valueBytes;
   }
 
-  /** Versions whose values are compressed. */
+  /** Number of versions with a compressed value. */
   get compressed(): number {
     return this.#compressed;
   }
 
-  /** How much longer these would be as they were put. */
+  /** Bytes saved by compression. */
   get savedBytes(): number {
     return this.#savedBytes;
   }
@@ -126,7 +126,7 @@ export class VersionTable {
   }
 
   lease(slot: number): bigint {
-    // Without a lease, which is usual, no big integer is made.
+    // Avoid allocating a BigInt in the common case of no lease.
     if ((this.#word(slot, 2 * LEASE) | this.#word(slot, 2 * LEASE + 1)) === 0) return 0n;
     return this.#chunk(slot).leases[(slot & CHUNK_MASK) * SLOT_NUMBERS + LEASE] as bigint;
   }
@@ -163,14 +163,14 @@ export class VersionTable {
     return this.#word(slot, LENGTH);
   }
 
-  /** Length of the value as it was put. */
+  /** Uncompressed length of the value. */
   plainLength(slot: number): number {
     if (!this.isCompressed(slot)) return this.valueLength(slot);
     const address = this.valueAddress(slot);
     return plainLength(this.#slab.bytesAt(address), offsetOf(address));
   }
 
-  /** Bytes of the content type, which lies behind the value; 0 for none. */
+  /** Length of the content type, which is stored after the value; 0 for none. */
   typeLength(slot: number): number {
     return (this.#word(slot, FLAGS) >>> TYPE_LENGTH_SHIFT) & BYTE_MASK;
   }
@@ -260,21 +260,21 @@ export class VersionTable {
   }
 }
 
-/** The same memory in three ways. */
+/** Three typed views of the same memory. */
 interface VersionChunk {
   readonly numbers: Float64Array;
   readonly leases: BigInt64Array;
   readonly words: Uint32Array;
 }
 
-/** Numbers of 8 bytes that a slot has; its words are half as long. */
+/** Size of a slot in 8-byte numbers. A word is 4 bytes. */
 const SLOT_NUMBERS = 7;
-/** Fields of 8 bytes. */
+/** Offsets of the 8-byte fields. */
 const MOD_REVISION = 0;
 const CREATE_REVISION = 1;
 const VERSION = 2;
 const LEASE = 3;
-/** Words, behind them. */
+/** Offsets, in words, of the 4-byte fields that follow. */
 const KEY = 8;
 const PREVIOUS = 9;
 const ADDRESS = 10;

@@ -1,40 +1,40 @@
 import type { Bytes } from "../commands.ts";
 import { REQUEST_DIGEST_BYTES } from "./write-records.ts";
 
-/** A write that its client numbered, and what became of it. */
+/** A write in a client's session, and its outcome. */
 export interface NumberedWrite {
   readonly sequence: number;
   /** Digest of the request. */
   readonly request: Bytes;
   /** The store's revision after the write. */
   readonly revision: number;
-  /** What the reply said that cannot be read again, see reply-facts.ts. Empty for most. */
+  /** Parts of the reply that cannot be reread, usually empty. See reply-facts.ts. */
   readonly facts: Bytes;
 }
 
-/** What a write counts for, besides its facts. */
+/** Accounted size of a write, excluding its `facts`. */
 const WRITE_BYTES = 8 + REQUEST_DIGEST_BYTES + 8 + 4 + 8;
 
-/** A write in each place; 0 is no place. */
+/** Column storage with one write per index. Index 0 means none. */
 interface Columns {
   readonly sequences: Float64Array;
   readonly revisions: Float64Array;
   readonly requests: Uint8Array;
   readonly facts: (Bytes | undefined)[];
-  /** The next write of its list, or the next free place. */
+  /** The next write in the same list, or the next free index. */
   readonly next: Uint32Array;
 }
 
 /**
- * Lists of writes in the order of their numbers. They come nearly in this order and go in it, so that both cost the same
- * however long a list is.
+ * Linked lists of writes sorted by sequence number. Writes arrive almost in order and are dropped in order, so both
+ * operations take about constant time.
  */
 export class WriteLists {
   readonly #firsts: Uint32Array;
   readonly #lasts: Uint32Array;
   #columns: Columns;
   #free = 0;
-  /** Places that were ever taken, and 0. */
+  /** Number of indexes ever allocated, including 0. */
   #used = 1;
   #bytes = 0;
 
@@ -42,7 +42,7 @@ export class WriteLists {
     this.#firsts = new Uint32Array(lists);
     this.#lasts = new Uint32Array(lists);
     if (from === undefined) {
-      // A client that is gone leaves one write behind, usually.
+      // A departed client usually leaves one write.
       this.#columns = columnsOf(1 + lists);
       return;
     }
@@ -54,21 +54,21 @@ export class WriteLists {
     this.#bytes = from.#bytes;
   }
 
-  /** By the number of writes and their facts alone. */
+  /** Accounted size, which depends only on the number of writes and their `facts`. */
   get bytes(): number {
     return this.#bytes;
   }
 
   find(list: number, sequence: number): NumberedWrite | undefined {
     const { sequences, next } = this.#columns;
-    // A new write comes behind all others: nothing is looked through for it.
+    // A new write sorts after all others, so no scan is needed.
     if (sequence > (sequences[this.#lasts[list] as number] as number)) return undefined;
     let at = this.#firsts[list] as number;
     while (at !== 0 && (sequences[at] as number) < sequence) at = next[at] as number;
     return at !== 0 && sequences[at] === sequence ? this.#write(at) : undefined;
   }
 
-  /** The list has no write of this number. */
+  /** The list must not contain this sequence number yet. */
   add(list: number, { sequence, request, revision, facts }: NumberedWrite): void {
     const at = this.#take();
     const { sequences, revisions, requests, facts: allFacts, next } = this.#columns;
@@ -90,7 +90,7 @@ export class WriteLists {
     this.#bytes += WRITE_BYTES + facts.length;
   }
 
-  /** Takes the writes with numbers below `end` away. */
+  /** Removes the writes with sequence numbers below `end`. */
   drop(list: number, end: number): void {
     const { sequences, facts, next } = this.#columns;
     let at = this.#firsts[list] as number;
@@ -106,7 +106,7 @@ export class WriteLists {
     if (at === 0) this.#lasts[list] = 0;
   }
 
-  /** In the order of their numbers. */
+  /** Returns a list's writes in sequence order. */
   all(list: number): NumberedWrite[] {
     const writes: NumberedWrite[] = [];
     for (let at = this.#firsts[list] as number; at !== 0; at = this.#columns.next[at] as number)

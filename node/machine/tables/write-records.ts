@@ -3,13 +3,13 @@ import type { Bytes } from "../commands.ts";
 import { DigestIndex, hashOf } from "./digest-index.ts";
 import { EMPTY } from "../key-range.ts";
 
-/** Bytes of the digest of an idempotency key, and of what is kept of the digest of the request. */
+/** Lengths of an idempotency key's digest and of the truncated request digest. */
 export const KEY_DIGEST_BYTES = 16;
 export const REQUEST_DIGEST_BYTES = 8;
-/** Records that share a page of the checkpoint, and go together. */
+/** Number of records per segment. A segment is one checkpoint page and expires as a unit. */
 export const SEGMENT_RECORDS = 1024;
 
-/** A write that had an idempotency key, and what became of it. */
+/** A write with an idempotency key, and its outcome. */
 export interface WriteRecord {
   readonly key: Bytes;
   readonly request: Bytes;
@@ -17,11 +17,11 @@ export interface WriteRecord {
   readonly revision: number;
   /** Cluster time until which a retry is recognised, s. */
   readonly expiresAtSeconds: number;
-  /** What the reply said that cannot be read again, see reply-facts.ts. Empty for most. */
+  /** Parts of the reply that cannot be reread, usually empty. See reply-facts.ts. */
   readonly facts: Bytes;
 }
 
-/** Records in the order of the log. Once it is full it does not change any more. */
+/** Records in log order. A full segment is immutable. */
 export class RecordSegment {
   readonly number: number;
   readonly #keys = new Uint8Array(SEGMENT_RECORDS * KEY_DIGEST_BYTES);
@@ -44,7 +44,7 @@ export class RecordSegment {
     return this.#count;
   }
 
-  /** When its last record may go, s. */
+  /** Latest expiry among the records, in seconds. */
   get lastExpiry(): number {
     return this.#lastExpiry;
   }
@@ -74,7 +74,7 @@ export class RecordSegment {
     this.stamp = stamp;
   }
 
-  /** Views, not copies. */
+  /** Returns a record whose byte fields are views into the segment. */
   record(at: number): WriteRecord {
     invariant(at < this.#count, "A record is read that was never written");
     return {
@@ -101,25 +101,24 @@ export class RecordSegment {
   }
 }
 
-/** A record in its segment, and its place in the index at the load that is usual. */
+/** Accounted size of a record: its fields plus its index entry at a typical load factor. */
 const RECORD_BYTES = KEY_DIGEST_BYTES + REQUEST_DIGEST_BYTES + 8 + 4 + 4 + 8;
-/** Positions are counted round: far fewer records than this are there at once. */
+/** Positions wrap around at this value, which far exceeds the number of records held at once. */
 const POSITIONS = 0xffff_ffff;
 
-/** The records of one moment. */
+/** A point-in-time snapshot of the records. */
 export interface FrozenRecords {
-  /** Changes up to this epoch are in it. */
+  /** Includes the changes up to this epoch. */
   readonly epoch: number;
-  /** Each with how many records it had: segments grow at their end only. */
+  /** Segments are append-only, so a record count is enough to freeze one. */
   readonly segments: readonly { readonly segment: RecordSegment; readonly count: number }[];
-  /** Segments that are gone since the last checkpoint. */
+  /** Segments removed since the last checkpoint. */
   readonly removed: readonly number[];
 }
 
 /**
- * What became of the writes that had an idempotency key, for as long as a retry of theirs is recognised (`adr/0007`). Records
- * come in the order of the log and go in it, a segment at a time when the last of its records has expired; none goes
- * early.
+ * Outcomes of writes with an idempotency key, kept for as long as retries are recognised (`adr/0007`). Records are
+ * added and dropped in log order. A segment is dropped once all its records have expired, never earlier.
  */
 export class WriteRecords {
   #segments: RecordSegment[] = [];
@@ -144,12 +143,12 @@ export class WriteRecords {
     return this.#count;
   }
 
-  /** What they count for: by their number and content alone, so that it is the same on all members. */
+  /** Accounted size. It depends only on the records' number and content, so it is the same on all members. */
   get bytes(): number {
     return this.#count * RECORD_BYTES + this.#factsBytes;
   }
 
-  /** Number of the next segment: it is in the checkpoint, as a number is never used twice. */
+  /** Number of the next segment. It is checkpointed, because numbers are never reused. */
   get nextSegment(): number {
     return this.#nextSegment;
   }
@@ -163,7 +162,7 @@ export class WriteRecords {
     return record.expiresAtSeconds > nowSeconds ? record : undefined;
   }
 
-  /** The key has no record, or one that has expired. */
+  /** The key must have no unexpired record. */
   add(record: WriteRecord): void {
     let segment = this.#segments.at(-1);
     if (segment === undefined || segment.count === SEGMENT_RECORDS) {
@@ -177,7 +176,7 @@ export class WriteRecords {
     this.#count += 1;
   }
 
-  /** Frees at most one segment whose records have all expired: as much as is written in its time. */
+  /** Frees at most one fully expired segment, which is enough to keep pace with writes. */
   expire(nowSeconds: number): void {
     const segment = this.#segments[0];
     if (segment === undefined || segment.lastExpiry > nowSeconds) return;
@@ -188,7 +187,7 @@ export class WriteRecords {
     this.#count -= segment.count;
   }
 
-  /** Costs as much as there are segments. */
+  /** Takes a snapshot in time proportional to the number of segments. */
   freeze(): FrozenRecords {
     const frozen = {
       epoch: this.#epoch,
@@ -199,12 +198,12 @@ export class WriteRecords {
     return frozen;
   }
 
-  /** The checkpoint no longer has the segments that went up to this epoch. */
+  /** Forgets the segments removed up to this epoch, once the checkpoint no longer contains them. */
   forgetRemoved(epoch: number): void {
     this.#removed = this.#removed.filter((removed) => removed.epoch > epoch);
   }
 
-  /** Takes the segments of a checkpoint, in their order. */
+  /** Loads a checkpoint's segments, given in order. */
   load(segments: readonly RecordSegment[], nextSegment: number): void {
     invariant(this.#segments.length === 0, "Records are loaded twice");
     this.#segments = [...segments];
@@ -216,7 +215,7 @@ export class WriteRecords {
     }
   }
 
-  /** The newest record of a key is the one that counts. */
+  /** Points the index at a key's newest record. */
   #point(key: Bytes, place: number): void {
     const former = this.#index.find(key);
     if (former >= 0) this.#index.remove(key, former);

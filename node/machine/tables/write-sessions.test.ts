@@ -48,7 +48,7 @@ describe("a write in a session", () => {
     at.once(put("a", "4"), numbered(4, 3));
     expect(at.once(put("a", "2"), numbered(2, 1))).toMatchObject(acknowledged);
     expect(at.once(put("a", "3"), numbered(3, 1))).toMatchObject({ ok: true, revision: 4, replayed: true });
-    // Nor is one that was given up before it came.
+    // A write that was abandoned before it arrived is not applied either.
     at.once(put("a", "7"), numbered(7, 7));
     expect(at.once(put("a", "6"), numbered(6, 4))).toMatchObject(acknowledged);
     expect(at.say(range("a"))).toMatchObject({ rows: [{ value: "7" }] });
@@ -92,7 +92,7 @@ describe("a session", () => {
     const at = new Fixture();
     at.once(put("a", ""), numbered(1, 1), 1000);
     at.once(put("a", ""), numbered(2, 1), 1000 + HOUR_MS - 1);
-    // A member with another setting cuts nothing short.
+    // A member with a shorter TTL setting does not shorten the session.
     at.once(put("a", ""), numbered(3, 1, { ttlMs: 1 }), 1000 + HOUR_MS);
     const end = 1000 + 2 * HOUR_MS;
     expect(at.once(put("a", ""), numbered(1, 1, { ttlMs: 1 }), end - 1)).toMatchObject({ revision: 2, replayed: true });

@@ -8,51 +8,50 @@ import { KEY_DIGEST_BYTES } from "./write-records.ts";
 export const SESSION_WINDOW = 1024;
 /** Sessions that share a page of the checkpoint. */
 export const PAGE_SESSIONS = 64;
-/** Sessions that go with one write, when their time is over: more than come with it, and few. */
+/** Maximum number of expired sessions dropped per write. A write adds at most one, so cleanup keeps up. */
 const FORGOTTEN_PER_WRITE = 2;
-/** A session in its page, in the order of their use and in the index, and its share of what a page's tables take. */
+/** Accounted size of a session: its fields, its LRU and index entries, and its share of the page's tables. */
 const SESSION_BYTES = KEY_DIGEST_BYTES + 8 + 4 + 8 + 8 + 8 + 8 + 44;
 
-/** Once it was frozen, a change makes a copy of it. */
+/** A page of sessions. Copied on write once frozen. */
 export interface SessionPage {
   /** Epoch of its last change. */
   readonly stamp: number;
   readonly ids: Uint8Array;
   readonly acknowledgedBelow: Float64Array;
   readonly expiries: Uint32Array;
-  /** When it was last used, counted up with every use of any; 0: no session stands here. */
+  /** Logical time of each session's last use, for LRU order; 0 marks a free slot. */
   readonly turns: Float64Array;
   readonly writes: WriteLists;
 }
 
-/** A session with all that is known of it. */
+/** The complete state of a session. */
 export interface SessionInPage extends WriteSession {
   readonly turn: number;
-  /** In the order of their numbers. */
+  /** Sorted by sequence number. */
   readonly writes: readonly NumberedWrite[];
 }
 
-/** The sessions of one moment. */
+/** A point-in-time snapshot of the sessions. */
 export interface FrozenSessions {
-  /** Changes up to this epoch are in it. */
+  /** Includes the changes up to this epoch. */
   readonly epoch: number;
   readonly pages: readonly (SessionPage | undefined)[];
 }
 
 /** A client that numbers its writes. */
 export interface WriteSession {
-  /** Digest of the id that it chose. */
+  /** Digest of the session id that the client chose. */
   readonly id: Bytes;
-  /** It has the answers of all writes with lower numbers. */
+  /** The client has acknowledged all writes with lower numbers. */
   readonly acknowledgedBelow: number;
   /** Cluster time until which it is remembered, s. */
   readonly expiresAtSeconds: number;
 }
 
 /**
- * What became of the writes of clients that number them (`adr/0010`): of each client only those whose answers it may still need,
- * so that memory grows with the clients and not with their writes. A session goes when it was not used for its time;
- * none goes early.
+ * Outcomes of the writes in client sessions (`adr/0010`). Only unacknowledged outcomes are kept, so memory grows with
+ * the number of clients rather than writes. A session expires after being idle for its time to live, never earlier.
  */
 export class WriteSessions {
   /** Slot 0 is none. */
@@ -79,12 +78,12 @@ export class WriteSessions {
     return this.#count;
   }
 
-  /** What they count for: by their number and content alone, so that it is the same on all members. */
+  /** Accounted size. It depends only on the sessions' number and content, so it is the same on all members. */
   get bytes(): number {
     return this.#count * SESSION_BYTES + this.#writeBytes;
   }
 
-  /** Forgets some of those whose time is over, first those that were not used for longest. */
+  /** Drops a few expired sessions, least recently used first. */
   expire(nowSeconds: number): void {
     for (let left = FORGOTTEN_PER_WRITE; left > 0; left -= 1) {
       const slot = this.#order.first;
@@ -93,7 +92,7 @@ export class WriteSessions {
     }
   }
 
-  /** Resumes a session and drops what it acknowledges. @returns its slot; 0 when it is not known any more, or yet. */
+  /** Resumes a session and drops the writes it acknowledges. Returns its slot, or 0 if it is unknown or expired. */
   resume({ id, acknowledgedBelow, expiresAtSeconds }: WriteSession, nowSeconds: number): number {
     const slot = this.#index.find(id);
     if (slot < 0) return 0;
@@ -113,7 +112,7 @@ export class WriteSessions {
     return slot;
   }
 
-  /** Begins a session that is not known. @returns its slot. */
+  /** Starts a new session and returns its slot. */
   begin(session: WriteSession): number {
     const slot = this.#free.pop() ?? this.#nextSlot++;
     this.#place(slot, session, this.#nextTurn, this.#writable(slot));
@@ -122,7 +121,6 @@ export class WriteSessions {
     return slot;
   }
 
-  /** Whether its client has the answer of this write. */
   isAcknowledged(slot: number, sequence: number): boolean {
     return sequence < (this.#page(slot).acknowledgedBelow[placeOf(slot)] as number);
   }
@@ -138,12 +136,12 @@ export class WriteSessions {
     return this.isAcknowledged(slot, sequence) || this.find(slot, sequence) !== undefined;
   }
 
-  /** The session has no write of this number. */
+  /** The session must not contain this sequence number yet. */
   add(slot: number, write: NumberedWrite): void {
     this.#add(this.#writable(slot), placeOf(slot), write);
   }
 
-  /** Costs as much as there are pages. */
+  /** Takes a snapshot in time proportional to the number of pages. */
   freeze(): FrozenSessions {
     const frozen = { epoch: this.#epoch, pages: this.#pages.slice() };
     this.#epoch += 1;
@@ -154,7 +152,7 @@ export class WriteSessions {
     return this.#index.find(id) >= 0;
   }
 
-  /** Takes a session of a checkpoint. `loaded` comes behind the last one. */
+  /** Loads a session from a checkpoint. Call `loaded` after the last one. */
   load(slot: number, session: SessionInPage): void {
     const page = (this.#pages[pageOf(slot)] ??= newPage(0));
     this.#place(slot, session, session.turn, page);
@@ -174,7 +172,7 @@ export class WriteSessions {
     this.#nextTurn = (taken.at(-1)?.turn ?? 0) + 1;
   }
 
-  /** In the order of their use. */
+  /** Yields all sessions, least recently used first. */
   *all(): Generator<SessionInPage> {
     for (let slot = this.#order.first; slot !== 0; slot = this.#order.next(slot))
       yield sessionIn(this.#page(slot), placeOf(slot));
@@ -223,7 +221,7 @@ export class WriteSessions {
 
   #writable(slot: number): SessionPage {
     const known = this.#pages[pageOf(slot)];
-    // Every change since the last freeze bears the present epoch: such a page was not frozen yet.
+    // A page stamped with the current epoch has not been frozen and can be modified in place.
     if (known?.stamp === this.#epoch) return known;
     const page = newPage(this.#epoch, known);
     this.#pages[pageOf(slot)] = page;
@@ -231,7 +229,7 @@ export class WriteSessions {
   }
 }
 
-/** @param place - of a session. Its bytes are a view. */
+/** Returns the session at `place`, which must be occupied. Its byte fields are views into the page. */
 export function sessionIn(page: SessionPage, place: number): SessionInPage {
   return {
     id: page.ids.subarray(place * KEY_DIGEST_BYTES, (place + 1) * KEY_DIGEST_BYTES),
