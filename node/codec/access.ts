@@ -30,7 +30,10 @@ export function readObjects(reader: ByteReader): AccessObject[] {
   });
 }
 
-/** An actor is one text: its kind, a colon, and the rest. A login id contains no colon; a user's name may. A subject has further fields. */
+/**
+ * Encodes an actor as one string: its kind, a colon and the rest. A login id contains no colon, but a user name may. A
+ * subject has additional fields.
+ */
 export function writeActor(writer: ByteWriter, actor: Actor): void {
   writer.string(`${actor.kind}:${restOf(actor)}`);
   if (actor.kind === "subject") writer.string(actor.subject).u53(actor.issuerEpoch);
@@ -51,7 +54,7 @@ function restOf(actor: Actor): string {
 }
 
 export function readActor(reader: ByteReader): Actor {
-  // Of any length, as the name in a certificate is: an entry that can be written but not read would stop every member.
+  // Accept any length, as certificate names do. An entry that can be written but not read would stop every member.
   const [kind, rest] = split(reader.string(reader.remaining));
   if (kind === "member" && rest === "") return MEMBER;
   if (kind === "certificate") return { kind, user: rest };

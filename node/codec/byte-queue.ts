@@ -1,4 +1,4 @@
-/** Bytes that came in chunks and are read in records: what is not read yet, in one piece. */
+/** Buffers incoming chunks and exposes the unread bytes as one contiguous array. */
 export class ByteQueue {
   #buffer = new Uint8Array(0);
   #start = 0;
@@ -24,7 +24,7 @@ export class ByteQueue {
     this.#end += chunk.length;
   }
 
-  /** The first `length` bytes are read. */
+  /** Consumes the first `length` bytes. */
   drop(length: number): void {
     this.#start += length;
   }

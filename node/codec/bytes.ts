@@ -1,6 +1,6 @@
 import { FieldReader, FieldWriter } from "../machine/fields.ts";
 
-/** Bytes that do not mean what their format says. The bytes are at fault, never the caller. */
+/** The bytes are malformed. This indicates bad data, never a caller bug. */
 export class CodecError extends Error {
   constructor(message: string) {
     super(message);
@@ -8,7 +8,7 @@ export class CodecError extends Error {
   }
 }
 
-/** Whole bytes of a newer Concord, which this one would misread. That says nothing against them: they are to stay as they are. */
+/** The data is intact, but a newer release wrote it and this one would misread it. It must be left unchanged. */
 export class NewerFormatError extends CodecError {
   constructor(message: string) {
     super(message);
@@ -16,7 +16,7 @@ export class NewerFormatError extends CodecError {
   }
 }
 
-/** Longest text that is read without a limit of its own, bytes. */
+/** Default limit on the byte length of a decoded string. */
 const STRING_BYTES_MAX = 65_536;
 
 /** Writes the fields of messages and records. */
@@ -31,7 +31,7 @@ export class ByteWriter extends FieldWriter {
   }
 }
 
-/** Reads what a ByteWriter wrote; whatever does not fit is a CodecError. */
+/** Reads a ByteWriter's output and throws CodecError if it is malformed. */
 export class ByteReader extends FieldReader {
   id(): string {
     const value = this.u64();

@@ -1,11 +1,11 @@
 import { type ByteReader, type ByteWriter, CodecError } from "./bytes.ts";
 
-/** Deeper txns are refused by the machine (see its limits); this only keeps the codec's stack bounded. */
+/** Bounds the codec's recursion. The machine enforces a lower nesting limit. */
 export const TXN_DEPTH_MAX = 64;
 
 const TWO_32 = 0x1_0000_0000;
 
-/** Every element takes at least one byte, so a count beyond what is left is a lie, found before anything is allocated. */
+/** Every element takes at least one byte, so a count above the remaining bytes is rejected before allocating. */
 export function readList<T>(reader: ByteReader, readOne: (reader: ByteReader) => T, max = reader.remaining): T[] {
   const count = reader.u32();
   if (count > max || count > reader.remaining)
@@ -17,7 +17,7 @@ export function readList<T>(reader: ByteReader, readOne: (reader: ByteReader) =>
   return list;
 }
 
-/** A whole number between −(2^53 − 1) and 2^53 − 1, as 64-bit two's complement. Clients may send negative ones. */
+/** Writes a safe integer as 64-bit two's complement. Clients may send negative values. */
 export function writeInteger(writer: ByteWriter, value: number): void {
   if (!Number.isSafeInteger(value)) throw new CodecError(`${value} is not a whole number below 2^53`);
   const high = Math.floor(value / TWO_32);
@@ -31,14 +31,14 @@ export function readInteger(reader: ByteReader): number {
   return value;
 }
 
-/** One byte of flags; an unknown one may mean anything, so it is refused. */
+/** Reads a byte of flags. Unknown flags are rejected, since they could mean anything. */
 export function readFlags(reader: ByteReader, known: number): number {
   const flags = reader.u8();
   if ((flags & ~known) !== 0) throw new CodecError(`Flags ${flags} at byte ${reader.offset - 1}, known are ${known}`);
   return flags;
 }
 
-/** One byte that is a place in `codes`. */
+/** Reads one byte as an index into `codes`. */
 export function readCode<T>(reader: ByteReader, codes: readonly T[]): T {
   const code = reader.u8();
   const value = codes[code];

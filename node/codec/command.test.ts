@@ -237,7 +237,7 @@ const outcome: fc.Arbitrary<Outcome> = fc.oneof(
   }),
 );
 
-/** Cut anywhere, an encoding is refused: never half a value, never another error. */
+/** Checks that every truncation throws CodecError, rather than yielding a partial value or another error. */
 function expectEveryCutRefused(encoded: Uint8Array, decode: (bytes: Uint8Array) => unknown): void {
   for (let length = 0; length < encoded.length; length += Math.max(1, encoded.length >> 6))
     expect(() => decode(encoded.subarray(0, length))).toThrow(CodecError);

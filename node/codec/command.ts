@@ -185,9 +185,9 @@ export function readCommand(reader: ByteReader): Command {
 }
 
 /**
- * A member as the data of the configuration entry that adds it as a learner. The entry names its id, so the field for the id
- * has the one that was drawn, if that is another; and the mark of a learner is absent where the member is to vote by itself.
- * Versions that know neither take the entry as that of a learner.
+ * Encodes a member as the data of the configuration entry that adds it as a learner. The entry already carries the id,
+ * so the id field holds `drawnId` if there is one, and a cleared learner flag means `promoteWhenReady`. Releases that
+ * know neither treat the entry as a plain learner addition.
  */
 export function encodeAddition({ drawnId, promoteWhenReady, ...member }: Member): Uint8Array {
   const writer = new ByteWriter(128);
@@ -195,7 +195,10 @@ export function encodeAddition({ drawnId, promoteWhenReady, ...member }: Member)
   return writer.finish();
 }
 
-/** @param id - of the member, as the entry names it. @throws CodecError */
+/**
+ * @param id - the member id from the configuration entry
+ * @throws CodecError
+ */
 export function decodeAddition(bytes: Uint8Array, id: string): Member {
   const reader = new ByteReader(bytes);
   const member = readMember(reader);

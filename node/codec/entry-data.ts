@@ -15,8 +15,8 @@ import { TRACE_BYTES } from "./trace.ts";
  *     then, each only when its bit is set: actor │ idempotency │ trace
  *     then the command
  *
- * An older member must never apply half of what an entry says. So a format version or a presence bit that it does not
- * know makes it refuse the entry, rather than skip a field.
+ * An older member must never apply an entry partially. So a format version or a presence bit that it does not
+ * know makes it reject the entry, rather than skip a field.
  */
 export const ENTRY_FORMAT_VERSION = 1;
 
@@ -24,7 +24,7 @@ export interface EntryHeader {
   readonly groupId: number;
   /** Version of the state machine in force when the entry was proposed. */
   readonly machineVersion: number;
-  /** The leader's two stamps (milliseconds). */
+  /** The leader's two timestamps, in milliseconds. */
   readonly clusterTimeMs: number;
   readonly wallTimeMs: number;
   /** From machine version 2 on. */
@@ -34,7 +34,7 @@ export interface EntryHeader {
   readonly trace?: Uint8Array | undefined;
 }
 
-/** Behind format version, group, machine version and cluster time. */
+/** Offset of the wall time, after the format version, group, machine version and cluster time. */
 const WALL_TIME_AT = 1 + 4 + 4 + 8;
 const ACTOR = 1;
 const IDEMPOTENCY = 4;
@@ -42,14 +42,14 @@ const TRACE = 8;
 const KNOWN = ACTOR | IDEMPOTENCY | TRACE;
 
 /**
- * Where entries are written. Those of a log live long and are many: with a buffer for each, the garbage collector and the
- * allocator would have more to do than the log.
+ * Arena for encoded entries. Log entries are numerous and long-lived, and a buffer for each would cost more in
+ * allocation and garbage collection than the log itself.
  */
 export class EntryMemory {
   readonly writer = new ByteWriter(1024);
   readonly #arena = new ByteArena();
 
-  /** What the writer holds, in memory of its own. */
+  /** Copies the writer's contents into the arena. */
   take(): Uint8Array {
     const written = this.writer.view();
     const bytes = this.#arena.allocate(written.length);
@@ -74,7 +74,7 @@ export function encodeEntry(header: EntryHeader, command: Command, memory = new 
 }
 
 /**
- * What stands in front of every entry, without reading the rest.
+ * Decodes only an entry's fixed header.
  *
  * @throws NewerFormatError
  */
@@ -83,9 +83,10 @@ export function decodeEntryHead(bytes: Uint8Array): Pick<EntryHeader, "machineVe
 }
 
 /**
- * Byte fields of the command are views into `bytes`.
+ * Decodes an entry. Byte fields of the command are views into `bytes`.
  *
- * @throws NewerFormatError for a newer format. @throws CodecError for bytes that are no entry.
+ * @throws NewerFormatError for a newer format
+ * @throws CodecError if the entry is malformed
  */
 export function decodeEntry(bytes: Uint8Array): { readonly header: EntryHeader; readonly command: Command } {
   const reader = new ByteReader(bytes);

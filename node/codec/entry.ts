@@ -2,12 +2,12 @@ import type { ConfigurationChange, Entry } from "../raft/types.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "./bytes.ts";
 
 /**
- * The one byte form of a Raft entry, in the log on disk and in AppendEntries on the wire:
+ * The encoding of a Raft entry, both in the log on disk and in AppendEntries on the wire:
  *
  *     type u8 · term u53 · index u53 · [change u8 · member id] · data (u32 length, bytes)
  *
- * The brackets exist for configuration entries only. The form has no version of its own: the group of the log or the
- * frame around it carries one.
+ * The brackets exist for configuration entries only. The encoding has no version of its own: the group of the log or
+ * the frame around it carries one.
  */
 export function writeEntry(writer: ByteWriter, entry: Entry): void {
   writer
@@ -21,7 +21,7 @@ export function writeEntry(writer: ByteWriter, entry: Entry): void {
 /**
  * Reads what `writeEntry` wrote. `data` is a view of the reader's bytes: copy it where those bytes are reused.
  *
- * @throws CodecError when the bytes are no entry
+ * @throws CodecError if the entry is malformed
  */
 export function readEntry(reader: ByteReader): Entry {
   const at = reader.offset;
@@ -37,7 +37,7 @@ export function readEntry(reader: ByteReader): Entry {
   return { type: "configuration", index, term, data: reader.bytes(), change };
 }
 
-/** Length of the byte form, in bytes. */
+/** Returns an entry's encoded size. */
 export function entryBytes(entry: Entry): number {
   return (entry.type === "normal" ? 21 : 30) + entry.data.length;
 }

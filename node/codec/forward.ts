@@ -17,26 +17,26 @@ import {
 
 /** A change of the cluster that only its leader can make. */
 export type AdminRequest =
-  /** Empty `name`: of a process that may not run yet, and has any name. */
+  /** An empty `name` adds a member whose process may not be running yet and may have any name. */
   | { readonly type: "addLearner"; readonly name: string; readonly peerUrls: readonly string[] }
-  /** The same without a name, for a member that is promoted by itself. */
+  /** Adds an unnamed learner that is promoted automatically. */
   | { readonly type: "addVoter"; readonly peerUrls: readonly string[] }
-  /** Where a member is expected that nobody has seen yet. */
+  /** Sets the peer URLs of a member that has not been seen yet. */
   | { readonly type: "expectAt"; readonly id: MemberId; readonly peerUrls: readonly string[] }
   | { readonly type: "promote"; readonly id: MemberId }
   | { readonly type: "remove"; readonly id: MemberId }
-  /** Of the machine. Since protocol 3. */
+  /** Raises the machine version. Since protocol 3. */
   | { readonly type: "raiseVersion"; readonly version: number }
-  /** Empty `to`: the voter that is furthest. */
+  /** An empty `to` selects the most up-to-date voter. */
   | { readonly type: "transfer"; readonly to: MemberId };
 
-/** What became of a forwarded command. */
+/** The result of a forwarded command. */
 export type ForwardResult =
-  /** Applied, or refused by the machine: its encoded outcome. */
+  /** The machine applied or rejected the command. Carries the encoded outcome. */
   | { readonly type: "outcome"; readonly outcome: Uint8Array }
-  /** Certainly not proposed. */
+  /** The command was definitely not proposed. */
   | { readonly type: "refused"; readonly reason: Refusal }
-  /** Proposed, and its fate is not known. */
+  /** The command was proposed, but its outcome is unknown. */
   | { readonly type: "unknown" };
 
 export type AdminResult =
@@ -44,19 +44,19 @@ export type AdminResult =
       readonly type: "ok";
       /** The members after the change. */
       readonly members: readonly Member[];
-      /** Who leads after a transfer; else the leader that answers. */
+      /** The new leader after a transfer, otherwise the responding leader. */
       readonly leader: MemberId;
     }
   /** `code` is one of the error table's codes. */
   | { readonly type: "failed"; readonly code: string; readonly message: string };
 
-/** What a member hands to the leader on behalf of its clients, and the leader's answer. A request is forwarded once. */
+/** Client requests that a member forwards to the leader, and their responses. A request is forwarded only once. */
 export type ForwardMessage =
   | {
       readonly type: "forward";
-      /** The sender's own number, unique among its requests in flight. Given back in the reply. */
+      /** Chosen by the sender, unique among its in-flight requests and echoed in the reply. */
       readonly requestId: number;
-      /** Milliseconds that are left to the client when the request is sent. Clocks of members are not compared. */
+      /** The client's remaining time when the request is sent. It is relative, so clocks need not agree. */
       readonly deadlineMs: number;
       /** See codec/proposal.ts. */
       readonly command: Uint8Array;
@@ -65,13 +65,13 @@ export type ForwardMessage =
   | {
       readonly type: "forwardAdmin";
       readonly requestId: number;
-      /** Milliseconds that are left to the caller when the request is sent. */
+      /** The caller's remaining time when the request is sent. */
       readonly deadlineMs: number;
       readonly request: AdminRequest;
     }
   | { readonly type: "forwardAdminReply"; readonly requestId: number; readonly result: AdminResult };
 
-/** Largest command or outcome in one message. Requests end at 2 MiB by default; the rest is room for settings. */
+/** Largest command or outcome in one message. Requests are limited to 2 MiB by default, but that is configurable. */
 export const FORWARD_BYTES_MAX = 16 << 20;
 /** Longest a forwarded request may wait, ms. One hour. */
 export const FORWARD_DEADLINE_MS_MAX = 3_600_000;
@@ -110,7 +110,7 @@ type ForwardFormats = {
   readonly [T in ForwardMessage["type"]]: MessageFormat<Extract<ForwardMessage, { readonly type: T }>>;
 };
 
-/** How these messages are written and read; their numbers start at 64, Raft's end below. */
+/** Wire formats of these messages. Their codes start at 64, above those of Raft's messages. */
 export const FORWARD_FORMATS: ForwardFormats = {
   forward: {
     code: 64,
@@ -256,7 +256,7 @@ function readMember(reader: ByteReader): Member {
   };
 }
 
-/** An error's text may quote what a user gave; a reply that its receiver refuses would be worse than a shorter text. */
+/** Truncates an error message, which may quote user input, so that the receiver does not reject the reply. */
 function cutText(text: string): string {
   // A UTF-16 unit takes at most three bytes. A pair cut in half becomes U+FFFD.
   return text.slice(0, Math.floor(TEXT_BYTES_MAX / 3));

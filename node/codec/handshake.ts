@@ -2,7 +2,7 @@ import type { MemberId } from "../raft/types.ts";
 import { ByteReader, ByteWriter, CodecError } from "./bytes.ts";
 
 /**
- * What two members say to each other before the first frame: the dialling one a hello, the other one answer.
+ * The handshake before the first frame: the dialling member sends a hello, and the other sends one response.
  *
  * A hello is written in the layout of its `minimumVersion`, so that every compatible peer can read it.
  */
@@ -11,37 +11,37 @@ import { ByteReader, ByteWriter, CodecError } from "./bytes.ts";
 export const PROTOCOL_VERSION = 4;
 /** The oldest version of the peer protocol this program still speaks. */
 export const PROTOCOL_VERSION_MIN = 1;
-/** The first whose waiting members take an id that the cluster gave out before they ran. */
+/** The first version in which a waiting member accepts an id that the cluster assigned before it started. */
 export const GIVEN_ID_VERSION = 2;
-/** The first that knows frames of the kind `aside`. */
+/** The first version with `aside` frames. */
 export const ASIDE_VERSION = 4;
 
 /**
- * The first version of the peer protocol whose speakers all run this machine version. Protocols 1 and 2 both mean machine 1,
- * 3 and 4 machine 2.
+ * Returns the first peer protocol version that implies support for this machine version. Protocols 1 and 2 imply
+ * machine 1, and protocols 3 and 4 imply machine 2.
  */
 export function protocolOf(machineVersion: number): number {
   if (machineVersion === 1) return PROTOCOL_VERSION_MIN;
   return machineVersion === 2 ? 3 : machineVersion + 2;
 }
 
-/** Every release refuses a hello of an unknown version with these words, so they are part of the protocol. */
+/** Every release rejects a hello of an unknown version with this text, so it is part of the protocol. */
 const VERSION_REFUSAL = "Peer speaks protocol versions";
 
-/** Whether a peer refused a hello because it speaks none of its versions. */
+/** Returns whether a peer rejected a hello for lack of a common version. */
 export function isVersionRefusal(reason: string): boolean {
   return reason.startsWith(VERSION_REFUSAL);
 }
 
-/** Hellos and answers are bounded far below frames: nobody is authenticated yet. */
+/** Handshake messages have a much lower size limit than frames, because the peer is not yet authenticated. */
 export const HANDSHAKE_BYTES_MAX = 65_536;
 export const MEMBER_NAME_BYTES_MAX = 256;
 export const REFUSAL_BYTES_MAX = 1024;
-/** Members named in the answer of a probe. */
+/** Maximum number of members listed in a probe response. */
 export const PROBE_MEMBERS_MAX = 128;
 const HASH_BYTES_MAX = 64;
 
-/** A member by id and name. In a hello's `to` both may be empty: anybody. */
+/** A member's id and name. In a hello's `to`, both may be empty to match any member. */
 export interface MemberName {
   readonly id: MemberId;
   readonly name: string;
@@ -56,18 +56,18 @@ export interface Hello {
   /** 16 hex digits, or empty while the sender belongs to no cluster. */
   readonly clusterId: string;
   readonly from: MemberName;
-  /** Whom the sender expects. Empty fields are not compared; probes leave both empty. */
+  /** The expected receiver. Empty fields are not compared, and probes leave both empty. */
   readonly to: MemberName;
-  /** The id that `to` has from now on, when it still waits under the one that it drew; else empty. Since version 2. */
+  /** The id assigned to `to` if it is still waiting under its self-generated id, otherwise empty. Since version 2. */
   readonly givenId: MemberId;
   readonly kind: "session" | "probe";
   /** SHA-256 of the cluster token. */
   readonly tokenHash: Uint8Array;
-  /** SHA-256 of the founding list, or no bytes without one. */
+  /** SHA-256 of the initial member list, or empty if there is none. */
   readonly foundingListHash: Uint8Array;
 }
 
-/** Who answered a probe. The fields mean what those of the transport's `ProbeAnswer` mean. */
+/** The response to a probe. The fields match those of the transport's `ProbeAnswer`. */
 export interface ProbeReply {
   readonly state: "empty" | "member" | "refused";
   readonly memberId: MemberId;
@@ -85,11 +85,11 @@ export type HelloAnswer =
       readonly protocolVersion: number;
       readonly clusterId: string;
       readonly member: MemberName;
-      /** True: the answering member belonged to no cluster until this hello. */
+      /** Whether the responding member belonged to no cluster until this hello. */
       readonly adopted: boolean;
     }
   | { readonly type: "refused"; readonly reason: string }
-  /** `member` was removed from `clusterId`. Both are repeated so that the answer can be for nobody else. */
+  /** `member` was removed from `clusterId`. Both are echoed so that the response cannot apply to another member. */
   | { readonly type: "removed"; readonly clusterId: string; readonly member: MemberId }
   | { readonly type: "probed"; readonly reply: ProbeReply };
 
@@ -154,7 +154,7 @@ export function encodeHelloAnswer(answer: HelloAnswer): Uint8Array {
   }
 }
 
-/** @throws CodecError when the answer is malformed, or chooses a version that this program does not speak. */
+/** @throws CodecError if the response is malformed or selects an unsupported version. */
 export function decodeHelloAnswer(bytes: Uint8Array): HelloAnswer {
   const reader = new ByteReader(bytes);
   const answer = readAnswer(reader);
@@ -227,7 +227,7 @@ function readOne<T extends string>(reader: ByteReader, values: readonly T[], wha
   return value;
 }
 
-/** Reasons are for people: a long one is cut, never an error. A character takes at most three bytes per UTF-16 unit. */
+/** Truncates a human-readable reason instead of failing. A UTF-16 unit takes at most three bytes. */
 function cut(reason: string): string {
   return reason.slice(0, Math.floor(REFUSAL_BYTES_MAX / 3));
 }

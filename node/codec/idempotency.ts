@@ -2,14 +2,14 @@ import type { Idempotency } from "../machine/machine-types.ts";
 import { KEY_DIGEST_BYTES, REQUEST_DIGEST_BYTES } from "../machine/tables/write-records.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "./bytes.ts";
 
-/** A write in a session of its client. */
+/** The write belongs to a client session. */
 const KIND_SESSION = 1;
-/** A key that the write has for itself. */
+/** The write has its own idempotency key. */
 const KIND_KEY = 2;
 
 /**
  *     u8 kind │ digest of the key, or of the session's id │ request digest │ u53 time to live, ms │ u53 budget, bytes
- *     then, in a session: u53 number of the write │ u53 number below which the client has all answers
+ *     then, in a session: u53 number of the write │ u53 number below which the client has acknowledged all writes
  */
 export function writeIdempotency(writer: ByteWriter, idempotency: Idempotency): void {
   const { key, request, inSession, ttlMs, budgetBytes } = idempotency;

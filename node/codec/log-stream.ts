@@ -12,8 +12,8 @@ import { copyBytes } from "./message-fields.ts";
  *     entries  1 (u8) │ length u32 │ so many bytes of entries │ CRC u32
  *     mark     2 (u8) │ index u53 │ revision u53 │ wall time u53 │ CRC u32
  *
- * Each record has a CRC of its own, so that records of one stream can be put into another. Entries say their indexes: none
- * can be missing between them.
+ * Each record has a CRC of its own, so that records of one stream can be put into another. Entries carry their indexes,
+ * so gaps are detected.
  */
 export const LOG_STREAM_VERSION = 1;
 
@@ -24,20 +24,20 @@ export interface LogStreamHeader {
   readonly groupId: number;
   /** 16 hex digits. */
   readonly clusterId: string;
-  /** The first entry is the one behind it. */
+  /** The stream's first entry follows this index. */
   readonly after: Index;
 }
 
-/** How far the stream has come: everything that happened by `wallTimeMs` is in the entries up to `index`. */
+/** A progress marker: everything that happened by `wallTimeMs` is in the entries up to `index`. */
 export interface LogMark {
   readonly index: Index;
-  /** Of the store when `index` was applied. */
+  /** The store's revision after applying `index`. */
   readonly revision: number;
   /** Unix ms. */
   readonly wallTimeMs: number;
 }
 
-/** `bytes`: as it was encoded. */
+/** `bytes` holds the encoded record. */
 export type LogRecord =
   | { readonly type: "entries"; readonly entries: readonly Entry[]; readonly bytes: Uint8Array }
   | { readonly type: "mark"; readonly mark: LogMark; readonly bytes: Uint8Array };
@@ -67,14 +67,14 @@ export function encodeLogMark({ index, revision, wallTimeMs }: LogMark): Uint8Ar
 /** @param piece - the header or one record */
 export const isLogMark = (piece: Uint8Array): boolean => piece[0] === MARK_TAG;
 
-/** Chunks in, records out. */
+/** Incrementally decodes chunks into records. */
 export class LogStreamDecoder {
   readonly #queue = new ByteQueue();
   #header: LogStreamHeader | undefined;
   #lastIndex = 0;
   #mark: LogMark | undefined;
 
-  /** Undefined until its last byte has come. */
+  /** Undefined until the header has fully arrived. */
   get header(): LogStreamHeader | undefined {
     return this.#header;
   }
@@ -82,7 +82,7 @@ export class LogStreamDecoder {
   /**
    * Takes the next chunk, of any size; it may be reused after the call.
    *
-   * @returns records that are whole now; they own their bytes
+   * @returns the records completed by this chunk; they own their bytes
    * @throws CodecError when the stream is damaged or an entry is missing
    */
   push(chunk: Uint8Array): LogRecord[] {
@@ -103,10 +103,10 @@ export class LogStreamDecoder {
   }
 
   /**
-   * Call after the last chunk of a stream that has an end.
+   * Call after the last chunk of a finite stream.
    *
-   * @returns its last mark
-   * @throws CodecError when there is something behind it, or none
+   * @returns the last mark
+   * @throws CodecError if the stream does not end with a mark
    */
   finish(): LogMark {
     if (this.#mark?.index !== this.#lastIndex || this.#queue.bytes.length > 0)
@@ -143,12 +143,12 @@ export class LogStreamDecoder {
   }
 }
 
-/** With its checksum, in memory of its own. */
+/** Appends the checksum and returns a copy of the record. */
 function sealed(writer: ByteWriter): Uint8Array {
   return copyBytes(writer.u32(crc32(writer.view())).view());
 }
 
-/** Without the checksum behind it; undefined when too little of it has come. */
+/** Returns the header's length without its checksum, after validating the bytes received so far. */
 function headerLength(bytes: Uint8Array): number | undefined {
   const seen = Math.min(bytes.length, MAGIC.length);
   for (let i = 0; i < seen; i += 1) if (bytes[i] !== MAGIC[i]) throw new CodecError("Not a log of Concord");

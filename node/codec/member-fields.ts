@@ -1,9 +1,9 @@
-/** Members and foundings, as commands and configuration entries contain them. */
+/** Encoding of members and bootstrap data in commands and configuration entries. */
 import type { FoundCommand, Member } from "../machine/commands.ts";
 import type { ByteReader, ByteWriter } from "./bytes.ts";
 import { readFlags, readList } from "./command-fields.ts";
 
-/** Members of a founding list, and URLs of a member. */
+/** Limit on the number of initial members, and on the URLs per member. */
 const LIST_LENGTH_MAX = 1000;
 
 export function writeFound(writer: ByteWriter, command: FoundCommand): void {

@@ -3,52 +3,52 @@ import { type ByteReader, type ByteWriter, CodecError } from "./bytes.ts";
 
 /** How one type of message is written and read. */
 export interface MessageFormat<M> {
-  /** Stands on the wire. Never given to another type. */
+  /** The type's wire code. Codes are never reused. */
   readonly code: number;
   write(writer: ByteWriter, message: M): void;
-  /** What follows the written bytes as a chunk of its own; `write` wrote its length. */
+  /** Returns bytes to send as a separate chunk after the written ones. `write` must have written their length. */
   tail?(message: M): Uint8Array | undefined;
   read(reader: ByteReader): M;
 }
 
-/** Most members of one configuration, learners included. Far above the seven voters that make sense. */
+/** Maximum number of members in a configuration, including learners. Far above the practical seven voters. */
 export const MEMBERS_MAX = 256;
 
-/** A copy that owns its bytes. Not `slice`: a Buffer's shares its memory, and frames often are Buffers. */
+/** Copies bytes. Frames are often Buffers, whose `slice` would share memory. */
 export function copyBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes);
 }
 
-/** A yes or no, in one byte. */
+/** Writes a boolean as one byte. */
 export function writeFlag(writer: ByteWriter, value: boolean): void {
   writer.u8(value ? 1 : 0);
 }
 
-/** Anything but 0 and 1 is refused: a later version may give other values a meaning. */
+/** Rejects anything but 0 and 1, since a later version may give other values a meaning. */
 export function readFlag(reader: ByteReader): boolean {
   const value = reader.u8();
   if (value > 1) throw new CodecError(`Flag is ${value}, wanted 0 or 1`);
   return value === 1;
 }
 
-/** Numbers on the wire for the words of a union. A word's number never changes and is never given to another. */
+/** Wire codes for the members of a string union. Codes never change and are never reused. */
 export type Tags<W extends string> = Readonly<Record<W, number>>;
 
-/** Reads a word by its number in `tags`; `what` names the field for the error. */
+/** Reads a union member by its code in `tags`. `what` names the field in the error. */
 export function readTag<W extends string>(reader: ByteReader, tags: Tags<W>, what: string): W {
   const value = reader.u8();
   for (const word in tags) if (tags[word] === value) return word;
   throw new CodecError(`Unknown ${what} ${value}`);
 }
 
-/** An id that must be there. */
+/** Reads a member id, which must not be empty. */
 export function readId(reader: ByteReader): MemberId {
   const id = reader.id();
   if (id === "") throw new CodecError("Member id is missing");
   return id;
 }
 
-/** A count of things of at least `bytesMin` bytes each, checked against what is left before room is made for them. */
+/** Reads a count of items of at least `bytesMin` bytes each, checking it against the remaining bytes. */
 export function readCount(reader: ByteReader, bytesMin: number, max = Number.MAX_SAFE_INTEGER): number {
   const count = reader.u32();
   if (count > max) throw new CodecError(`List of ${count}, at most ${max} are allowed`);
@@ -66,7 +66,7 @@ export function readStrings(reader: ByteReader, limits: { readonly count: number
   return Array.from({ length: readCount(reader, 4, limits.count) }, () => reader.string(limits.bytes));
 }
 
-/** Index, term and configuration: the name of a state of the machine. */
+/** Writes the index, term and configuration that identify a snapshot. */
 export function writeSnapshotMeta(writer: ByteWriter, meta: SnapshotMeta): void {
   writer.u53(meta.index).u53(meta.term);
   for (const ids of [meta.configuration.voters, meta.configuration.learners]) {

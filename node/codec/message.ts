@@ -16,13 +16,13 @@ import { FORWARD_FORMATS, type ForwardMessage } from "./forward.ts";
 
 export type { AdminRequest, AdminResult, ForwardMessage, ForwardResult } from "./forward.ts";
 
-/** Everything that members say to each other: Raft's messages, and requests handed on to the leader. */
+/** Any message between members: Raft's own, and requests forwarded to the leader. */
 export type PeerMessage = Message | ForwardMessage;
 
-/** Version of the payload's format. A payload of another version is refused, never guessed. */
+/** Version of the payload format. Payloads of other versions are rejected. */
 export const MESSAGE_VERSION = 1;
 
-/** Largest piece of a snapshot in one message. Senders cut pieces of about 256 KiB. */
+/** Largest snapshot chunk in one message. Senders use chunks of about 256 KiB. */
 export const SNAPSHOT_PIECE_BYTES_MAX = 4 << 20;
 
 /**
@@ -42,9 +42,9 @@ export function encodeMessage(groupId: number, message: PeerMessage): Uint8Array
 }
 
 /**
- * Reads the payload of a frame. What the result holds owns its bytes: the frame may be reused after the call.
+ * Decodes a frame's payload. The result owns its bytes, so the frame may be reused after the call.
  *
- * @throws CodecError on an unknown version or type, a field out of bounds, or bytes behind the end.
+ * @throws CodecError on an unknown version or type, a field out of bounds, or trailing bytes.
  */
 export function decodeMessage(bytes: Uint8Array): { readonly groupId: number; readonly message: PeerMessage } {
   const reader = new ByteReader(bytes);
@@ -202,7 +202,7 @@ const RAFT_FORMATS: RaftFormats = {
   },
 };
 
-// Each format meets only messages of its own type; TypeScript cannot follow a lookup by discriminant (issue 30581).
+// Each format only receives its own message type, but TypeScript cannot follow a lookup by discriminant (issue 30581).
 const FORMATS = { ...RAFT_FORMATS, ...FORWARD_FORMATS } as unknown as Readonly<
   Record<PeerMessage["type"], MessageFormat<PeerMessage>>
 >;
@@ -218,10 +218,10 @@ function byCode(formats: readonly MessageFormat<PeerMessage>[]): readonly (Messa
   return table;
 }
 
-/** An entry without data (see `entry.ts`). */
+/** Encoded size of an entry without data (see `entry.ts`). */
 const ENTRY_BYTES_MIN = 21;
 
-/** Room for the fields of any message but its entries and its tail. */
+/** Enough bytes for any message, excluding its entries and its tail. */
 const SMALL_BYTES = 256;
 
 function appendBytes(message: Extract<Message, { type: "appendRequest" }>): number {

@@ -4,7 +4,7 @@ import { PLAIN_LENGTH_BYTES } from "../machine/compressed-value.ts";
 import { ByteReader, ByteWriter, CodecError } from "./bytes.ts";
 import { readCode, readFlags, readInteger, readList, TXN_DEPTH_MAX, writeInteger } from "./command-fields.ts";
 
-/** Outcomes as bytes: the leader's answer to a member that forwarded a command. */
+/** Encoding of outcomes, which the leader returns to a member that forwarded a command. */
 const REFUSED = 0;
 const APPLIED = 1;
 /** Applied at an earlier attempt. */
@@ -25,7 +25,7 @@ const REPLIES = [
   "add",
 ] as const;
 
-/** The place in this list is the number on the wire: append only. */
+/** Positions in this list are wire codes, so only append to it. */
 const REASONS: readonly RefusedReason[] = [
   "keyEmpty",
   "keyTooLong",

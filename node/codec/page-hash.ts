@@ -3,13 +3,12 @@ import { crc32 } from "./crc.ts";
 const TWO_32 = 0x1_0000_0000;
 const LANE_SEEDS = [0x9747_b28c, 0x3c6e_f372] as const;
 
-/** What tells one page from every other: its place, its version there, and its contents. */
+/** Identifies a page by its number, generation and contents. */
 export interface PageFingerprint {
   readonly number: number;
   /** Counts the checkpoints that wrote this page; 0 where there is only one. */
   readonly generation: number;
   readonly crc: number;
-  /** Bytes. */
   readonly length: number;
 }
 
@@ -18,8 +17,8 @@ export function fingerprint(number: number, generation: number, bytes: Uint8Arra
 }
 
 /**
- * An order-independent hash of a set of pages: the sum of their mixed fingerprints in two lanes of 32 bits. A page that
- * is missing, stands in twice or comes from another checkpoint changes it; contents are guarded by the checksums.
+ * An order-independent hash of a set of pages: the sum of their mixed fingerprints in two 32-bit lanes. It detects
+ * missing and duplicate pages, and pages from another checkpoint. Checksums protect the contents.
  */
 export class PageSum {
   #low = 0;

@@ -17,11 +17,14 @@ interface Proposed {
   readonly command: Command;
   readonly idempotency?: Idempotency | undefined;
   readonly actor?: Actor | undefined;
-  /** Where it belongs in a trace, in hex digits. */
+  /** Trace context, in hex digits. */
   readonly trace?: { readonly traceId: string; readonly spanId: string } | undefined;
 }
 
-/** What a member forwards: u8 flags │ idempotency, if flagged │ trace context, if flagged │ actor, if flagged │ command */
+/**
+ * Encodes a forwarded proposal: u8 flags │ idempotency │ trace context │ actor │ command. The three middle fields are
+ * present only if flagged.
+ */
 export function encodeProposal({ command, idempotency, trace, actor }: Proposed): Uint8Array {
   const writer = new ByteWriter(128);
   writer.u8(

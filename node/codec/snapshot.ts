@@ -14,11 +14,11 @@ import { fingerprint, type PageFingerprint, PageSum } from "./page-hash.ts";
  *     page     1 (u8) │ page number u53 │ length u32 │ bytes │ CRC u32                       any number of times
  *     trailer  2 (u8) │ number of pages u53 │ their bytes u53 │ hash of all pages u64 │ CRC u32
  *
- * Each CRC continues the one before it, so a record is only right in its place. The stream is cut into chunks anywhere;
- * chunks say nothing about records.
+ * Each CRC continues the one before it, so a record is valid only at its position. The stream is split at any byte;
+ * chunk boundaries are independent of records.
  *
- * The parts of a long page are joined into one record, which every release reads, and the decoder splits it again. A page
- * that is too long for older releases stays in parts, with a record for each (adr/0041).
+ * The parts of a long page are joined into one record, which every release reads, and the decoder splits it again. A
+ * page that is too long for older releases stays in parts, with a record for each (adr/0041).
  */
 export const SNAPSHOT_VERSION = 1;
 
@@ -26,18 +26,18 @@ export const SNAPSHOT_VERSION = 1;
 export const SNAPSHOT_CHUNK_BYTES = 256 << 10;
 /** The longest page record that is written, because older releases reject longer ones. */
 export const SNAPSHOT_PAGE_BYTES_MAX = 64 << 20;
-/** What `etcdctl` makes of a snapshot has more behind its end: less than a page of zeros, and a SHA-256. */
+/** A snapshot saved by `etcdctl` has trailing bytes: less than a page of zeros, and a SHA-256. */
 export const ETCDCTL_REST_BYTES_MAX = 8192 + 32;
 /** Longest header. Members, alarms and counters take a few KiB. */
 export const SNAPSHOT_HEADER_BYTES_MAX = 16 << 20;
 
-/** What a snapshot is of. The receiver compares group and cluster with its own. */
+/** Identifies a snapshot. The receiver compares the group and cluster ids with its own. */
 export interface SnapshotHeader {
   readonly groupId: number;
   /** 16 hex digits. */
   readonly clusterId: string;
   readonly snapshot: SnapshotMeta;
-  /** The machine's own words about itself, opaque here. */
+  /** State machine metadata, opaque to the codec. */
   readonly machine: Uint8Array;
 }
 
@@ -54,7 +54,7 @@ const CRC_BYTES = 4;
 const PAGE_HEAD_BYTES = 1 + 8 + 4;
 const TRAILER_BYTES = 1 + 8 + 8 + 8;
 
-/** A page record whose bytes pass in pieces. */
+/** A page record that is streamed in pieces. */
 class PageRecord {
   readonly number: number;
   readonly generation = 0;
@@ -75,7 +75,7 @@ class PageRecord {
   }
 }
 
-/** Pages in, chunks out. */
+/** Incrementally encodes pages into chunks. */
 export class SnapshotEncoder {
   readonly #chunkBytes: number;
   readonly #writer = new ByteWriter();
@@ -99,7 +99,7 @@ export class SnapshotEncoder {
     this.#endRecord();
   }
 
-  /** Takes pages in any order, but the parts of a page in a row. Returns the chunks that are full now, often none. */
+  /** Accepts pages in any order, but the parts of one page consecutively. Returns the chunks filled, often none. */
   push(pages: readonly SnapshotPage[]): Uint8Array[] {
     for (const page of pages) {
       const part = isPart(page.number) ? readPart(page) : undefined;
@@ -167,8 +167,8 @@ export class SnapshotEncoder {
 }
 
 /**
- * Chunks in, pages out. A page is handed out when its own checksum held, and the parts of a long one as they arrive. The
- * whole is only known by `finish`.
+ * Incrementally decodes chunks into pages. A page is returned once its checksum is verified, and the parts of a long
+ * page as they arrive. The snapshot as a whole is valid only once `finish` succeeds.
  */
 export class SnapshotDecoder {
   readonly #restBytesMax: number;
@@ -183,18 +183,20 @@ export class SnapshotDecoder {
   #pages = 0;
   #bytes = 0;
 
-  /** @param options `restBytesMax`: bytes that may follow the end, by default none. `pageBytesMax`: see `MachineOptions` */
+  /**
+   * @param options `restBytesMax`: bytes that may follow the end, by default none. `pageBytesMax`: see `MachineOptions`
+   */
   constructor(options: { readonly restBytesMax?: number; readonly pageBytesMax?: number | undefined } = {}) {
     this.#pageBytesMax = options.pageBytesMax ?? PAGE_BYTES_MAX;
     this.#restBytesMax = options.restBytesMax ?? 0;
   }
 
-  /** What came behind the end. */
+  /** The bytes received after the trailer. */
   get rest(): Uint8Array {
     return this.#ended ? this.#queue.bytes : new Uint8Array(0);
   }
 
-  /** Undefined until its last byte has come. */
+  /** Undefined until the header has fully arrived. */
   get header(): SnapshotHeader | undefined {
     return this.#header;
   }
@@ -202,7 +204,7 @@ export class SnapshotDecoder {
   /**
    * Takes the next chunk, of any size; it may be reused after the call.
    *
-   * @returns Pages that are whole now. They own their bytes.
+   * @returns The pages completed by this chunk. They own their bytes.
    * @throws CodecError when the stream is damaged; every later call throws it too.
    */
   push(chunk: Uint8Array): SnapshotPage[] {
@@ -230,7 +232,7 @@ export class SnapshotDecoder {
     return this.#header;
   }
 
-  /** Reads one record if it is whole. False: more bytes are needed. */
+  /** Reads one record. Returns false if more bytes are needed. */
   #advance(pages: SnapshotPage[]): boolean {
     const available = this.#queue.bytes;
     if (this.#ended) {
@@ -311,7 +313,7 @@ export class SnapshotDecoder {
   }
 }
 
-/** Length of the header before its checksum, or undefined when too little of it has come. */
+/** Returns the header's length without its checksum, or undefined if more bytes are needed. */
 function headerLength(bytes: Uint8Array): number | undefined {
   const seen = Math.min(bytes.length, MAGIC.length);
   for (let i = 0; i < seen; i += 1) if (bytes[i] !== MAGIC[i]) throw new CodecError("Not a snapshot of Concord");
@@ -325,7 +327,7 @@ function headerLength(bytes: Uint8Array): number | undefined {
   return PREFIX_BYTES + body;
 }
 
-/** Length of a page or of the trailer before its checksum, or undefined when too little of it has come. */
+/** Returns a page's or the trailer's length without its checksum, or undefined if more bytes are needed. */
 function recordLength(bytes: Uint8Array): number | undefined {
   const tag = bytes[0];
   if (tag === undefined) return undefined;

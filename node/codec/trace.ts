@@ -4,7 +4,7 @@ import { CodecError } from "./bytes.ts";
 export const TRACE_BYTES = 24;
 const TRACE_ID_DIGITS = 32;
 
-/** In hex digits. */
+/** Trace and span ids, in hex digits. */
 interface Trace {
   readonly traceId: string;
   readonly spanId: string;
@@ -18,7 +18,7 @@ export function encodeTrace({ traceId, spanId }: Trace): Uint8Array {
   return Uint8Array.from({ length: TRACE_BYTES }, (_, at) => Number.parseInt(digits.slice(2 * at, 2 * at + 2), 16));
 }
 
-/** `bytes`: `TRACE_BYTES` of them. */
+/** `bytes` must be `TRACE_BYTES` long. */
 export function decodeTrace(bytes: Uint8Array): Trace {
   const digits = Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
   return { traceId: digits.slice(0, TRACE_ID_DIGITS), spanId: digits.slice(TRACE_ID_DIGITS) };

@@ -1,14 +1,14 @@
 import { constants, zstdDecompressSync, type ZstdOptions } from "node:zlib";
 import { PLAIN_LENGTH_BYTES, plainLength } from "../machine/compressed-value.ts";
 
-/** 2 MiB, the most that a frame of ours looks back. What asks for more memory is not read. */
+/** Limits the zstd window to 2 MiB. Frames that need more memory are rejected. */
 const WINDOW_LOG_MAX = 21;
-/** Output grows by as much, so that a length that lies takes no memory. */
+/** Output grows in steps of at most this size, so that a false length cannot force a large allocation. */
 const CHUNK_BYTES_MAX = 256 * 1024;
-/** Least that zlib takes. */
+/** The smallest chunk size that zlib accepts. */
 const CHUNK_BYTES_MIN = 64;
 
-/** How values become frames of zstd: one that is given whole ends its frame. */
+/** zstd options for values. Each write ends its frame. */
 export const COMPRESSION: ZstdOptions = {
   flush: constants.ZSTD_e_end,
   params: {
@@ -28,18 +28,18 @@ export function compressedValue(length: number, frame: Uint8Array): Uint8Array {
   return value;
 }
 
-/** The frame of a compressed value; undefined when it is none, or not a whole one. */
+/** Returns a compressed value's zstd frame, or undefined if it is not exactly one complete frame. */
 export function frameOf(compressed: Uint8Array): Uint8Array | undefined {
   const frame = compressed.subarray(PLAIN_LENGTH_BYTES);
   return isWhole(frame) ? frame : undefined;
 }
 
-/** The plain value, or undefined when there is none of the length that the compressed one says. Never makes more than that. */
+/** Decompresses a value, never beyond its declared length. Returns undefined if it is invalid or the length differs. */
 export function decompressValue(compressed: Uint8Array): Uint8Array | undefined {
   const frame = frameOf(compressed);
   if (frame === undefined) return undefined;
   const length = plainLength(compressed);
-  // One byte of room tells zlib that there is no more.
+  // One spare byte lets zlib detect the end of the output.
   const chunkSize = Math.min(Math.max(length + 1, CHUNK_BYTES_MIN), CHUNK_BYTES_MAX);
   try {
     const value = zstdDecompressSync(frame, { ...DECOMPRESSION, chunkSize, maxOutputLength: length });
@@ -55,8 +55,8 @@ const CHECKSUM = 4;
 const RUN = 1;
 
 /**
- * Whether a frame ends where the bytes do (RFC 8878, section 3.1.1). zlib leaves out what stands behind it, and takes what
- * comes next for what is missing.
+ * Returns whether the frame ends exactly where the bytes do (RFC 8878, section 3.1.1). zlib ignores trailing bytes, and
+ * would complete a truncated frame from the next input.
  */
 function isWhole(bytes: Uint8Array): boolean {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
