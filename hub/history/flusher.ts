@@ -45,6 +45,7 @@ export class Flusher {
       this.#people.numbers.map(async (number) => {
         const partition = await this.#people.running(number);
         for (const person of partition.retaining) if (this.#isDue(person, nowMs)) this.#schedule(person);
+        partition.renew(nowMs);
         await partition.trim();
       }),
     );

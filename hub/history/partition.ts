@@ -14,6 +14,8 @@ import type { Services } from "./services.ts";
 const IDLE_PEOPLE = 10_000;
 const WAITING_PEOPLE = 16_000;
 const JOURNAL_BYTES = 128 * 1024 * 1024;
+/** This is well below the shortest retention that a Kafka topic may have. */
+const RENEWAL_MS = 6 * 3_600_000;
 
 /**
  * The people whose changes share one partition of the journal. After a failed append, the memory of a partition may
@@ -36,6 +38,7 @@ export class Partition {
   readonly #fileWork = new Set<Promise<unknown>>();
   readonly #trimming = new Mutex();
   #trimmed: number;
+  #renewedMs = Date.now();
   #failure: ConcordError | undefined;
 
   private constructor(services: Services, claim: Claim, merges: Merges, start: number, end: Mark) {
@@ -156,6 +159,16 @@ export class Partition {
     const running = work();
     this.#fileWork.add(running);
     return running.finally(() => this.#fileWork.delete(running));
+  }
+
+  /**
+   * Moves an idle partition past the record that a former owner may have left at its end. If Kafka's retention removed
+   * that record first, the saved position would point to a deleted entry.
+   */
+  renew(nowMs: number): void {
+    if (!this.services.isFenced || nowMs - this.#renewedMs < RENEWAL_MS) return;
+    this.#renewedMs = nowMs;
+    this.writer.touch();
   }
 
   /** Discards the entries that nobody needs. */

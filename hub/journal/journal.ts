@@ -8,7 +8,8 @@ export interface JournalEntry {
 export interface Journal {
   /**
    * Resolves with the entry's number once it is durable. With `at`, it fails with `CONCORD_CONDITION_FAILED` unless the
-   * entry gets exactly this number, which stops a writer that another one has overtaken.
+   * entry gets exactly this number, which stops a writer that another one has overtaken. A failed append
+   * may use up a number, so the numbers of a partition can have gaps, also at its end.
    */
   append(partition: string, entry: Uint8Array, at?: number): Promise<number>;
   /** Yields the entries from a number on, and waits for new ones until the signal is aborted. */

@@ -53,7 +53,10 @@ export const kafkaCodeOf = (error: unknown): string | undefined =>
 
 export function reasonOf(error: unknown): string {
   const cause = causesOf(error).at(-1) as (Error & { serverErrorMessage?: string; reason?: string }) | undefined;
-  return (cause?.serverErrorMessage || cause?.reason || cause?.message || "no response").replace(/\.?\s*$/, "");
+  return (cause?.serverErrorMessage || kafkaCodeOf(cause) || cause?.reason || cause?.message || "no response").replace(
+    /\.?\s*$/,
+    "",
+  );
 }
 
 /** Connections to the brokers, and the leaders of one topic's partitions. */

@@ -14,6 +14,8 @@ const ANYWHERE = "any";
 const FETCH_BYTES = 512 * 1024;
 /** A reader at the end polls, because a fetch that waits would block the connection for all other partitions. */
 const POLL_MS = 100;
+/** Brokers list new partitions at once, but can take longer than one operation may to create hundreds of logs. */
+const CREATION_MS = 60_000;
 
 export type KafkaJournalOptions = KafkaAccess & TopicOptions;
 
@@ -38,8 +40,12 @@ export class KafkaJournal implements Journal {
   static async open(options: KafkaJournalOptions): Promise<KafkaJournal> {
     const client = new KafkaClient(options);
     try {
-      const { clusterId, topicId } = await prepareTopic(client, options);
-      return new KafkaJournal(client, clusterId, topicId);
+      const { clusterId, topicId, isChanged } = await prepareTopic(client, options);
+      const journal = new KafkaJournal(client, clusterId, topicId);
+      const deadline = performance.now() + CREATION_MS;
+      for (let index = 0; isChanged && index < options.partitions; index++)
+        await journal.#offset(index, ListOffsetTimestamps.LATEST, deadline);
+      return journal;
     } catch (error) {
       await client.close();
       throw error;
@@ -115,14 +121,15 @@ export class KafkaJournal implements Journal {
     }
   }
 
-  #offset(partitionIndex: number, timestamp: bigint): Promise<number> {
-    return this.#client.retry(`read partition ${partitionIndex} of`, async () => {
+  #offset(partitionIndex: number, timestamp: bigint, deadline?: number): Promise<number> {
+    const attempt = async (): Promise<number> => {
       const leader = this.#client.leaderOf(partitionIndex);
       const partitions = [{ partitionIndex, currentLeaderEpoch: leader.epoch, timestamp }];
       const connection = await this.#client.connect(leader);
       const { topics } = await listOffsetsV7.api.async(connection, -1, 0, [{ name: this.#client.topic, partitions }]);
       return Number(topics[0]?.partitions[0]?.offset);
-    });
+    };
+    return this.#client.retry(`read partition ${partitionIndex} of`, attempt, deadline);
   }
 }
 

@@ -42,15 +42,17 @@ function settingsFor(replicas: number): { name: string; value: string; accepts?:
 
 /** The first pattern that matches the causes of a failed connection gives the next step. */
 const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
-  [/SASL mechanism/, "Check --kafka-sasl, and that this listener uses SASL"],
   [/SASL authentication/, "Check --kafka-user, --kafka-password-file and --kafka-sasl"],
+  [/SASL mechanism.*Received response/, "Check --kafka-sasl, and that this listener uses SASL"],
   [/requires TLS/, "Add --kafka-tls"],
   [/TLS handshake failed|wrong version number/, "Use a listener with TLS, or remove the TLS flags"],
   [/alert/, "Pass a certificate that the broker trusts with --kafka-cert and --kafka-key"],
   [/altnames/, "Use a name that the broker's certificate contains"],
   [/certificate/, "Pass the CA of the broker's certificate with --kafka-cacert"],
-  [/closed/, "Check that it is Kafka 3.5 or newer, and whether it needs --kafka-sasl, --kafka-tls or --kafka-cert"],
 ];
+/** A broker that restarts closes connections too, so this does not prove a wrong setting. */
+const CLOSED = /closed|EPIPE|ECONNRESET/;
+const IF_CLOSED = "Check that it is Kafka 3.5 or newer, and whether it needs --kafka-tls, --kafka-sasl or --kafka-cert";
 
 const invalid = (message: string): ConcordError => new ConcordError("CONCORD_CONFIGURATION_INVALID", message);
 const addressOf = ({ host, port }: Broker): string => `${host}:${port}`;
@@ -66,7 +68,7 @@ function reach(client: KafkaClient, brokers: readonly Broker[], otherwise: strin
       const step = NEXT_STEPS.find(([pattern]) => pattern.test(text))?.[1];
       if (step === undefined && text.includes("timed out")) throw cause;
       const reasons = brokers.map((broker, index) => `${addressOf(broker)} (${reasonOf(failures[index])})`);
-      const message = `Cannot connect to Kafka at ${reasons.join(", ")}. ${step ?? otherwise}`;
+      const message = `Cannot connect to Kafka at ${reasons.join(", ")}. ${step ?? (CLOSED.test(text) ? IF_CLOSED : otherwise)}`;
       throw step === undefined ? new ConcordError("CONCORD_UNREACHABLE", message) : invalid(message);
     }
   });
@@ -76,7 +78,8 @@ function reach(client: KafkaClient, brokers: readonly Broker[], otherwise: strin
 export async function prepareTopic(
   client: KafkaClient,
   { partitions, replicas, logger }: TopicOptions,
-): Promise<{ clusterId: string; topicId: string }> {
+): Promise<{ clusterId: string; topicId: string; isChanged: boolean }> {
+  let isChanged = false;
   const { topic: name } = client;
   const { brokers } = await reach(client, client.bootstrap, "Check --kafka, and that the brokers are running");
   const describe = (): Promise<Metadata> =>
@@ -95,6 +98,7 @@ export async function prepareTopic(
       const step = `Have an administrator ${what} it, with ${partitions} partitions and the settings in docs/hub/kafka.md`;
       if (code !== done) throw invalid(`Cannot ${what} the Kafka topic ${name} (${reasonOf(error)}). ${step}`);
     }
+    isChanged = true;
     // The next attempt finds the change, once it has reached the brokers.
     throw new ProtocolError("LEADER_NOT_AVAILABLE");
   }
@@ -141,7 +145,7 @@ export async function prepareTopic(
         replicas: copies,
       });
     client.learn(metadata);
-    return { clusterId: metadata.clusterId ?? "", topicId: topic.topicId };
+    return { clusterId: metadata.clusterId ?? "", topicId: topic.topicId, isChanged };
   });
 }
 

@@ -77,6 +77,11 @@ export class JournalWriter {
       this.#open = undefined;
   }
 
+  /** Makes sure that one more entry is appended, even if no record is added. */
+  touch(): void {
+    this.#open ??= this.#startBatch();
+  }
+
   add(record: Uint8Array): Receipt {
     const length = Buffer.allocUnsafe(4);
     length.writeUInt32LE(record.length);

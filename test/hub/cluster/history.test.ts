@@ -7,7 +7,10 @@ import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
+import { startOf } from "../../../hub/history/positions.ts";
 import type { HistoryEvent } from "../../../hub/history/schema.ts";
+import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
+import { FENCE } from "../../../hub/journal/writer.ts";
 import { Lease } from "../../../node/client/store/lease.ts";
 import { ConcordError } from "../../../node/contract/errors.ts";
 import { until } from "../delivery/rig.ts";
@@ -253,4 +256,18 @@ test("a hub that registers again ends a lease that has outlived an outage of the
   vi.spyOn(Lease.prototype, "revoke").mockRejectedValueOnce(new ConcordError("CONCORD_UNREACHABLE"));
   await until(() => ownership.registration ?? before).not.toBe(before);
   expect(await cluster.store.read(before)).toBeUndefined();
+});
+
+test("an idle owner moves past a former owner's late entry before Kafka's retention could remove it", async () => {
+  const cluster = await HubCluster.open({ engine: { flushAfterMs: 20 } });
+  await cluster.join();
+  const [{ store }, journalPrefix] = [cluster, "hub/data/"];
+  const journal = new ConcordJournal(store, `${journalPrefix}journal/`);
+  const start = () => startOf({ store, journal, journalPrefix }, 0);
+  await until(start).toBe(1);
+  const late = await journal.append("history-0", FENCE);
+  const { now } = Date;
+  const clock = vi.spyOn(Date, "now").mockImplementation(() => now() + 12 * 3_600_000);
+  onTestFinished(() => clock.mockRestore());
+  await until(start).toBeGreaterThan(late);
 });
