@@ -23,7 +23,7 @@ import { type ContestRequest as ServiceContention, placeOf } from "../service/co
 import type { Principal } from "../service/principal.ts";
 import type { Services } from "../service/services.ts";
 
-/** What a request gave, before it has the form of an answer. */
+/** The result of a request, before it is encoded as a response. */
 export interface Done {
   readonly revision: number;
   readonly reply: SessionReply;
@@ -34,26 +34,26 @@ export interface Done {
 export interface CallContext {
   readonly services: Services;
   readonly principal: Principal;
-  /** Version of Concord. */
+  /** Concord's version. */
   readonly version: string;
-  /** Ends the wait for a lock. */
+  /** Aborts the wait for a lock. */
   readonly signal: () => AbortSignal;
 }
 
 export type CallSettings = RequestSettings & {
-  /** Ends the wait. A write that was proposed by then is `CONCORD_OUTCOME_UNKNOWN`. */
+  /** Aborts the wait. A write that was already proposed fails with `CONCORD_OUTCOME_UNKNOWN`. */
   readonly signal?: AbortSignal | undefined;
   readonly memory?: ResponseMemory | undefined;
   readonly arena?: ByteArena | undefined;
 };
 
-/** Rows of one answer to a read; more are read in pages. */
+/** Maximum size of the rows in one read response. Larger results must be paginated. */
 export const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
 const CUT_READS: readonly SessionRequest["type"][] = ["range", "history", "query", "txn"];
 
 /**
- * Carries one request of a session or of an embedding program out, with the services that REST has.
+ * Executes one request from a session or an embedding program, using the same services as REST.
  *
  * @throws ConcordError
  */
@@ -85,7 +85,7 @@ export async function carryOut(request: SessionRequest, options: CallSettings, c
       checkKeys(request);
       const { reply, ...rest } = await services.kv.txn(principal, request, level, options);
       const done = { ...rest, reply: operationReply(reply) };
-      // A write that is done is answered, whatever the size of what it returns.
+      // A committed write always gets its response, however large.
       return isReadOnly(request) ? checkSize(done) : done;
     }
     case "compact":
@@ -211,7 +211,7 @@ async function contestCall(
   }
 }
 
-/** @throws ConcordError when it is empty, or too long for the keys below it. */
+/** @throws ConcordError if the name is empty, or too long for the keys under it. */
 function contestName({ type, name }: ContestRequest): Uint8Array {
   const what = type === "lock" || type === "unlock" ? "lock" : "election";
   if (name === "") throw new ConcordError("CONCORD_KEY_EMPTY", `The name of the ${what} is empty`);
@@ -235,12 +235,12 @@ function holder({ lease }: { readonly lease: bigint }): bigint {
 }
 
 function tokenOf({ fencingToken }: { readonly fencingToken: number }): number {
-  // 0 would be the create revision of a place that nobody has taken.
+  // A create revision of 0 would match a key that does not exist.
   if (fencingToken > 0) return fencingToken;
   throw badRequest("Expected the fencing token of the leader");
 }
 
-/** State of this member, for clients. */
+/** Returns this member's status for clients. */
 export async function storeStatus({
   services,
   principal,
@@ -250,13 +250,13 @@ export async function storeStatus({
   return {
     ...info,
     version,
-    // A store that was never compacted says −1.
+    // A store that was never compacted reports −1.
     compactRevision: Math.max(0, info.compactRevision),
     alarms: info.alarms.map(({ member, alarm }) => `${alarm} at ${member}`),
   };
 }
 
-/** The limits of the native doors; the store's own are checked there. */
+/** Checks the limits of the native APIs. The store checks its own limits. */
 function checkKeys(operation: Operation): void {
   switch (operation.type) {
     case "put":
@@ -285,7 +285,7 @@ export function checkRange({ key, rangeEnd }: KeyRange): void {
   checkLength("rangeEnd", rangeEnd, KEY_BYTES_MAX + 1);
 }
 
-/** @param name - of the field, for the message. */
+/** @param name - the field's name, for the error message */
 function checkLength(name: string, bytes: Uint8Array, bytesMax: number): void {
   if (bytes.length > bytesMax) throw badRequest(`${name} has ${bytes.length} bytes, at most ${bytesMax} are allowed`);
 }
@@ -310,7 +310,7 @@ function isOperationReply(reply: Reply): reply is Reply & OperationReply {
   }
 }
 
-/** @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` when the rows are more than an answer may have. */
+/** @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` if the rows exceed the response size limit. */
 export function checkSize<T extends { readonly reply: SessionReply | Reply }>(done: T): T {
   if (bytesOf(done.reply) <= ANSWER_BYTES_MAX) return done;
   const message = `The answer is larger than ${ANSWER_BYTES_MAX} bytes; ask for fewer rows at a time`;

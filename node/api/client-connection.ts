@@ -5,7 +5,7 @@ import { outputOf } from "./socket-internals.ts";
 
 const clients = new WeakMap<Socket, Client>();
 
-/** Returns the same object for all requests of a connection, so that they take turns with those of other connections. */
+/** Returns the same object for all requests of a connection, so that connections are scheduled fairly. */
 export function clientOf(socket: Socket): Client {
   const accepted = acceptedSocket(socket);
   let client = clients.get(accepted);

@@ -7,25 +7,22 @@ import { commonName } from "../security/verdict.ts";
 import type { CertificateFacts, ConnectionFacts } from "../service/principal.ts";
 import { placeOf } from "./places.ts";
 
-/**
- * What the certificates of open connections say, worked out once for each connection: reading a certificate takes longer
- * than answering most requests.
- */
+/** Caches certificate details per connection, because parsing a certificate takes longer than most requests. */
 const remembered = new WeakMap<PeerCertificate, CertificateFacts>();
 
-/** What came of a look at a client certificate. */
+/** The result of checking a client certificate. */
 export interface Inspection {
-  /** Why the connection must end. */
+  /** Why the connection must be closed. */
   readonly refused?: string;
-  /** Why the certificate counts for nothing, where the client may stay without one. */
+  /** Why the certificate is ignored, if certificates are optional. */
   readonly ignored?: string;
 }
 
 /**
- * Looks at the client certificate of a connection whose handshake is done, before any request on it.
+ * Checks a connection's client certificate after the handshake and before any request.
  *
- * @param judge - says why a verified certificate is not accepted all the same
- * @param isWaived - a required certificate may be missing; one that is shown must still be valid
+ * @param judge - returns a reason to reject a certificate that passed verification
+ * @param isWaived - a required certificate may be missing; one that is presented must still be valid
  */
 export function inspectConnection(
   socket: TLSSocket,
@@ -35,14 +32,14 @@ export function inspectConnection(
 ): Inspection {
   if (certificates === "none") return {};
   const certificate = socket.getPeerX509Certificate();
-  // A resumed session without a certificate counts as authorized, so that this comes first.
+  // A resumed session without a certificate counts as authorized, so this check must come first.
   if (certificate === undefined)
     return certificates === "required" && !isWaived
       ? { refused: "a client certificate is required, and none was shown" }
       : {};
   if (!socket.authorized) {
     const whose = `the client certificate "${certificate.subject.replaceAll("\n", ", ")}"`;
-    // The types promise an Error; it is the text of its code.
+    // The declared type is Error, but the value is the error code as a string.
     const code = String(socket.authorizationError);
     const fault = certificateFault(code, whose) ?? `${whose} was not accepted (${code})`;
     return certificates === "required" ? { refused: fault } : { ignored: fault };
@@ -54,24 +51,24 @@ export function inspectConnection(
   const plain = socket.getPeerCertificate();
   const thumbprint = hash("sha256", certificate.raw, "base64url");
   remembered.set(plain, { subject: commonName(certificate), identity: found.identity, thumbprint });
-  // REST asks for it at every request: it gets the same object each time.
+  // REST calls this on every request, and must get the same object each time.
   socket.getPeerCertificate = (() => plain) as TLSSocket["getPeerCertificate"];
   return {};
 }
 
-/** Undefined for a certificate that no inspected connection showed. */
+/** Returns undefined unless an inspected connection presented the certificate. */
 function rememberedCertificate(certificate: PeerCertificate | undefined): CertificateFacts | undefined {
   return certificate === undefined ? undefined : remembered.get(certificate);
 }
 
-/** Connections through a socket in the file system. They have no address, and come from this machine. */
+/** Connections over a Unix domain socket. They have no address and are always local. */
 const throughFile = new WeakSet<Socket>();
 
 export function cameThroughFile(socket: Socket): void {
   throughFile.add(socket);
 }
 
-/** What a door needs to know of a connection. */
+/** Returns the connection details that the APIs need. */
 export function connectionFacts(socket: Socket): ConnectionFacts {
   const secure = socket instanceof TLSSocket;
   return {
@@ -83,7 +80,6 @@ export function connectionFacts(socket: Socket): ConnectionFacts {
   };
 }
 
-/** Whether an address is one of this machine to itself. */
 export function isLoopback(address: string | undefined): boolean {
   if (address === undefined) return false;
   const plain = address.startsWith("::ffff:") ? address.slice(7) : address;

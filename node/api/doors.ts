@@ -57,39 +57,38 @@ export type DoorsConfiguration = Pick<
 
 export interface DoorsOptions {
   readonly logger: Logger;
-  /** Of the client addresses; opened and closed by the caller. */
+  /** TLS for the client addresses. The caller opens and closes it. */
   readonly tls: TlsSource | undefined;
-  /** Of the peer addresses, for the status. @default none */
+  /** TLS for the peer addresses, used for the status. @default none */
   readonly peerTls?: TlsSource | undefined;
-  /** Its log is closed by the caller. @default none */
+  /** The caller closes the audit log. @default none */
   readonly audit?: AuditOptions;
-  /** Version of Concord. */
+  /** Concord's version. */
   readonly version: string;
   /** Traffic with the other members, for the metrics. @default none */
   readonly peers?: () => readonly PeerSnapshot[];
-  /** Where the built console lies. @default in the package */
+  /** Directory of the built console. @default in the package */
   readonly consoleFolder?: string | undefined;
-  /** For the status of the cluster. @default it has this member alone, without its settings */
+  /** Used for the cluster status. @default the status has only this member, without its settings */
   readonly process?: MemberProcess;
-  /** Between two pings of a session; a client that is silent for as long is gone. @default 15 s */
+  /** Interval between session pings. A client that is silent for this long is disconnected. @default 15 s */
   readonly sessionPingMs?: number | undefined;
-  /** How long a session may read slower than its watches run, before these end. @default 10 s */
+  /** How long a session may lag behind its watches before they are ended. @default 10 s */
   readonly sessionSlowMs?: number | undefined;
 }
 
-/** How long calls under way may take when a node stops. */
+/** Grace period for in-flight calls when a node stops. */
 const CLOSE_GRACE_MS = 1000;
-/** For connections that have just been accepted to say which protocol they speak. */
+/** Time for newly accepted connections to reveal their protocol. */
 const DECIDE_MS = 100;
 const SESSION_PING_MS = 15_000;
-/** How long a session may read slower than its watches run. */
 const SESSION_SLOW_MS = 10_000;
-/** For clients to close what they were told to leave. */
+/** Time for clients to close their connections after being told to. */
 const LINGER_MS = 250;
 /** How long an idle HTTP connection stays open for a request that may already be on its way. */
 const FAREWELL_MS = 1_000;
 
-/** Everything that listens for clients: opened after the node's state is loaded, closed before the node stops. */
+/** All client-facing listeners. They open after the node's state is loaded and close before the node stops. */
 export class Doors {
   readonly services: Services;
   readonly #node: NodeApi;
@@ -188,7 +187,7 @@ export class Doors {
       });
     const { clientCertAuth, clientCertOptional } = configuration;
     const certificates = !clientCertAuth ? "none" : clientCertOptional ? "optional" : "required";
-    // An address that is given with TLS and without is one listener for both.
+    // An address that is configured both with and without TLS gets one listener for both.
     const listened = configuration.listenClientUrls.filter(
       (url) => !configuration.listenClientUrls.includes(url.replace("://", "s://")),
     );
@@ -203,8 +202,8 @@ export class Doors {
   }
 
   /**
-   * @returns The addresses, with real ports where 0 was asked for.
-   * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` when an address cannot be listened on; none is left open then.
+   * @returns The addresses, with the assigned port in place of port 0.
+   * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` if an address cannot be bound. No listener is left open.
    */
   async open(): Promise<{ readonly clientUrls: readonly string[]; readonly metricsUrls: readonly string[] }> {
     try {
@@ -219,7 +218,7 @@ export class Doors {
     }
   }
 
-  /** To be called when the configuration has changed: most of it is read when it is needed. */
+  /** Applies a configuration change. Most settings need nothing here, because they are read on use. */
   reconfigure({ maxConnections }: Pick<DoorsConfiguration, "maxConnections">): void {
     for (const port of [...this.#ports, ...this.#metricsPorts]) port.maxConnections = maxConnections;
   }
@@ -230,27 +229,27 @@ export class Doors {
   }
 
   /**
-   * Sends the clients to other members, each as its protocol has it, so that none of them misses an answer: GOAWAY, a
-   * record that says so in sessions, `connection: close`. Resolves when they are gone, or after `graceMs`.
+   * Moves clients to other members without losing a response, using each protocol's mechanism: GOAWAY, a session
+   * record, or `connection: close`. Resolves when they have left, or after `graceMs`.
    */
   async drain(graceMs: number): Promise<void> {
     this.leave();
     for (const port of this.#ports) port.stopListening();
     await Promise.all(this.#ports.map(async (port) => port.decided(DECIDE_MS)));
     for (const door of this.#http) door.drain();
-    // The metrics ports still accept connections, so theirs stay open.
+    // The metrics ports still accept connections, so they are not drained.
     this.#http2.client.drain();
     this.#http2.httpOnly.drain();
     this.#etcd.drain();
     this.#sessions.drain();
-    // Last, so that a client that restarts its watch already knows to use another member.
+    // Watches end last, so that a client that restarts one already knows to use another member.
     this.#node.endWatches();
     const haveLeft = (): boolean => this.#ports.every((port) => port.connectionCount === 0);
     const waitedMs = await until(haveLeft, Math.min(graceMs, FAREWELL_MS));
     await until(() => !this.#isBusy(), graceMs - waitedMs);
   }
 
-  /** Takes nothing new, lets what is under way finish for a moment, then cuts what is left. */
+  /** Stops accepting, gives in-flight requests a short grace period, then closes the remaining connections. */
   async close(): Promise<void> {
     const ports = [...this.#ports, ...this.#metricsPorts];
     for (const port of ports) port.stopListening();

@@ -3,10 +3,10 @@ import type { Health, MemberHealth } from "../contract/health/health.ts";
 import type { NodeInfo } from "../runtime/node-api.ts";
 
 /**
- * The cluster as this member sees it by itself.
+ * Assesses the cluster's health from this member's own view.
  *
- * @param process - what it knows of itself beside its replica
- * @param behindMs - for how long the entry behind this one has been committed
+ * @param process - details of this member that its replica does not know
+ * @param behindMs - returns how long the entry after an index has been committed
  */
 export function healthOf(info: NodeInfo, process: Partial<MemberHealth>, behindMs: (index: number) => number): Health {
   const { memberId, memberName, leaderId, commitIndex, revision, awaited } = info;
@@ -21,7 +21,7 @@ export function healthOf(info: NodeInfo, process: Partial<MemberHealth>, behindM
       peerUrls: [...peerUrls],
       clientUrls: [...clientUrls],
       alarms: alarmed.has(id) ? ["noSpace"] : [],
-      // Only the leader knows how far the others are.
+      // Only the leader knows the other members' progress.
       ...(matchIndex < 0 ? {} : { lag: Math.max(0, commitIndex - matchIndex), lagMs: behindMs(matchIndex), caughtUp }),
       ...(matchIndex < 0 && id === memberId ? { lag: commitIndex - info.appliedIndex } : {}),
       ...(id === memberId ? ownFacts(info, process) : {}),
@@ -33,7 +33,7 @@ export function healthOf(info: NodeInfo, process: Partial<MemberHealth>, behindM
   return assess({ members, revision, awaited: [...awaited], flags: flagsOf(members, memberId), now: Date.now() });
 }
 
-/** With which commands reach this member. */
+/** Returns the command-line flags that address this member. */
 export function flagsOf(members: readonly MemberHealth[], memberId: string): string {
   const url = members.find(({ id }) => id === memberId)?.clientUrls[0];
   return url === undefined ? "" : ` --endpoints=${url}`;
@@ -42,7 +42,7 @@ export function flagsOf(members: readonly MemberHealth[], memberId: string): str
 export const historyBytesOf = ({ databaseBytes, databaseBytesInUse, idempotencyBytes }: NodeInfo): number =>
   Math.max(0, databaseBytes - databaseBytesInUse - idempotencyBytes);
 
-/** A member that has no state yet: it waits, or was added a moment ago. */
+/** A member that has no state yet, because it is waiting or was just added. */
 const stranger = (id: string, name: string): MemberHealth => ({
   id,
   name,

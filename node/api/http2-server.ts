@@ -12,16 +12,16 @@ import { placeOf } from "./places.ts";
 import { until } from "./until.ts";
 
 export interface Http2Handlers {
-  /** Takes gRPC calls. Without it they go to `http`, which has no route for them. */
+  /** Handles gRPC calls. Without it they go to `http`, which has no route for them. */
   readonly grpc?: { begin(stream: Stream, headers: HeaderText, connection: ConnectionFacts, client: Client): void };
-  /** Takes all other requests. */
+  /** Handles all other requests. */
   readonly http: { begin(stream: Stream, headers: HeaderText, socket: Socket): void };
 }
 
 const STREAMS_PER_CONNECTION_MAX = 10_000;
 /** This leaves room for the limits of gRPC and HTTP, which reject a request with an explanation. */
 const HEADER_BYTES_MAX = 64 * 1024;
-/** How much a client may send ahead: on one stream, and on all streams of a connection. */
+/** Flow-control windows for each stream and for the whole connection. */
 const STREAM_WINDOW_BYTES = 256 * 1024;
 const CONNECTION_WINDOW_BYTES = 1024 * 1024;
 /** How often connections are checked. One that has not responded to a ping by the next check is closed. */
@@ -29,7 +29,7 @@ export const KEEPALIVE_INTERVAL_MS = 30_000;
 /** An HTTP connection is closed after this many checks without a request, which is no sooner than over HTTP/1.1. */
 const IDLE_CHECKS_MAX = 4;
 
-/** What a connection has been used for. */
+/** The kinds of requests that a connection has carried. */
 interface Usage {
   hasGrpc: boolean;
   hasHttp: boolean;
@@ -92,8 +92,8 @@ export class Http2Server {
   }
 
   /**
-   * Tells clients to disconnect. Requests in flight continue. gRPC clients retry a call that crosses the GOAWAY at another
-   * member. HTTP clients and proxies often cannot, so their requests are accepted for one more round trip.
+   * Tells clients to disconnect. Requests in flight continue. gRPC clients retry a call that crosses the GOAWAY at
+   * another member. HTTP clients and proxies often cannot, so their requests are accepted for one more round trip.
    */
   drain(): void {
     this.#draining = true;

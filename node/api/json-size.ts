@@ -5,12 +5,12 @@ const CLOSING = 2;
 export interface JsonSize {
   /** At least the number of values. An empty object or array counts twice. */
   readonly values: number;
-  /** The names of fields in all objects. */
+  /** Number of field names in all objects. */
   readonly names: number;
   readonly depth: number;
 }
 
-/** Measures JSON without parsing it, and stops above `valuesMax`. Whether it is valid is for the parser to say. */
+/** Measures JSON without parsing or validating it, and stops above `valuesMax`. */
 export function measureJson(json: Buffer, valuesMax: number): JsonSize {
   let [values, names, level, depth] = [1, 0, 0, 0];
   for (let at = 0; at < json.length && values <= valuesMax; at += 1) {

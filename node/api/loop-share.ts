@@ -4,7 +4,7 @@ const SHARE = 8192;
 /** Less work than this is carried over, so that a connection with little traffic rarely schedules a renewal. */
 const CARRIED_MAX = 1024;
 
-/** Limits the work that one connection starts in an iteration of the event loop, so that a burst does not stall others. */
+/** Limits the work that one connection starts per event loop iteration, so that a burst does not stall others. */
 export class LoopShare {
   readonly #onRenewed: () => void;
   #spent = 0;

@@ -1,6 +1,6 @@
 import type { NodeInfo } from "../runtime/node-api.ts";
 
-/** What metrics tell of a member, from what it says of itself. */
+/** Derives a member's metric values from its status. */
 export function memberNumbers(info: NodeInfo) {
   const learners = info.members.filter((member) => member.learner).length;
   return {

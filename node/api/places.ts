@@ -1,17 +1,17 @@
 import type { Socket } from "node:net";
 import { acceptedSocket } from "../transport/tcp/accepted-socket.ts";
 
-/** What an open connection has shown so far. The doors and `Authority` write it; it is read only at the limit. */
+/** The state of an open connection. The APIs and `Authority` write it, and it is read only at the connection limit. */
 export interface Place {
   /** The head of a request has arrived. */
   hasAsked: boolean;
-  /** It has shown a trusted certificate, a valid token or a right password. */
+  /** The client has presented a trusted certificate, a valid token or a correct password. */
   isProven: boolean;
 }
 
 const placeBySocket = new WeakMap<Socket, Place>();
 
-/** A door may be given a connection by others than a port. Its place then counts nowhere. */
+/** A connection that did not come through a port also gets a state, but counts towards no limit. */
 export function placeOf(socket: Socket): Place {
   const accepted = acceptedSocket(socket);
   let place = placeBySocket.get(accepted);
@@ -36,8 +36,8 @@ export class Places {
   }
 
   /**
-   * The oldest connection that has proven nobody, even with a request under way: anybody can keep one open. While auth is off
-   * there is nothing to prove, and a request is enough.
+   * Returns the oldest unauthenticated connection, even one with a request in flight, since anyone can keep a request
+   * open. While auth is off, any connection that has sent a request is exempt.
    */
   oldestStranger(isAuthOn: boolean): Socket | undefined {
     for (const [socket, { isProven, hasAsked }] of this.#open) {
@@ -46,7 +46,7 @@ export class Places {
     return undefined;
   }
 
-  /** Its place is free at once, since the next newcomer may be accepted before the socket says that it is closed. */
+  /** Frees the slot immediately, because the next connection may be accepted before the socket emits `close`. */
   cut(socket: Socket): void {
     this.#open.delete(socket);
     socket.destroy();

@@ -14,45 +14,45 @@ import { until } from "./until.ts";
 
 export interface PortOptions {
   readonly address: ListenAddress;
-  /** Clients may come without TLS to a secure address too. @default false */
+  /** Also accepts plaintext on a TLS address. @default false */
   readonly plainToo?: boolean;
   /** Required when the address is secure. */
   readonly tls: TlsSource | undefined;
-  /** Clients without a certificate of the trusted CA are refused in the handshake; or they may come without. */
+  /** Whether clients must, or may, present a certificate from the trusted CA. */
   readonly certificates: "required" | "optional" | "none";
-  /** Whether a client may come without a required certificate now. @default never */
+  /** Whether the certificate requirement is currently waived. @default never */
   readonly waivesCertificates?: () => boolean;
   readonly maxConnections: number;
-  /** Decides which connections give way at that limit. */
+  /** Determines which connections are evicted at `maxConnections`. */
   readonly isAuthOn: () => boolean;
   readonly logger: Logger;
-  /** Takes connections that speak HTTP/2. */
+  /** Handles HTTP/2 connections. */
   readonly http2: (socket: Socket) => void;
-  /** Takes connections that speak HTTP/1.1. */
+  /** Handles HTTP/1.1 connections. */
   readonly http1: (socket: Socket) => void;
 }
 
-/** Node.js counts a pause of the machine too, so it is longer than the wait for the first bytes. */
+/** Longer than the wait for the first bytes, because Node.js also counts a pause of the machine. */
 const TLS_TIMEOUT_MS = 15_000;
-/** For the first bytes. */
+/** Time limit for a connection's first bytes. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 const HANDSHAKE_STEP_MS = 1_000;
-/** What every HTTP/2 connection begins with (RFC 9113, section 3.4); three bytes tell it from any HTTP/1.1 method here. */
+/** Start of the HTTP/2 preface (RFC 9113, section 3.4). Three bytes distinguish it from the HTTP/1.1 methods. */
 const PREFACE = Buffer.from("PRI");
-/** What every TLS connection begins with: a record of a handshake (RFC 8446, section 5.1). */
+/** First byte of every TLS connection: the handshake record type (RFC 8446, section 5.1). */
 const TLS_HANDSHAKE = 0x16;
 
 /**
- * One listener for everything a client speaks. With TLS the protocol comes from ALPN, without TLS from the first bytes.
- * `h2` is preferred, because proxies offer both protocols and then send gRPC.
+ * One listener for all client protocols. With TLS the protocol comes from ALPN, without TLS from the first bytes. `h2`
+ * is preferred, because proxies offer both protocols and then send gRPC.
  */
 export class Port {
   readonly #options: PortOptions;
   readonly #server: Server;
   readonly #places = new Places();
-  /** Accepted, and not yet known to speak either protocol. */
+  /** Accepted connections whose protocol is not known yet. */
   readonly #undecided = new Set<Socket>();
-  /** Never listens: it gets its connections from the other one. */
+  /** This server never listens. It gets its connections from `#server`. */
   readonly #secure: TlsServer | undefined;
   readonly #refusals: RefusalLog;
   readonly #detach: () => void = () => undefined;
@@ -62,7 +62,7 @@ export class Port {
     this.#options = options;
     const { address, logger } = options;
     this.#refusals = new RefusalLog(logger, urlOf(address, address.port));
-    // A client that closes its half early still wants its answer.
+    // A client that half-closes early still expects its response.
     this.#server = createPlainServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#admit(socket));
     if (address.secure) {
       const tls = requireTls(options.tls);
@@ -70,14 +70,14 @@ export class Port {
         ...tls.material(),
         ALPNProtocols: ["h2", "http/1.1"],
         requestCert: options.certificates !== "none",
-        // Verified all the same, in `#acceptSecure`: a client that does not fit is told why.
+        // `#acceptSecure` verifies the certificate instead, so that it can tell a rejected client why.
         rejectUnauthorized: false,
         handshakeTimeout: TLS_TIMEOUT_MS,
       });
       this.#detach = tls.attach(this.#secure);
       this.#secure.on("secureConnection", (socket) => this.#acceptSecure(socket, tls));
       this.#secure.on("tlsClientError", (error: Error & { readonly code?: string }, socket) => {
-        // A client that does not trust this member just goes, as do probes of load balancers.
+        // Clients that do not trust this member simply disconnect, as do load balancer probes.
         const reason = tlsFailure(error, "the client certificate") ?? error.message;
         if (error.code === "ECONNRESET") logger.debug("TLS handshake failed", { reason });
         else this.#refusals.refused(socket, reason);
@@ -87,7 +87,7 @@ export class Port {
     this.#maxConnections = options.maxConnections;
   }
 
-  /** @returns The URL it listens on, with the real port when 0 was asked for. */
+  /** @returns The listening URL, with the assigned port in place of port 0. */
   async listen(): Promise<string> {
     const { address } = this.#options;
     const { path } = address;
@@ -114,7 +114,7 @@ export class Port {
     return urlOf(address, path === undefined ? (this.#server.address() as AddressInfo).port : 0);
   }
 
-  /** Of connections that come from now on. */
+  /** Applies to new connections only. */
   set maxConnections(count: number) {
     this.#maxConnections = count;
   }
@@ -123,23 +123,23 @@ export class Port {
     return this.#places.size;
   }
 
-  /** Takes no new connection. What is open stays until `destroyConnections`. */
+  /** Stops accepting connections. Open ones remain until `destroyConnections`. */
   stopListening(): void {
     this.#detach();
     if (this.#server.listening) this.#server.close();
   }
 
   /**
-   * Resolves when every connection that was accepted has gone to its protocol, or after `maxMs`. What is handed over later
-   * than the end of its protocol would never be told of it.
+   * Resolves when all accepted connections have been handed to their protocol's server, or after `maxMs`. A connection
+   * handed over after that server has closed would never be notified.
    */
   async decided(maxMs: number): Promise<void> {
     await until(() => this.#undecided.size === 0, maxMs);
   }
 
   /**
-   * Ends what is left. Clients that were told to go get `lingerMs` to do so: a connection that is destroyed with bytes
-   * unread is a reset for the other side, which then cannot know what became of its request.
+   * Destroys the remaining connections after giving clients `lingerMs` to close them. Destroying a connection with
+   * unread data resets it, which leaves the client with an unknown outcome.
    */
   async destroyConnections(lingerMs: number): Promise<void> {
     await until(() => this.#places.size === 0, lingerMs);
@@ -159,7 +159,7 @@ export class Port {
     this.#accept(socket);
   }
 
-  /** @returns Whether a connection gave way. */
+  /** @returns Whether a connection was evicted. */
   #makeRoom(): boolean {
     const stranger = this.#places.oldestStranger(this.#options.isAuthOn());
     if (stranger === undefined) return false;
@@ -186,7 +186,7 @@ export class Port {
     else this.#options.http1(socket);
   }
 
-  /** The first bytes tell which protocol a connection speaks. */
+  /** Detects a connection's protocol from its first bytes. */
   #accept(socket: Socket): void {
     this.#undecided.add(socket);
     // Counted in steps, so that a pause of the machine uses up only one.

@@ -9,13 +9,13 @@ const BEARER = /^(?:bearer +)?(\S+)$/i;
 const SCHEME = /^bearer +/i;
 
 /**
- * The token among the headers of a request or the metadata of a call. A URL never counts: it ends up in logs.
+ * Extracts the token from HTTP headers or gRPC metadata. It is never read from a URL, because URLs are logged.
  *
  * @throws ConcordError `CONCORD_HEADERS_TOO_LARGE`
  */
 export function presentedToken(headers: Headers): string | undefined {
   const { authorization, "x-api-key": apiKey } = headers;
-  // Sent twice, as by a client whose caller has put one into the context too, it comes as a list. The first counts, as with etcd.
+  // A token that both a client and its caller set arrives as a list. The first wins, as in etcd.
   const token = headers["token"]?.toString().split(",", 1)[0]?.replace(SCHEME, "");
   const found = token ?? (authorization === undefined ? apiKey : (BEARER.exec(String(authorization))?.[1] ?? apiKey));
   if (found === undefined || found === "") return undefined;

@@ -9,16 +9,16 @@ import { http2Messages } from "./http/http2-messages.ts";
 import { refusalText, sendProblem } from "./http/problem.ts";
 import { Connection } from "./http2/connection.ts";
 
-/** For a client to ask something, to read the answer and to go. */
+/** Time for a client to send a request, read the error and disconnect. */
 const REFUSAL_MS = 5_000;
 const STREAMS_MAX = 8;
 const HEADER_BYTES_MAX = 16 * 1024;
-/** More than every stream has from the start, so that the difference can be told. */
+/** Must exceed the initial window, because the difference is sent as a WINDOW_UPDATE. */
 const WINDOW_BYTES = 128 * 1024;
 
 /**
- * Answers what a client asks with one refusal, in the protocol that it speaks, and ends the connection: a connection that just
- * ends would leave people without the cause. Nothing of what it sends is looked at.
+ * Responds to a client's requests with one error, in its own protocol, and closes the connection. Closing it silently
+ * would hide the cause. The requests are not processed.
  */
 export function refuseConnection(socket: Socket, refusal: ConcordError): void {
   const giveUp = new PatientTimeout(() => socket.destroy(), REFUSAL_MS);
@@ -38,22 +38,22 @@ export function refuseConnection(socket: Socket, refusal: ConcordError): void {
     });
     return;
   }
-  // Before it has asked, a client would take the answer for that to another request.
+  // Wait for the request, because a client would not accept an unsolicited response.
   socket.once("data", () => socket.end(refusalText(refusal, REFUSED_CONNECTION)));
 }
 
-/** Told at most as often: a client that is refused comes again at once. */
+/** Minimum interval between identical log lines, because rejected clients retry immediately. */
 const REPEAT_MS = 60_000;
 const REMEMBERED_MAX = 100;
 
-/** Logs why connections were refused: each address and reason once a minute, with the number of those in between. */
+/** Logs rejected connections once a minute per address and reason, with a count of the suppressed repeats. */
 export class RefusalLog {
   readonly #logger: Logger;
   readonly #url: string;
   readonly #repeats = new Map<string, number>();
   #since = performance.now();
 
-  /** @param url - where clients connect to */
+  /** @param url - the listener's URL */
   constructor(logger: Logger, url: string) {
     this.#logger = logger;
     this.#url = url;
@@ -64,7 +64,7 @@ export class RefusalLog {
     if (now - this.#since > REPEAT_MS) this.#forget(now);
     const key = `${remoteAddress} ${reason}`;
     const before = this.#repeats.get(key);
-    // Beyond these, somebody fills the log.
+    // This limit keeps clients from flooding the log.
     if (before === undefined && this.#repeats.size >= REMEMBERED_MAX) return;
     this.#repeats.set(key, (before ?? 0) + 1);
     if (before === undefined) this.#logger.warn("Connection refused", { remoteAddress, url: this.#url, reason });

@@ -4,9 +4,9 @@ import type { ApiRequest, NodeHandle } from "../observability/events.ts";
 
 /** A request in flight, as reported to subscribers. */
 export interface OpenRequest {
-  /** Does a part of its work, so that what the work causes is known to be of this request. */
+  /** Runs work in this request's context, so that its effects are attributed to the request. */
   run<T>(work: () => T): T;
-  /** It is over. Comes once. */
+  /** Reports the end of the request. Call it exactly once. */
   end(status: number): void;
 }
 
@@ -19,7 +19,7 @@ interface RequestOptions {
   readonly headers?: Readonly<Record<string, unknown>>;
 }
 
-/** Tells of the requests at the doors of one node. */
+/** Publishes events about one node's API requests. */
 export class RequestEvents {
   readonly #node: NodeHandle;
 

@@ -1,4 +1,4 @@
-/** What Node.js knows of a socket and has no public name for. Tests with real connections notice when that changes. */
+/** Private Node.js socket fields. Tests with real connections detect if they change. */
 import type { Socket } from "node:net";
 import { acceptedSocket } from "../transport/tcp/accepted-socket.ts";
 
@@ -6,7 +6,9 @@ interface Internals {
   readonly _handle?: { readonly bytesWritten: number; readonly writeQueueSize: number } | null;
 }
 
-/** What the system has taken of all that was written, and what it has not. The public counters move only by whole writes. */
+/**
+ * Returns how many written bytes the kernel has and has not accepted. The public counters move only by whole writes.
+ */
 export function outputOf(socket: Socket): { readonly takenBytes: number; readonly waitingBytes: number } {
   const { bytesWritten = 0, writeQueueSize = 0 } = (acceptedSocket(socket) as Internals)._handle ?? {};
   return { takenBytes: bytesWritten - writeQueueSize, waitingBytes: writeQueueSize };

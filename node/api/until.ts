@@ -3,10 +3,9 @@ import { STOOD_STILL_MS } from "../contract/pauses.ts";
 const LOOK_PERIOD_MS = 5;
 
 /**
- * Resolves when `holds` does, or after `maxMs`. Time in which the process stood still does not count: clients could not
- * use it.
+ * Waits until `holds` returns true, or for `maxMs`. Process stalls do not count, since clients could not use that time.
  *
- * @returns the time that has counted
+ * @returns The time that counted.
  */
 export async function until(holds: () => boolean, maxMs: number): Promise<number> {
   let waitedMs = 0;

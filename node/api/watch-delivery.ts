@@ -1,49 +1,49 @@
 import type { Watch, WatchBatch } from "../runtime/node-api.ts";
 
-/** How a door writes a watch to its client. */
+/** The protocol-specific side of a watch delivery. */
 export interface WatchWriter {
-  /** Whether the client takes more now. When it does again, `resume` is to be called. */
+  /** Whether the client can accept more now. After returning false, the writer must call `resume` once it can. */
   hasRoom(): boolean;
   /** @param partial - more changes of the last revision follow */
   changes(batches: readonly WatchBatch[], partial: boolean): void;
-  /** These changes will come with others of the same revision: what takes long about them can be done now. */
+  /** Pre-encodes a batch that will be written together with the rest of its revision. */
   prepare?(batch: WatchBatch): void;
   /**
-   * Everything up to the revision was written. Comes once for each time it was asked for.
+   * Reports that everything up to the revision was written. It is called in response to `askProgress`.
    *
    * @param unread - changes that a `where` could not evaluate. These are reported without a request.
    */
   progress(revision: number, unread?: number): void;
-  /** The watch is over, by itself or because the member stops. */
+  /** The watch has ended, by itself or because the member is stopping. */
   ended(end: NonNullable<Watch["end"]>): void;
-  /** The changes cannot be read. Nothing more comes. */
+  /** Reading the changes failed. No further calls follow. */
   failed(error: unknown): void;
 }
 
 export interface WatchDeliveryOptions {
-  /** First revision wanted; 0 = from the next change on. */
+  /** First revision to deliver; 0 starts at the next change. */
   readonly startRevision: number;
-  /** The client takes the changes of one revision in several messages. */
+  /** Whether the client accepts a revision split across several messages. */
   readonly inParts: boolean;
   /** Newest revision of this member's store. */
   readonly revision: () => number;
 }
 
 /**
- * Writes one watch to one client, for every door. Changes are taken only when the client has room, and written at once. So what
- * the watch calls delivered is what was written, and progress can be told at any time without a promise too much.
+ * Delivers one watch to one client, for every API. Changes are taken only when the client can accept them, and are
+ * written immediately. The watch's delivered revision therefore never overstates progress.
  */
 export class WatchDelivery {
   readonly #watch: Watch;
   readonly #writer: WatchWriter;
   readonly #options: WatchDeliveryOptions;
-  /** Of a revision that has to be written at once, and is not here as a whole. */
+  /** Batches of an incomplete revision that must be written as one message. */
   #parts: WatchBatch[] = [];
   #isAsked = false;
   #isHeard = true;
   #over = false;
 
-  /** @param open - begins the watch */
+  /** @param open - starts the watch */
   constructor(open: (onWake: () => void) => Watch, writer: WatchWriter, options: WatchDeliveryOptions) {
     this.#writer = writer;
     this.#options = options;
@@ -60,13 +60,13 @@ export class WatchDelivery {
     return this.#watch.deliveredRevision;
   }
 
-  /** Nothing that is in the store now is still to be written. A watch that begins in the future is not there before it. */
+  /** Whether everything in the store has been written. A watch with a future start is not synced until then. */
   get isSynced(): boolean {
     const revision = this.#options.revision();
     return this.writtenRevision >= revision && this.#options.startRevision <= revision + 1;
   }
 
-  /** Writes what there is. */
+  /** Writes the next batch, if there is one and the client can accept it. */
   resume(): void {
     if (this.#over) return;
     try {
@@ -84,21 +84,21 @@ export class WatchDelivery {
     } else if (this.#isAsked) this.askProgress();
   }
 
-  /** Has the writer told how far the watch has come, as soon as that is everything. */
+  /** Reports progress to the writer as soon as the watch is synced. */
   askProgress(): void {
     this.#isAsked = !this.isSynced;
     if (this.#isAsked) this.#watch.callWhenSeen();
     else this.#writer.progress(this.writtenRevision);
   }
 
-  /** From time to time. @returns whether the client heard nothing since the last time. */
+  /** Returns whether no changes were written since the last call. It is called periodically. */
   wasSilent(): boolean {
     const wasSilent = !this.#isHeard;
     this.#isHeard = false;
     return wasSilent;
   }
 
-  /** Ends the watch without a word. */
+  /** Ends the watch without notifying the writer. */
   cancel(): void {
     this.#over = true;
     this.#parts = [];

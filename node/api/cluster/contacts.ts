@@ -1,9 +1,9 @@
 import type { NodeInfo } from "../../runtime/node-api.ts";
 import type { Silence } from "./report.ts";
 
-/** Members ping each other every 2 s. One that missed two of them hung before its connection was given up. */
+/** Members ping each other every 2 s. One that missed two pings hung before its connection was dropped. */
 const HUNG_MS = 5_000;
-/** Ten minutes, if the log grows all the time. */
+/** Covers ten minutes if the log grows continuously. */
 const COMMITS_MAX = 600;
 
 interface Contact {
@@ -12,7 +12,7 @@ interface Contact {
   lastPing?: { readonly atMs: number; readonly durationMs: number };
 }
 
-/** What a member knows of the others by itself: since when one is silent, how far away it is, and how far behind. */
+/** This member's own observations of its peers: silence, round-trip time and replication lag. */
 export class Contacts {
   readonly #contacts = new Map<string, Contact>();
   readonly #commits: { readonly atMs: number; readonly index: number }[] = [];
@@ -22,7 +22,7 @@ export class Contacts {
     if (contact !== undefined) contact.lastPing = { atMs: nowMs, durationMs };
   }
 
-  /** @returns The members that stopped or began to answer since the last look. A first contact is no news. */
+  /** @returns The members that stopped or resumed responding since the last call. First contacts are omitted. */
   look(
     { members, commitIndex }: Pick<NodeInfo, "commitIndex"> & { members: readonly { id: string; answers: boolean }[] },
     nowMs: number,
@@ -51,13 +51,13 @@ export class Contacts {
     return this.#contacts.get(id)?.lastPing?.durationMs;
   }
 
-  /** For how long the oldest entry behind `index` has been committed, at least. */
+  /** Returns a lower bound for how long the first entry after `index` has been committed. */
   behindMs(index: number, nowMs: number): number {
     return Math.max(0, nowMs - (this.#commits.find((commit) => commit.index > index)?.atMs ?? nowMs));
   }
 }
 
-/** The last who heard a member knows since when it is silent. If nobody did, the one that has run longest knows most. */
+/** Uses the latest contact that any member had. If none had any, uses the member that has been running longest. */
 export function silentSince(silences: readonly Silence[]): number | undefined {
   const heard = silences.filter(({ wasHeard }) => wasHeard);
   if (heard.length > 0) return Math.max(...heard.map(({ sinceMs }) => sinceMs));

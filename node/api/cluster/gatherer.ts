@@ -12,36 +12,36 @@ import { type Report, REPORT } from "./report.ts";
 import { oncePerSecond, PATIENCE_MS, patiently } from "./rounds.ts";
 import { rounded } from "./sampler.ts";
 
-/** A reply that comes too late for its round serves the next ones for this long. */
+/** How long a reply that missed its round can be used in later rounds. */
 const FRESH_MS = 5_000;
-/** Viewers that ask every second share one or two cursors. */
+/** Clients that poll every second share one or two cursors. */
 const ENCODINGS_MAX = 16;
 
 export interface GathererOptions {
   readonly peers: Peers | undefined;
   readonly info: () => NodeInfo;
-  /** Of this member. */
+  /** Builds this member's report. */
   readonly report: (since: string) => Report;
   readonly roundTripMs: (memberId: string) => number | undefined;
-  /** Names of the founding list that do not answer, while this member waits for its cluster. */
+  /** Names of the initial members that are not responding while this member waits for its cluster. */
   readonly absentFounders: () => readonly string[];
 }
 
 interface Heard {
   readonly report: Omit<Report, "events" | "steps">;
-  /** Monotonic. */
+  /** Monotonic time of receipt. */
   readonly at: number;
-  /** Its clock against this member's. */
+  /** Offset of the sender's clock from this member's. */
   readonly clockMs: number;
 }
 
-/** Asks the other members for their reports, and makes the status of the cluster of them. */
+/** Collects reports from the other members and merges them into the cluster status. */
 export class Gatherer {
   readonly #options: GathererOptions;
   readonly #history = new History();
   /** The last report of each member, however old. */
   readonly #heard = new Map<string, Heard>();
-  /** Members that have not replied yet. They are not asked again, and no later round waits for them. */
+  /** Members with a pending request. They are not queried again, and later rounds do not wait for them. */
   readonly #asked = new Set<string>();
   readonly #older = new Set<string>();
   readonly #round = oncePerSecond(async () => ({ status: await this.#gather(), encoded: new Map<string, Buffer>() }));
@@ -51,7 +51,7 @@ export class Gatherer {
     this.#options = options;
   }
 
-  /** The status as JSON. @param since - the cursor of an earlier answer */
+  /** Returns the status as JSON. @param since - the cursor from an earlier response */
   async encoded(mayMonitor: boolean, since: string): Promise<Buffer> {
     const { status, encoded } = await this.#round();
     const position = this.#history.positionOf(since);
@@ -102,7 +102,7 @@ export class Gatherer {
     const { memberId, memberName, clusterId, clusterUid } = info;
     const { atMs } = own.details;
     const isConnected = (id: string): boolean => info.members.some((each) => each.id === id && each.answers);
-    // Of two members that claim to lead, the first is believed.
+    // If two members claim to be the leader, the first (with the highest term) wins.
     const fresh = [...this.#heard]
       .filter(([id, { at }]) => id === memberId || (isConnected(id) && performance.now() - at < FRESH_MS))
       .sort(([, a], [, b]) => b.report.term - a.report.term);
@@ -133,14 +133,14 @@ export class Gatherer {
   }
 }
 
-/** When one voter too many fell silent. */
+/** Returns the time at which the cluster lost its quorum. */
 function majorityLostAt(health: Health, members: readonly ClusterMember[]): number | undefined {
   const voters = members.filter((_, at) => health.members[at]?.role !== "learner");
   const times = voters.flatMap(({ silentSinceMs }) => silentSinceMs ?? []).sort((a, b) => a - b);
   return times[voters.length - majorityOf(voters.length)];
 }
 
-/** Names what stays, so that a new field is hidden until somebody decides otherwise. */
+/** Uses an allowlist, so that new fields are hidden by default. */
 function withoutDetails({ id, name, silentSinceMs, stateSinceMs, isOlderRelease }: ClusterMember): ClusterMember {
   return {
     ...{ id, name },

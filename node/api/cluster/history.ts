@@ -11,7 +11,7 @@ const SAME_EVENT_MS = 15_000;
 interface Heard {
   readonly atMs: number;
   readonly event: ClusterEvent;
-  /** A member that tells the same thing twice has seen it twice. */
+  /** Members that reported the event. A second report from the same member is a separate event. */
   readonly witnesses: Set<string>;
 }
 
@@ -20,7 +20,7 @@ interface Steps {
   readonly byMember: ReadonlyMap<string, MemberStep>;
 }
 
-/** The events and steps of all members as one history. */
+/** Merges the events and steps of all members into one history. */
 export class History {
   readonly #cursors = new Cursors();
   readonly #events = new Journal<Heard>(this.#cursors, EVENTS_MAX);
@@ -34,7 +34,7 @@ export class History {
     }
   }
 
-  /** Equal for all cursors that get the same answer. */
+  /** Cursors that get the same response have the same position. */
   positionOf(cursor: string): number | undefined {
     return this.#cursors.positionOf(cursor);
   }

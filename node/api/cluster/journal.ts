@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 
-/** Numbers what is written to journals, so that a reader can ask for what is new. */
+/** Numbers journal entries, so that a reader can request only new ones. */
 export class Cursors {
-  /** A cursor of another member, or of this one before a restart, means nothing here. */
+  /** Invalidates cursors from other members and from before a restart. */
   readonly #run = randomUUID().slice(0, 8);
   #last = 0;
 
@@ -14,14 +14,14 @@ export class Cursors {
     return (this.#last += 1);
   }
 
-  /** Undefined: not a cursor of these journals. */
+  /** Returns undefined if the cursor was not issued by this instance. */
   positionOf(cursor: string): number | undefined {
     const [run, digits = ""] = cursor.split(".");
     return run === this.#run && /^\d+$/.test(digits) && Number(digits) <= this.#last ? Number(digits) : undefined;
   }
 }
 
-/** The newest entries, in the order of their times. */
+/** A bounded list of the newest entries, in chronological order. */
 export class Journal<Entry extends { readonly atMs: number }> {
   readonly #cursors: Cursors;
   readonly #lengthMax: number;
@@ -38,13 +38,13 @@ export class Journal<Entry extends { readonly atMs: number }> {
     if (this.#lines.length > this.#lengthMax) this.#lines.shift();
   }
 
-  /** Adds what `change` makes of the entry with this time, in its place. */
+  /** Replaces the entry at this time, if any, with the result of `change`. */
   update(atMs: number, change: (entry: Entry | undefined) => Entry): void {
     const at = this.#lines.findLastIndex(({ entry }) => entry.atMs === atMs);
     this.add(change(at < 0 ? undefined : this.#lines.splice(at, 1)[0]?.entry));
   }
 
-  /** @param position - undefined: everything */
+  /** @param position - undefined returns all entries */
   after(position: number | undefined = 0): Entry[] {
     return this.#lines.filter((line) => line.position > position).map(({ entry }) => entry);
   }

@@ -20,12 +20,12 @@ import { type Report, REPORT, SETTINGS } from "./report.ts";
 import { oncePerSecond, PATIENCE_MS } from "./rounds.ts";
 import { compareSettings, settingsHash, type ShownSettings, shownSettings, withoutSecrets } from "./settings.ts";
 
-/** What a member has when `concord node` runs it. */
+/** Dependencies that exist only when `concord node` runs the member. */
 export interface MemberProcess {
   readonly peers: Peers;
   readonly source: ConfigurationSource;
   readonly lastError: () => MemberDetails["lastError"];
-  /** Names of the founding list that do not answer, while this member waits for its cluster. */
+  /** Names of the initial members that are not responding while this member waits for its cluster. */
   readonly absentFounders: () => readonly string[];
 }
 
@@ -40,7 +40,7 @@ export interface MonitorOptions {
   readonly backups: () => BackupReads;
 }
 
-/** How this member and its cluster are doing: tells it to the doors, and to other members that ask. */
+/** Reports the state of this member and its cluster to the APIs and to other members. */
 export class ClusterMonitor {
   readonly #node: NodeApi;
   readonly #options: MonitorOptions;
@@ -72,7 +72,7 @@ export class ClusterMonitor {
     if (process !== undefined) this.#attend(process);
   }
 
-  /** The cluster as this member sees it by itself. */
+  /** Returns the cluster's health from this member's own observations. */
   health(info: NodeInfo): Health {
     const { version, tls, process, backups } = this.#options;
     const { full, log } = backups();
@@ -88,12 +88,12 @@ export class ClusterMonitor {
     return healthOf(info, own, (index) => this.#recorder.contacts.behindMs(index, Date.now()));
   }
 
-  /** The cluster as all members see it, as JSON. @param since - the cursor of an earlier answer */
+  /** Returns the merged view of all members as JSON. @param since - the cursor from an earlier response */
   status(mayMonitor: boolean, since: string): Promise<Buffer> {
     return this.#gatherer.encoded(mayMonitor, since);
   }
 
-  /** Who last had these leases granted or renewed, through any member. */
+  /** Returns the client that last granted or renewed each lease, through any member. */
   renewers(ids: readonly bigint[]): Promise<ReadonlyMap<bigint, KnownRenewer>> {
     return this.#renewers.of(ids);
   }
@@ -189,7 +189,7 @@ function detailsOf({ source: { configuration, rejection }, lastError }: MemberPr
   };
 }
 
-/** A member whose volume is gone still tells the rest. */
+/** A member that has lost its volume still reports its other details. */
 function diskOf(dataDir: string): Pick<MemberDetails, "disk"> {
   try {
     return { disk: roomAt(dataDir) };

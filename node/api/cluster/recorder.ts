@@ -10,9 +10,9 @@ import type { MemberStep, Report } from "./report.ts";
 import { Sampler } from "./sampler.ts";
 import { fullInMs, lastingSince } from "./trends.ts";
 
-/** Times of what no event announces, such as a lost connection, are as exact as this. */
+/** Polling interval, which limits the time resolution of changes without an event, such as a lost connection. */
 const LOOK_MS = 1_000;
-/** An election takes less, and is told by its result. */
+/** A normal election is faster than this, so only its result is recorded. */
 const LEADERLESS_MS = 2_000;
 const MEMBERSHIP = { addLearner: "memberAdded", promote: "memberPromoted", remove: "memberRemoved" } as const;
 const TROUBLES = [
@@ -33,7 +33,7 @@ const TROUBLES = [
 type Trouble = (typeof TROUBLES)[number]["fact"];
 type Happening = Omit<ClusterEvent, "atMs" | "seenBy"> & { readonly atMs?: number };
 
-/** What a member remembers of the time since its start, whether or not anybody asks. It sends nothing. */
+/** Records this member's events and load since it started. It generates no network traffic. */
 export class Recorder {
   readonly startedAtMs = Date.now();
   readonly contacts = new Contacts();
@@ -46,11 +46,11 @@ export class Recorder {
   readonly #timer: NodeJS.Timeout;
   readonly #ends: readonly (() => void)[];
   readonly #troubles = new Map<Trouble, number>();
-  /** At the last look. It still has the name of a member that was removed since. */
+  /** State at the last poll. It still has the name of a member that was removed since. */
   #seen: NodeInfo;
   #stateSinceMs = this.startedAtMs;
   #leaderless: { readonly sinceMs: number; isTold: boolean } | undefined;
-  /** Until then this member applies entries of the past, which are no news. */
+  /** Until it has caught up, this member replays old entries, which must not be recorded as events. */
   #hasCaughtUp = false;
   #ledTerm = 0;
   #lastBackupMs = 0;
@@ -83,13 +83,13 @@ export class Recorder {
     return this.#sampler.load;
   }
 
-  /** What findings need to know of the past. */
+  /** Trends that the health findings depend on. */
   get trends(): Pick<MemberHealth, Trouble | "fullInMs"> {
     const troubles = [...this.#troubles].map(([fact, sinceMs]) => [fact, new Date(sinceMs).toISOString()] as const);
     return { ...Object.fromEntries(troubles), ...(this.#fullInMs === undefined ? {} : { fullInMs: this.#fullInMs }) };
   }
 
-  /** Its part of a report. @param since - the cursor of an earlier one */
+  /** Returns the recorder's part of a report. @param since - the cursor from an earlier report */
   recall(since: string): Omit<Report, "clusterId" | "term" | "health" | "details"> {
     const position = this.#cursors.positionOf(since);
     return {
@@ -102,12 +102,12 @@ export class Recorder {
     };
   }
 
-  /** Notes what happened to this member itself. */
+  /** Records an event about this member. */
   noteOwn(happening: Happening): void {
     this.#note({ ...happening, member: this.#seen.memberName });
   }
 
-  /** Notes what has changed since the last look. */
+  /** Records changes since the last call. */
   look(): NodeInfo {
     const nowMs = Date.now();
     const info = this.#node.info();
@@ -137,7 +137,7 @@ export class Recorder {
   }
 
   #stepEnded(step: MemberStep, nowMs: number): void {
-    // What a member has while it gets its data is not the size of the store.
+    // While a member is catching up, its data size is not the size of the store.
     if (!this.#hasCaughtUp && this.#seen.leaderId !== "") return;
     this.#steps.add(step);
     const steps = this.#steps.after();
@@ -163,7 +163,7 @@ export class Recorder {
     this.#leaderless = undefined;
     if (term === this.#ledTerm) return;
     this.#ledTerm = term;
-    // A member that starts finds a leader who may have been there for weeks.
+    // The leader that a starting member discovers may have been elected weeks ago.
     if (this.#hasCaughtUp || leaderId === this.#seen.memberId)
       this.#noteLater((nameOf) => ({ type: "leaderChanged", member: nameOf(leaderId), term }));
   }
@@ -172,7 +172,7 @@ export class Recorder {
     if (this.#hasCaughtUp) this.#noteLater((nameOf) => ({ type, member: nameOf(memberId) }));
   }
 
-  /** Channels call in the middle of a turn of the replica, whose state is to be read only behind it. */
+  /** Channels publish in the middle of a replica loop iteration, so the state must be read afterwards. */
   #noteLater(happening: (nameOf: (id: string) => string) => Happening): void {
     queueMicrotask(() => {
       const before = this.#seen;

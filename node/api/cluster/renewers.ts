@@ -7,7 +7,7 @@ import { leaseOf, leaseText } from "../../contract/text.ts";
 import type { Renewer } from "../../runtime/inspection/provenance.ts";
 import { oncePerSecond, PATIENCE_MS } from "./rounds.ts";
 
-/** A member replies with those of the leases that were granted or renewed through it. */
+/** A member replies only for the leases that were granted or renewed through it. */
 const RENEWERS = peerQuestion(
   "renewers",
   Type.Object({ ids: Type.Array(LeaseId, { maxItems: LIST_LIMIT_MAX }) }),
@@ -31,14 +31,14 @@ export interface RenewersOptions {
     readonly memberName: string;
     readonly members: readonly { readonly id: string; readonly name: string }[];
   };
-  /** What this member knows by itself. */
+  /** Looks up this member's own record. */
   readonly renewerOf: (id: bigint) => Renewer | undefined;
 }
 
-/** Only the member that takes a renewal knows who sent it (adr/0030), so all are asked, and the newest wins. */
+/** Only the member that receives a renewal knows its sender (adr/0030), so all are queried and the newest wins. */
 export class Renewers {
   readonly #options: RenewersOptions;
-  /** The question that covers each lease. Within a second no lease is asked about twice, however many people look. */
+  /** The query that covers each lease. A lease is queried at most once per second, however many clients poll. */
   readonly #round = oncePerSecond(() => Promise.resolve(new Map<bigint, Promise<ByLease>>()));
 
   constructor(options: RenewersOptions) {
@@ -51,7 +51,7 @@ export class Renewers {
     );
   }
 
-  /** Sends each member at most one question, and does without those that do not reply at once. */
+  /** Sends each member at most one query, and skips members that do not reply promptly. */
   async of(ids: readonly bigint[]): Promise<ReadonlyMap<bigint, KnownRenewer>> {
     const asked = await this.#round();
     const fresh = [...new Set(ids)].filter((id) => !asked.has(id));

@@ -5,7 +5,7 @@ import { Load, MemberDetails, STEPS_MAX } from "../../contract/cluster/status.ts
 import { Health } from "../../contract/health/health.ts";
 import { peerQuestion } from "../../contract/peer-question.ts";
 
-/** What members tell each other for the status of the cluster. */
+/** Messages that members exchange to build the cluster status. */
 
 const MemberStep = Type.Object({ atMs: Type.Integer(), databaseBytes: Type.Integer(), ...Load.properties });
 export type MemberStep = Readonly<Static<typeof MemberStep>>;
@@ -13,7 +13,7 @@ export type MemberStep = Readonly<Static<typeof MemberStep>>;
 const Silence = Type.Object({
   id: Type.String(),
   sinceMs: Type.Integer(),
-  /** False: it was silent already when the reporting member started. */
+  /** False if the member was already silent when the reporting member started. */
   wasHeard: Type.Boolean(),
 });
 export type Silence = Readonly<Static<typeof Silence>>;
@@ -28,9 +28,9 @@ const Report = Type.Object({
   noLeaderSinceMs: Type.Optional(Type.Integer()),
   silences: Type.Array(Silence),
   details: MemberDetails,
-  /** Events and steps are those behind the cursor of the question. */
+  /** `events` and `steps` contain only entries after the request's cursor. */
   cursor: Type.String(),
-  /** Checked one by one, so that an event of a newer release does not spoil the report. */
+  /** Validated individually, so that an event from a newer release does not invalidate the report. */
   events: Type.Array(Type.Unknown(), { maxItems: EVENTS_MAX }),
   steps: Type.Array(MemberStep, { maxItems: STEPS_MAX }),
 });

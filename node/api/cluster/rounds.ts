@@ -1,10 +1,10 @@
 import { setTimeout } from "node:timers/promises";
 
 const ROUND_MS = 1_000;
-/** How long an answer waits for other members. */
+/** How long a response waits for other members. */
 export const PATIENCE_MS = 250;
 
-/** Shares one result among all who ask within a second. While nobody asks, nothing runs. */
+/** Shares one result among all callers within a second. Nothing runs while there are no callers. */
 export function oncePerSecond<T>(gather: () => Promise<T>): () => Promise<T> {
   let round: { readonly beganAt: number; readonly result: Promise<T> } | undefined;
   return () => {
@@ -14,7 +14,7 @@ export function oncePerSecond<T>(gather: () => Promise<T>): () => Promise<T> {
   };
 }
 
-/** Waits for the questions of a round, but not for a member that hangs. */
+/** Waits for the queries of a round, but not for a member that hangs. */
 export async function patiently(questions: readonly Promise<void>[]): Promise<void> {
   await Promise.race([Promise.all(questions), setTimeout(PATIENCE_MS, undefined, { ref: false })]);
 }

@@ -11,7 +11,7 @@ interface Measured extends Stretch {
 
 export const rounded = (value: number): number => Math.round(value * 100) / 100;
 
-/** Cuts the load of a member into steps. They begin at multiples of 10 s, so that those of all members can be added. */
+/** Samples a member's load in steps. Steps are aligned to 10 s, so that those of all members can be summed. */
 export class Sampler {
   readonly #node: NodeApi;
   readonly #meter: LoadMeter;
@@ -24,12 +24,12 @@ export class Sampler {
     this.#began = this.#mark(nowMs);
   }
 
-  /** In the running step and the one before it. */
+  /** Load over the current and the previous step. */
   get load(): Load {
     return loadOf(this.#before === undefined ? [this.#measured()] : [this.#before, this.#measured()]);
   }
 
-  /** @returns The step that has ended since the last look, if one has. */
+  /** @returns The step that ended since the last call, if any. */
   look(nowMs: number, databaseBytes: number): MemberStep | undefined {
     const { atMs } = this.#began;
     if (nowMs >= atMs && nowMs < atMs + STEP_MS) return undefined;

@@ -4,12 +4,12 @@ import { flagName, isReloadable, SETTING_GROUPS, SETTING_NAMES, settingSchema } 
 import type { SettingName } from "../../config/schema.ts";
 import type { ClusterSetting, SettingValue } from "../../contract/cluster/settings.ts";
 
-/** By the names of the flags. */
+/** Settings by flag name. */
 export type ShownSettings = Readonly<Record<string, SettingValue>>;
 
-/** The address of a collector may hold a password or a key. */
+/** A collector's URL may contain a password or a key. */
 const SECRET: readonly SettingName[] = ["initialClusterToken", "otlpEndpoint"];
-/** Besides addresses and paths. The founding flags are those of the day on which each member joined. */
+/** Per-member settings other than URLs and paths. The bootstrap flags depend on when each member joined. */
 const PER_MEMBER: readonly SettingName[] = [
   "name",
   "initialCluster",
@@ -33,7 +33,7 @@ export function shownSettings(configuration: Configuration): ShownSettings {
   );
 }
 
-/** Of what was given, not of what follows from it: the default quota depends on the machine. */
+/** Hashes the explicit settings, not the effective ones, because the default quota depends on the machine. */
 export function settingsHash({ given }: Configuration): string {
   const shared = SETTING_NAMES.filter((name) => !isPerMember(name) && !SECRET.includes(name));
   const changed = shared
@@ -42,7 +42,7 @@ export function settingsHash({ given }: Configuration): string {
   return createHash("sha256").update(JSON.stringify(changed)).digest("hex").slice(0, 16);
 }
 
-/** A message about a configuration file may quote it. */
+/** An error about a configuration file may quote its content. */
 export function withoutSecrets(message: string): string {
   const secret = SECRET.map(flagName).find((flag) => message.includes(flag));
   return secret === undefined
@@ -50,7 +50,7 @@ export function withoutSecrets(message: string): string {
     : `The configuration has a problem with "${secret}"; the log of the member has the details`;
 }
 
-/** Each setting with the values that the members have. */
+/** Lists each setting with its value on every member. */
 export function compareSettings(members: readonly (readonly [name: string, ShownSettings])[]): ClusterSetting[] {
   return SETTING_GROUPS.flatMap(({ title: group, properties }) =>
     (Object.keys(properties) as SettingName[]).map((setting) => {

@@ -1,21 +1,21 @@
 import { STEP_MS } from "../../contract/cluster/status.ts";
 import type { MemberStep } from "./report.ts";
 
-/** What the steps of a member's last hour say about it. */
+/** Trends derived from a member's last hour of steps. */
 
 /** Five minutes. */
 const LASTING_STEPS = 30;
-/** A trouble lasts if it shows in this share of the steps, and is over below the second one. */
+/** A problem is sustained if it appears in this share of the steps, and ends below `OVER_SHARE`. */
 const LASTING_SHARE = 0.8;
 const OVER_SHARE = 0.2;
-/** Half an hour: less says too little about days. */
+/** Half an hour, the minimum for a forecast over days. */
 const GROWTH_STEPS_MIN = 180;
 const FORECAST_MS_MAX = 30 * 86_400_000;
 
 /**
- * Since when a trouble has lasted; undefined if it does not.
+ * Returns when a sustained problem began, or undefined if there is none.
  *
- * @param sinceMs - the result for the step before
+ * @param sinceMs - the result for the previous step
  */
 export function lastingSince(
   steps: readonly MemberStep[],
@@ -29,8 +29,8 @@ export function lastingSince(
 }
 
 /**
- * When the data reaches the quota if it grows as it did; undefined if not within a month. Compaction makes the size go up and
- * down, so the lowest size of the first half is compared with that of the second.
+ * Estimates the time until the data reaches the quota; undefined if that is over a month. Compaction makes the size
+ * fluctuate, so the minimum of the first half of the steps is compared with that of the second.
  */
 export function fullInMs(steps: readonly MemberStep[], quotaBytes: number): number | undefined {
   const last = steps.at(-1);

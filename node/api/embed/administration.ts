@@ -5,14 +5,14 @@ import { lenientOptions } from "../../client/store/lenient.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
 import { answerOf } from "../../service/refusals.ts";
 
-/** Changes of the membership, of the machine version and of alarms, as the admin door makes them. */
+/** Changes the membership, the machine version and alarms, like the admin API. */
 export interface Administration extends Pick<
   NodeApi,
   "addLearner" | "promote" | "remove" | "transfer" | "grant" | "raiseVersion"
 > {
   /**
-   * Lowers the alarm NOSPACE of a member, or of all. A member does so by itself once a tenth of its quota is free, and sets
-   * it again while it is full: this is for members that do not answer any more.
+   * Clears the NOSPACE alarm of one member, or of all. A member clears its own once a tenth of its quota is free, and
+   * raises it again while it is full, so this is for members that no longer respond.
    */
   disarm(memberId?: string): Promise<void>;
 }
@@ -20,7 +20,7 @@ export interface Administration extends Pick<
 const requestOptions = (options: RequestOptions): BackendOptions =>
   checkedOptions(lenientOptions("admin", options, REQUEST_OPTIONS));
 
-/** What an embedding program gives is judged before the loop has it. */
+/** Validates the embedding program's arguments before they reach the replica loop. */
 export function administration(node: NodeApi): Administration {
   return {
     addLearner: async (request, options = {}) => {

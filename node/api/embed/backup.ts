@@ -4,7 +4,7 @@ import { KeyFile } from "../../backup/seal-keys.ts";
 import type { SavedBackup } from "../../contract/saved-backup.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
 
-/** Saves all that this member has, as `concord snapshot save` does. */
+/** Saves this member's entire state, like `concord snapshot save`. */
 export async function saveBackup(
   node: Pick<NodeApi, "snapshot">,
   name: string,

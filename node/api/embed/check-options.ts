@@ -10,7 +10,7 @@ const MEMBER: Names<FoundingMember> = { name: true, peerUrls: true };
 const LEVELS = ["debug", "info", "warn", "error"] as const;
 const FORM = 'Expected either dataDir or memory: true, as in Concord.open({ dataDir: "./data" })';
 
-/** What an option must be, by its name. Others than these are judged together with the defaults. */
+/** Validators by option name. The remaining options are validated together with the defaults. */
 const CHECKS: Readonly<Partial<Record<keyof OpenOptions, (name: string, value: never) => unknown>>> = {
   name: textOf,
   cluster: checkCluster,
@@ -36,7 +36,7 @@ const CHECKS: Readonly<Partial<Record<keyof OpenOptions, (name: string, value: n
 };
 
 /**
- * Programs in JavaScript give whatever they have: it is judged before anything is opened.
+ * JavaScript callers can pass anything, so the options are validated before anything is opened.
  *
  * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` that names the option and what was expected.
  */

@@ -71,7 +71,7 @@ export function lenientOpenOptions(options: Fields): Fields {
   return lenientOptions("Concord.open", options, OPTIONS, CONVERTERS);
 }
 
-/** A logger that lacks some of the levels logs the others. */
+/** Fills in missing log levels with no-ops. */
 function completeLogger(name: string, value: unknown): unknown {
   const logger = Object(value) as Partial<Record<string, (...args: unknown[]) => void>>;
   const all = Object.keys(LOGGER_OFF);
@@ -83,7 +83,7 @@ function completeLogger(name: string, value: unknown): unknown {
   return { ...LOGGER_OFF, ...Object.fromEntries(methods) };
 }
 
-/** A setting that cannot be understood keeps all history, because the default would discard some for good. */
+/** An invalid setting keeps all history, because the default would discard some permanently. */
 function autoCompaction(name: string, value: unknown): AutoCompaction {
   const { mode, retentionMs, revisions } = Object(value) as Fields;
   const amount =

@@ -6,10 +6,10 @@ import type { Watch } from "../../runtime/node-api.ts";
 import type { OpenRequest } from "../request-events.ts";
 import { wireChange } from "../wire-change.ts";
 
-/** HTTP status of what went well, as that of an error is in the error table. */
+/** HTTP status recorded for success. Those of errors are in the error table. */
 export const GOOD = 200;
 
-/** A watch at the member in this process. */
+/** A watch on the member in this process. */
 export class LocalWatch implements BackendWatch {
   readonly started: Promise<number>;
   isPartial = false;
@@ -34,7 +34,7 @@ export class LocalWatch implements BackendWatch {
         this.#warnOfUnread(batch.unread);
         const changes = [...this.#held, ...batch.events.map(wireChange)];
         this.isPartial = batch.partial;
-        // The rest of a revision may be nothing for this watch, and only then is this its last change.
+        // The rest of the revision may have no changes for this watch, so hold one back to return as its last.
         this.#held = batch.partial ? changes.splice(-1) : [];
         if (changes.length > 0) return changes;
       } else if (this.#watch.end === undefined) await new Promise<void>((resolve) => (this.#wake = resolve));
@@ -64,7 +64,7 @@ export class LocalWatch implements BackendWatch {
   }
 }
 
-/** Tells of a wrong `where` at the same places as a watch at a member elsewhere. */
+/** Reports an invalid `where` through the same methods as a remote watch. */
 export function refusedWatch(error: ConcordError): BackendWatch {
   const refusal = Promise.reject(error);
   return { started: refusal, isPartial: false, next: () => refusal, progress: () => refusal, cancel: () => undefined };

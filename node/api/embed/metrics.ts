@@ -4,10 +4,10 @@ import type { NodeApi } from "../../runtime/node-api.ts";
 import { memberNumbers } from "../member-numbers.ts";
 import type { MetricsRegistry, StoreParts } from "./store.ts";
 
-/** What only members with doors have, and what is of the process: the program's own metrics have that. */
+/** Omits the metrics of the network APIs, and process metrics, which the host program already exports. */
 const OTHERS = /^concord_(auth_|sessions?_|connections_|certificate_|config_|process_|event_loop_)/;
 
-/** Nobody is connected with an embedded member but others of its cluster. */
+/** An embedded member is connected only to its peers. */
 const NO_DOORS = {
   etcdVersion: "",
   auth: { mode: undefined, denied: 0, wouldDeny: 0 },
@@ -24,7 +24,7 @@ const NO_DOORS = {
   certificateNotAfter: 0,
 } as const satisfies Partial<NodeSnapshot>;
 
-/** Metrics of a member in a program, under names that nothing else in it has. */
+/** Metrics of an embedded member, under names that do not collide with the host program's. */
 export class EmbeddedMetrics {
   readonly #metrics: NodeMetrics;
   readonly #own: Registry;
@@ -50,7 +50,7 @@ export class EmbeddedMetrics {
     for (const metric of this.#own.getMetricsAsArray()) registry.registerMetric(metric as never);
   }
 
-  /** Nobody is left to say what they are: they go from the program's registries too. */
+  /** The metrics can no longer be collected, so they are also removed from the program's registries. */
   close(): void {
     for (const { name } of this.#own.getMetricsAsArray())
       for (const registry of this.#others) registry.removeSingleMetric(name);

@@ -6,14 +6,14 @@ import type { IdempotencyLimits } from "../../service/idempotency.ts";
 
 export type EmbedLogger = AssemblyOptions["logger"];
 
-/** A member of the founding list. */
+/** A member of the initial cluster. */
 export interface FoundingMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
 }
 
 /**
- * Discovers the founding members through DNS, as published by a Kubernetes headless service: one SRV record per member,
+ * Discovers the initial members through DNS, as published by a Kubernetes headless service: one SRV record per member,
  * with the member's name as the first label of the host. The service must include members that are not ready yet
  * (`publishNotReadyAddresses`).
  */
@@ -21,21 +21,21 @@ export interface MemberDiscovery {
   /** Name of the SRV records, such as `_peer._tcp.app.default.svc`; the system's search list applies. */
   readonly service: string;
   /**
-   * Number of founding members. `open` waits for this many records; a member that already has data, or joins an
-   * existing cluster, waits only for its own record.
+   * Number of initial members. `open` waits for this many records; a member that already has data, or joins an existing
+   * cluster, waits only for its own record.
    */
   readonly size: number;
-  /** Name servers to ask instead of the system's. */
+  /** Name servers to query instead of the system's. */
   readonly servers?: readonly string[];
 }
 
-/** The cluster that this member founds or joins. Omit it for a standalone store. */
+/** The cluster that this member bootstraps or joins. Omit it for a standalone store. */
 export interface ClusterOptions {
-  /** All members of the founding list, this one included; or where to find them. */
+  /** All initial members, including this one, or how to discover them. */
   readonly members: readonly FoundingMember[] | MemberDiscovery;
   /** Where this member listens for the others. @default its URLs in `members` */
   readonly listenPeerUrls?: readonly string[];
-  /** `new`: found the cluster together. `existing`: wait to be added. @default "new" */
+  /** `new`: bootstrap the cluster together. `existing`: wait to be added. @default "new" */
   readonly state?: "new" | "existing";
   /** Distinguishes clusters with the same member list. @default "concord-cluster" */
   readonly token?: string;
@@ -67,7 +67,8 @@ interface CommonOptions {
   readonly compressValuesOver?: number;
   /**
    * Lets the rows of `get`, `read`, `list` and `page` share buffers of 64 KiB, which makes these reads much faster. The
-   * bytes are still copies, but `value.buffer` also contains other rows, and a row that you keep retains the entire buffer.
+   * bytes are still copies, but `value.buffer` also contains other rows, and a row that you keep retains the entire
+   * buffer.
    * @default false
    */
   readonly pooledBuffers?: boolean;
@@ -85,7 +86,7 @@ interface CommonOptions {
 export type OpenOptions = CommonOptions &
   ({ readonly dataDir: string; readonly memory?: false } | { readonly memory: true; readonly dataDir?: undefined });
 
-/** The founding members, configured or discovered; empty for a standalone store. */
+/** The initial members, configured or discovered; empty for a standalone store. */
 export interface FoundingList {
   /** This member's name. */
   readonly name: string;
@@ -114,9 +115,9 @@ export interface CheckedOptions extends Omit<AssemblyOptions, "logger" | "onFata
 }
 
 /**
- * Works out the defaults.
+ * Applies the defaults.
  *
- * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` for options that do not fit together.
+ * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` for inconsistent options.
  */
 export function checkOptions(options: OpenOptions, list: FoundingList): CheckedOptions {
   const { cluster, memory, dataDir } = options;

@@ -38,7 +38,7 @@ import type { EmbeddedMetrics } from "./metrics.ts";
 import { problemOf } from "../http/problem.ts";
 import { RequestEvents } from "../request-events.ts";
 
-/** The program that holds the store may do everything: it could read the disk too. */
+/** The embedding program has all permissions, since it could read the disk anyway. */
 const OWNER: Principal = { kind: "admin", name: "embedding program" };
 
 /** `get` accepts the remote client's request options too, although a local read never waits. */
@@ -49,7 +49,7 @@ const GET_CONVERTERS = { revision: bound };
 export interface BackupOptions {
   /** Path of a file with keys, as `--seal-key-file` takes it. The first one encrypts the backup. */
   readonly sealKeyFile?: string | undefined;
-  /** Replaces whatever has this name, even another cluster's backup or a file that cannot be read. @default false */
+  /** Replaces any existing file, even another cluster's backup or an unreadable file. @default false */
   readonly overwrite?: boolean | undefined;
 }
 
@@ -142,7 +142,7 @@ export class Store extends KeyValueStore {
     const { sealKeyFile, overwrite } = optionsOf("backup", options, { sealKeyFile: true, overwrite: true });
     const name = textOf("path", path);
     if (name === "") throw unexpected("path", name, "the name of a file");
-    // What was given is not shown: it may be the key itself.
+    // The value is omitted from the message because it may be the key itself.
     if (sealKeyFile !== undefined && typeof sealKeyFile !== "string")
       throw new ConcordError("CONCORD_INVALID_ARGUMENT", "sealKeyFile is no text, expected the name of a file");
     return (await import("./backup.ts")).saveBackup(this.#node, name, sealKeyFile, overwrite === true);
@@ -190,7 +190,7 @@ export class Store extends KeyValueStore {
   }
 }
 
-/** The services of the member in this process. */
+/** A backend that calls the services of the member in this process. */
 class LocalBackend implements StoreBackend {
   readonly rows: typeof OWNED = OWNED;
   readonly #arena: ByteArena;

@@ -20,7 +20,7 @@ export function authMethods(calls: EtcdCalls): UnaryHandlers {
 
     AuthEnable: changing(calls, () => plans.switchAuth("on")),
 
-    // Scripts call it to be on the safe side, so it succeeds for every client if auth is off already.
+    // Scripts call this as a precaution, so it succeeds for every client if auth is already off.
     AuthDisable: calls.unary(async (_request, principal, options) => {
       calls.refuseLearner();
       const wasOff = await access.read(principal, isOff, { ...options, isOwn: (_self, view) => isOff(view) });
@@ -28,7 +28,7 @@ export function authMethods(calls: EtcdCalls): UnaryHandlers {
       return { header: calls.header() };
     }),
 
-    // A learner answers too: its serializable reads and its status need a token.
+    // Learners serve this too, because their serializable reads and status need a token.
     Authenticate: calls.unary<AuthFields<"name" | "password">>(async ({ name, password }, principal, options) => {
       const { token } = await logins.login(principal, name, password, options);
       return { header: calls.header(), token };
@@ -101,7 +101,7 @@ function reading(calls: EtcdCalls, queryOf: (request: never) => Query): UnaryHan
   });
 }
 
-/** Until auth is on, every client may learn that there are none. */
+/** Until auth is on, any client may see that the list is empty. */
 function listing(kind: "user" | "role"): Query {
   return {
     look: (view) => {
@@ -118,7 +118,10 @@ function isOff({ mode }: AccessView): boolean {
 
 type NewPassword = AuthFields<"name" | "password" | "hashedPassword">;
 
-/** An empty password means none. It is what a forgotten field or an unset variable sends, and must not let everybody in. */
+/**
+ * An empty password disables password login. A forgotten field or an unset variable sends one, and must not let
+ * everybody in.
+ */
 async function hashOf(
   calls: EtcdCalls,
   principal: Principal,

@@ -10,23 +10,23 @@ import { screen, screenAtOnce } from "../screening.ts";
 import { responseHeader } from "./responses.ts";
 import type { ResponseHeader } from "./messages.ts";
 
-/** A unary method: the request as its codec read it. */
+/** Handles a decoded unary request. */
 export type UnaryHandler = (request: never, call: CallFacts) => Eventually<object>;
-/** By the names of rpc.proto. */
+/** Handlers by method name in rpc.proto. */
 export type UnaryHandlers = Readonly<Record<string, UnaryHandler>>;
 
-/** What every method needs around its own work. */
+/** Request handling that all methods share. */
 export class EtcdCalls {
   readonly services: Services;
   readonly timeoutMs: number;
 
-  /** @param options.timeoutMs - of calls whose client does not give up earlier */
+  /** @param options.timeoutMs - applies unless the client's deadline is earlier */
   constructor(services: Services, options: { readonly timeoutMs: number }) {
     this.services = services;
     this.timeoutMs = options.timeoutMs;
   }
 
-  /** Wraps a method: leader check, principal, time limit. */
+  /** Wraps a handler with the leader check, the principal and the timeout. */
   unary<Request>(
     handle: (request: Request, principal: Principal, options: WriteOptions & ReadOptions) => Eventually<object>,
   ): (request: Request, call: CallFacts) => Eventually<object> {
@@ -36,7 +36,7 @@ export class EtcdCalls {
     };
   }
 
-  /** Wraps a method that may take as long as its client waits for it. */
+  /** Wraps a handler that may block for as long as its client waits. */
   waiting<Request>(
     handle: (request: Request, principal: Principal, signal: AbortSignal) => Promise<object>,
   ): (request: Request, call: CallFacts) => Promise<object> {
@@ -79,8 +79,9 @@ export class EtcdCalls {
   }
 
   /**
-   * Rejects a call with `hasleader: true` at a member that is cut off. An election is no reason: clientv3 never resumes a
-   * watch or a lease after "no leader". For the same reason, a member that has yet to join responds with another error.
+   * Rejects a call with `hasleader: true` if this member is cut off. An election does not count, because clientv3 never
+   * resumes a watch or a lease after "no leader". For the same reason, a member that has yet to join responds with
+   * another error.
    */
   requireLeader(call: CallFacts): void {
     if (!wantsLeader(call) || !this.services.header().isCutOff) return;
@@ -88,8 +89,8 @@ export class EtcdCalls {
   }
 
   /**
-   * etcd's learners answer nothing that needs the quorum; its clients then turn to a voter. A member that will get its
-   * vote without being asked is a voter to them, and so is one that does not know yet how it was added.
+   * etcd's learners reject requests that need the quorum, and its clients then try a voter. A member that will be
+   * promoted automatically is treated as a voter, and so is one that does not know yet how it was added.
    */
   refuseLearner(): void {
     if (this.services.header().role !== "learner") return;
@@ -99,14 +100,14 @@ export class EtcdCalls {
       throw new ConcordError("CONCORD_LEARNER_UNSUPPORTED");
   }
 
-  /** The client's deadline, when it is nearer than the door's own limit. */
+  /** Returns the time until the client's deadline, capped by the server's timeout. */
   #timeLeft({ deadlineAt }: CallFacts): number {
     if (deadlineAt === Number.POSITIVE_INFINITY) return this.timeoutMs;
     return Math.max(1, Math.min(this.timeoutMs, deadlineAt - Date.now()));
   }
 }
 
-/** Whether the values of a write are to be compressed, whatever their length. */
+/** Parses the per-request override of the compression threshold. */
 function compressionOf(wanted: string | undefined): boolean | undefined {
   if (wanted === undefined) return undefined;
   if (wanted === "true" || wanted === "false") return wanted === "true";
@@ -122,6 +123,6 @@ function wholeNumber(name: string, value: string | readonly string[] | undefined
 
 export function wantsLeader({ headers }: CallFacts): boolean {
   const value = headers["hasleader"];
-  // Sent twice, it comes as a list; the first counts.
+  // A repeated header arrives as a comma-separated list, and the first value wins.
   return value === "true" || (typeof value === "string" && value.startsWith("true,"));
 }

@@ -5,11 +5,9 @@ import type { MemberAddRequest, MemberIdRequest, MemberListRequest, MemberUpdate
 import { hexId } from "./requests.ts";
 import { memberMessage } from "./responses.ts";
 
-/**
- * etcdserverpb.Cluster. A change is asked for at any member and answered when the leader has committed it.
- */
+/** etcdserverpb.Cluster. Any member accepts a change, and responds once the leader has committed it. */
 export function clusterMethods(calls: EtcdCalls): UnaryHandlers {
-  // As etcd's, these answers are of no revision.
+  // As in etcd, these responses carry no revision.
   const answer = (members: readonly Member[]): object => ({
     header: calls.header(0),
     members: members.map(memberMessage),
@@ -25,7 +23,8 @@ export function clusterMethods(calls: EtcdCalls): UnaryHandlers {
       const request = { learner: isLearner, peerUrls: [...peerURLs] };
       const members = await calls.services.cluster.add(principal, request, options);
       const added = members.find(({ peerUrls }) => peerUrls.includes(peerURLs[0] ?? ""));
-      // etcd counts a voter before it has started. Here it votes when it has everything (ADR 0021), and is said to be added as one.
+      // etcd counts a voter before it has started. Here it votes once it has caught up (ADR 0021), but the response
+      // already reports it as a voter.
       return { ...answer(members), ...(added && { member: memberMessage({ ...added, learner: isLearner }) }) };
     }),
 

@@ -4,13 +4,13 @@ import type { EtcdCalls, UnaryHandlers } from "./calls.ts";
 import type { CampaignRequest, ElectionRequest, LeaderKey, LockRequest, ProclaimRequest } from "./messages.ts";
 import { keyValue } from "./responses.ts";
 
-/** Of a lease that is granted for a caller who names none: what etcd's sessions have. */
+/** TTL of the lease that is granted if the caller provides none. It matches etcd's sessions. */
 const SESSION_TTL_SECONDS = 60;
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * v3lockpb.Lock. Errors have the statuses of the other services; etcd's lock and election services say UNKNOWN to
- * everything.
+ * v3lockpb.Lock. Errors use the same statuses as the other services, whereas etcd's lock and election services always
+ * return UNKNOWN.
  */
 export function lockMethods(calls: EtcdCalls): UnaryHandlers {
   const { kv, lock } = calls.services;

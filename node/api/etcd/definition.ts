@@ -14,7 +14,7 @@ const PACKAGE_OF = {
   Health: "grpc.health.v1",
 } as const;
 
-/** The services of the .proto files beside this one, by their names without the package. */
+/** The services of the .proto files in this directory, by unqualified name. */
 export type EtcdServices = Readonly<Record<keyof typeof PACKAGE_OF, ServiceDefinition>>;
 
 let loaded: EtcdServices | undefined;
@@ -31,8 +31,8 @@ export function loadEtcdServices(): EtcdServices {
 
 let root: protobuf.Root | undefined;
 
-/** Everything that the files define. `npm run generate` has read them: a member that starts has no time for it. */
+/** Loads the definitions, which `npm run generate` has parsed in advance to keep startup fast. */
 export function types(): protobuf.Root {
-  // The library's type of its own JSON asks for comments.
+  // The library's type for its own JSON format requires comment fields.
   return (root ??= protobuf.Root.fromJSON(rpc as object));
 }

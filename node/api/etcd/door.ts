@@ -30,7 +30,7 @@ export type EtcdDoorConfiguration = Pick<
   "maxRequestBytes" | "maxTxnOps" | "quotaBackendBytes" | "electionTimeout" | "watchProgressNotifyIntervalMs"
 >;
 
-/** As at etcd, messages may be larger than the largest request, to leave room for what is around it. */
+/** As in etcd, a message may exceed the request size limit to allow for encoding overhead. */
 const MESSAGE_OVERHEAD_BYTES = 512 * 1024;
 const WATCHES_PER_STREAM_MAX = 10_000;
 const REQUEST_TIMEOUT_MS = 5000;
@@ -40,9 +40,9 @@ const REQUEST_TIMEOUT_MS = 5000;
  * that its clients work unchanged.
  */
 export class EtcdDoor {
-  /** Every method by its path, for other servers of the same methods. Their streams end with this door. */
+  /** All methods by path, for other transports. Their streams end when this server closes. */
   readonly methods: ReadonlyMap<string, Method>;
-  /** Largest message of a client, bytes. */
+  /** Maximum size of a client message in bytes. */
   readonly messageBytesMax: () => number;
   readonly server: GrpcServer;
   readonly #calls: EtcdCalls;
@@ -55,11 +55,11 @@ export class EtcdDoor {
   readonly #healthWatches = new Set<HealthStream>();
   readonly #leaderWatch: NodeJS.Timeout;
 
-  /** @param events - told of every request */
+  /** @param events - notified of every request */
   constructor(services: Services, configuration: EtcdDoorConfiguration, events: RequestEvents) {
     const messageBytesMax = (): number => configuration.maxRequestBytes + MESSAGE_OVERHEAD_BYTES;
     this.messageBytesMax = messageBytesMax;
-    // As much again as one election, so that a write outlives the change of a leader.
+    // Add two election timeouts, so that a write survives a leader change.
     this.#calls = new EtcdCalls(services, { timeoutMs: REQUEST_TIMEOUT_MS + 2 * configuration.electionTimeout });
     const watchOptions = (): WatchStreamOptions => ({
       progressIntervalMs: configuration.watchProgressNotifyIntervalMs,
@@ -143,7 +143,7 @@ export class EtcdDoor {
     ];
   }
 
-  /** How a stream of one kind begins, and is kept in `open` for as long as it lasts. */
+  /** Returns an opener that tracks each stream in `open` until it closes. */
   #opens<Request, Response, Stream extends StreamListener<Request>>(
     open: Set<Stream>,
     make: (call: MessageStream<Response>, closed: () => void) => Stream,
@@ -157,7 +157,7 @@ export class EtcdDoor {
     };
   }
 
-  /** A learner answers those that are serializable. */
+  /** Learners serve serializable ranges. */
   #openRange(call: MessageStream<RangeStreamResponse>, partBytes: number): RangeStream {
     this.#calls.requireLeader(call);
     const stream = new RangeStream(call, this.#calls, { partBytes }, () => this.#ranges.delete(stream));
@@ -171,7 +171,7 @@ export class EtcdDoor {
     return stream;
   }
 
-  /** As at etcd, a learner gives one too. */
+  /** As in etcd, learners serve snapshots too. */
   #openSnapshot(call: MessageStream<SnapshotResponse>): SnapshotStream {
     this.#calls.requireLeader(call);
     const stream = new SnapshotStream(call, this.#calls, this.#snapshotsUnderWay, () => this.#snapshots.delete(stream));
@@ -189,7 +189,7 @@ export class EtcdDoor {
 }
 
 type StreamOpener = StreamMethod<never, never>["open"];
-/** By the names of service and method. */
+/** Openers by service and method name. */
 type StreamOpeners = Readonly<Record<string, StreamOpener>>;
 
 function kindOf({ requestStream, responseStream }: MethodDefinition): RequestKind {
@@ -197,7 +197,7 @@ function kindOf({ requestStream, responseStream }: MethodDefinition): RequestKin
   return responseStream ? "serverStream" : "unary";
 }
 
-/** Every method of the services by its path. */
+/** Indexes all methods by path. */
 function methodTable(
   calls: EtcdCalls,
   unary: Readonly<Record<keyof EtcdServices, UnaryHandlers>>,

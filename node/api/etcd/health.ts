@@ -3,7 +3,7 @@ import type { EtcdCalls, UnaryHandlers } from "./calls.ts";
 import type { HealthCheckRequest, HealthCheckResponse } from "./messages.ts";
 import { ServerStream } from "./server-stream.ts";
 
-/** As at etcd, only the whole server has a health. */
+/** As in etcd, only the server as a whole has a health status. */
 const WHOLE_SERVER = "";
 
 function healthOf(calls: EtcdCalls): HealthCheckResponse {
@@ -12,8 +12,8 @@ function healthOf(calls: EtcdCalls): HealthCheckResponse {
 }
 
 /**
- * grpc.health.v1.Health, for probes and load balancers that speak gRPC: a member that was told to stop says that it does not
- * serve, and its clients go to others.
+ * grpc.health.v1.Health, for gRPC probes and load balancers. A member that is shutting down reports NOT_SERVING, so
+ * that its clients move to other members.
  */
 export function healthMethods(calls: EtcdCalls): UnaryHandlers {
   return {
@@ -24,19 +24,19 @@ export function healthMethods(calls: EtcdCalls): UnaryHandlers {
   };
 }
 
-/** grpc.health.v1.Health.Watch: what it is now, and whenever it changes. */
+/** grpc.health.v1.Health.Watch: sends the current status, then every change. */
 export class HealthStream extends ServerStream<HealthCheckRequest, HealthCheckResponse> {
   #service: string | undefined;
   #told: HealthCheckResponse["status"] | undefined;
   #end: () => void = () => undefined;
 
-  /** Tells what has changed since the last time. */
+  /** Sends the status if it has changed. */
   look(): void {
     if (this.#service === undefined || this.isClosed) return;
     const health = this.#service === WHOLE_SERVER ? healthOf(this.calls) : { status: "SERVICE_UNKNOWN" as const };
     if (health.status === this.#told) return;
     this.#told = health.status;
-    // It says little and seldom: there is nothing to wait for.
+    // These messages are small and rare, so backpressure is ignored.
     void this.write(health);
   }
 

@@ -4,19 +4,19 @@ import { type EtcdCalls, wantsLeader } from "./calls.ts";
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "./messages.ts";
 import { StreamCredential } from "./stream-credential.ts";
 
-/** Renewals of one stream that have no answer yet. Then the client waits. */
+/** Maximum number of pending renewals per stream, at which the stream is paused. */
 const UNANSWERED_MAX = 1_000;
 
 /**
- * One LeaseKeepAlive stream: every request renews a lease and is answered, in order, when the renewal is committed. A
- * lease that is gone has the time to live 0; a renewal that fails ends the stream, and the client begins another one.
+ * One LeaseKeepAlive stream. Each request renews a lease and gets its response, in order, once the renewal is
+ * committed. A missing lease has a TTL of 0. A failed renewal ends the stream, and the client opens a new one.
  */
 export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
   readonly #call: MessageStream<LeaseKeepAliveResponse>;
   readonly #calls: EtcdCalls;
   readonly #credential: StreamCredential;
   readonly #onClosed: () => void;
-  /** Ends when everything that was received so far is answered. */
+  /** Resolves when all requests received so far have a response. */
   #answered: Promise<void> = Promise.resolve();
   #unanswered = 0;
   #backlogged = false;
@@ -29,12 +29,12 @@ export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
     this.#onClosed = onClosed;
   }
 
-  /** Whether this stream would rather end than stay at a member without a leader. */
+  /** Whether this stream must fail if the member has no leader. */
   get wantsLeader(): boolean {
     return wantsLeader(this.#call);
   }
 
-  /** Ends the stream with an error, when everything that was received so far is answered. */
+  /** Fails the stream after responding to all requests received so far. */
   failAnswered(error: ConcordError): void {
     void this.#answered.then(() => this.fail(error));
   }
@@ -46,7 +46,7 @@ export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
   receive(request: LeaseKeepAliveRequest): void {
     this.#unanswered += 1;
     const renewed = this.#renew(request.ID);
-    // A failure is told in its turn; until then nobody waits for it.
+    // A failure is reported in request order, and must not be an unhandled rejection until then.
     renewed.catch(() => undefined);
     this.#answered = this.#answered.then(async () => {
       try {
@@ -61,7 +61,7 @@ export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
     this.#regulate();
   }
 
-  /** The client renews no more; what it asked for is still answered. */
+  /** Pending renewals still get their responses after the client half-closes. */
   ended(): void {
     void this.#answered.then(() => {
       if (!this.#closed) this.#call.end();

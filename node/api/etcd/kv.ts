@@ -42,8 +42,8 @@ export function kvMethods(calls: EtcdCalls, configuration: { readonly maxTxnOps:
       return txnResponse(calls.header(revision), reply);
     }),
 
-    // `physical` asks to wait until the space is free. Space is freed in memory right behind the answer, so it waits for
-    // the compaction alone, and no read can tell the difference.
+    // `physical` asks to wait until the space is freed. Memory is freed right after the response and no read can tell
+    // the difference, so this waits only for the compaction.
     Compact: calls.unary<CompactionRequest>(async (request, principal, options) => {
       calls.refuseLearner();
       if (BigInt(request.revision) < 0n) throw new ConcordError("CONCORD_COMPACTED");

@@ -83,7 +83,7 @@ function* encodeRows(
 
 const isLong = ({ value }: KeyValueMessage): boolean => value.length > JOINED_BYTES_MAX;
 
-/** A long value is sent from where it lies, as the last field of its row. */
+/** A long value is sent without copying, as the last field of its row. */
 function longRow(tag: number, row: KeyValueMessage): Buffer[] {
   const { buffer, byteOffset, length } = row.value;
   const head = new Output(embeddedLength(keyValueLength(row)) - length);

@@ -10,24 +10,24 @@ import { decimalId } from "./responses.ts";
 
 const OPERATE: readonly Access[] = [{ type: "operate" }];
 
-/** With or without a patch level. */
+/** Matches a version with or without a patch level. */
 const VERSION = /^\d+\.\d+(\.\d+)?$/;
-/** Without the patch level, as etcd names the version of a cluster. */
+/** etcd's cluster version has no patch level. */
 const CLUSTER_VERSION = ETCD_API_VERSION.slice(0, ETCD_API_VERSION.lastIndexOf("."));
 
-/** etcdserverpb.Maintenance. Snapshot is a stream of its own. */
+/** etcdserverpb.Maintenance, without the Snapshot stream. */
 export function maintenanceMethods(
   calls: EtcdCalls,
   configuration: { readonly quotaBackendBytes: number },
 ): UnaryHandlers {
   return {
-    // Answered from here alone, whatever state the cluster is in: it is how one finds out.
+    // This is served locally in any cluster state, because it is used to diagnose that state.
     Status: calls.unary(async (_request, principal) => {
       const info = await calls.services.cluster.info(principal);
       return {
         header: calls.header(),
         version: ETCD_API_VERSION,
-        // Never 0, as it never is at etcd: its clients divide by it.
+        // etcd never reports 0, and its clients divide by this.
         dbSize: Math.max(1, info.databaseBytes),
         leader: decimalId(info.leaderId),
         raftIndex: info.commitIndex,
@@ -75,7 +75,7 @@ export function maintenanceMethods(
       };
     }),
 
-    // No data here is of a version of etcd's, so there is none to go back to. Cancelling finds nothing to cancel.
+    // The storage format is not etcd's, so there is no version to downgrade to. CANCEL is a no-op.
     Downgrade: calls.unary<DowngradeRequest>(async (request, principal) => {
       calls.refuseLearner();
       await calls.services.cluster.details(principal);
@@ -86,8 +86,8 @@ export function maintenanceMethods(
       return { header: calls.header(), version: CLUSTER_VERSION };
     }),
 
-    // As at etcd only the leader is asked. Any member could hand the request on, but a client that asks another one has
-    // an old picture of the cluster.
+    // As in etcd, only the leader accepts this. Any member could forward it, but a client that calls a follower has a
+    // stale view of the cluster.
     MoveLeader: calls.unary<MoveLeaderRequest>(async (request, principal, requestOptions) => {
       await calls.services.authority.authorize(principal, OPERATE);
       const target = hexId(request.targetID);
@@ -100,7 +100,7 @@ export function maintenanceMethods(
   };
 }
 
-/** The lower half of the store's hash: as good a hash as the whole one, and as wide as etcd's. */
+/** Truncates the store's hash to its low 32 bits, the width of etcd's. */
 function shortHash(hash: string): number {
   return Number.parseInt(hash.slice(-8), 16);
 }

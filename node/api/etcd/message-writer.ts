@@ -2,8 +2,8 @@ import { Buffer } from "node:buffer";
 import { PREFIX_BYTES, writePrefix } from "../grpc/framing.ts";
 import type { KeyValueMessage, ResponseHeader } from "./messages.ts";
 
-// Parts of responses in protobuf's binary form: measured first, then written into one buffer. Zeros and empty fields are left
-// out, as proto3 has it.
+// Protobuf encoders for parts of responses. A message is measured first, then written into one buffer. Zeros and empty
+// fields are omitted, as in proto3.
 
 export function headerLength(header: ResponseHeader): number {
   return idFields(header).length + integerLength(header.revision) + integerLength(header.raft_term);
@@ -36,7 +36,7 @@ export function keyValueLength(row: KeyValueMessage): number {
   );
 }
 
-/** @param tag - of the field that it is */
+/** @param tag - the tag of the enclosing field */
 export function writeKeyValue(output: Output, tag: number, row: KeyValueMessage): void {
   output.embedded(tag, keyValueLength(row));
   writeKeyValueFields(output, row);
@@ -55,7 +55,7 @@ export function writeKeyValueFields(output: Output, row: KeyValueMessage): void 
 
 const isZero = (lease: string | number): boolean => lease === 0 || lease === "0";
 
-/** With the tag, which is one byte for every field here. */
+/** Lengths include the tag, which is one byte for every field here. */
 export const integerLength = (value: number): number => (value === 0 ? 0 : 1 + varintLength(value));
 const bytesLength = (value: Uint8Array): number => (value.length === 0 ? 0 : embeddedLength(value.length));
 export const embeddedLength = (length: number): number => 1 + varintLength(length) + length;
@@ -69,7 +69,7 @@ function varintLength(value: number): number {
 const IDS_MAX = 256;
 const ids = new Map<string, Buffer>();
 
-/** The varint of a decimal 64-bit number. Answers carry the same few over and over. */
+/** Encodes a decimal 64-bit number as a varint. It is cached, because responses repeat the same few ids. */
 export function idBytes(decimal: string): Buffer {
   const known = ids.get(decimal);
   if (known !== undefined) return known;
@@ -87,7 +87,7 @@ export class Output {
   #at = PREFIX_BYTES;
 
   /**
-   * @param length - of the message, without its prefix
+   * @param length - the message's length, without its prefix
    * @param more - bytes of the message that follow in other pieces
    */
   constructor(length: number, more = 0) {
@@ -108,7 +108,7 @@ export class Output {
     this.#at += value.length;
   }
 
-  /** The tag and length of a message that is written next. */
+  /** Writes the tag and length of an embedded message. */
   embedded(tag: number, length: number): void {
     this.#buffer[this.#at++] = tag;
     this.#varint(length);
@@ -120,13 +120,13 @@ export class Output {
     this.#at += value.length;
   }
 
-  /** Fields that were written before. */
+  /** Appends fields that are already encoded. */
   encoded(fields: Buffer): void {
     this.#buffer.set(fields, this.#at);
     this.#at += fields.length;
   }
 
-  /** The memory is not cleared before: a length that was measured wrong must not let any of it out. */
+  /** The buffer is uninitialized, so a miscalculated length must throw rather than leak memory contents. */
   finish(): Buffer {
     if (this.#at === this.#buffer.length) return this.#buffer;
     throw new Error(`A message of ${this.#buffer.length} bytes was written as ${this.#at}`);

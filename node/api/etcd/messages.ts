@@ -1,8 +1,8 @@
 import type { SharedItems } from "./shared-items.ts";
 
 /**
- * The messages of rpc.proto that Concord looks into, as protobufjs hands them over: 64-bit numbers as decimal
- * texts, enums by name (an unknown number stays a number), absent messages null, the chosen field of a oneof by name.
+ * The messages of rpc.proto that Concord reads, as protobufjs decodes them: 64-bit numbers as decimal strings, enums by
+ * name (an unknown number stays a number), absent messages as null, and the set field of a oneof by name.
  */
 export interface RangeRequest {
   readonly key: Uint8Array;
@@ -168,7 +168,7 @@ export interface RangeStreamResponse {
 
 export interface SnapshotResponse {
   readonly header: ResponseHeader;
-  /** An estimate until the last message, whose it is 0: the size is only known at the end. */
+  /** An estimate, because the size is known only at the end. It is 0 in the last message. */
   readonly remaining_bytes: number;
   readonly blob: Uint8Array;
   readonly version: string;
@@ -249,5 +249,5 @@ interface AllAuthFields {
   readonly range_end: Uint8Array;
 }
 
-/** A request of the Auth service, by the fields that it has. */
+/** An Auth request with the given fields. */
 export type AuthFields<Name extends keyof AllAuthFields> = Pick<AllAuthFields, Name>;

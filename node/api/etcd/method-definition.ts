@@ -1,8 +1,8 @@
 import type protobuf from "protobufjs/light.js";
 
-/** A method of a .proto file, with the forms of its messages. */
+/** A method of a .proto file, with its message codecs. */
 export interface MethodDefinition<Request = object, Response = object> {
-  /** As gRPC has it: `/package.Service/Method`. */
+  /** The gRPC path: `/package.Service/Method`. */
   readonly path: string;
   readonly requestStream: boolean;
   readonly responseStream: boolean;
@@ -14,13 +14,13 @@ export interface MethodDefinition<Request = object, Response = object> {
   readonly responseDeserialize: (bytes: Buffer) => Response;
 }
 
-/** By their names. */
+/** Methods by name. */
 export type ServiceDefinition = Readonly<Record<string, MethodDefinition>>;
 
-/** 64-bit numbers as decimal texts, enums by name, what is not there with its default, and which field of a oneof is set. */
+/** Decodes 64-bit numbers as decimal strings and enums by name, fills in defaults, and names the set oneof field. */
 const FORM: protobuf.IConversionOptions = { longs: String, enums: String, defaults: true, oneofs: true };
 
-/** What is needed to read and write a message is made with the first one: most of a service is never used. */
+/** Message codecs are generated on first use, because most methods are never called. */
 export function serviceDefinition(service: protobuf.Service): ServiceDefinition {
   const methods = service.methodsArray.map((method): [string, MethodDefinition] => {
     const type = (name: string): protobuf.Type => service.parent?.lookupType(name) ?? service.lookupType(name);

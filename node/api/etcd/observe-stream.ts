@@ -3,8 +3,8 @@ import { keyValue } from "./responses.ts";
 import { ServerStream } from "./server-stream.ts";
 
 /**
- * v3electionpb.Election.Observe: the leaders of one election, as they come. A client that reads slowly is waited for: what
- * it has not read is in the store, and nowhere else.
+ * v3electionpb.Election.Observe: streams the successive leaders of one election. A slow client causes backpressure, so
+ * unread changes stay in the store and are not buffered.
  */
 export class ObserveStream extends ServerStream<ElectionRequest, LeaderResponse> {
   readonly #end = new AbortController();

@@ -15,7 +15,7 @@ export function permissionOf({ permType, key, range_end: rangeEnd }: PermissionM
   return { verbs: VERBS_OF[permType] ?? [], key, rangeEnd };
 }
 
-/** `write` or `delete` alone appears as WRITE: somebody who reviews a role must not be shown less than it allows. */
+/** `write` or `delete` alone appears as WRITE, because a role must never appear to allow less than it does. */
 export function permissionMessages({ name, permissions }: Role): readonly PermissionMessage[] {
   if (name === ROOT) return [EVERYTHING];
   return permissions

@@ -9,18 +9,18 @@ import { rangeOperation } from "./requests.ts";
 import { keyValue } from "./responses.ts";
 import { ServerStream } from "./server-stream.ts";
 
-/** Rows of the first part. */
+/** Number of rows in the first part. */
 const FIRST_ROWS = 10;
 const ZERO_BYTE = Buffer.alloc(1);
 
 /**
- * One RangeStream call: the rows of a range at one revision, part by part, so that neither side ever holds all of them.
- * Parts grow or shrink until they have about `partBytes`. Only the last one has a header, `more` and the count: all parts
- * put together are the answer that Range would have given.
+ * One RangeStream call: streams a range at one revision in parts, so that neither side holds all rows. Parts grow or
+ * shrink towards `partBytes`. Only the last has a header, `more` and the count, so merging all parts gives the response
+ * that Range would have returned.
  */
 export class RangeStream extends ServerStream<RangeRequest, RangeStreamResponse> {
   readonly #partBytes: number;
-  /** The same for all parts, so that the call outlives its login. */
+  /** Shared by all parts, so that the call survives the expiry of its login. */
   readonly #principal: Principal;
 
   constructor(
@@ -34,7 +34,7 @@ export class RangeStream extends ServerStream<RangeRequest, RangeStreamResponse>
     this.#principal = calls.principal(call);
   }
 
-  /** @throws ConcordError as a range does, and `CONCORD_COMPACTED` when a compaction overtakes it. */
+  /** @throws ConcordError like Range, and `CONCORD_COMPACTED` if a compaction overtakes the stream. */
   protected async answer(request: RangeRequest): Promise<void> {
     const whole = streamedOperation(request);
     if (!request.serializable) this.calls.refuseLearner();
@@ -50,7 +50,7 @@ export class RangeStream extends ServerStream<RangeRequest, RangeStreamResponse>
       else if (bytes > this.#partBytes * 2) part = Math.max(1, Math.floor(part / 2));
       const key = Buffer.concat([rows.at(-1)?.key ?? whole.key, ZERO_BYTE]);
       const limit = Math.min(part, wanted - sent);
-      // What is pinned to a revision is the same at every level.
+      // A read at a fixed revision returns the same rows at every consistency level.
       const next = await this.#read({ ...whole, key, limit, revision: whole.revision || revision }, true);
       ({ rows, more } = next.reply);
     }
@@ -66,8 +66,9 @@ export class RangeStream extends ServerStream<RangeRequest, RangeStreamResponse>
 }
 
 /**
- * Rows come in the order of their keys: another one needs all of them first. etcd refuses that with these words too. Only a
- * target without an order passes there, which sorts each part by itself and so loses rows; here it is refused as well.
+ * Rows stream in key order, since any other order needs all rows first. etcd rejects that with the same message. It
+ * does accept a sort target without an order, but then sorts each part separately and loses rows, so that is rejected
+ * here too.
  */
 function streamedOperation(request: RangeRequest): RangeOperation {
   const operation = rangeOperation(request);

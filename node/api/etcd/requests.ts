@@ -21,7 +21,7 @@ import type {
   WatchCreateRequest,
 } from "./messages.ts";
 
-/** The state machine's own limit is 16: this one only keeps the conversion from following a hostile message down. */
+/** Only bounds recursion on hostile messages. The state machine's own limit is 16. */
 const NESTING_MAX = 32;
 
 const SORT_ORDERS: Readonly<Record<string, SortOrder>> = { NONE: "none", ASCEND: "ascend", DESCEND: "descend" };
@@ -78,9 +78,11 @@ export function deleteOperation(request: DeleteRangeRequest): DeleteOperation {
   return { type: "delete", key: request.key, rangeEnd: request.range_end, previous: request.prev_kv };
 }
 
-/** @throws ConcordError `CONCORD_TOO_MANY_OPERATIONS`, `CONCORD_KEY_NOT_FOUND` (an operation without content, as in etcd). */
+/**
+ * @throws ConcordError `CONCORD_TOO_MANY_OPERATIONS`, or `CONCORD_KEY_NOT_FOUND` for an empty operation, as in etcd.
+ */
 export function txnOperation(request: TxnRequest, operationsMax: number, depth = 0): TxnOperation {
-  // The state machine takes more: this is what etcd's clients may send, nested txns counted on top of the level above.
+  // This is etcd's limit, which is lower than the state machine's. Nested txns share their parent's budget.
   const left = operationsMax - Math.max(request.compare.length, request.success.length, request.failure.length);
   if (depth > NESTING_MAX || left < 0) throw new ConcordError("CONCORD_TOO_MANY_OPERATIONS");
   return {
@@ -91,7 +93,7 @@ export function txnOperation(request: TxnRequest, operationsMax: number, depth =
   };
 }
 
-/** Whether every read of a txn asked to be answered from here. */
+/** Returns whether a txn contains only serializable reads. */
 export function isSerializable(request: TxnRequest): boolean {
   return [...request.success, ...request.failure].every((each) => {
     if (each.request === "request_range") return each.request_range.serializable;
@@ -120,7 +122,7 @@ function compareOf(request: CompareRequest): Compare {
     throw new ConcordError("CONCORD_INVALID_ARGUMENT", `Unknown result ${request.result} of a compare`);
   }
   const shared = { key: request.key, rangeEnd: request.range_end, result };
-  // An operand that is absent, or belongs to another target, counts as zero: that is what etcd's getters give.
+  // An operand that is absent, or belongs to another target, counts as zero, as with etcd's getters.
   switch (request.target) {
     case "VERSION":
       return { ...shared, target: "version", operand: whole(request.version ?? "0") };
@@ -149,22 +151,22 @@ export function watchRequest(request: WatchCreateRequest): WatchRequest {
   };
 }
 
-/** Numbers below zero mean the same as zero: not set. Those beyond 2^53 cannot be told from 2^53, which no revision reaches. */
+/** Negative numbers mean the same as zero: unset. Large numbers are clamped to 2^53 − 1, which no revision reaches. */
 export function natural(text: string): number {
   return text === "0" ? 0 : Math.max(whole(text), 0);
 }
 
-/** As `natural`, below zero too: what is compared with revisions and versions is told apart from all of them alike. */
+/** Like `natural`, but keeps negative numbers. Clamping does not change a comparison with a revision or version. */
 function whole(text: string): number {
   return Math.min(Math.max(Number(text), Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER);
 }
 
-/** A time to live. Zero and below become the shortest one, those beyond the longest are refused. */
+/** Parses a TTL. The state machine later raises a low value to the minimum; one above the maximum is rejected. */
 export function leaseSeconds(text: string): number {
   return natural(text);
 }
 
-/** Decimal uint64 of the wire to 16 hex digits; "0" to the empty id. */
+/** Converts a decimal uint64 to 16 hex digits, and "0" to the empty id. */
 export function hexId(decimal: string): string {
   return decimal === "0" || decimal === "" ? "" : BigInt.asUintN(64, BigInt(decimal)).toString(16).padStart(16, "0");
 }

@@ -2,7 +2,7 @@ import type { KeyValue, Member, Reply } from "../../machine/commands.ts";
 import type { NodeHeader } from "../../runtime/node-api.ts";
 import type { KeyValueMessage, ResponseHeader } from "./messages.ts";
 
-/** @param revision - the store's, as of the answer. */
+/** @param revision - the store's revision as of the response */
 export function responseHeader(node: NodeHeader, revision: number): ResponseHeader {
   return {
     cluster_id: decimalId(node.clusterId),
@@ -12,7 +12,7 @@ export function responseHeader(node: NodeHeader, revision: number): ResponseHead
   };
 }
 
-/** 16 hex digits to a decimal uint64; the empty id to "0". */
+/** Converts 16 hex digits to a decimal uint64, and the empty id to "0". */
 export function decimalId(hex: string): string {
   const known = decimals.get(hex);
   if (known !== undefined) return known;
@@ -26,7 +26,7 @@ export function decimalId(hex: string): string {
 const DECIMALS_MAX = 256;
 const decimals = new Map<string, string>();
 
-/** A response inside that of a txn has only the revision in its header. */
+/** A response nested in a txn response has only the revision in its header. */
 type Header = Pick<ResponseHeader, "revision">;
 
 export function rangeResponse(header: Header, reply: Extract<Reply, { type: "range" }>): object {

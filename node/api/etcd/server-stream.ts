@@ -3,17 +3,14 @@ import { STATUS } from "../grpc/status.ts";
 import { type EtcdCalls, wantsLeader } from "./calls.ts";
 import { grpcStatus } from "./status.ts";
 
-/**
- * A call with one request and any number of answers, each sent when the client has room for it. A client that goes away
- * ends the work with the next answer.
- */
+/** A server-streaming call with backpressure. If the client disconnects, the work stops at the next response. */
 export abstract class ServerStream<Request, Response> implements StreamListener<Request> {
   protected readonly calls: EtcdCalls;
   protected readonly call: MessageStream<Response>;
   readonly #onClosed: () => void;
   readonly #requests: Request[] = [];
   #closed = false;
-  /** Set while the client has no room. */
+  /** Set while a write waits for the stream to drain. */
   #continue: (() => void) | undefined;
 
   constructor(call: MessageStream<Response>, calls: EtcdCalls, onClosed: () => void) {
@@ -22,10 +19,10 @@ export abstract class ServerStream<Request, Response> implements StreamListener<
     this.#onClosed = onClosed;
   }
 
-  /** Answers, and returns when that is complete or nobody listens any more. What it throws becomes the call's status. */
+  /** Writes responses until it is done or the client is gone. A thrown error becomes the call's status. */
   protected abstract answer(request: Request): Promise<void>;
 
-  /** Whether this stream would rather end than stay at a member without a leader. */
+  /** Whether this stream must fail if the member has no leader. */
   get wantsLeader(): boolean {
     return wantsLeader(this.call);
   }
@@ -39,7 +36,7 @@ export abstract class ServerStream<Request, Response> implements StreamListener<
   }
 
   receive(request: Request): void {
-    // The first two are enough to know.
+    // Two requests are enough to detect a protocol violation.
     if (this.#requests.length < 2) this.#requests.push(request);
   }
 
@@ -59,7 +56,7 @@ export abstract class ServerStream<Request, Response> implements StreamListener<
     this.#onClosed();
   }
 
-  /** Resolves when there is room for more, or the call is over. */
+  /** Resolves when the stream accepts more data or the call has ended. */
   protected async write(response: Response): Promise<void> {
     if (this.call.write(response) || this.#closed) return;
     await new Promise<void>((resolve) => {

@@ -6,21 +6,21 @@ import { ETCD_STORAGE_VERSION } from "./version.ts";
 import type { SnapshotResponse } from "./messages.ts";
 import { ServerStream } from "./server-stream.ts";
 
-/** etcd's files are whole pages of this size with a SHA-256 behind them; etcdctl refuses any other length. */
+/** etcd's snapshots consist of whole pages of this size, followed by a SHA-256. etcdctl rejects any other length. */
 const FILE_PAGE_BYTES = 512;
-/** etcdutl says of a shorter one that it is too small, and not that it is none of its own. */
+/** For a shorter file, etcdutl reports that it is too small, and not that it has a foreign format. */
 const FILE_BYTES_MIN = 8192;
-/** Snapshots under way at once: each holds on to the state it began with. */
+/** Maximum number of concurrent snapshots. Each retains the state that it started with. */
 const SNAPSHOTS_MAX = 4;
 
-/**
- * One Snapshot call: a backup (codec/snapshot.ts) in pieces. Zeros fill it up to whole pages; a backup says itself where
- * it ends.
- */
+/** One Snapshot call: streams a backup (codec/snapshot.ts), zero-padded to whole pages. Backups are self-delimiting. */
 export class SnapshotStream extends ServerStream<object, SnapshotResponse> {
   readonly #underWay: Set<SnapshotStream>;
 
-  /** @param underWay - shared by all calls of a door. Only those that were allowed count, or strangers could block backups. */
+  /**
+   * @param underWay - shared by all calls of a server. Only authorized calls count, or unauthenticated clients could
+   * block backups.
+   */
   constructor(
     call: MessageStream<SnapshotResponse>,
     calls: EtcdCalls,
@@ -51,7 +51,7 @@ export class SnapshotStream extends ServerStream<object, SnapshotResponse> {
     const sum = createHash("sha256");
     let sent = 0;
     for await (const blob of pieces) {
-      // Leaving the loop lets go of the frozen state.
+      // Leaving the loop releases the frozen state.
       if (this.isClosed) return;
       sum.update(blob);
       sent += blob.length;

@@ -3,8 +3,8 @@ import { ConcordError, ERROR_TABLE, type ErrorCode } from "../../contract/errors
 import { grpcStatus } from "./status.ts";
 
 /**
- * Texts that etcd 3.7 knows with their codes of gRPC, without the prefix `etcdserver: `: api/v3rpc/rpctypes/error.go in
- * github.com/etcd-io/etcd. Its clients tell errors apart by both, and try again what is 14.
+ * etcd 3.7's error texts by gRPC code, without the `etcdserver: ` prefix (api/v3rpc/rpctypes/error.go in
+ * github.com/etcd-io/etcd). Its clients match errors by code and text, and retry code 14.
  */
 const ETCD: Readonly<Record<number, readonly string[]>> = {
   1: ["request canceled"],

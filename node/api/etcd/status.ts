@@ -1,10 +1,10 @@
 import { ConcordError, ERROR_TABLE, type ErrorCode } from "../../contract/errors.ts";
 import { STATUS, type GrpcStatus } from "../grpc/status.ts";
 
-/** etcd's clients recognise errors by code and whole text, so a text of etcd's table is sent as it is there. */
+/** etcd's clients match errors by code and exact text, so etcd's texts are sent unchanged. */
 const PREFIX = "etcdserver: ";
 
-/** Codes whose own, more exact message is worth more to a person than the table's text is to a program. */
+/** Codes whose specific message helps a person more than the standard text helps a program. */
 const WITH_OWN_MESSAGE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "CONCORD_INVALID_ARGUMENT",
   "CONCORD_UNIMPLEMENTED",
@@ -14,13 +14,13 @@ const WITH_OWN_MESSAGE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "CONCORD_PERMISSION_DENIED",
 ]);
 
-/** etcd has a text of its own for each of these reasons of an unknown outcome. */
+/** etcd has a separate text for each of these causes of an unknown outcome. */
 const UNKNOWN_OUTCOME_TEXTS: ReadonlySet<string> = new Set([
   "request timed out, possibly due to previous leader failure",
   "request timed out, possibly due to connection lost",
 ]);
 
-/** Texts of etcd's that do not come from its server package, and say so. */
+/** Errors that etcd raises outside its server package, and therefore without the prefix. */
 const WITHOUT_PREFIX: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "CONCORD_ELECTION_KEY_MISSING",
   "CONCORD_ELECTION_NO_LEADER",
@@ -28,7 +28,7 @@ const WITHOUT_PREFIX: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "CONCORD_UNIMPLEMENTED",
 ]);
 
-/** The gRPC status of any failure. What is not a ConcordError is a bug: its text stays inside. */
+/** Converts any error to a gRPC status. Anything but a ConcordError is a bug, and its message is not exposed. */
 export function grpcStatus(error: unknown): GrpcStatus {
   if (!ConcordError.is(error)) return { code: STATUS.internal, details: PREFIX + ERROR_TABLE.CONCORD_INTERNAL.message };
   const row = ERROR_TABLE[error.code];
@@ -37,7 +37,7 @@ export function grpcStatus(error: unknown): GrpcStatus {
     // These limits are Concord's own, so etcd's text would not tell the user what to change.
     error.details["isExplained"] === true ||
     (row.outcome === "unknown" && UNKNOWN_OUTCOME_TEXTS.has(error.message));
-  // Programs written for etcd's users compare this refusal with etcd's text.
+  // Programs that use etcd's authentication compare this error with etcd's text.
   const isOfUser = error.code === "CONCORD_PERMISSION_DENIED" && error.details["user"] !== undefined;
   const text = own && !isOfUser ? error.message : row.message;
   return { code: row.grpc, details: WITHOUT_PREFIX.has(error.code) ? text : PREFIX + text };
@@ -49,7 +49,7 @@ const REFUSAL_NAMES: Readonly<Partial<Record<ErrorCode, string>>> = {
   CONCORD_CREDENTIALS_MISSING: "InvalidArgument",
 };
 
-/** Why a watch is cancelled. For refusals etcd sends the status as Go prints it, and clients compare the whole text. */
+/** Formats a watch's cancel reason. For auth errors etcd sends Go's status string, which clients match exactly. */
 export function cancelReason(error: unknown): string {
   const { details } = grpcStatus(error);
   const name = ConcordError.is(error) ? REFUSAL_NAMES[error.code] : undefined;

@@ -6,13 +6,14 @@ import type { EtcdCalls } from "./calls.ts";
 import { grpcStatus } from "./status.ts";
 
 /**
- * A stream keeps the credential that it began with. If that stops working, the stream fails with `Unavailable`: clientv3
- * then logs in again and resumes. A credential that never worked gets the plain refusal, or the client would try for ever.
+ * A stream keeps the credential that it was opened with. If that stops working, the stream fails with `Unavailable`, so
+ * that clientv3 logs in again and resumes. A credential that never worked gets the original error, or the client would
+ * retry forever.
  */
 export class StreamCredential {
   readonly principal: Principal;
   readonly #calls: EtcdCalls;
-  /** Its client may have a password that it had no reason to use. */
+  /** The stream was opened before auth was enabled, so its client may have a password that it has not used yet. */
   readonly #predatesAuth: boolean;
   #hasWorked = false;
 
@@ -22,18 +23,18 @@ export class StreamCredential {
     this.#predatesAuth = calls.services.authority.mode !== "on" && this.principal.token === undefined;
   }
 
-  /** A request of the stream was allowed. */
+  /** Records that a request on the stream was authorized. */
   worked(): void {
     this.#hasWorked = true;
   }
 
-  /** Whether the error is a refusal that a new stream with a new login might not get. */
+  /** Returns whether a new stream with a fresh login might avoid the error. */
   isOutdated(error: unknown): boolean {
     if (!isAuthRefusal(error) || this.#calls.services.authority.mode !== "on") return false;
     return this.#predatesAuth || (this.#hasWorked && error.code !== "CONCORD_PERMISSION_DENIED");
   }
 
-  /** For the end of the stream. */
+  /** Returns the status with which to end the stream. */
   statusOf(error: unknown): GrpcStatus {
     const status = grpcStatus(error);
     return this.isOutdated(error) ? { ...status, code: STATUS.unavailable } : status;

@@ -14,10 +14,10 @@ import type { EventMessage, ResponseHeader, WatchResponse } from "./messages.ts"
 import { keyValue } from "./responses.ts";
 import { SharedItems } from "./shared-items.ts";
 
-/** A shorter message is one piece of memory; the events of a longer one are sent from where all watches have them. */
+/** Events up to this size are copied into the message. Larger ones are sent from buffers that all watches share. */
 const COPY_BYTES_MAX = 1024;
 
-/** Changes for one watch. Many watches get the same ones, so the bytes of the events are made once for all of them. */
+/** Changes for one watch. Many watches receive the same events, so these are encoded only once. */
 export class ChangesResponse implements WatchResponse {
   readonly header: ResponseHeader;
   readonly watch_id: string;
@@ -31,12 +31,12 @@ export class ChangesResponse implements WatchResponse {
     this.#batches = batches;
   }
 
-  /** For other forms than the binary one. */
+  /** Used by encodings other than protobuf. */
   get events(): SharedItems<EventMessage> {
     return new SharedItems(this.#batches.map(eventMessages));
   }
 
-  /** The message as gRPC sends it, in pieces. */
+  /** Returns the gRPC frame, possibly in pieces. */
   frame(): Buffer | readonly Buffer[] {
     const events = this.#batches.map(eventsBytes);
     const eventBytes = events.reduce((sum, { length }) => sum + length, 0);
@@ -73,7 +73,7 @@ function eventMessages(batch: WatchBatch): readonly EventMessage[] {
   return made;
 }
 
-/** The fields of a response that hold the events. */
+/** Encodes the event fields of a response. */
 function eventsBytes(batch: WatchBatch): Buffer {
   const known = encoded.get(batch);
   if (known !== undefined) return known;

@@ -12,13 +12,13 @@ import { StreamCredential } from "./stream-credential.ts";
 import { ChangesResponse } from "./watch-response.ts";
 
 export interface WatchStreamOptions {
-  /** Between two marks of progress for an idle watch, milliseconds. */
+  /** Interval between progress notifications for an idle watch. */
   readonly progressIntervalMs: number;
-  /** On one stream. */
+  /** Maximum number of watches per stream. */
   readonly watchesMax: number;
 }
 
-/** The id that stands for all watches of the stream, and for none. */
+/** The id for responses that apply to all watches of the stream, or to none. */
 const NO_WATCH = "-1";
 
 interface RunningWatch {
@@ -27,8 +27,8 @@ interface RunningWatch {
 }
 
 /**
- * One Watch stream with its watches. Every response of a watch comes after its `created`; the events of a revision come
- * together; progress is announced only when everything up to it has been written.
+ * One Watch stream and its watches. A watch's responses follow its `created`, the events of a revision are sent
+ * together, and progress is announced only once everything up to it has been written.
  */
 export class WatchStream implements StreamListener<WatchRequestMessage> {
   readonly #call: MessageStream<WatchResponse>;
@@ -40,11 +40,14 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
   readonly #onClosed: () => void;
   #nextId = 0;
   #closed = false;
-  /** The client asked how far all watches of the stream have come, and one of them has more to write. */
+  /** A progress request is pending, because a watch still has events to write. */
   #isAsked = false;
-  /** The client reads slower than it is written to. */
+  /** The stream's write buffer is full. */
   #isFull = false;
-  /** A new watch waits for this member to catch up. Clients match answers to requests by their order, so the rest waits too. */
+  /**
+   * A new watch is waiting for this member to catch up. Clients match responses to requests by order, so later requests
+   * wait too.
+   */
   #isAdmitting = false;
   #isHalfClosed = false;
 
@@ -54,13 +57,13 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
     this.#options = options;
     this.#credential = new StreamCredential(call, calls);
     this.#onClosed = onClosed;
-    // Spread, so that streams that began together do not all speak at once.
+    // Jitter keeps streams that opened together from all sending at once.
     const interval = options.progressIntervalMs * (1 + Math.random() / 10);
     this.#ticker = setInterval(() => this.#tick(), interval);
     this.#ticker.unref();
   }
 
-  /** Whether this stream would rather end than stay at a member without a leader. */
+  /** Whether this stream must fail if the member has no leader. */
   get wantsLeader(): boolean {
     return wantsLeader(this.#call);
   }
@@ -69,7 +72,6 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
     return this.#watches.size;
   }
 
-  /** Ends the stream with an error. */
   fail(error: unknown): void {
     if (this.#closed) return;
     this.#release();
@@ -166,13 +168,13 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
     this.#write({ header: this.#calls.header(delivery.startedAt), watch_id: id, created: true });
   }
 
-  /** Clients give up a watch that is refused, so the stream fails instead where a new one may succeed. */
+  /** Clients abandon a rejected watch, so fail the stream instead if a new stream may succeed. */
   #notOpened(error: unknown): void {
     if (this.#credential.statusOf(error).code === STATUS.unavailable) this.fail(error);
     else this.#refuse(error);
   }
 
-  /** A watch that was never begun is created and cancelled in one response. */
+  /** A rejected watch is created and cancelled in one response. */
   #refuse(error: unknown, reason = cancelReason(error)): void {
     this.#write({
       header: this.#calls.header(),
@@ -238,14 +240,14 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
     this.#watchRemoved();
   }
 
-  /** Idle watches that asked for it are told how far they have come. */
+  /** Sends progress notifications to idle watches that requested them. */
   #tick(): void {
     for (const [id, { delivery, progressNotify }] of this.#watches)
       if (delivery.wasSilent() && progressNotify && delivery.isSynced)
         this.#write({ header: this.#calls.header(delivery.writtenRevision), watch_id: id });
   }
 
-  /** One response for the whole stream, once every watch on it has delivered everything; until then it waits. */
+  /** Sends one progress response for the whole stream, as soon as all its watches are synced. */
   #announceProgress(): void {
     const all = [...this.#watches.values()].map(({ delivery }) => delivery);
     const late = all.find(({ isSynced }) => !isSynced);
@@ -260,7 +262,7 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
   #write(response: WatchResponse): void {
     if (this.#closed) return;
     if (this.#call.write(response) || this.#isFull) return;
-    // No new batch is taken, and no new request read, until the client caught up.
+    // Stop taking batches and reading requests until the client has caught up.
     this.#call.pause();
     this.#isFull = true;
   }

@@ -69,7 +69,7 @@ describe.each(["Put", "Range"] as const)("%s", (name) => {
   const theirs = method(name);
   const ours = codecOf(theirs);
 
-  /** What a decoder makes of the bytes, plain enough to compare. */
+  /** Returns a decoder's result as plain data for comparison. */
   const outcome = (decode: (bytes: Buffer) => unknown, input: Buffer): unknown => {
     try {
       return JSON.parse(JSON.stringify(decode(input)));

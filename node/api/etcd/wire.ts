@@ -20,9 +20,8 @@ export type Codec = MethodCodec<object, object>;
 type Definition = MethodDefinition;
 
 /**
- * The codec of a method of rpc.proto. The messages of Put and Range, which clients send by the thousand, have codecs of
- * their own: they do what the generic ones do, in a fraction of the time, and leave to those whatever is unusual in a
- * request.
+ * Returns the codec of a method in rpc.proto. Put and Range are hot paths with handwritten codecs, which are equivalent
+ * to the generic ones but much faster, and fall back to them for unusual requests.
  */
 export function codecOf(definition: Definition, limits: { readonly maxTxnOps: number } = { maxTxnOps: 0 }): Codec {
   const uncountedBytes = FLAT.includes(definition.requestType.name) ? SMALL_MESSAGE_BYTES : UNCOUNTED_BYTES;
@@ -83,12 +82,12 @@ interface RangeMessage {
   readonly count: number;
 }
 
-// Requests. A field that is not expected, in an unexpected form, or larger than a double counts: undefined.
+// Request decoders return undefined for an unexpected field or encoding, or a number too large for a double.
 
 const EMPTY: Buffer = Buffer.alloc(0);
 /** Seven groups of seven bits stay below 2^53. */
 const VARINT_BYTES = 7;
-/** Lengths and booleans are 32-bit numbers; longer forms are for the generic codec to judge. */
+/** Lengths and booleans are 32-bit numbers. Longer encodings are left to the generic codec. */
 const SHORT_VARINT_BYTES = 4;
 
 function decodePut(bytes: Buffer): PutRequest | undefined {
@@ -107,7 +106,7 @@ function decodePut(bytes: Buffer): PutRequest | undefined {
   return input.broken ? undefined : request;
 }
 
-/** Sorted ranges are rare, and their orders have names: they are left to the generic codec. */
+/** Sorted ranges are rare and need enum names, so they are left to the generic codec. */
 function decodeRange(bytes: Buffer): RangeRequest | undefined {
   const request = {
     key: EMPTY,
@@ -139,7 +138,7 @@ function decodeRange(bytes: Buffer): RangeRequest | undefined {
   return input.broken ? undefined : request;
 }
 
-/** Never reads beyond its end: it is broken then, and what it gave does not count. */
+/** A bounds-checked reader. Reading past the end sets `broken`, and the results must then be discarded. */
 class Input {
   readonly #bytes: Buffer;
   #at = 0;
@@ -169,7 +168,7 @@ class Input {
     return this.broken ? EMPTY : this.#bytes.subarray(from, this.#at);
   }
 
-  /** As the generic codec gives 64-bit numbers. */
+  /** Returns a decimal string, as the generic codec does for 64-bit numbers. */
   integer(): string {
     return String(this.#varint(VARINT_BYTES));
   }

@@ -1,13 +1,16 @@
 import { STATUS_CODES } from "node:http";
 import type { GrpcStatus } from "../grpc/status.ts";
 
-/** Of every answer, as etcd's gateway has them. */
+/** Headers that etcd's gateway sends with every response. */
 export const ANSWER_HEADERS: Readonly<Record<string, string>> = {
   "content-type": "application/json",
   "grpc-metadata-content-type": "application/grpc",
 };
 
-/** HTTP statuses of gRPC's codes, as etcd's gateway has them: https://github.com/googleapis/googleapis/blob/master/google/rpc/code.proto */
+/**
+ * HTTP status for each gRPC code, as in etcd's gateway:
+ * https://github.com/googleapis/googleapis/blob/master/google/rpc/code.proto
+ */
 const HTTP_STATUSES: readonly number[] = [
   200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401,
 ];

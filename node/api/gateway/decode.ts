@@ -7,9 +7,9 @@ import type { Field, FieldType, MessageSchema } from "./schema.ts";
 type Message = Record<string, unknown>;
 
 /**
- * A message from its JSON form, as etcd 3.7 reads it: fields by their name in rpc.proto or in camel case, 64-bit numbers
- * as numbers or texts, bytes as base64 of either alphabet, enums by name or number. Null is as good as absent, and fields
- * and enum names that are not known are passed over, except `where`.
+ * Decodes a message from JSON as etcd 3.7 does: fields by their name in rpc.proto or in camel case, 64-bit numbers as
+ * numbers or strings, bytes as base64 in either alphabet, enums by name or number. Null means absent. Unknown fields
+ * and enum names are ignored, except `where`.
  *
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` that names the field.
  */
@@ -45,7 +45,7 @@ function readMembers(schema: MessageSchema, object: JsonObject, path: string, re
   }
 }
 
-/** Of a oneof only one field may be set. */
+/** Only one field of a oneof may be set. */
 function refuseSecond(schema: MessageSchema, message: Message, at: string): void {
   const first = schema.fields.find(({ inOneof, name }) => inOneof && Object.hasOwn(message, name));
   if (first !== undefined) throw badRequest(`${at} is given together with ${first.name}, of which only one may be`);
@@ -58,7 +58,7 @@ function readItems(type: FieldType, value: JsonValue, path: string): unknown[] {
     .filter((item) => item !== undefined);
 }
 
-/** @returns Undefined for the name of an enum that is not known. */
+/** @returns Undefined for an unknown enum name. */
 function readValue(type: FieldType, value: JsonValue, path: string): unknown {
   switch (type.kind) {
     case "message":
@@ -95,19 +95,19 @@ const RANGES: Readonly<Record<"int64" | "uint64" | "uint32", Range>> = {
 };
 
 const DECIMAL = /^(-?)(0|[1-9][0-9]*)(?:\.([0-9]+))?(?:[eE]([+-]?[0-9]+))?$/;
-/** 2^64 has as many. */
+/** Number of decimal digits in 2^64. */
 const DIGITS_MAX = 20;
-/** More than any number of 64 bits takes, with a fraction and an exponent; what looks for zeros at the end must not go far. */
+/** Enough for any 64-bit number with a fraction and an exponent. It bounds the search for trailing zeros. */
 const NUMBER_LENGTH_MAX = 64;
 
-/** Exactly the number that was written, in decimal. */
+/** Returns the integer as a decimal string, without loss of precision. */
 function readInteger(range: Range, value: JsonValue, path: string): string {
   const integer = integerOf(value instanceof JsonNumber ? value.text : typeof value === "string" ? value : "");
   if (integer === undefined || integer < range.from || integer > range.to) throw refused(path, range.name, value);
   return integer.toString();
 }
 
-/** A number may have a fraction or an exponent and still be whole: 1.0, 10e-1, 1e3. */
+/** An integer may be written with a fraction or an exponent: 1.0, 10e-1, 1e3. */
 function integerOf(text: string): bigint | undefined {
   if (text.length > NUMBER_LENGTH_MAX) return undefined;
   const [, sign = "", whole, fraction = "", exponent = "0"] = DECIMAL.exec(text) ?? [];
@@ -123,7 +123,7 @@ function integerOf(text: string): bigint | undefined {
 const STANDARD = /^[A-Za-z0-9+/]*={0,2}$/;
 const URL_SAFE = /^[A-Za-z0-9_-]*={0,2}$/;
 
-/** Padded or not; line breaks inside do not count, as some encoders make them. */
+/** Padding is optional. Line breaks are ignored, because some encoders insert them. */
 function readBytes(value: JsonValue, path: string): Buffer {
   if (typeof value !== "string") throw refused(path, "bytes in base64", value);
   const bytes = Buffer.from(value, "base64");

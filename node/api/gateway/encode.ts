@@ -1,15 +1,15 @@
 import { SharedItems } from "../etcd/shared-items.ts";
 import type { Field, FieldType, MessageSchema } from "./schema.ts";
 
-/** Text is gathered up to this length before it becomes bytes: answers may be longer than a string can be. */
+/** Text is flushed to a buffer at this length, because a response may exceed the maximum string length. */
 const TEXT_LENGTH = 64 * 1024;
 
 /**
- * The JSON form of a response, on one line, as etcd writes it: names as in rpc.proto, 64-bit numbers as texts, bytes as
- * base64, enums by name, and nothing that is zero or empty.
+ * Encodes a response as one line of JSON, as etcd does: names as in rpc.proto, 64-bit numbers as strings, bytes as
+ * base64, enums by name, and zero or empty fields omitted.
  *
- * @param before - text in front of it, `after` behind it
- * @returns it in pieces: it may be longer than a string can be
+ * @param before - text to prepend; `after` is appended
+ * @returns The JSON in pieces, because it may exceed the maximum string length.
  */
 export function encodeMessage(schema: MessageSchema, message: object, before = "", after = ""): readonly Buffer[] {
   const output = new Output();
@@ -19,14 +19,14 @@ export function encodeMessage(schema: MessageSchema, message: object, before = "
   return output.pieces();
 }
 
-/** The same as `encodeMessage` in one piece, which is text unless it is long. */
+/** Like `encodeMessage`, but returns one string, or one buffer if the result is long. */
 export function wholeMessage(schema: MessageSchema, message: object): string | Buffer {
   const output = new Output();
   writeMessage(output, schema, message);
   return output.whole();
 }
 
-/** The same text as `encodeMessage`, made one row at a time as it is asked for. */
+/** Like `encodeMessage`, but generates the text lazily, one row at a time. */
 export function* piecesOf(schema: MessageSchema, message: object): Generator<string> {
   let separator = "{";
   for (const field of schema.fields) {
@@ -69,7 +69,7 @@ class Output implements TextSink {
     if (this.#text.length > TEXT_LENGTH) this.#flush();
   }
 
-  /** What was encoded before. */
+  /** Appends pieces that are already encoded. */
   encoded(pieces: readonly Buffer[]): void {
     this.#flush();
     for (const piece of pieces) this.#chunks.push(piece);
@@ -139,7 +139,7 @@ function writeShared(output: TextSink, type: FieldType, { lists }: SharedItems<o
   output.text("]");
 }
 
-/** Absent or zero, in any of the forms that a response may have it in. */
+/** Returns whether the value is absent or zero, in any of its representations. */
 function isLeftOut({ type, repeated, inOneof }: Field, value: unknown): boolean {
   if (value === undefined || value === null) return true;
   if (repeated) return (value as readonly unknown[]).length === 0;

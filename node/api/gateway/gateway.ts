@@ -23,37 +23,37 @@ import { gatewayRoute, type GatewayRoute } from "./routes.ts";
 import { GatewayStream } from "./stream.ts";
 
 export interface GatewayOptions {
-  /** Largest message of a client as gRPC would send it, bytes. */
+  /** Maximum size of a client message in its gRPC encoding. */
   readonly messageBytesMax: () => number;
   readonly pages: OwnPages;
-  /** Told of every request. */
+  /** Notified of every request. */
   readonly events: RequestEvents;
   readonly logger: Logger;
 }
 
-/** JSON takes more room than gRPC: a third for base64, and its names. */
+/** JSON is larger than protobuf: base64 adds a third, and field names add more. */
 const JSON_EXPANSION = 2;
-/** Nobody waits for the answer any more. */
+/** The client is no longer waiting for the response. */
 const CANCELLED: GrpcStatus = { code: STATUS.cancelled, details: "" };
 const METADATA_PREFIX = "grpc-metadata-";
-/** These have the same names as at the REST door. */
+/** These headers need no prefix, as in the REST API. */
 const PLAIN_METADATA = ["authorization", "x-api-key", "idempotency-key"];
 
 /**
- * etcd's JSON gateway: the methods of its gRPC API as POST requests. A request is read from JSON, takes the form that gRPC
- * would have sent, and goes to the same method; so there is one implementation, with one set of limits, behind both.
+ * etcd's JSON gateway, which exposes the gRPC methods as POST requests. Each request is transcoded to protobuf and
+ * passed to the gRPC handler, so both APIs share one implementation and one set of limits.
  */
 export class Gateway {
   readonly #methods: ReadonlyMap<string, Method>;
   readonly #options: GatewayOptions;
 
-  /** @param methods - of the gRPC door, by their paths */
+  /** @param methods - the gRPC methods by path */
   constructor(methods: ReadonlyMap<string, Method>, options: GatewayOptions) {
     this.#methods = methods;
     this.#options = options;
   }
 
-  /** Resolves when the answer is complete. Never rejects: what fails is answered. */
+  /** Resolves when the response is complete. It never rejects: failures become error responses. */
   async handle(exchange: Exchange): Promise<void> {
     const route = gatewayRoute(exchange.path);
     const method = route === undefined ? undefined : this.#methods.get(route.method);
@@ -68,7 +68,7 @@ export class Gateway {
       if (route === undefined || method === undefined) throw exchange.noSuchRoute();
       request.end(await request.run(() => this.#dispatch(exchange, route, method)));
     } catch (error) {
-      // A body that broke off is nobody's bug, and nobody hears the answer.
+      // An aborted body is not a bug, and there is no client left to respond to.
       const broken = exchange.request.errored !== null;
       const status = broken ? CANCELLED : this.#statusOf(error);
       if (broken) exchange.response.destroy();
@@ -77,10 +77,10 @@ export class Gateway {
     }
   }
 
-  /** @returns The gRPC code that was answered. */
+  /** @returns The gRPC code of the response. */
   #dispatch(exchange: Exchange, route: GatewayRoute, method: Method): Promise<number> {
     if (exchange.method !== "POST") throw exchange.methodNotAllowed(["POST"]);
-    // Etcd's clients send any content type, so that cannot keep pages out, as it does at the REST door.
+    // etcd's clients send any content type, so unlike in REST, it cannot be used to block web pages.
     this.#options.pages.check(exchange.request, "none");
     const facts = new GatewayCall(exchange);
     switch (method.type) {
@@ -97,7 +97,7 @@ export class Gateway {
     const admitted = admitJson(body, facts.load);
     if (admitted !== undefined) await admitted;
     const request = this.#read(route, method.codec, utf8Text(body));
-    // Converting a large request takes as long as handling it, so each has a turn of its own.
+    // Converting a large request takes as long as handling it, so yield between the two.
     if (admitted !== undefined) await facts.load.turn();
     const answer = await beforeDeadline(() => method.handle(request, facts), facts.deadlineAt);
     if (answer === undefined) {
@@ -144,14 +144,14 @@ export class Gateway {
   }
 }
 
-/** Answers a request whose answer has not begun. */
+/** Sends an error response, or aborts the response if it has already begun. */
 function sendError(exchange: Exchange, status: GrpcStatus): void {
   const { request, response } = exchange;
   if (response.headersSent || response.destroyed) {
     response.destroy();
     return;
   }
-  // What is left of a body that nobody read would be taken for the next request.
+  // The unread rest of the body would be parsed as the next request.
   if (!request.complete) response.setHeader("connection", "close");
   exchange.sendBytes(
     JSON.stringify(errorBody(status)),
@@ -191,7 +191,7 @@ class GatewayCall implements CallFacts {
   }
 }
 
-/** Metadata are headers with a prefix, and a few without it. */
+/** Extracts gRPC metadata from the prefixed headers and a few plain ones. */
 function metadataOf(headers: IncomingHttpHeaders): CallFacts["headers"] {
   const metadata = Object.create(null) as Record<string, string | undefined>;
   for (const name in headers) {

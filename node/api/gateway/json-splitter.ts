@@ -9,19 +9,19 @@ const CLOSING: ReadonlySet<number> = new Set([0x7d, 0x5d]);
 const WHITE_SPACE: ReadonlySet<number> = new Set([0x20, 0x09, 0x0a, 0x0d]);
 
 /**
- * Cuts a stream of bytes into the JSON objects in it, which follow each other with or without white space between them.
- * Whether each is valid is for the parser to say: this only finds where it ends.
+ * Splits a byte stream into consecutive JSON objects, with or without white space between them. It only finds their
+ * boundaries, and leaves validation to the parser.
  */
 export class JsonSplitter {
   readonly #bytesMax: number;
-  /** Of the object that has begun. */
+  /** Pieces of the current, incomplete object. */
   #pieces: Buffer[] = [];
   #bytes = 0;
   #depth = 0;
   #inString = false;
   #escaped = false;
 
-  /** @param bytesMax - of one object */
+  /** @param bytesMax - maximum size of one object */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
@@ -33,7 +33,7 @@ export class JsonSplitter {
 
   /**
    * @returns The objects that end in this chunk.
-   * @throws ConcordError when something else than an object begins, or one is too large.
+   * @throws ConcordError if a value is not an object, or is too large.
    */
   *push(chunk: Buffer): Generator<string> {
     let from = 0;
@@ -76,7 +76,7 @@ export class JsonSplitter {
   }
 }
 
-/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for bytes that are no UTF-8. */
+/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for invalid UTF-8. */
 export function utf8Text(bytes: Buffer): string {
   if (!isUtf8(bytes)) throw badRequest("The body is not valid UTF-8");
   return bytes.toString("utf8");

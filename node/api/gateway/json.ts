@@ -2,8 +2,8 @@ import { FIELDS_MAX, tooManyFields } from "../../contract/load-limits.ts";
 import { badRequest, printable } from "../http/exchange.ts";
 
 /**
- * JSON as it was written: numbers keep their digits, which a double would lose beyond 2^53, and the names of an object
- * stay a list, so that one given twice is seen and none of them can be a name with a meaning of its own (`__proto__`).
+ * Lossless JSON. Numbers keep their digits, which a double would lose beyond 2^53. Object members stay a list, so that
+ * duplicates can be detected and `__proto__` has no special meaning.
  */
 export type JsonValue = null | boolean | string | JsonNumber | JsonArray | JsonObject;
 
@@ -25,7 +25,7 @@ export class JsonObject {
   }
 }
 
-/** Brackets in brackets. A txn nested as deep as the etcd door reads it, 32 levels, has three a level. */
+/** Maximum nesting depth. The etcd API accepts 32 levels of txns, and each takes three levels of JSON. */
 export const JSON_NESTING_MAX = 128;
 
 /**
@@ -39,7 +39,7 @@ export function parseJson(text: string, valuesMax = FIELDS_MAX): JsonValue {
   return value;
 }
 
-/** How a value is shown in a refusal. */
+/** Formats a value for an error message. */
 export function shown(value: JsonValue): string {
   if (value === null || typeof value === "boolean") return String(value);
   if (typeof value === "string") return `"${printable(value)}"`;
@@ -50,7 +50,7 @@ export function shown(value: JsonValue): string {
 const SPACE = 0x20;
 const WHITE_SPACE = /[ \t\n\r]*/y;
 const NUMBER = /-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?/y;
-/** With the flag `u` a pair of them is one character, which this is not. */
+/** With the `u` flag a surrogate pair is one character, so only lone surrogates match. */
 const LONE_SURROGATE = /\p{Surrogate}/u;
 const LITERAL = /true|false|null/y;
 
@@ -81,7 +81,7 @@ class Reader {
     }
   }
 
-  /** Nothing but white space may be left. */
+  /** Throws unless only white space remains. */
   end(): void {
     this.#skipWhiteSpace();
     if (this.#at < this.#text.length) throw this.#unexpected("the end");
@@ -112,7 +112,7 @@ class Reader {
     return items;
   }
 
-  /** Strings are most of what comes, and long: their end is looked for, and what is inside is left to the engine. */
+  /** Most input is long strings, so this only finds the closing quote and leaves the content to `JSON.parse`. */
   #string(): string {
     const from = this.#at;
     let to = from;
@@ -163,7 +163,7 @@ class Reader {
   }
 
   #skipWhiteSpace(): void {
-    // Programs send none, and this runs before every bracket and comma.
+    // Programs rarely send white space, and this runs before every bracket and comma.
     if (this.#text.charCodeAt(this.#at) <= SPACE) this.#match(WHITE_SPACE);
   }
 

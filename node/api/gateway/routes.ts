@@ -2,7 +2,7 @@ import { InvariantError } from "../../machine/assert.ts";
 import { type EtcdServices, loadEtcdServices } from "../etcd/definition.ts";
 import { schemaOf, type MessageSchema } from "./schema.ts";
 
-/** Paths as etcd 3.7 has them, and the methods behind them. */
+/** Maps the paths of etcd 3.7 to gRPC methods. */
 const PATHS: Readonly<Record<string, readonly [service: keyof EtcdServices, method: string]>> = {
   "/v3/kv/range": ["KV", "Range"],
   "/v3/kv/put": ["KV", "Put"],
@@ -58,27 +58,27 @@ const PATHS: Readonly<Record<string, readonly [service: keyof EtcdServices, meth
 };
 
 export interface GatewayRoute {
-  /** Of the method, as gRPC has it. */
+  /** The method's gRPC path. */
   readonly method: string;
   readonly request: MessageSchema;
   readonly response: MessageSchema;
-  /** Of a request that was read: what gRPC would have sent. */
+  /** Encodes a decoded request as protobuf. */
   readonly serialize: (request: object) => Buffer;
-  /** Takes any number of requests. */
+  /** Whether the method accepts a stream of requests. */
   readonly requestStream: boolean;
-  /** A body that has a length ends at once: that must not be the end of what it asked for. */
+  /** Whether the call continues after the request body ends, which a fixed-length body does immediately. */
   readonly outlivesBody: boolean;
 }
 
-/** etcd 3.3 had the gateway there, and later versions keep it as an alias. */
+/** etcd 3.3 served the gateway under this prefix, and later versions keep it as an alias. */
 const BETA_PREFIX = /^\/v3beta\//;
 
 const routes = new Map<string, GatewayRoute>();
 
-/** The paths of the gateway, those of `/v3beta` not among them. */
+/** The gateway's paths, without the `/v3beta` aliases. */
 export const GATEWAY_PATHS = Object.keys(PATHS);
 
-/** Made with the first request to a path: most members never get any. @returns Undefined for a path that is none */
+/** Builds routes lazily, because most members never use the gateway. @returns Undefined for an unknown path. */
 export function gatewayRoute(requested: string): GatewayRoute | undefined {
   const path = routes.has(requested) ? requested : requested.replace(BETA_PREFIX, "/v3/");
   const known = routes.get(path);
@@ -98,7 +98,7 @@ export function gatewayRoute(requested: string): GatewayRoute | undefined {
   return route;
 }
 
-/** Everything below it is answered in etcd's way, even that there is nothing. */
+/** All responses under these prefixes use etcd's format, including 404. */
 export function isGatewayPath(path: string): boolean {
   return path.startsWith("/v3/") || BETA_PREFIX.test(path);
 }

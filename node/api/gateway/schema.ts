@@ -1,15 +1,15 @@
 import protobuf from "protobufjs/light.js";
 import { types } from "../etcd/definition.ts";
 
-/** A message of etcd's API: its fields in their order. */
+/** The schema of an etcd API message, with its fields in declaration order. */
 export interface MessageSchema {
   readonly name: string;
   readonly fields: readonly Field[];
-  /** By every name that JSON may give them: that of rpc.proto, and the same in camel case. */
+  /** Fields by each accepted JSON name: the one in rpc.proto, and its camel case form. */
   readonly byName: ReadonlyMap<string, Field>;
   /**
-   * What Go calls the oneof of the message. Clients that send Go's structs as they are have one object of this name around
-   * the field that is chosen.
+   * Go's name for the message's oneof. Clients that marshal Go's structs directly wrap the chosen field in an object
+   * with this name.
    */
   readonly wrapper: string | undefined;
 }
@@ -18,7 +18,7 @@ export interface Field {
   readonly name: string;
   readonly type: FieldType;
   readonly repeated: boolean;
-  /** One of several of which a message has at most one. */
+  /** Whether the field belongs to a oneof. */
   readonly inOneof: boolean;
 }
 
@@ -35,7 +35,7 @@ const SCALARS = ["bytes", "string", "bool", "int64", "uint64", "uint32"] as cons
 
 const schemas = new Map<protobuf.Type, MessageSchema>();
 
-/** @param name - with its package */
+/** @param name - the fully qualified name */
 export function messageSchema(name: string): MessageSchema {
   return schemaOf(types().lookupType(name));
 }
@@ -59,7 +59,7 @@ export function schemaOf(type: protobuf.Type): MessageSchema {
 }
 
 function fieldType({ type, resolvedType }: protobuf.Field): FieldType {
-  // Messages contain each other: the schema inside is made when it is first needed.
+  // Messages can be recursive, so nested schemas are built lazily.
   if (resolvedType instanceof protobuf.Type) {
     let schema: MessageSchema | undefined;
     return { kind: "message", schema: () => (schema ??= schemaOf(resolvedType)) };

@@ -11,25 +11,25 @@ import type { GatewayRoute } from "./routes.ts";
 export interface GatewayStreamOptions {
   readonly route: GatewayRoute;
   readonly open: StreamMethod["open"];
-  /** A request from its JSON form. */
+  /** Decodes a request from JSON. */
   readonly read: (text: string) => never;
-  /** Of one request in its JSON form. */
+  /** Maximum size of one request as JSON. */
   readonly requestBytesMax: number;
-  /** The status of anything that is thrown. */
+  /** Converts a thrown error to a status. */
   readonly statusOf: (error: unknown) => GrpcStatus;
-  /** Told when the call is over and its answer complete: with its gRPC code. */
+  /** Called with the gRPC code once the call has ended and its response is complete. */
   readonly closed: (code: number) => void;
 }
 
-/** How often the connection of a silent stream is asked whether the other side is still there. */
+/** TCP keepalive interval for idle streams. */
 const KEEPALIVE_INTERVAL_MS = 30_000;
 
-/** A longer response is sent in several chunks, from where its parts lie. */
+/** A larger response is sent in several chunks, to avoid copying it. */
 const JOINED_BYTES_MAX = 1024 * 1024;
 
 /**
- * A streaming call over HTTP: the requests are the JSON objects of the body, which may stay open for as long as the
- * client likes; every response is one line, and one chunk, of the answer.
+ * A streaming call over HTTP. The requests are the JSON objects in the body, which may stay open indefinitely. Each
+ * response message is one line of the HTTP response.
  */
 export class GatewayStream implements MessageStream<object> {
   readonly headers: CallFacts["headers"];
@@ -42,15 +42,15 @@ export class GatewayStream implements MessageStream<object> {
   readonly #splitter: JsonSplitter;
   readonly #deadline: NodeJS.Timeout | undefined;
   #listener: StreamListener<never> | undefined;
-  /** Requests that are whole and not handed out yet. */
+  /** Complete requests that have not been delivered yet. */
   #requests: Iterator<string> | undefined;
   #requestCount = 0;
   #responseCount = 0;
   #paused = false;
-  /** The stream has had its share of the event loop, and waits for its next turn. */
+  /** The stream has used its share of the event loop and is waiting to be scheduled again. */
   #yielding = false;
   #handingOut = false;
-  /** `ending`: the body is over; `ended`: and everything in it was handed out. */
+  /** `ending`: the body has ended. `ended`: all its requests were also delivered. */
   #input: "open" | "ending" | "ended" = "open";
   #over = false;
   #code: number = STATUS.ok;
@@ -72,7 +72,7 @@ export class GatewayStream implements MessageStream<object> {
     request.socket.setKeepAlive(true, KEEPALIVE_INTERVAL_MS);
     exchange.keepBodyOpen();
     waitForReader(response);
-    // A client that goes away ends the answer as well, which is where it is noticed.
+    // A disconnect also closes the response, and is handled there.
     request.on("error", () => undefined);
     response.on("close", () => {
       this.#finish(STATUS.cancelled);
@@ -94,7 +94,7 @@ export class GatewayStream implements MessageStream<object> {
       this.#input = "ending";
       this.#pump();
     };
-    // Node.js ends a request without a body before anybody can listen.
+    // Node.js ends a request without a body before a listener can be attached.
     if (request.readableEnded) setImmediate(onEnd);
     else request.on("end", onEnd);
   }
@@ -155,14 +155,14 @@ export class GatewayStream implements MessageStream<object> {
   #begin(status = 200): void {
     const { request, response } = this.#exchange;
     if (response.headersSent) return;
-    // The connection serves another request only if this one's body is known to be over by then.
+    // The connection can be reused only if this request's body is known to have ended.
     const connection = request.complete ? {} : { connection: "close" };
     const headers = { "cache-control": "no-store", "x-content-type-options": "nosniff", ...ANSWER_HEADERS };
     response.writeHead(status, { ...headers, ...connection });
   }
 
   #take(chunk: Buffer): void {
-    // What comes behind the end of a call is read and dropped, so that it holds nothing up.
+    // Data after the end of a call is dropped, so that it does not block the connection.
     if (this.#over) return;
     this.#requests = this.#splitter.push(chunk);
     this.#pump();
@@ -180,7 +180,7 @@ export class GatewayStream implements MessageStream<object> {
     else request.pause();
   }
 
-  /** Hands out requests that are whole, one after the other. A listener may call back while it is told of one. */
+  /** Delivers complete requests in order. The listener may re-enter this method. */
   #pump(): void {
     if (this.#handingOut) return;
     this.#handingOut = true;
@@ -221,10 +221,10 @@ export class GatewayStream implements MessageStream<object> {
       this.fail(statusOf(badRequest("The body ends within a JSON object")));
       return;
     }
-    // Where gRPC has exactly one request, an empty body is an empty one.
+    // For a method with a single request, an empty body is an empty message.
     if (!route.requestStream && this.#requestCount === 0) this.#receive("{}");
     if (!route.outlivesBody) this.#listener?.ended();
-    // Nothing was begun, so nothing would ever be said.
+    // No watch was created, so the stream would stay silent forever.
     else if (this.#responseCount === 0) {
       this.fail(statusOf(badRequest("The body asks for no watch, expected create_request in a JSON object")));
     }

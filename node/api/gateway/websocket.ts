@@ -12,7 +12,7 @@ import { checkHandshake, type Upgrade } from "../ws/handshake.ts";
 import { countPartialMessages } from "../ws/partial-messages.ts";
 import { gatewayRoute } from "./routes.ts";
 
-/** The POST request that a WebSocket stands for. */
+/** The POST request that a WebSocket emulates. */
 export interface SocketCall {
   readonly request: HttpRequest;
   readonly response: HttpResponse;
@@ -32,8 +32,8 @@ const TRY_AGAIN_LATER = 1013;
 const REASON_BYTES_MAX = 123;
 
 /**
- * The JSON gateway over WebSocket, as etcd has it. A socket is one POST request to its path: the client's messages are the
- * body, and each line of the response is one text message. So the gateway's decoding and limits apply unchanged.
+ * The JSON gateway over WebSocket, as in etcd. A socket is one POST request to its path: the client's messages are the
+ * body, and each line of the response is one text message. The gateway's decoding and limits apply unchanged.
  */
 export class GatewaySockets {
   readonly #messageBytesMax: () => number;
@@ -101,7 +101,7 @@ function relay(exchange: Exchange, headers: IncomingHttpHeaders, webSocket: WebS
   return { request, response };
 }
 
-/** Sends each line as a message. The status and headers have no place in a WebSocket: an error is a message too. */
+/** Sends each line as a message. A WebSocket has no status or headers, so errors are messages too. */
 class SocketResponse extends Writable implements RelayedResponse {
   statusCode = 200;
   headersSent = false;
@@ -133,7 +133,7 @@ class SocketResponse extends Writable implements RelayedResponse {
   }
 
   writeContinue(): void {
-    // The handshake has already told the client to go on.
+    // The handshake has already told the client to continue.
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: () => void): void {

@@ -14,16 +14,16 @@ import { DEADLINE_EXCEEDED, STATUS, type GrpcStatus } from "./status.ts";
 import type { Traffic } from "./traffic.ts";
 
 export interface CallOptions {
-  /** Largest message of a client, bytes. */
+  /** Maximum size of a client message in bytes. */
   readonly messageBytesMax: () => number;
   readonly load: Load;
-  /** The status of anything a method throws. */
+  /** Converts an error thrown by a method to a status. */
   readonly statusOf: (error: unknown) => GrpcStatus;
-  /** Told of every call as it begins. Undefined: there is no such method. */
+  /** Called when a call begins. `method` is undefined for an unknown method. */
   readonly begin: (method: MethodName | undefined, headers: HeaderText) => OpenRequest;
 }
 
-/** A call as the connection hands it over. */
+/** A new call, as received from the connection. */
 export interface IncomingCall {
   readonly stream: Stream;
   readonly headers: HeaderText;
@@ -31,17 +31,17 @@ export interface IncomingCall {
   readonly client: Client;
   /** Infinite when the client set no limit. */
   readonly timeoutMs: number;
-  /** Of the method. */
+  /** The method's traffic counters. */
   readonly traffic: Traffic;
 }
 
-/** Longer delays fire at once. */
+/** `setTimeout` fires immediately for longer delays. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 /** Deflate expands its input by at most this factor. */
 const EXPANSION_MAX = 1032;
 const OK: GrpcStatus = { code: STATUS.ok, details: "" };
 
-/** What both kinds of call share: messages in, at most one status out, the deadline, the client's going away. */
+/** Base class of unary and streaming calls. It handles incoming messages, the status, deadlines and cancellation. */
 abstract class Call implements CallFacts, Receiver {
   readonly headers: HeaderText;
   readonly connection: ConnectionFacts;
@@ -54,9 +54,9 @@ abstract class Call implements CallFacts, Receiver {
   readonly #reader: MessageReader;
   readonly #deadline: NodeJS.Timeout | undefined;
   #paused = false;
-  /** Above zero while a message is being decompressed, or the call waits for its turn. */
+  /** Above zero while a message is being decompressed or the call is waiting to be scheduled. */
   #waits = 0;
-  /** `ending`: the client sent its last byte; `ended`: and everything before it was handed out. */
+  /** `ending`: the client sent its last byte. `ended`: all its messages were also delivered. */
   #input: "open" | "ending" | "ended" = "open";
   #over = false;
   #end: AbortController | undefined;
@@ -80,7 +80,7 @@ abstract class Call implements CallFacts, Receiver {
     stream.receiver = this;
   }
 
-  /** Made when it is first asked for: most calls are over before anybody could. */
+  /** Created lazily, because most calls never need it. */
   get signal(): AbortSignal {
     this.#end ??= new AbortController();
     if (this.#over) this.#end.abort();
@@ -125,7 +125,7 @@ abstract class Call implements CallFacts, Receiver {
     this.load.close();
   }
 
-  /** Ends the call with a status, behind what was written. */
+  /** Ends the call with a status, after any pending messages. */
   protected conclude(status: GrpcStatus): void {
     if (this.#over) return;
     this.#finish(status.code);
@@ -144,7 +144,7 @@ abstract class Call implements CallFacts, Receiver {
     this.conclude(this.options.statusOf(error));
   }
 
-  /** The last message and the good status. */
+  /** Sends the final message and an OK status. */
   protected complete(frame: Buffer | readonly Buffer[]): void {
     if (this.#over) return;
     this.#finish(STATUS.ok);
@@ -155,7 +155,7 @@ abstract class Call implements CallFacts, Receiver {
     stream.end(OK_TRAILERS);
   }
 
-  /** Hands out no message until `work` is done. Other work that begins meanwhile extends the wait. */
+  /** Delivers no messages until `work` is done. Other work that begins meanwhile extends the wait. */
   protected waitFor(work: Promise<void>): void {
     this.#waits += 1;
     this.stream.pause();
@@ -168,9 +168,9 @@ abstract class Call implements CallFacts, Receiver {
   }
 
   protected abstract message(message: Buffer): void;
-  /** The client will send no more. */
+  /** Called when the client has finished sending. */
   protected abstract halfClosed(): void;
-  /** The call is over. */
+  /** Called when the call has ended. */
   protected abstract finished(): void;
 
   #count(bytes: number): void {
@@ -178,7 +178,7 @@ abstract class Call implements CallFacts, Receiver {
     if (turn !== undefined) this.waitFor(turn);
   }
 
-  /** Hands out messages that are whole, one after the other. */
+  /** Delivers complete messages in order. */
   #pump(): void {
     while (!this.#over && !this.#paused && this.#waits === 0) {
       const result = this.#reader.next();

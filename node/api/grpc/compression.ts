@@ -4,11 +4,11 @@ import { STATUS, type GrpcStatus } from "./status.ts";
 const DECOMPRESS = { gzip: gunzip, deflate: inflate } as const;
 
 /**
- * Reads a compressed message.
+ * Decompresses a message.
  *
- * @param encoding - of the header `grpc-encoding`
- * @param bytesMax - of the message, decompressed
- * @param done - told of the message, or of the status the call ends with; not before this function returns
+ * @param encoding - the `grpc-encoding` header
+ * @param bytesMax - maximum decompressed size
+ * @param done - called asynchronously with the message, or with the status that ends the call
  */
 export function decompress(
   bytes: Buffer,

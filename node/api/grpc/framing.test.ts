@@ -6,7 +6,7 @@ const HELLO = frameMessage(Buffer.from("hello"));
 const EMPTY = frameMessage(Buffer.alloc(0));
 const WORLD = frameMessage(Buffer.from("world"));
 
-/** What a reader makes of the chunks: texts of messages, codes of refusals. */
+/** Reads the chunks, and returns the text of each message or the code of each error. */
 function read(chunks: readonly Buffer[]): { readonly found: readonly (string | number)[]; readonly midway: boolean } {
   const reader = new MessageReader(BYTES_MAX);
   const found: (string | number)[] = [];

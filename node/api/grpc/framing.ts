@@ -1,7 +1,7 @@
 import { STATUS, type GrpcStatus } from "./status.ts";
 
-// Length-Prefixed-Message: one byte that tells whether the message is compressed, four of its length (big endian), and
-// the message. Messages do not care about the borders of HTTP/2 frames.
+// A Length-Prefixed-Message is a one-byte compression flag, a four-byte big-endian length, and the message. Message
+// boundaries are independent of HTTP/2 frame boundaries.
 
 export const PREFIX_BYTES = 5;
 /** A message up to this size is never rejected because other clients use up the memory. */
@@ -9,13 +9,13 @@ export const SMALL_MESSAGE_BYTES = 4096;
 const SMALL_MESSAGE_CHUNKS = 8;
 const NOTHING: Buffer = Buffer.alloc(0);
 
-/** @param frame - whose first PREFIX_BYTES are kept for this. */
+/** @param frame - its first PREFIX_BYTES are reserved for the prefix */
 export function writePrefix(frame: Buffer, messageBytes = frame.length - PREFIX_BYTES): void {
   frame[0] = 0;
   frame.writeUInt32BE(messageBytes, 1);
 }
 
-/** A message with its prefix, uncompressed. */
+/** Prepends the prefix to an uncompressed message. */
 export function frameMessage(message: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
   frame.set(message, PREFIX_BYTES);
@@ -28,7 +28,7 @@ export type ReadResult =
   /** The stream cannot be read any further. */
   | { readonly type: "refused"; readonly status: GrpcStatus };
 
-/** Puts messages together from the pieces they come in. */
+/** Reassembles messages from chunks. */
 export class MessageReader {
   readonly #bytesMax: number;
   /** The unread bytes are those of `#first` and then those of `#later`. Most messages come in one chunk. */
@@ -36,17 +36,17 @@ export class MessageReader {
   #later: Buffer[] | undefined;
   #length = 0;
 
-  /** @param bytesMax - of one message, as it is sent. A longer one is refused as soon as its prefix is here. */
+  /** @param bytesMax - maximum wire size of a message. A larger one is rejected as soon as its prefix arrives. */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
 
-  /** Whether a message has begun that is not whole. */
+  /** Whether an incomplete message is buffered. */
   get midway(): boolean {
     return this.#length > 0;
   }
 
-  /** Whether what is buffered takes enough memory to be counted. */
+  /** Whether the buffered data is large enough to count towards the memory limit. */
   get isLarge(): boolean {
     return this.#length > SMALL_MESSAGE_BYTES || (this.#later?.length ?? 0) >= SMALL_MESSAGE_CHUNKS;
   }

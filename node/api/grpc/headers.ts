@@ -5,21 +5,21 @@ import { encodeDetails, type GrpcStatus } from "./status.ts";
 // The headers of gRPC over HTTP/2: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
 
 export const CONTENT_TYPE = "application/grpc";
-/** Of requests. Answers are never compressed. */
+/** Encodings accepted in requests. Responses are never compressed. */
 export const ACCEPTED_ENCODINGS = "identity,deflate,gzip";
 
-/** In front of messages. */
+/** Response headers. */
 const ANSWER = { ":status": "200", "content-type": CONTENT_TYPE };
 export const ANSWER_HEADERS = encodeHeaders(ANSWER);
-/** Behind the message of a call that went well. */
+/** Trailers of a successful call. */
 export const OK_TRAILERS = encodeHeaders({ "grpc-status": "0" });
 
-/** Everything that is said about a call without a message. */
+/** Encodes a Trailers-Only response, for a call without messages. */
 export function statusHeaders(status: GrpcStatus, more: Readonly<Record<string, string>> = {}): Buffer {
   return encodeHeaders({ ...ANSWER, ...trailersOf(status), ...more });
 }
 
-/** `application/grpc`, with a codec's suffix or parameters. */
+/** Matches `application/grpc`, with an optional codec suffix or parameters. */
 export function isGrpc(headers: HeaderText): boolean {
   const type = headers["content-type"];
   if (type === CONTENT_TYPE) return true;
@@ -30,8 +30,8 @@ const TIMEOUT = /^\d{1,8}[HMSmun]$/;
 const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 };
 
 /**
- * @param value - of the header `grpc-timeout`
- * @returns Milliseconds; infinite without the header; undefined when it is not a timeout.
+ * @param value - the `grpc-timeout` header
+ * @returns Milliseconds: infinite if the header is absent, undefined if it is invalid.
  */
 export function parseTimeout(value: string | undefined): number | undefined {
   if (value === undefined) return Number.POSITIVE_INFINITY;
@@ -39,7 +39,6 @@ export function parseTimeout(value: string | undefined): number | undefined {
   return Number.parseInt(value, 10) * (UNIT_MS[value.charAt(value.length - 1)] ?? 0);
 }
 
-/** The trailers of a call. */
 export function trailersOf({ code, details }: GrpcStatus): Record<string, string> {
   return { "grpc-status": String(code), "grpc-message": encodeDetails(details) };
 }

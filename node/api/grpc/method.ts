@@ -4,26 +4,26 @@ import type { ConnectionFacts } from "../../service/principal.ts";
 import type { HeaderText } from "../http2/headers.ts";
 import type { GrpcStatus } from "./status.ts";
 
-/** What a call tells about itself. */
+/** The context of a call. */
 export interface CallFacts {
   /** Metadata are HTTP/2 headers. */
   readonly headers: HeaderText;
   readonly connection: ConnectionFacts;
-  /** When the client gives up, milliseconds since the epoch; infinite when it did not say. */
+  /** The client's deadline in Unix milliseconds; infinite if it set none. */
   readonly deadlineAt: number;
   /** Aborts when either side ends the call. */
   readonly signal: AbortSignal;
-  /** What the call holds of the member's memory. */
+  /** Accounts for the call's memory. */
   readonly load: RequestLoad;
 }
 
-/** How a method's messages are read and written. */
+/** Decodes a method's requests and encodes its responses. */
 export interface MethodCodec<Request, Response> {
-  /** @throws Anything, for bytes that are no such message. */
+  /** @throws Any error, if the bytes are not a valid message. */
   readonly decode: (bytes: Buffer) => Request;
-  /** The most fields that a request may have, counting those of nested messages. */
+  /** Maximum number of fields in a request, including those of nested messages. */
   readonly fieldsMax?: () => number;
-  /** Counts the objects that `decode` would create. @throws ConcordError if they are too many */
+  /** Counts the objects that `decode` would create. @throws ConcordError if there are too many */
   readonly countFields?: (bytes: Buffer) => number;
   /** @returns The message with its prefix; a long one may be in pieces. */
   readonly frame: (response: Response) => Buffer | readonly Buffer[];
@@ -31,9 +31,9 @@ export interface MethodCodec<Request, Response> {
   readonly frameInSteps?: (response: Response) => Generator<undefined, readonly Buffer[], undefined>;
 }
 
-/** What every method is called, for those who measure. */
+/** Identifies a method in metrics and traces. */
 export interface MethodName {
-  /** With its package: `etcdserverpb.KV`. */
+  /** Fully qualified, such as `etcdserverpb.KV`. */
   readonly service: string;
   readonly name: string;
   readonly kind: RequestKind;
@@ -45,45 +45,45 @@ export interface MethodName {
 export interface UnaryMethod<Request = never, Response = unknown> extends MethodName {
   readonly type: "unary";
   readonly codec: MethodCodec<Request, Response>;
-  /** Asked before a large request is decoded. It rejects to refuse the call. */
+  /** Called before a large request is decoded. A rejection fails the call. */
   readonly screen?: (call: CallFacts) => Promise<void>;
-  /** What it throws, or rejects with, becomes the call's status. */
+  /** An error that it throws or rejects with becomes the call's status. */
   readonly handle: (request: Request, call: CallFacts) => Response | Promise<Response>;
 }
 
-/** Any number of either, at any time. */
+/** Any number of requests and responses, in any order. */
 export interface StreamMethod<Request = never, Response = unknown> extends MethodName {
   readonly type: "stream";
   readonly codec: MethodCodec<Request, Response>;
-  /** Asked before a large request is decoded. It throws to end the call. */
+  /** Called before a large request is decoded. It throws to fail the call. */
   readonly screen?: (call: CallFacts) => void;
-  /** Begins a call. What it throws becomes the call's status. */
+  /** Begins a call. A thrown error becomes the call's status. */
   readonly open: (call: MessageStream<Response>) => StreamListener<Request>;
 }
 
 export type Method = UnaryMethod | StreamMethod;
 
-/** The server's side of a streaming call. Once the call is over, nothing here does anything. */
+/** The server's side of a streaming call. All methods are no-ops once the call has ended. */
 export interface MessageStream<Response> extends CallFacts {
-  /** @returns False when the client reads slower than it is written to: wait for `drained`. */
+  /** @returns False if the caller should wait for `drained` before writing more. */
   write(response: Response): boolean;
-  /** Encodes what will be written later as a part of a larger message, so that this is not all done at once then. */
+  /** Pre-encodes part of a larger message that will be written later, to spread out the work. */
   prepare(response: Response): void;
-  /** Receives nothing until `resume`; the client's window fills meanwhile. */
+  /** Stops delivering requests until `resume`. Flow control slows the client meanwhile. */
   pause(): void;
   resume(): void;
-  /** Ends the call well, behind what was written. */
+  /** Ends the call with OK, after any pending messages. */
   end(): void;
-  /** Ends the call with a status, behind what was written. */
+  /** Ends the call with a status, after any pending messages. */
   fail(status: GrpcStatus): void;
 }
 
-/** What a streaming method is told. */
+/** The events that a streaming method receives. */
 export interface StreamListener<Request> {
   receive(request: Request): void;
-  /** The client sends no more, and still listens. */
+  /** The client has half-closed the stream. */
   ended(): void;
-  /** What was written is on its way. */
+  /** The write buffer has drained. */
   drained(): void;
   /** Either side has ended the call. Called once, and last. */
   closed(): void;

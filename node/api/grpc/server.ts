@@ -13,7 +13,7 @@ const PATH_CHARACTERS_MAX = 128;
 
 /** Dispatches gRPC calls, each of which is one HTTP/2 stream, to their methods. */
 export class GrpcServer {
-  /** Of every method that there is. */
+  /** Traffic counters for each method. */
   readonly traffic: readonly Traffic[];
   /** By path: `/package.Service/Method`. */
   readonly #methods: ReadonlyMap<string, { readonly method: Method; readonly traffic: Traffic }>;

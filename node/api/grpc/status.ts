@@ -1,4 +1,4 @@
-/** google.rpc.Code, as far as this layer itself answers with it. */
+/** The values of google.rpc.Code that this layer uses. */
 export const STATUS = {
   ok: 0,
   cancelled: 1,
@@ -13,19 +13,19 @@ export const STATUS = {
 export interface GrpcStatus {
   /** google.rpc.Code */
   readonly code: number;
-  /** For people; clients get it whatever characters it has. */
+  /** A human-readable message, which may contain any characters. */
   readonly details: string;
 }
 
-/** Of a call whose client set a time limit that is over. */
+/** The status of a call whose deadline has passed. */
 export const DEADLINE_EXCEEDED: GrpcStatus = { code: STATUS.deadlineExceeded, details: "Deadline exceeded" };
 
-/** A client that gets more headers than it allows drops the whole answer; those of gRPC allow 8 KiB and more. */
+/** Clients drop a response whose headers exceed their limit, which is at least 8 KiB in gRPC clients. */
 const DETAILS_CHARACTERS_MAX = 2048;
 const DETAILS_BYTES_MAX = 2 * DETAILS_CHARACTERS_MAX;
 const PLAIN = /^[\x20-\x24\x26-\x7e]*$/;
 
-/** The header `grpc-message`: UTF-8, with everything but printable ASCII, and the percent sign itself, percent-encoded. */
+/** Encodes the `grpc-message` header: UTF-8, percent-encoding "%" and everything but printable ASCII. */
 export function encodeDetails(details: string): string {
   const text = details.slice(0, DETAILS_CHARACTERS_MAX);
   if (PLAIN.test(text)) return text;

@@ -1,7 +1,7 @@
 import { PREFIX_BYTES } from "./framing.ts";
 import type { MethodName } from "./method.ts";
 
-/** What clients and this server have sent each other for one method. Bytes are those of messages, as they are read. */
+/** Traffic counters for one method. Byte counts cover uncompressed messages without their prefixes. */
 export class Traffic {
   readonly service: string;
   readonly name: string;
@@ -22,7 +22,7 @@ export class Traffic {
     this.receivedBytes += message.length;
   }
 
-  /** @param frame - a message with its prefix, in pieces or not */
+  /** @param frame - a message with its prefix, possibly in pieces */
   sent(frame: Buffer | readonly Buffer[]): void {
     this.sentMessages += 1;
     this.sentBytes -= PREFIX_BYTES;

@@ -72,7 +72,7 @@ const grant = endpoint({
   },
 });
 
-/** Pages as they come, for as long as they come: only an administrator may send them. */
+/** The body is streamed without a size or time limit, since only an administrator may send it. */
 const SNAPSHOT_BODY: BodyForm<AsyncIterable<Uint8Array>> = {
   contentType: "application/octet-stream",
   schema: BYTES,
@@ -274,7 +274,7 @@ const log = endpoint({
   },
 });
 
-/** What an operator needs of a member. */
+/** Endpoints for cluster operators. */
 export const ADMIN: EndpointGroup = {
   name: "admin",
   description:
@@ -355,12 +355,12 @@ function memberInfo(member: Member): MemberInfo {
   return { id, name, peerUrls: [...peerUrls], clientUrls: [...clientUrls], learner };
 }
 
-/** A failure after the first byte cuts the connection: the reader sees an unfinished chunked body, never a short one. */
+/** A failure after the first byte aborts the connection, so a truncated body never looks complete. */
 async function sendStream(exchange: Exchange, pieces: AsyncIterable<Uint8Array>): Promise<void> {
   const { response } = exchange;
   const iterator = pieces[Symbol.asyncIterator]();
   const first = await iterator.next();
-  // A backup stands still while the place that it goes to is tried again.
+  // A backup stops reading while it retries its destination.
   waitForReader(response);
   response.writeHead(200, { "content-type": "application/octet-stream", "cache-control": "no-store" });
   async function* all(): AsyncGenerator<Uint8Array> {

@@ -108,7 +108,7 @@ const touch = endpoint({
   },
 });
 
-/** Not below `/api/v1/kv/`, where everything is a key. */
+/** These are not under `/api/v1/kv/`, where every path is a key. */
 export const BULK: EndpointGroup = {
   name: "bulk",
   description: "Many keys in one transaction, at one revision",

@@ -15,7 +15,7 @@ export const CONTENT_TYPES: Readonly<Record<string, string>> = {
   ".svg": "image/svg+xml",
 };
 
-/** Of everything below `/console/`. There is no HSTS, which would apply to every port of the host. */
+/** Headers for everything under `/console/`. HSTS is omitted because it would apply to every port of the host. */
 export const CONSOLE_HEADERS = {
   "content-security-policy": [
     "default-src 'none'",
@@ -35,13 +35,13 @@ export const CONSOLE_HEADERS = {
   "cross-origin-resource-policy": "same-origin",
 } as const;
 
-/** The build puts the hash of a script, a style or a picture into its name, so such a file never changes. */
+/** Scripts, styles and images have a content hash in their names, so they are immutable. */
 const HASHED = /-[\w-]+\.(js|css|svg)$/;
 
 export interface FileAnswer {
   readonly status: 200 | 304;
   readonly headers: Readonly<Record<string, string>>;
-  /** Also with 304, which tells its length and does not send it. */
+  /** Also set for 304, which reports its length without sending it. */
   readonly body: Buffer;
 }
 
@@ -53,8 +53,8 @@ interface BuiltFile {
 }
 
 /**
- * The built console, for members and for `concord console`. The first request reads the whole folder, so the page and its
- * scripts stay of one build. A name from a request is only ever a key of a map, never part of a path.
+ * Serves the built console, for members and for `concord console`. The first request loads the whole directory, so the
+ * page and its scripts come from one build. A requested name is only a map key, never part of a path.
  */
 export class ConsoleFiles {
   readonly #folder: string;
@@ -64,7 +64,7 @@ export class ConsoleFiles {
     this.#folder = folder;
   }
 
-  /** @throws ConcordError `CONCORD_NOT_FOUND` for a name that the build does not have, and when there is no build. */
+  /** @throws ConcordError `CONCORD_NOT_FOUND` if the file or the build does not exist. */
   async answer(name: string, request: IncomingHttpHeaders): Promise<FileAnswer> {
     const file = (await this.#read()).get(name);
     if (file === undefined) throw new ConcordError("CONCORD_NOT_FOUND", "The console has no such file");
@@ -73,7 +73,7 @@ export class ConsoleFiles {
       ...CONSOLE_HEADERS,
       "content-type": file.type,
       "cache-control": HASHED.test(name) ? "public, max-age=31536000, immutable" : "no-cache",
-      // Weak, because it stands for both encodings.
+      // The ETag is weak because it covers both encodings.
       etag: `W/${file.etag}`,
       vary: "accept-encoding",
       ...(gzipped === undefined ? {} : { "content-encoding": "gzip" }),
@@ -82,7 +82,7 @@ export class ConsoleFiles {
     return { status: isCached ? 304 : 200, headers, body: gzipped ?? file.plain };
   }
 
-  /** A failure is not remembered, so a console that is built later is served without a restart. */
+  /** Failures are not cached, so a console that is built later is served without a restart. */
   #read(): Promise<ReadonlyMap<string, BuiltFile>> {
     this.#files ??= readBuild(this.#folder).catch((error: unknown) => {
       this.#files = undefined;
@@ -96,7 +96,7 @@ async function readBuild(folder: string): Promise<ReadonlyMap<string, BuiltFile>
   const names = await readdir(folder);
   if (!names.includes(PAGE)) throw notBuilt();
   const files = new Map<string, BuiltFile>();
-  // One after the other: the threads that read files also write the log.
+  // Read sequentially, because the same thread pool writes the log.
   for (const name of names) {
     const type = CONTENT_TYPES[extname(name)];
     if (type === undefined) continue;

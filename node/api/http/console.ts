@@ -30,7 +30,7 @@ const redirect = (id: string, path: "/" | "/console"): Endpoint =>
     problems: ["CONCORD_NOT_FOUND"],
     handle(exchange, _input, context) {
       enabled(context);
-      // Relative, so that it also holds behind a proxy with a path prefix.
+      // A relative location also works behind a proxy with a path prefix.
       exchange.sendBytes(Buffer.alloc(0), { location: "console/" }, 302);
     },
   });
@@ -52,7 +52,7 @@ const about = endpoint({
   summary: "What the web console shows before anybody has signed in",
   answers: [json("The name of the cluster, and what this member offers", About)],
   handle(exchange, _input, context) {
-    // Also without the pages: `concord console` brings its own.
+    // This is served even if the console is disabled, because `concord console` brings its own pages.
     const { configuration } = context.console;
     const body: About = {
       ...clusterName(configuration),

@@ -28,7 +28,7 @@ export function contestName(what: What, bytes: Buffer): string {
   return bytes.toString("utf8");
 }
 
-/** On which lease, and how long to wait. */
+/** Parses the lease and the wait options. */
 export function contention(body: AcquireLock): Pick<ContestRequest, "lease" | "waitMs" | "keepPlace"> {
   const { leaseId: id, ttlSeconds, waitMs = 0, keepPlace = false } = body;
   if (id !== undefined && ttlSeconds === undefined) return { lease: { id: leaseId("leaseId", id) }, waitMs, keepPlace };
@@ -36,7 +36,7 @@ export function contention(body: AcquireLock): Pick<ContestRequest, "lease" | "w
   throw badRequest("Expected either leaseId or ttlSeconds");
 }
 
-/** Waits for as long as the client does. A repetition is told by its lease, and not by a key. */
+/** Runs `work` with a signal that aborts when the client disconnects. */
 export async function whileConnected<T>(exchange: Exchange, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const gone = new AbortController();
   const onClose = (): void => gone.abort();

@@ -6,8 +6,8 @@ import { packagePath } from "../../package.ts";
 import { endpoint, type Answer, type Endpoint } from "./endpoint.ts";
 
 /**
- * The REST door's description for people: Swagger UI over `/api/openapi.json`. Its files are in the build, which has them from
- * its package, or there in a source tree: the package reports installations to others, so it is none of Concord's own.
+ * The REST API reference: Swagger UI over `/api/openapi.json`. Its files come from the build, or from its package in a
+ * source tree. That package sends install telemetry, so it is not a runtime dependency of Concord.
  */
 const PAGE = `<!doctype html>
 <html lang="en">
@@ -31,7 +31,7 @@ const STYLE = "text/css; charset=utf-8";
 const FILES = { "swagger-ui.css": STYLE, "swagger-ui-bundle.js": SCRIPT, "start.js": SCRIPT } as const;
 type FileName = keyof typeof FILES;
 
-/** The page runs what is served here and talks to nobody else; Swagger UI sets styles on its elements. */
+/** The page may load from and connect to this origin only. Swagger UI needs inline styles. */
 const POLICY = [
   "default-src 'none'",
   "script-src 'self'",

@@ -11,7 +11,7 @@ const openApi = endpoint({
   handle: (exchange, _input, { openApiDocument }) => exchange.send(openApiDocument()),
 });
 
-/** No permission needed, and nothing in them that depends on what is stored. */
+/** These need no permission, and expose no stored data. */
 export const DOCUMENTS: EndpointGroup = {
   name: "documents",
   description: "API documentation",

@@ -34,30 +34,30 @@ import { carryOut, Router } from "./router.ts";
 import { StalledAnswers } from "./stalled-answers.ts";
 
 export interface HttpDoorOptions extends Omit<DoorContext, "streams" | "openApiDocument"> {
-  /** Only probes and metrics: for addresses that need no certificate. */
+  /** Serves only probes and metrics, for addresses that require no certificate. */
   readonly healthOnly: boolean;
-  /** Undefined: it is switched off. */
+  /** Undefined if the gateway is disabled. */
   readonly gateway: Gateway | undefined;
-  /** Takes WebSockets at the gateway's paths. @default none is opened */
+  /** Accepts WebSockets on the gateway's paths. @default none is opened */
   readonly gatewaySockets?: GatewaySockets | undefined;
   readonly pages: OwnPages;
-  /** Takes connections that become sessions. @default none is opened */
+  /** Accepts connections that upgrade to sessions. @default none is opened */
   readonly sessions?: SessionDoor;
-  /** For the body of a request to arrive. @default 60 s */
+  /** Time limit for receiving a request body. @default 60 s */
   readonly bodyTimeoutMs?: number;
   readonly logger: Logger;
-  /** Told of every request but those of the gateway, which tells of its own. */
+  /** Notified of every request except the gateway's, which reports its own. */
   readonly events: RequestEvents;
 }
 
 const SWITCHING_PROTOCOLS = 101;
 const LATE = { code: "ERR_HTTP_REQUEST_TIMEOUT" };
 const HEADERS_TIMEOUT_MS = 10_000;
-/** Behind the headers. */
+/** Counted from the end of the headers. */
 const BODY_TIMEOUT_MS = 60_000;
 const KEEP_ALIVE_MS = 75_000;
 const CHECK_INTERVAL_MS = 1000;
-/** The parser's own limit is wide, so that Exchange can tell a long address (414) from large headers (431). */
+/** The parser's limit is generous, so that Exchange can distinguish a long URL (414) from large headers (431). */
 const PARSER_HEADER_BYTES_MAX = 80 * 1024;
 
 /** REST, etcd's JSON gateway, admin and probes, on HTTP/1.1 connections and HTTP/2 streams. */
@@ -89,24 +89,24 @@ export class HttpDoor {
     this.#server = createServer({
       maxHeaderSize: PARSER_HEADER_BYTES_MAX,
       headersTimeout: HEADERS_TIMEOUT_MS,
-      // This one knows no exception, and the body of a stream of requests stays open: see #limitBody.
+      // This timeout has no exemption for streaming bodies, so #limitBody enforces one instead.
       requestTimeout: 0,
       keepAliveTimeout: KEEP_ALIVE_MS,
       connectionsCheckingInterval: CHECK_INTERVAL_MS,
       requireHostHeader: true,
       optimizeEmptyRequests: true,
-      // Offers of HTTP/2 and of anything else are passed over, as HTTP allows. So is one behind unanswered requests,
-      // which still need the connection.
+      // Ignore upgrades to HTTP/2 or other protocols, as HTTP allows. Also ignore an upgrade that follows pending
+      // requests, which still need the connection.
       shouldUpgradeCallback: (request) => isWebSocket(request) && !this.#refusals.hasOpenRequests(request.socket),
     });
-    // Node cuts headers beyond this number off in silence; Exchange counts and refuses them instead.
+    // Node.js silently drops headers beyond this count. Exchange counts them and rejects the request instead.
     this.#server.maxHeadersCount = 0;
     const handle = (request: IncomingMessage, response: ServerResponse): void => this.#receive(request, response);
     this.#server.on("request", handle).on("checkContinue", handle);
     this.#server.on("checkExpectation", handle);
     this.#server.on("upgrade", (request, socket, head) => this.#upgrade(request, socket, head));
     this.#server.on("clientError", (error: Error & { code?: string }, socket) => this.#refusals.refuse(error, socket));
-    // Connections come from the ports, so the server never listens; this starts its watch over slow requests.
+    // Connections come from the ports, so the server never listens. This event starts its timeout checks.
     this.#server.emit("listening");
   }
 
@@ -131,8 +131,8 @@ export class HttpDoor {
   }
 
   /**
-   * From now on every HTTP/1.1 response is the last of its connection. One without a request stays open: a request may be on its way
-   * already, and its client could not know what became of it.
+   * Makes every later HTTP/1.1 response the last on its connection. Idle connections stay open, because a request may
+   * already be in transit and its client could not know the outcome.
    */
   drain(): void {
     this.#draining = true;
@@ -140,7 +140,7 @@ export class HttpDoor {
       if (response instanceof ServerResponse) response.shouldKeepAlive = false;
   }
 
-  /** Ends idle connections at once, watches too, and busy ones after their answer. */
+  /** Closes idle connections and watches immediately, and busy connections after their response. */
   close(): void {
     this.#server.close();
     this.#stalled.close();
@@ -156,7 +156,7 @@ export class HttpDoor {
       if (this.#draining) response.shouldKeepAlive = false;
       const isFirst = !placeOf(socket).hasAsked;
       this.#parsed.push(this.#open(request, response));
-      // Tools such as netcat close their half after one request, and Node.js then ends the connection in the next iteration.
+      // Tools such as netcat half-close after one request, and Node.js then ends the connection in the next iteration.
       if (isFirst) queueMicrotask(this.#serveParsed);
       else if (this.#parsed.length === 1) setImmediate(this.#serveParsed);
     };
@@ -170,8 +170,8 @@ export class HttpDoor {
   }
 
   /**
-   * Parsing all requests and then serving them all keeps the code of each step in the processor's cache. Most bodies have
-   * arrived by then, and need neither a timer nor a stream.
+   * Parsing all requests before serving any keeps each step's code in the CPU cache. Most bodies have arrived by then,
+   * and need neither a timer nor a stream.
    */
   readonly #serveParsed = (): void => {
     for (const exchange of this.#parsed.splice(0)) {
@@ -201,7 +201,7 @@ export class HttpDoor {
       return;
     }
     const route = this.#router.find(exchange.path);
-    // A name that no client can choose.
+    // Clients must not be able to choose this metric label.
     const name = route?.place.group.name ?? "other";
     const kind = route?.place.endpoints.get(exchange.method)?.isStream === true ? "serverStream" : "unary";
     const open = this.#options.events.begin("http", name, {
@@ -245,7 +245,7 @@ export class HttpDoor {
     try {
       response.assignSocket(request.socket);
     } catch {
-      // Node.js is still refusing an earlier request by itself, one without a Host.
+      // Node.js is still rejecting an earlier request that had no Host header.
       hangUp(socket);
       return;
     }
@@ -292,7 +292,7 @@ export class HttpDoor {
     if (!ConcordError.is(error) && !isClientGone) {
       this.#options.logger.error("Request failed by a bug", { route, error });
     }
-    // What is left of a body that nobody read would be taken for the next request.
+    // The unread rest of the body would be parsed as the next request.
     if (!exchange.request.complete && !exchange.response.headersSent)
       exchange.response.setHeader("connection", "close");
     sendProblem(exchange.response, error, {

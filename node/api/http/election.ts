@@ -101,7 +101,7 @@ const resign = endpoint({
   },
 });
 
-/** As etcd's clients hold them: they take part in the same. */
+/** These elections are compatible with those of etcd's clients. */
 export const ELECTION: EndpointGroup = {
   name: "election",
   description: "Elections on leases, with fencing tokens",

@@ -10,70 +10,72 @@ import { readJson, readSecretJson } from "./json-body.ts";
 import { mistakenBase64 } from "./mistaken-base64.ts";
 
 /**
- * One thing that can be done over HTTP: where it is, what it takes and gives, and who does it. The router knows endpoints
- * alone, and the OpenAPI document is made from them, so there is no route without its description.
+ * An HTTP endpoint: its path, inputs, responses and handler. Both the router and the OpenAPI document are built from
+ * endpoints, so every route is documented.
  */
 export interface Endpoint {
-  /** Unique; names the endpoint in clients that are generated. */
+  /** A unique name, used by generated clients. */
   readonly id: string;
-  /** GET answers HEAD too. */
+  /** GET also serves HEAD. */
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
-  /** With parameters in braces, each of them one segment unless it takes slashes. */
+  /** Parameters are in braces. Each matches one segment unless it allows slashes. */
   readonly path: string;
   readonly summary: string;
   /** Markdown. */
   readonly description?: string;
   /** The response stays open until either side closes it. */
   readonly isStream?: boolean;
-  /** While auth is on. @default true, unless its group is public */
+  /** Applies while auth is on. @default true, unless its group is public */
   readonly needsCredentials?: boolean;
   readonly parameters: Readonly<Record<string, PathParameter>>;
   readonly query: Query;
-  /** Names of what it looks at among REQUEST_HEADERS. */
+  /** The REQUEST_HEADERS that the endpoint reads. */
   readonly headers: readonly RequestHeader[];
   readonly body: BodyForm<unknown> | undefined;
   readonly answers: readonly Answer[];
-  /** Beside those that every request may meet. */
+  /** Error codes in addition to those that any request can get. */
   readonly problems: readonly ErrorCode[];
   readonly handle: (exchange: Exchange, input: Input<string, Query, unknown>, context: DoorContext) => unknown;
 }
 
-/** Endpoints on one kind of thing. */
+/** The endpoints for one kind of resource. */
 export interface EndpointGroup {
-  /** Label of the metrics, and tag in the document. */
+  /** The metric label and OpenAPI tag. */
   readonly name: string;
   readonly description: string;
-  /** Whether any web page may ask: what is said here has no key in it, and load balancers use any name. @default false */
+  /**
+   * Skips the origin and host checks: these endpoints expose no keys, and load balancers use any name. @default false
+   */
   readonly isPublic?: boolean;
   readonly endpoints: readonly Endpoint[];
 }
 
-/** The part of a member's status that is of its process, not of its replica. */
+/** The part of a member's status that comes from its process rather than its replica. */
 export type ProcessStatus = Pick<MemberStatus, "certificateNotAfter" | "tls" | "configHash">;
 
-/** The context that the door passes to request handlers. */
+/** The context that `HttpDoor` passes to request handlers. */
 export interface DoorContext {
-  /** Version of Concord. */
+  /** Concord's version. */
   readonly version: string;
   readonly etcdVersion: string;
   readonly processStatus: () => ProcessStatus;
   readonly monitor: Pick<ClusterMonitor, "auditPage" | "health" | "status" | "settings" | "renewers">;
-  /** How often etcd's health was asked for, by the answer. */
+  /** Counts of etcd health checks by result. */
   readonly healthChecks: { passed: number; failed: number };
   /** The Prometheus text and its content type. */
   readonly metrics: () => Promise<{ readonly text: string; readonly contentType: string }>;
   readonly configuration: Pick<Configuration, "maxRequestBytes" | "watchProgressNotifyIntervalMs">;
-  /** Streams that run, for the door to end. Each has a connection of its own, so there are no more than connections. */
+  /** Open streams, which the server ends on shutdown. */
   readonly streams: Set<{ end(): void }>;
   readonly console: ConsoleContext;
-  /** Everything that can be done here, OpenAPI 3.1. */
+  /** Returns the OpenAPI 3.1 document. */
   readonly openApiDocument: () => object;
 }
 
 export interface PathParameter {
   readonly description: string;
   readonly schema: TSchema;
-  /** Everything behind the last slash of the path in front of it, slashes too. */
+  /** Matches the rest of the path, including slashes. */
   readonly slashes?: boolean;
   /** The value may be any text, so it can be sent as a query parameter of the same name, with `-` in the path. */
   readonly allowedInQuery?: boolean;
@@ -104,19 +106,18 @@ export interface BodyForm<T> {
 export interface Answer {
   readonly status?: 101 | 200 | 302 | 304 | 503;
   readonly description: string;
-  /** A schema for each content type. */
   readonly content: Readonly<Record<string, TSchema>>;
   readonly headers?: readonly AnswerHeader[];
-  /** Of an event stream: what is in the data of each kind of message. */
+  /** For an event stream, the data schema of each message type. */
   readonly messages?: Readonly<Record<string, TSchema>>;
 }
 
-/** A request that fits its endpoint. */
+/** The validated input of a request. */
 export interface Input<Names extends string, Q extends Query, Body> {
   /** After percent-decoding. */
   readonly path: Readonly<Record<Names, Buffer>>;
   readonly query: QueryValues<Q>;
-  /** Read when it is asked for. */
+  /** Reads the body on demand. */
   readonly body: () => Promise<Body>;
 }
 
@@ -139,9 +140,7 @@ interface Definition<P extends string, Q extends Query, Body> {
   readonly handle: (exchange: Exchange, input: Input<PathNames<P>, Q, Body>, context: DoorContext) => unknown;
 }
 
-/**
- * An endpoint whose handler gets what the description says, in its types too.
- */
+/** Defines an endpoint, and infers its handler's input types from the definition. */
 export function endpoint<const P extends string, Q extends Query = Readonly<Record<string, never>>, Body = never>(
   definition: Definition<P, Q, Body>,
 ): Endpoint {
@@ -157,7 +156,7 @@ export function endpoint<const P extends string, Q extends Query = Readonly<Reco
   };
 }
 
-/** Of JSON that is small, or as large as with a value in it. */
+/** A JSON body. With `size` "value", it may be large enough to contain a stored value. */
 export function jsonBody<S extends TSchema>(schema: S, size: "small" | "value" = "small"): BodyForm<Static<S>> {
   return {
     contentType: "application/json",
@@ -174,14 +173,14 @@ export function jsonBody<S extends TSchema>(schema: S, size: "small" | "value" =
   };
 }
 
-/** Of small JSON with a password in it. */
+/** A small JSON body that contains a secret. */
 export function secretBody<S extends TSchema>(schema: S): BodyForm<Static<S>> {
   return { ...jsonBody(schema), read: async (exchange) => readSecretJson(schema, await exchange.jsonBytes()) };
 }
 
 export const BYTES: TSchema = Type.String({ format: "binary", description: "Raw bytes" });
 
-/** Of a value, byte for byte. */
+/** A body that is the raw value. */
 export const VALUE_BODY: BodyForm<Buffer> = {
   contentType: "application/octet-stream",
   schema: BYTES,
@@ -193,7 +192,7 @@ export const VALUE_BODY: BodyForm<Buffer> = {
   },
 };
 
-/** The answer to most requests. */
+/** Describes a JSON response. */
 export function json(description: string, schema: TSchema, headers: readonly AnswerHeader[] = []): Answer {
   return { description, content: { "application/json": schema }, headers };
 }
@@ -254,10 +253,10 @@ export const ANSWER_HEADERS = {
   },
 } as const satisfies Readonly<Record<string, HeaderDescription>>;
 
-/** Headers of the answer to a read. */
+/** Response headers of reads. */
 export const READ_HEADERS = ["Concord-Consistency", "Concord-Term", "Concord-Staleness-Ms"] as const;
 
-/** What may be wrong with any request. */
+/** Errors that any request can get. */
 export const PROBLEMS_OF_ALL = [
   "CONCORD_INVALID_ARGUMENT",
   "CONCORD_REQUEST_TOO_SLOW",
@@ -266,13 +265,13 @@ export const PROBLEMS_OF_ALL = [
   "CONCORD_INTERNAL",
 ] as const satisfies readonly ErrorCode[];
 
-/** Of an endpoint that takes a body. */
+/** Errors of endpoints that take a body. */
 export const PROBLEMS_OF_BODIES = [
   "CONCORD_REQUEST_TOO_LARGE",
   "CONCORD_UNSUPPORTED_MEDIA_TYPE",
 ] as const satisfies readonly ErrorCode[];
 
-/** Of everything that asks the cluster, and not this member alone. */
+/** Errors of requests that involve the cluster, not only this member. */
 export const PROBLEMS_OF_CLUSTER = [
   "CONCORD_PERMISSION_DENIED",
   "CONCORD_TOO_MANY_REQUESTS",
@@ -285,14 +284,13 @@ export const PROBLEMS_OF_CLUSTER = [
   "CONCORD_TIMEOUT",
 ] as const satisfies readonly ErrorCode[];
 
-/** Of an endpoint that needs credentials. A member asks the cluster before it refuses any. */
+/** Errors of endpoints that need credentials. A member checks with the cluster before it rejects a credential. */
 export const PROBLEMS_OF_CREDENTIALS = [
   ...PROBLEMS_OF_CLUSTER,
   "CONCORD_CREDENTIALS_MISSING",
   "CONCORD_TOKEN_INVALID",
 ] as const satisfies readonly ErrorCode[];
 
-/** Of reads of keys. */
 export const PROBLEMS_OF_READS = [
   ...PROBLEMS_OF_CLUSTER,
   "CONCORD_COMPACTED",
@@ -300,7 +298,6 @@ export const PROBLEMS_OF_READS = [
   "CONCORD_REQUEST_TOO_LARGE",
 ] as const satisfies readonly ErrorCode[];
 
-/** Of writes. */
 export const PROBLEMS_OF_WRITES = [
   ...PROBLEMS_OF_CLUSTER,
   "CONCORD_FOUNDING",

@@ -20,7 +20,7 @@ import type { EndpointGroup } from "./endpoint.ts";
 import { TXN } from "./txn.ts";
 import { WATCH } from "./watch.ts";
 
-/** Everything that can be done over HTTP, but etcd's JSON gateway, which rpc.proto describes. */
+/** All HTTP endpoints except etcd's JSON gateway, which rpc.proto describes. */
 export const ENDPOINT_GROUPS: readonly EndpointGroup[] = [
   KV,
   HISTORY,

@@ -8,17 +8,17 @@ import { problemOf } from "./problem.ts";
 import { waitForReader } from "./stalled-answers.ts";
 
 export interface EventStreamOptions {
-  /** First revision wanted; 0 = from the next change on. */
+  /** First revision to deliver; 0 starts at the next change. */
   readonly startRevision: number;
-  /** After so long without a word the client is told how far it has come. */
+  /** Idle time after which a progress message is sent. */
   readonly progressIntervalMs: number;
   /** Newest revision of this member's store. */
   readonly revision: () => number;
 }
 
 /**
- * A watch as Server-Sent Events. All changes of a revision are one message, and the message's id is that revision: a
- * client that comes back with the last id it saw continues after it, without a gap and without a change twice.
+ * A watch as Server-Sent Events. All changes of a revision form one message whose id is that revision, so a client that
+ * reconnects with its last id resumes without gaps or duplicates.
  */
 export class EventStream {
   readonly #response: HttpResponse;
@@ -26,10 +26,10 @@ export class EventStream {
   readonly #delivery: WatchDelivery;
   #settle: () => void = () => undefined;
   #fail: (error: unknown) => void = () => undefined;
-  /** Revision whose message has begun and is not written to its end; 0 for none. */
+  /** Revision of the partly written message; 0 if there is none. */
   #openRevision = 0;
 
-  /** @param open - begins the watch; what it throws is thrown here */
+  /** @param open - starts the watch; its errors propagate */
   constructor(response: HttpResponse, open: (onWake: () => void) => Watch, options: EventStreamOptions) {
     this.#response = response;
     this.#options = options;
@@ -61,11 +61,11 @@ export class EventStream {
         "content-type": "text/event-stream",
         "cache-control": "no-store",
         "x-content-type-options": "nosniff",
-        // Proxies that collect answers would hold events back: nginx, and others by its example.
+        // nginx and similar proxies would otherwise buffer events.
         "x-accel-buffering": "no",
         connection: "close",
       });
-      // An id from the beginning: a client that is cut off before the first change still knows where to continue.
+      // Send an id immediately, so that a client that disconnects before the first change can still resume.
       const { startRevision } = this.#options;
       this.#progress(startRevision > 0 ? startRevision - 1 : this.#delivery.startedAt);
       this.#delivery.resume();
@@ -75,18 +75,18 @@ export class EventStream {
       response.off("close", this.#settle).off("drain", onDrain);
       this.#delivery.cancel();
     }
-    // A message that is not whole must not look like one.
+    // An incomplete message must not look complete.
     if (this.#openRevision !== 0) response.destroy();
     else response.end();
   }
 
-  /** For a server that stops: the client finds another member and continues there. */
+  /** Ends the stream on shutdown. The client resumes at another member. */
   end(): void {
     this.#settle();
   }
 
   #ended({ reason, compactRevision }: NonNullable<Watch["end"]>): void {
-    // Without an id: to continue after the compaction by itself would be a gap.
+    // This message has no id, because resuming automatically after the compaction would skip changes.
     if (reason === "compacted" && this.#openRevision === 0)
       this.#response.write(messageOf("compacted", { compactRevision } satisfies WatchCompacted));
     this.#settle();
@@ -109,7 +109,7 @@ export class EventStream {
     this.#response.write(messageOf("progress", progress, revision));
   }
 
-  /** A revision that is too large to be written at once is one message all the same, which is longer in coming. */
+  /** A revision that is too large for one write is still one message, sent in several writes. */
   #changes(batch: WatchBatch): void {
     if (this.#openRevision === 0 && !batch.partial) {
       this.#response.write(wholeText(batch));
@@ -129,7 +129,7 @@ export class EventStream {
   }
 }
 
-/** Changes of one revision, as they stand in a message. */
+/** The changes of one revision, as serialized in a message. */
 interface RevisionText {
   readonly revision: number;
   readonly events: string;
@@ -138,12 +138,12 @@ interface RevisionText {
 const MESSAGE_END = "]}\n\n";
 const headOf = (revision: number): string => `event: change\nid: ${revision}\ndata: {"revision":${revision},"events":[`;
 
-/** JSON has no line breaks of its own, so the data is one line. */
+/** `JSON.stringify` emits no line breaks, so the data is one line. */
 function messageOf(event: string, data: object, id?: number): string {
   return `event: ${event}\n${id === undefined ? "" : `id: ${id}\n`}data: ${JSON.stringify(data)}\n\n`;
 }
 
-// Many clients get the same batch: its text is made once for all of them.
+// Many clients get the same batch, so it is serialized only once.
 const texts = new WeakMap<WatchBatch, readonly RevisionText[]>();
 const wholeTexts = new WeakMap<WatchBatch, Buffer>();
 

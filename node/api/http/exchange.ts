@@ -26,7 +26,7 @@ export interface QuerySyntax {
   readonly rejectsPlus?: boolean;
 }
 
-/** One request and its answer. The target is taken as it came: nothing is decoded twice and no path is normalised. */
+/** A request and its response. The target is used as received: it is never normalized or decoded twice. */
 export class Exchange {
   readonly request: HttpRequest;
   readonly response: HttpResponse;
@@ -40,7 +40,6 @@ export class Exchange {
   #freshness: Freshness | undefined;
   #load: RequestLoad | undefined;
 
-  /** @throws ConcordError when the target or the headers are beyond a limit. */
   constructor(request: HttpRequest, response: HttpResponse, services: Services) {
     this.request = request;
     this.response = response;
@@ -52,7 +51,7 @@ export class Exchange {
     this.#query = queryAt < 0 ? "" : target.slice(queryAt + 1);
   }
 
-  /** Refuses what no route would want. */
+  /** Rejects a malformed target, and a target or headers that exceed the limits. */
   checkLimits(): void {
     const { url = "", rawHeaders } = this.request;
     if (url.length > URL_BYTES_MAX) {
@@ -71,7 +70,7 @@ export class Exchange {
     }
   }
 
-  /** What this request holds of the member's memory. It is released when the response closes. */
+  /** Accounts for this request's memory, which is released when the response closes. */
   get load(): RequestLoad {
     if (this.#load !== undefined) return this.#load;
     const load = (this.#load = this.services.load.begin(clientOf(this.request.socket), "json"));
@@ -86,8 +85,8 @@ export class Exchange {
   }
 
   /**
-   * Of a write: its idempotency key, from the header of that name. Bytes that are no text come as `:base64:` (RFC 9651).
-   * Clients that number their writes say so in `write-session`, see the page of the session protocol.
+   * Reads the write options from the headers. A binary `idempotency-key` is sent as `:base64:` (RFC 9651). Clients that
+   * number their writes send `write-session`, which the session protocol documents.
    */
   writeOptions(compress?: boolean): WriteOptions {
     const sessionWrite = sessionWriteOf(this.request.headers["write-session"]);
@@ -99,20 +98,20 @@ export class Exchange {
     return { sessionWrite, compress, memory: this.load, idempotencyKey: isBinary ? bytes : Buffer.from(key, "latin1") };
   }
 
-  /** Says of the answer of a write whether an earlier request with its idempotency key did it. */
+  /** Sets `Concord-Replayed` if an earlier request with the same idempotency key applied the write. */
   written<T extends { readonly replayed: boolean }>(answer: T): T {
     if (answer.replayed) this.response.setHeader("concord-replayed", "true");
     return answer;
   }
 
   /**
-   * Says of the answer of a read what it is worth.
+   * Records a read's freshness for the response headers.
    *
-   * @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` when its rows are more than an answer may have.
+   * @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` if its rows exceed the response size limit.
    */
   read<T extends { readonly freshness: Freshness | undefined; readonly reply: Reply | SessionReply }>(answer: T): T {
     const { freshness } = answer;
-    // A write that is done is answered, whatever the size of what it returns.
+    // A committed write always gets its response, however large.
     if (freshness === undefined) return answer;
     checkSize(answer);
     this.tellFreshness(freshness);
@@ -148,7 +147,7 @@ export class Exchange {
     this.response.setHeader("warning", this.#warnings);
   }
 
-  /** For a method that this path does not have; to be thrown. */
+  /** Sets the `Allow` header and returns the error to throw. */
   methodNotAllowed(methods: readonly string[]): ConcordError {
     this.response.setHeader("allow", methods.join(", "));
     return new ConcordError(
@@ -157,7 +156,7 @@ export class Exchange {
     );
   }
 
-  /** For a path that no route has; to be thrown. */
+  /** Returns the error to throw for an unknown path. */
   noSuchRoute(): ConcordError {
     return new ConcordError("CONCORD_NOT_FOUND", `There is nothing at ${this.method} ${this.path.slice(0, 128)}`);
   }
@@ -203,13 +202,13 @@ export class Exchange {
     return this.#bodyStaysOpen;
   }
 
-  /** For a body that is a stream of requests, and lasts as long as these are wanted. */
+  /** Lifts the time limit for a streaming request body. */
   keepBodyOpen(): void {
     this.#bodyStaysOpen = true;
   }
 
   /**
-   * Values are stored as they come. Nothing is ever inflated, so nothing can blow up.
+   * Rejects compressed bodies. Nothing is ever inflated, which rules out decompression bombs.
    *
    * @throws ConcordError `CONCORD_UNSUPPORTED_MEDIA_TYPE`
    */
@@ -223,10 +222,10 @@ export class Exchange {
   }
 
   /**
-   * The body, refused before it is read when its length says it is too large.
+   * Reads the body. It is rejected unread if its declared length is too large.
    *
-   * @param tooLarge - makes the refusal. @default one that names the limit
-   * @throws ConcordError without a promise, if the headers alone show that the body is not acceptable
+   * @param tooLarge - creates the error. @default one that names the limit
+   * @throws ConcordError synchronously, if the headers alone show that the body is not acceptable
    */
   body(
     bytesMax: number,
@@ -240,7 +239,7 @@ export class Exchange {
     return this.hasBody ? readBody(this.request, this.load, bytesMax, tooLarge) : Promise.resolve(Buffer.alloc(0));
   }
 
-  /** The bytes of a JSON body. Other content types are refused, so that no web page can send one unasked. */
+  /** Reads a JSON body. Other content types are rejected, so that a web page cannot send one without a preflight. */
   async jsonBytes(
     bytesMax = JSON_BODY_BYTES_MAX,
     tooLarge?: () => ConcordError,
@@ -258,7 +257,7 @@ export class Exchange {
     this.sendBytes(JSON.stringify(body), Object.assign({ "content-type": "application/json" }, headers));
   }
 
-  /** The head of an answer whose body follows. */
+  /** Writes the head of a streamed response. */
   begin(headers: ResponseHeaders, status = 200): void {
     this.response.writeHead(status, Object.assign(this.commonHeaders(), headers));
   }
@@ -274,9 +273,9 @@ export class Exchange {
 }
 
 /**
- * Percent-encoding back to bytes, each escape exactly once.
+ * Decodes percent-encoding to bytes, each escape exactly once.
  *
- * @throws ConcordError for a `%` without two hex digits behind it.
+ * @throws ConcordError for a `%` that is not followed by two hex digits.
  */
 export function percentDecode(text: string, where: "path" | "query"): Buffer {
   if (!text.includes("%")) return Buffer.from(text, "latin1");
@@ -305,14 +304,14 @@ function unsupported(message: string): ConcordError {
   return new ConcordError("CONCORD_UNSUPPORTED_MEDIA_TYPE", message);
 }
 
-/** Input of others in a sentence of ours: short, and nothing that a terminal would act on. */
+/** Truncates untrusted input and removes control characters, for use in an error message. */
 export function printable(text: string): string {
   return text.slice(0, 64).replace(/[^\x20-\x7e]/g, "?");
 }
 
 const SESSION_WRITE = /^:([A-Za-z0-9+/]{22}==):;number=([0-9]{1,16});acknowledged=([0-9]{1,16})$/;
 
-/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` when it says something else. */
+/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` if the header is malformed. */
 function sessionWriteOf(header: string | readonly string[] | undefined): SessionWrite | undefined {
   if (header === undefined) return undefined;
   const [, id = "", sequence, acknowledgedBelow] = SESSION_WRITE.exec(String(header)) ?? [];

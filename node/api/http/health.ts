@@ -10,7 +10,7 @@ const READY_TIMEOUT_MS = 800;
 
 interface Check {
   readonly name: string;
-  /** Undefined: passed. */
+  /** Undefined if the check passed. */
   readonly failure: string | undefined;
 }
 
@@ -39,7 +39,7 @@ const live = endpoint({
   method: "GET",
   path: "/livez",
   summary: "Whether the process responds",
-  // Never about the quorum: restarting a member does not bring one back.
+  // Liveness never depends on the quorum, because restarting a member does not restore it.
   description: "Does not check the cluster.",
   query: PROBE_QUERY,
   answers: CHECKS,
@@ -105,7 +105,7 @@ const metrics = endpoint({
   },
 });
 
-/** No permission needed, and no key or value in them. */
+/** These need no permission, and expose no keys or values. */
 export const PROBES: EndpointGroup = {
   name: "probes",
   description: "Probes, versions and metrics",
@@ -113,14 +113,14 @@ export const PROBES: EndpointGroup = {
   endpoints: [live, started, ready, health, version, metrics],
 };
 
-/** etcd's names are ours, with `_` in them. */
+/** etcd's check names are ours with `_` in place of `-`. */
 function excludedBy({ exclude = "" }: QueryValues<typeof PROBE_QUERY>): ReadonlySet<string> {
   return new Set(exclude.replaceAll("_", "-").split(","));
 }
 
 /**
- * Ready: linearizable reads work here, the founding is complete, and after a start the indexes are built. Every check that
- * can be made is made, so that `?verbose` shows all. Who leaves linearizable reads out asks about this member alone.
+ * A member is ready if linearizable reads work, the bootstrap is complete, and the indexes are built after a start. All
+ * possible checks run, so that `?verbose` lists them. Excluding linearizable reads checks only this member.
  */
 async function readiness(exchange: Exchange, excluded: ReadonlySet<string>): Promise<readonly Check[]> {
   const info = exchange.services.info();
@@ -140,7 +140,7 @@ async function quorumChecks(exchange: Exchange, info: NodeInfo): Promise<readonl
   try {
     await exchange.services.ready({ timeoutMs: READY_TIMEOUT_MS });
     const checks = [leader, { name: LINEARIZABLE_READ, failure: undefined }];
-    // It is listed only while it fails: scripts know the lines that a ready member of release 0.1.0 prints.
+    // This check is listed only while it fails, because scripts expect the lines that a ready 0.1.0 member prints.
     if (exchange.services.query.isWarmingUp())
       checks.push({ name: INDEXES, failure: "the member is building its indexes" });
     return checks;
@@ -154,7 +154,7 @@ function notFailed(info: NodeInfo): Check {
   return { name: "process", failure: info.state === "failed" ? "the member has failed" : undefined };
 }
 
-/** Kubernetes' form: `ok`, or with `?verbose` one line a check. */
+/** Responds in Kubernetes' format: `ok`, or one line per check with `?verbose`. */
 function sendChecks(exchange: Exchange, { verbose }: QueryValues<typeof PROBE_QUERY>, checks: readonly Check[]): void {
   const healthy = checks.every((check) => check.failure === undefined);
   const lines = checks.map(({ name, failure }) =>
@@ -164,7 +164,7 @@ function sendChecks(exchange: Exchange, { verbose }: QueryValues<typeof PROBE_QU
   exchange.sendBytes(Buffer.from(body), { "content-type": "text/plain; charset=utf-8" }, healthy ? 200 : 503);
 }
 
-/** etcd's `/health`: JSON with texts for values; `serializable=true` asks about this member alone. */
+/** etcd's `/health`, whose JSON values are strings. `serializable=true` checks only this member. */
 async function etcdHealth(exchange: Exchange, query: QueryValues<typeof ETCD_HEALTH_QUERY>): Promise<boolean> {
   const info = exchange.services.info();
   let reason = "";

@@ -54,7 +54,7 @@ export class Http2Request extends RelayedRequest {
 }
 
 /**
- * Rejects what HPACK can carry and the HTTP/1.1 parser does not accept, so that the routes get the same input over both.
+ * Rejects input that HPACK can carry but the HTTP/1.1 parser would not accept, so that both protocols behave alike.
  *
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT`
  */
@@ -85,7 +85,7 @@ class Http2Response extends Writable implements RelayedResponse {
     this.#stream = stream;
     this.#request = request;
     this.#hasBody = request.method !== "HEAD";
-    // The stream is reset then, which is all that the client can be told.
+    // An error resets the stream, which is the only way to notify the client.
     this.on("error", () => undefined);
   }
 

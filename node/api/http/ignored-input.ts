@@ -34,7 +34,8 @@ export function checkUnusedHeaders(endpoint: Endpoint, exchange: Exchange): void
   // Granting, renewing or acquiring overwrites nothing, so a condition has nothing to protect.
   const isHolding = endpoint.method === "POST" && /^\/api\/v1\/(leases|locks|elections)/.test(endpoint.path);
   const takesETags = endpoint.headers.includes("If-Match");
-  // If-Match overrides If-Unmodified-Since (RFC 9110, section 13.1.4). A full response satisfies If-None-Match of a read.
+  // If-Match overrides If-Unmodified-Since (RFC 9110, section 13.1.4). A full response satisfies If-None-Match of a
+  // read.
   const conditions = [
     ...(takesETags ? [] : ["If-Match"]),
     ...(takesETags || !isWrite ? [] : ["If-None-Match"]),

@@ -164,7 +164,7 @@ function originJson(origin: Origin | undefined): OriginJson {
   };
 }
 
-/** Shows these leases as this caller may see them. */
+/** Returns a function that formats these leases with only the details that the caller may see. */
 async function leaseWriter(
   exchange: Exchange,
   { monitor }: DoorContext,

@@ -9,14 +9,14 @@ import { badRequest, printable } from "./exchange.ts";
 import { conflictingField } from "./repeated-field.ts";
 import { firstMismatch, fits, type Mismatch } from "./schema-check.ts";
 
-/** Brackets in brackets. A txn nested as deep as the state machine takes it has three a level. */
+/** Maximum nesting depth. Each nested txn that the state machine allows takes three levels of JSON. */
 const JSON_NESTING_MAX = 64;
 const UTF8_MARK = Buffer.from("\ufeff");
 
 /**
- * What a body says, in the given form.
+ * Parses a JSON body and validates it against a schema.
  *
- * @throws ConcordError `CONCORD_INVALID_ARGUMENT` that names the place, what stands there, and what was expected.
+ * @throws ConcordError `CONCORD_INVALID_ARGUMENT` that names the field, its value, and what was expected.
  */
 export function readJson<T extends TSchema>(schema: T, body: Buffer): Static<T> {
   return checked(
@@ -26,7 +26,7 @@ export function readJson<T extends TSchema>(schema: T, body: Buffer): Static<T> 
   );
 }
 
-/** The same for a body with a password. It may stand in the wrong place, so a failure repeats no value at all. */
+/** Like `readJson`, but errors never quote a value, because a password may be in the wrong field. */
 export function readSecretJson<T extends TSchema>(schema: T, body: Buffer): Static<T> {
   const parsed = parse(body, (text): unknown => {
     try {
@@ -57,10 +57,10 @@ function checked<T extends TSchema>(schema: T, parsed: unknown, show: typeof sho
   throw badRequest(`The body is not as expected${first === undefined ? "" : `: ${sentenceOf(first, parsed, show)}`}`);
 }
 
-/** JSON between programs is UTF-8 without a mark (RFC 8259): whatever reads it on the way is to see the same. */
+/** Requires UTF-8 without a byte order mark (RFC 8259), so that intermediaries parse the same content. */
 function utf8Of(body: Buffer): string {
   if (isUtf8(body) && !body.includes(0) && body[0] !== UTF8_MARK[0]) return body.toString("utf8");
-  // It names the encoding, or the line of the first byte that is wrong.
+  // This throws an error that names the encoding, or the line of the first invalid byte.
   decodeText(body, "The body", "CONCORD_INVALID_ARGUMENT");
   throw badRequest(
     body.includes(0)

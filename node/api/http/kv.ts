@@ -202,7 +202,7 @@ const removeRange = endpoint({
   },
 });
 
-/** Everything behind `/api/v1/kv/` is the key. An ETag is the row's mod revision in quotes. */
+/** Everything after `/api/v1/kv/` is the key. An ETag is the row's mod revision in quotes. */
 export const KV: EndpointGroup = {
   name: "kv",
   description: "Keys and values",
@@ -242,7 +242,7 @@ async function deleteAll(exchange: Exchange, range: KeyRange, compare?: Compare)
   return { revision, deleted: reply.type === "delete" ? reply.deleted : 0 };
 }
 
-/** @param named - in the address */
+/** @param named - the `contentType` query parameter */
 function contentTypeOf(exchange: Exchange, named: string | undefined): string | undefined {
   const header = exchange.request.headers["content-type"];
   const isGeneric = header === OCTET_STREAM || header === "application/x-www-form-urlencoded";
@@ -253,7 +253,7 @@ function contentTypeOf(exchange: Exchange, named: string | undefined): string | 
   );
 }
 
-/** A plain operation, or one that a condition guards: then a txn of one compare and one operation. */
+/** Executes a write. A conditional write becomes a txn with one compare and one operation. */
 async function write(
   exchange: Exchange,
   command: Extract<Operation, { type: "put" | "delete" | "touch" }>,

@@ -54,7 +54,7 @@ const release = endpoint({
   },
 });
 
-/** As `etcdctl lock` makes them: the two exclude each other. */
+/** These locks are compatible with `etcdctl lock`. */
 export const LOCK: EndpointGroup = {
   name: "lock",
   description: "Locks on leases, with fencing tokens",

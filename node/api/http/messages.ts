@@ -3,8 +3,8 @@ import type { Socket } from "node:net";
 import type { Readable, Writable } from "node:stream";
 
 /**
- * A request as the routes see it, over HTTP/1.1, HTTP/2 or a WebSocket. The headers have HTTP/1.1's form: `host` names the
- * server, and a body is announced by `content-length` or `transfer-encoding`.
+ * A request as the routes see it, over HTTP/1.1, HTTP/2 or a WebSocket. The headers have HTTP/1.1's form: `host` names
+ * the server, and a body is announced by `content-length` or `transfer-encoding`.
  */
 export interface HttpRequest
   extends Readable, Readonly<Pick<IncomingMessage, "method" | "url" | "headers" | "rawHeaders" | "complete">> {
@@ -26,6 +26,6 @@ export interface HttpResponse extends Writable {
 
 /** A response that is relayed to an HTTP/2 stream or a WebSocket. */
 export interface RelayedResponse extends HttpResponse {
-  /** How much the client has taken, and how much waits for it. */
+  /** Bytes that the client has read, and bytes still buffered. */
   readonly output: { readonly takenBytes: number; readonly waitingBytes: number };
 }

@@ -39,7 +39,7 @@ const DESCRIPTION = [
   "write may have been applied; retry it with the same Idempotency-Key.",
 ].join("\n");
 
-/** OpenAPI 3.1 of the endpoints: everything a client needs to know, taken from what the doors work by. */
+/** Generates the OpenAPI 3.1 document from the endpoint definitions that the router uses. */
 export function openApiDocument(groups: readonly EndpointGroup[], version: string): Json {
   const components = new Components();
   const paths: Record<string, Record<string, Json>> = {};
@@ -142,7 +142,7 @@ function answerObject({ description, content, headers = [], messages }: Answer, 
   };
 }
 
-/** One response for each status, with the codes that it may have here. */
+/** Builds one error response per HTTP status, with its possible codes. */
 function problemResponses(
   { body, problems }: Endpoint,
   needsCredentials: boolean,
@@ -168,11 +168,11 @@ function headerObject({ description, schema }: HeaderDescription): Json {
   return { description, schema: withIntegerFormat(schema) };
 }
 
-/** What has a name, collected as it is referred to. */
+/** Collects named components as they are referenced. */
 class Components {
   readonly #names = new Map<string, string>();
   readonly #schemas = new Map<string, unknown>();
-  /** By their names, which begin with what the status is called. */
+  /** Responses by name, which begins with the status text. */
   readonly #responses = new Map<string, Json>();
 
   constructor() {
@@ -184,22 +184,22 @@ class Components {
       ...access,
       Problem,
     })) {
-      // A schema with definitions of its own brings the names along.
+      // A schema with its own `$defs` already names its parts.
       if (typeof value === "object" && !("$defs" in value)) this.#names.set(JSON.stringify(value), name);
     }
   }
 
-  /** The schema, with a reference for each part of it that has a name. */
+  /** Returns the schema with its named parts replaced by references. */
   refer(schema: TSchema): unknown {
     return this.#refer(JSON.parse(JSON.stringify(schema)));
   }
 
-  /** In alphabetical order. */
+  /** Returns the schemas in alphabetical order. */
   schemas(): Json {
     return Object.fromEntries([...this.#schemas].sort(([a], [b]) => (a < b ? -1 : 1)));
   }
 
-  /** A failure with this status and one of these codes. */
+  /** Returns a reference to the error response with this status and these codes. */
   problem(status: number, codes: readonly ErrorCode[]): Json {
     const title = STATUS_CODES[status] ?? String(status);
     const response = {
@@ -237,7 +237,7 @@ class Components {
 
   #component(name: string, schema: Json): Json {
     if (!this.#schemas.has(name)) {
-      // Known before its parts are looked at: it may be a part of itself.
+      // Register the name first, because the schema may be recursive.
       this.#schemas.set(name, undefined);
       this.#schemas.set(name, this.#parts(schema));
     }
@@ -245,7 +245,7 @@ class Components {
   }
 
   #parts(schema: Json): Json {
-    // Here a name is where a schema stands, so it needs none of its own.
+    // A component is named by its location, so it needs no `$id`.
     const parts = Object.entries(withIntegerFormat(withDescribedDefault(schema))).filter(([key]) => key !== "$id");
     return Object.fromEntries(parts.map(([key, part]) => [key, this.#refer(part)]));
   }

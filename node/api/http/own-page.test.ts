@@ -10,7 +10,7 @@ const pages = new OwnPages({
   consoleOrigins: ["https://ops.example.org", "http://desk.example.net:8080"],
 });
 
-/** What a request is known by, without a connection; a header that is given twice comes twice. */
+/** Builds a fake request without a connection. Repeated headers are preserved. */
 function requestOf(
   remoteAddress: string,
   headers: readonly (readonly [string, string])[],

@@ -8,13 +8,13 @@ import type { ConnectionFacts } from "../../service/principal.ts";
 import { connectionFacts } from "../connection.ts";
 import type { HttpRequest } from "./messages.ts";
 
-/** What a request says of the page behind it, if there is one. */
+/** Request properties that identify the originating web page, if any. */
 export interface PageFacts {
-  /** The header `Host`; empty when there is none, or more than one. */
+  /** The `Host` header; empty if it is missing or repeated. */
   readonly host: string;
-  /** The header `Origin`. Browsers leave it out when a page reads from the host that it came from. */
+  /** The `Origin` header. Browsers omit it for same-origin reads. */
   readonly origin: string | undefined;
-  /** It came from this machine, without TLS. */
+  /** Whether the request came from this machine, without TLS. */
   readonly local: boolean;
 }
 
@@ -26,8 +26,8 @@ const THIS_MACHINE = /^(?:localhost|127\.0\.0\.1|\[::1\])\.?(?::\d{1,5})?$/i;
 const PRIVATE_ENDINGS = [".localhost", ".local", ".internal", ".svc"];
 
 /**
- * Tells the pages that may use this member from all others. A browser connects to this machine, and shows its certificates,
- * for any page that its user opens: one whose name was made to point here would read and write every key.
+ * Decides which web pages may use this member. A browser connects to this machine, and presents its certificates, for
+ * any page that its user opens, so a page could otherwise use DNS rebinding to read and write every key.
  */
 export class OwnPages {
   readonly #origins: ReadonlySet<string>;
@@ -41,13 +41,13 @@ export class OwnPages {
   }
 
   /**
-   * @param pages - `none`: for a door that no page may use.
-   * @throws ConcordError `CONCORD_PERMISSION_DENIED`, with what would allow it.
+   * @param pages - `none` for an API that no page may use
+   * @throws ConcordError `CONCORD_PERMISSION_DENIED`, with advice on how to allow the request.
    */
   check(request: HttpRequest, pages: "own" | "none" = "own"): void {
     const { origin } = request.headers;
     const { local } = factsOf(request.socket);
-    // Most requests: a program on another machine, which may call this one what it likes.
+    // Most requests come from a program on another machine, which may use any host name.
     if (origin === undefined && !local) return;
     const refusal =
       origin !== undefined && pages === "none"
@@ -73,10 +73,10 @@ export class OwnPages {
     const page = originOf(origin);
     if (page === undefined) return "A web page without an address of its own may not use this member";
     if (this.isListed(origin)) return undefined;
-    // A port that is left out is that of the page: between it and this member may be a proxy that ends TLS.
+    // An omitted port defaults by the page's scheme, because a proxy in between may terminate TLS.
     const asked = originOf(`${page.secure ? "https" : "http"}://${host}`);
     const isOwn = asked !== undefined && originText(asked) === originText(page);
-    // The browser has compared the name of a secure page with a certificate.
+    // For an HTTPS page, the browser has verified the name against a certificate.
     return isOwn && (page.secure || this.#isKnown(page.name)) ? undefined : stranger(page);
   }
 
@@ -92,8 +92,8 @@ export class OwnPages {
 }
 
 /**
- * Who sends an HTTP request. The rights of this machine are for programs on it that mean it: not for what a proxy
- * next to this member passes on.
+ * Describes the sender of an HTTP request. Local privileges are for programs on this machine that address it directly,
+ * not for requests that a local proxy forwards.
  */
 export function requestFacts(request: HttpRequest, door?: ConnectionFacts["door"]): ConnectionFacts {
   const { address, local, secure, certificate, place } = factsOf(request.socket);
@@ -105,7 +105,7 @@ export function requestFacts(request: HttpRequest, door?: ConnectionFacts["door"
 
 const factsBySocket = new WeakMap<Socket, ConnectionFacts>();
 
-/** They do not change once a connection has sent a request. */
+/** Cached, because these do not change once a connection has sent a request. */
 function factsOf(socket: Socket): ConnectionFacts {
   let facts = factsBySocket.get(socket);
   if (facts === undefined) factsBySocket.set(socket, (facts = connectionFacts(socket)));
@@ -117,7 +117,7 @@ function isForThisMachine(request: HttpRequest): boolean {
   return (forwarded ?? forwardedFor) === undefined && THIS_MACHINE.test(hostOf(request));
 }
 
-/** Node keeps the first of several, and a proxy may have looked at another. */
+/** Ignores a repeated Host header: Node.js keeps the first, but a proxy may have used another. */
 function hostOf({ headers, rawHeaders }: HttpRequest): string {
   let hosts = 0;
   for (let at = 0; at < rawHeaders.length; at += 2) {

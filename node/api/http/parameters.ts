@@ -5,7 +5,7 @@ import type { ReadLevel, ReadOptions } from "../../runtime/node-api.ts";
 import { badRequest, printable } from "./exchange.ts";
 import type { PathParameter, QueryParameter, QueryValues } from "./endpoint.ts";
 
-/** A whole number between two bounds. */
+/** An integer parameter with inclusive bounds. */
 export function wholeNumber(
   description: string,
   { minimum = 0, maximum = Number.MAX_SAFE_INTEGER }: { readonly minimum?: number; readonly maximum?: number } = {},
@@ -22,7 +22,7 @@ export function wholeNumber(
   };
 }
 
-/** A time in seconds, to the thousandth, as milliseconds. */
+/** A duration in seconds with up to three decimals, read as milliseconds. */
 export function seconds(description: string, { minimum }: { readonly minimum: 0 | 0.001 }): QueryParameter<number> {
   return {
     description,
@@ -36,7 +36,7 @@ export function seconds(description: string, { minimum }: { readonly minimum: 0 
   };
 }
 
-/** What is more than nothing stays so. */
+/** A positive duration never rounds down to 0. */
 export function msOf(seconds: number): number {
   return seconds === 0 ? 0 : Math.max(1, Math.round(1000 * seconds));
 }
@@ -68,7 +68,7 @@ export function choice<const T extends string>(description: string, choices: rea
   };
 }
 
-/** Any text: the handler judges it, or has no use for it. */
+/** An unvalidated string, which the handler checks or ignores. */
 export function text(description: string): QueryParameter<string> {
   return { description, schema: Type.String(), read: (_name, value) => value.toString("latin1") };
 }
@@ -78,7 +78,7 @@ export const HEX_ID_PATTERN = "^[0-9a-f]{16}$";
 const HEX_ID = new RegExp(HEX_ID_PATTERN);
 export const isHexId = (text: string): boolean => HEX_ID.test(text);
 
-/** An id of Raft's. */
+/** A Raft id. */
 export function hexId(description: string): QueryParameter<string> {
   return {
     description,
@@ -91,7 +91,7 @@ export function hexId(description: string): QueryParameter<string> {
   };
 }
 
-/** Bytes as they are behind the percent-encoding. */
+/** Raw bytes, after percent-decoding. */
 export function bytes(description: string, bytesMin: 0 | 1, bytesMax: number): QueryParameter<Buffer> {
   return {
     description: `${description}; any bytes, percent-encoded, at most ${bytesMax}`,
@@ -103,7 +103,7 @@ export function bytes(description: string, bytesMin: 0 | 1, bytesMax: number): Q
   };
 }
 
-/** Parameters of everything that reads. */
+/** Parameters of all reads. */
 export const READ_QUERY = {
   consistency: choice<ReadLevel>(
     "`strong` (the default) and `leader` are linearizable; `eventual` is served from this member's memory",
@@ -115,19 +115,19 @@ export const READ_QUERY = {
   ),
 };
 
-/** Parameter of the reads and watches that can cut values. */
+/** Parameter of the reads and watches that can truncate values. */
 export const CUT_QUERY = {
   valueBytesMax: wholeNumber("Returns at most this many bytes of each value; a row that is cut has `valueBytes`"),
 };
 
 export const REVISION_QUERY = wholeNumber("Revision to read at; 0: the newest");
 
-/** Parameter of everything that writes values. */
+/** Parameter of all requests that write values. */
 export const WRITE_QUERY = {
   compress: flag("Whether to store the values compressed; default: if longer than the member's configured threshold"),
 };
 
-/** How a read is to be made. */
+/** The consistency level and options of a read. */
 export interface ReadMode {
   readonly level: ReadLevel;
   readonly options: ReadOptions;

@@ -3,7 +3,7 @@ import { adviceFor } from "../../contract/advice.ts";
 import { ConcordError, ERROR_TABLE, type ErrorCode, generalCode } from "../../contract/errors.ts";
 import type { HttpResponse, ResponseHeaders } from "./messages.ts";
 
-/** What a failure says in an answer: one sentence and a code, never a stack or a cause. */
+/** An error response: a code and a message, never a stack trace or a cause. */
 export const Problem = Type.Object({
   type: Type.String({ description: "A URN that contains the code, or a more exact one" }),
   title: Type.String(),
@@ -43,7 +43,7 @@ export function problemOf(error: unknown): Problem {
   };
 }
 
-/** The whole answer to a connection that is refused, whatever it asks. */
+/** Returns the raw HTTP/1.1 response for a rejected connection. */
 export function refusalText(refusal: ConcordError, title?: string): string {
   const problem = titledProblem(refusal, title);
   const body = JSON.stringify(problem);
@@ -61,7 +61,7 @@ export interface ProblemOptions {
   readonly headers?: ResponseHeaders;
 }
 
-/** Answers with `application/problem+json` (RFC 9457). Nothing happens when the answer has begun already. */
+/** Responds with `application/problem+json` (RFC 9457), or aborts a response that has already begun. */
 export function sendProblem(response: HttpResponse, error: unknown, options: ProblemOptions = {}): void {
   if (response.headersSent || response.destroyed) {
     response.destroy();

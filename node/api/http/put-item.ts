@@ -5,7 +5,7 @@ import { badRequest } from "./exchange.ts";
 import { leaseId, msOf } from "./parameters.ts";
 import { bytesOf, keyOf, NO_BYTES } from "./row.ts";
 
-/** @param where - of the item in the body, for messages. */
+/** @param where - the item's path in the body, for error messages */
 export function putItem(
   where: string,
   item: PutItem & Omit<NonNullable<TxnOperation["put"]>, keyof PutItem>,
@@ -26,7 +26,7 @@ export function putItem(
   });
 }
 
-/** @param where - of the item in the body, for messages. */
+/** @param where - the item's path in the body, for error messages */
 export function touchItem(where: string, item: TouchItem): TouchOperation {
   return { type: "touch", key: keyOf(where, item), ttlMs: msOf(item.ttlSeconds) };
 }

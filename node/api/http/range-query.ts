@@ -6,14 +6,14 @@ import type { QueryValues } from "./endpoint.ts";
 import { bytes } from "./parameters.ts";
 import { checkKeyLength, NO_BYTES } from "./row.ts";
 
-/** Which keys: one, those up to an end, or those with a prefix. */
+/** Selects a single key, a range or a prefix. */
 export const RANGE_QUERY = {
   key: bytes("A single key, or the start of a range with `rangeEnd`", 1, KEY_BYTES_MAX + 1),
   rangeEnd: bytes("End of the range, exclusive (a single zero byte: no upper bound)", 1, KEY_BYTES_MAX + 1),
   prefix: bytes("Key prefix (empty: every key)", 0, KEY_BYTES_MAX),
 };
 
-/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` unless it is exactly one of `key` and `prefix`. */
+/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` unless exactly one of `key` and `prefix` is given. */
 export function queriedRange({ key, rangeEnd, prefix }: QueryValues<typeof RANGE_QUERY>): KeyRange {
   if (prefix === undefined) {
     if (key === undefined) throw badRequest("Expected a key or a prefix; prefix= is every key");

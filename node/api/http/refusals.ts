@@ -3,7 +3,7 @@ import type { Duplex } from "node:stream";
 import { ConcordError } from "../../contract/errors.ts";
 import { refusalText, sendProblem } from "./problem.ts";
 
-/** For a client to read its refusal: a connection that is destroyed while bytes still arrive is reset. */
+/** Time for a client to read its error. Destroying a connection while data still arrives would reset it. */
 const LINGER_MS = 1_000;
 
 /**
@@ -15,7 +15,7 @@ export class Refusals {
   readonly #last = new WeakMap<Duplex, ServerResponse | undefined>();
   readonly #refused = new WeakSet<Duplex>();
 
-  /** Takes note of a request for as long as it is open. */
+  /** Tracks a request while it is open. */
   track({ socket }: IncomingMessage, response: ServerResponse): void {
     this.#last.set(socket, response);
     response.on("close", () => {
@@ -32,7 +32,7 @@ export class Refusals {
       socket.destroy();
       return;
     }
-    // The parser complains again about every piece that comes behind the first bad one.
+    // The parser reports another error for every chunk after the first bad one.
     if (this.#refused.has(socket)) return;
     this.#refused.add(socket);
     const refusal = refusalOf(error);
@@ -40,7 +40,7 @@ export class Refusals {
     if (last === undefined) answer(socket, refusal);
     else if (last.req.complete) last.once("close", () => answer(socket, refusal));
     else {
-      // It is this request's own body that is broken or late.
+      // This request's own body is malformed or late.
       if (!last.headersSent) last.setHeader("connection", "close");
       sendProblem(last, refusal);
     }
@@ -58,7 +58,7 @@ function refusalOf({ code }: { readonly code?: string }): ConcordError {
   }
 }
 
-/** Where there is no request to answer. */
+/** Writes the error directly to the socket, when there is no request to respond to. */
 function answer(socket: Duplex, refusal: ConcordError): void {
   if (!socket.writable) {
     socket.destroy();

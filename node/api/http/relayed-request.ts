@@ -5,7 +5,7 @@ import type { HttpRequest } from "./messages.ts";
 
 export type RequestHead = Pick<HttpRequest, "method" | "url" | "headers" | "rawHeaders" | "socket">;
 
-/** Where a body comes from. While it is paused, the client is slowed down. */
+/** The source of a body. Pausing it applies backpressure to the client. */
 interface BodySource {
   pause(): void;
   resume(): void;
@@ -48,7 +48,7 @@ export class RelayedRequest extends Readable implements HttpRequest {
     this.push(null);
   }
 
-  /** Fails whoever still reads the body, so that a truncated one never looks complete. */
+  /** Fails any reader of the body, so that a truncated body never looks complete. */
   abort(): void {
     if (!this.destroyed) this.destroy(ABORTED);
   }

@@ -8,9 +8,9 @@ import type { HttpRequest } from "./messages.ts";
 const UNCOUNTED_BYTES = 4096;
 
 /**
- * Reads a body, and counts it among the uploads of the member.
+ * Reads a body, and counts it towards the member's upload memory.
  *
- * @throws ConcordError what `tooLarge` returns, or `CONCORD_TOO_MANY_REQUESTS`
+ * @throws ConcordError from `tooLarge`, or `CONCORD_TOO_MANY_REQUESTS`
  */
 export function readBody(
   request: HttpRequest,

@@ -9,18 +9,18 @@ interface Place {
   readonly endpoints: Map<string, Endpoint>;
 }
 
-/** Where a request is to go. */
+/** A matched path and its parameters. */
 export interface Route {
   readonly place: Place;
   /** Still percent-encoded. */
   readonly segments: Readonly<Record<string, string>>;
 }
 
-/** Finds the endpoint that a request asks for. */
+/** Matches request paths to endpoints. */
 export class Router {
   readonly #places: readonly Place[];
 
-  /** @param groups - in the order they are looked at: of two paths that fit, the first counts. */
+  /** @param groups - in priority order: the first matching path wins */
   constructor(groups: readonly EndpointGroup[]) {
     const places = new Map<string, Place>();
     for (const group of groups) {
@@ -34,7 +34,7 @@ export class Router {
     this.#places = [...places.values()];
   }
 
-  /** Undefined when there is nothing at this path. */
+  /** Returns undefined if no path matches. */
   find(path: string): Route | undefined {
     for (const place of this.#places) {
       const match = place.pattern.exec(path);
@@ -47,8 +47,8 @@ export class Router {
 /**
  * Runs the endpoint of a route.
  *
- * @returns what its handler returns, usually a promise
- * @throws ConcordError when the request does not fit it, or it fails.
+ * @returns The handler's result, usually a promise.
+ * @throws ConcordError if the request is invalid or fails.
  */
 export function carryOut({ place, segments }: Route, exchange: Exchange, context: DoorContext): unknown {
   const endpoint = place.endpoints.get(exchange.method);

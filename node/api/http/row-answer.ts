@@ -5,16 +5,16 @@ import type { KeyValue } from "../../machine/commands.ts";
 import type { Exchange } from "./exchange.ts";
 import type { HttpResponse } from "./messages.ts";
 
-/** Text that is written at a time, about. */
+/** Approximate length of each write. */
 const PIECE_LENGTH = 256 * 1024;
 
 export function rowsJson(rows: readonly KeyValue[], keysOnly: boolean): Row[] {
   return rows.map((row) => later(() => rowJson(row, keysOnly)));
 }
 
-/** What is made when it becomes JSON, and not before: many large rows at once would hold up everybody. */
+/** Defers building a value until it is serialized, because converting many large rows at once stalls the member. */
 export function later<T extends object>(make: () => T): T {
-  // JSON.stringify asks an object for nothing but this.
+  // `JSON.stringify` only calls `toJSON`.
   return { toJSON: make } as unknown as T;
 }
 
@@ -28,8 +28,8 @@ export function sendRows(
 }
 
 /**
- * Sends a response no faster than the client reads it. Each piece is made in a turn of its own, so that the member
- * keeps up with its heartbeats and other clients.
+ * Sends a response no faster than the client reads it. It yields after each piece, so that the member keeps up with its
+ * heartbeats and other clients.
  */
 export async function sendPieces(
   exchange: Exchange,
@@ -55,7 +55,7 @@ export async function sendPieces(
   else exchange.sendBytes(text, headers);
 }
 
-/** Resolves when more can be written, or nobody reads any more. */
+/** Resolves when the response drains or closes. */
 export async function drained(response: HttpResponse): Promise<void> {
   const settled = new AbortController();
   const { signal } = settled;
@@ -66,7 +66,7 @@ export async function drained(response: HttpResponse): Promise<void> {
   }
 }
 
-/** The JSON of a value, in which each element of an array is a piece. */
+/** Serializes a value in pieces, one per array element. */
 function* pieces(value: unknown): Generator<string> {
   if (typeof value !== "object" || value === null || "toJSON" in value) {
     yield JSON.stringify(value);

@@ -10,9 +10,9 @@ type BytesName = "key" | "value" | "rangeEnd";
 type BytesFields<N extends BytesName> = Partial<Readonly<Record<N | `${N}Text`, string>>>;
 
 /**
- * The bytes of a field that is given as base64 or as text; undefined for neither.
+ * Decodes a field that is given as base64 or as text. Returns undefined if it is absent.
  *
- * @param where - of the field's object in the body, for messages.
+ * @param where - the path of the field's object in the body, for error messages
  */
 export function bytesOf<N extends BytesName>(where: string, name: N, fields: BytesFields<N>): Buffer | undefined {
   const { [name]: base64, [`${name}Text`]: text } = fields as Partial<Readonly<Record<string, string>>>;
@@ -25,20 +25,20 @@ export function bytesOf<N extends BytesName>(where: string, name: N, fields: Byt
   }
   if (base64 === undefined) return undefined;
   const bytes = Buffer.from(base64, "base64");
-  // What Node decodes forgivingly would be another value than the one that was meant.
+  // Node.js decodes invalid base64 leniently, which would silently produce a different value.
   if (bytes.toString("base64") !== base64)
     throw badRequest(`${where}: ${name} is not base64 with padding. To send text, use ${name}Text`);
   return bytes;
 }
 
-/** The key that a path ends in. */
+/** Validates a key from the request path. */
 export function pathKey(key: Buffer): Buffer {
   if (key.length === 0) throw new ConcordError("CONCORD_KEY_EMPTY");
   if (key.length <= KEY_BYTES_MAX) return key;
   throw badRequest(`The key has ${key.length} bytes, at most ${KEY_BYTES_MAX} are allowed`);
 }
 
-/** The key of an object in the body, within the limits of the native doors. */
+/** Reads the key of an object in the body, and checks the native APIs' length limit. */
 export function keyOf(where: string, fields: BytesFields<"key">, bytesMax = KEY_BYTES_MAX): Buffer {
   const key = bytesOf(where, "key", fields);
   if (key === undefined) throw badRequest(`${where}: expected key or keyText`);
@@ -47,7 +47,7 @@ export function keyOf(where: string, fields: BytesFields<"key">, bytesMax = KEY_
   return key;
 }
 
-/** One key, those up to an end, or those with a prefix. A bound may be one byte longer than a key: "the key after k". */
+/** Reads a single key, a range or a prefix. A bound may be one byte longer than a key: "the key after k". */
 export function keyRangeOf(
   where: string,
   fields: BytesFields<"key"> & BytesFields<"rangeEnd"> & { readonly prefix?: boolean },
@@ -64,7 +64,7 @@ export function keyRangeOf(
   return prefixRange(prefix);
 }
 
-/** @param where - it stood, for messages. */
+/** @param where - the field's location, for error messages */
 export function checkKeyLength(where: string, name: string, bytes: Buffer, bytesMax = KEY_BYTES_MAX): void {
   if (bytes.length <= bytesMax) return;
   throw badRequest(`${where}: ${name} has ${bytes.length} bytes, at most ${bytesMax} are allowed`);

@@ -1,14 +1,14 @@
 /**
- * Checks values against schemas with compiled code. TypeBox's interpreter needs 0.1 ms for each operation of a txn, so one
- * large body would stop the member for seconds. It is only used to describe the one place that is wrong.
+ * Checks values against schemas with compiled code. TypeBox's interpreter needs 0.1 ms per txn operation, so one large
+ * body would stall the member for seconds. It is used only to describe the first invalid field.
  */
 import type { Static, TSchema } from "typebox";
 import { Compile, type Validator } from "typebox/schema";
 
-/** `instancePath` leads from the whole value to the place. `fields` are those that the enclosing object may have. */
+/** `instancePath` is the path to the invalid value. `fields` are those that the enclosing object allows. */
 export type Mismatch = ReturnType<Validator["Errors"]>[1][number] & { readonly fields: readonly string[] };
 
-/** The keywords with which our schemas lead to the parts of a value. */
+/** The keywords that our schemas use to describe nested values. */
 interface Parts {
   readonly $defs?: Named;
   readonly $ref?: string;
@@ -27,7 +27,7 @@ export function fits<T extends TSchema>(schema: T, value: unknown): value is Sta
   return check.Check(value);
 }
 
-/** Visits each part of the value once. What is wrong with an object or a list comes before what is wrong inside it. */
+/** Visits each part of the value once. An error in an object or array takes precedence over errors in its content. */
 export const firstMismatch = (schema: TSchema, value: unknown): Mismatch | undefined => visit(schema, value, {});
 
 function visit(schema: Parts, value: unknown, known: Named): Mismatch | undefined {

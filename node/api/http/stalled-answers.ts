@@ -6,19 +6,19 @@ import type { HttpResponse, RelayedResponse } from "./messages.ts";
 export const STALLED_ANSWER_MS = 60_000;
 /** This many responses may stay stalled, because a program may pause in the middle of one, as a pager does. */
 export const STALLED_ANSWERS_MAX = 4;
-/** The time is counted in steps, so that a pause of the machine uses up only one. */
+/** Time is counted in steps, so that a pause of the machine uses up only one. */
 const STEP_MS = 5_000;
 
 const waitedFor = new WeakSet<HttpResponse>();
 
-/** For a stream, which is made no faster than it is read: its client may pause for as long as it likes. */
+/** Exempts a stream from the stall check. It has backpressure, so its client may pause indefinitely. */
 export function waitForReader(response: HttpResponse): void {
   waitedFor.add(response);
 }
 
 /**
- * Bounds the memory held by responses that nobody reads: beyond a few, the oldest stalled ones are aborted. It checks the
- * open responses periodically, so a response that is read costs no timer.
+ * Bounds the memory held by responses that nobody reads: beyond a few, the oldest stalled ones are aborted. It checks
+ * the open responses periodically, so a response that is read costs no timer.
  */
 export class StalledAnswers {
   readonly #stalls = new WeakMap<HttpResponse, { readonly takenBytes: number; ms: number }>();
@@ -36,7 +36,7 @@ export class StalledAnswers {
     clearInterval(this.#timer);
   }
 
-  /** @returns For how long the client has read nothing. */
+  /** @returns How long the client has read nothing. */
   #step(response: HttpResponse): number {
     const output = responseOutput(response);
     if (output === undefined || output.waitingBytes === 0) return 0;

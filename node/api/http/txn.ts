@@ -79,7 +79,7 @@ function txnOperation(where: string, request: TxnRequest): MachineTxn {
   };
 }
 
-/** The schema saw to it that it is exactly one of them. */
+/** The schema guarantees that exactly one operation is set. */
 function operationOf(where: string, operation: TxnOperation): Operation {
   const { put, get, delete: remove, touch, add, txn } = operation;
   if (put !== undefined) return putItem(`${where}/put`, put);
@@ -131,7 +131,7 @@ function compareOf(where: string, compare: TxnCompare): Compare {
       return { ...shared, target, operand: value ?? missing(where, "value or valueText") };
     case "lease": {
       const lease = compare.lease ?? missing(where, target);
-      // No lease is the id 0, which can be compared with although it can be none.
+      // The id 0 means no lease. It is valid in a comparison, although no lease can have it.
       return { ...shared, target, operand: /^0+$/.test(lease) ? 0n : leaseId(`${where}: lease`, lease) };
     }
     case "count":
@@ -150,7 +150,7 @@ function missing(where: string, name: string): never {
   throw badRequest(`${where}: expected ${name} to compare with`);
 }
 
-/** @param operation - that was answered: a reply does not tell whether values were asked for. */
+/** @param operation - needed because a reply does not say whether values were requested */
 function resultOf(operation: Operation | undefined, reply: Reply): TxnResult {
   switch (reply.type) {
     case "put":

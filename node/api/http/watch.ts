@@ -8,7 +8,7 @@ import { Problem } from "./problem.ts";
 import { whereParameter } from "./query/where.ts";
 import { queriedRange, RANGE_QUERY } from "./range-query.ts";
 
-/** What stands between closes connections that are silent for long, often after a minute. */
+/** Proxies close idle connections, often after a minute. */
 const PROGRESS_INTERVAL_MAX_MS = 15_000;
 
 const LAST_EVENT_ID = wholeNumber(REQUEST_HEADERS["Last-Event-ID"].description, {
@@ -52,7 +52,7 @@ const watch = endpoint({
   problems: ["CONCORD_PERMISSION_DENIED", "CONCORD_WAITING", "CONCORD_STOPPED", "CONCORD_TOO_MANY_REQUESTS"],
   async handle(exchange, { query }, context) {
     const lastEventId = exchange.request.headers["last-event-id"];
-    // A browser that comes back asks for the same address again, and adds the id.
+    // A browser reconnects with the original URL and adds this header, so the header takes precedence.
     const startRevision =
       lastEventId === undefined
         ? (query.revision ?? 0)

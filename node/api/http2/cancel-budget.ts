@@ -8,8 +8,8 @@ const YOUNG_MS = 1000;
 
 /**
  * Tells ordinary cancellation from a rapid reset attack (CVE-2023-44487), in which a client cancels requests to start
- * more work than the limit of concurrent streams allows. Cancelling is free once the response has begun or the request has
- * waited for a second, and each response pays for one other cancellation.
+ * more work than the limit of concurrent streams allows. Cancelling is free once the response has begun or the request
+ * has waited for a second, and each response pays for one other cancellation.
  */
 export class CancelBudget {
   #points = POINTS_MAX;

@@ -11,29 +11,29 @@ import { StreamTable } from "./stream-table.ts";
 import { Window } from "./window.ts";
 
 export interface ConnectionOptions {
-  /** Requests under way at once. */
+  /** Maximum number of concurrent streams. */
   readonly streamsMax: number;
-  /** Of the names and values of a request, and 32 for each of them. */
+  /** Maximum header list size: names and values, plus 32 bytes per field. */
   readonly headerBytesMax: number;
-  /** What a client may have under way before it hears from us: on one stream, and on all of them. */
+  /** Receive windows for each stream and for the whole connection. */
   readonly streamWindowBytes: number;
   readonly windowBytes: number;
-  /** A request has begun. Gives the stream its receiver, or answers at once. */
+  /** Called for each new request. It must set the stream's receiver or respond immediately. */
   readonly begin: (stream: Stream, headers: HeaderText) => void;
-  /** The connection has no more requests, and takes none. Comes once, and last. */
+  /** Called once, last, when the connection has no streams left and accepts no more. */
   readonly ended: () => void;
 }
 
-/** Sent, and not yet taken by the network, from which on data wait on their streams, where each has its turn. */
+/** Above this many unsent bytes, data is queued on its streams, which are served round-robin. */
 const SOCKET_BYTES_MAX = 262_144;
-/** The same, from which on nothing is read: somebody asks and does not listen. */
+/** Above this many unsent bytes, reading stops, because the client is sending without reading. */
 const UNHEARD_BYTES_MAX = 1_048_576;
 /** Marks the ping that follows the announcement of a shutdown. */
 const SHUTDOWN_PING = 1;
 /** Decoding this many bytes of headers, or updating this many streams, is about as much work as a small frame. */
 const HEADER_BYTES_PER_WORK = 256;
 const STREAMS_PER_WORK = 16;
-/** Streams of which it is remembered that we have reset them. */
+/** Number of reset streams to remember. */
 const REMEMBERED_MAX = 1000;
 
 /** The server's side of HTTP/2 on one connection: RFC 9113, without server push and priorities. */
@@ -46,15 +46,15 @@ export class Connection {
   readonly #writer: FrameWriter;
   readonly #headers: HeaderReader;
   readonly #streams = new StreamTable<Stream>();
-  /** They have data to send, and could not. */
+  /** Streams with data waiting to be sent. */
   readonly #waiting = new Set<Stream>();
-  /** What comes on them was on its way when we reset them. */
+  /** Streams that we reset. Frames that were already in flight on them are ignored. */
   readonly #reset = new Set<number>();
   readonly #window: Window;
-  /** What the client takes on all streams, and on a new one. */
+  /** The connection's send window, and the initial send window of new streams. */
   #outWindow = WINDOW_BYTES;
   #streamOutWindow = WINDOW_BYTES;
-  /** `small`: the client has less room for our headers than at first, and hears with the next ones that they need none. */
+  /** `small`: the client has shrunk its HPACK table, so the next header block must set the table size to 0. */
   #table: "first" | "small" | "none" = "first";
   #lastStream = 0;
   #sending = false;
@@ -88,7 +88,7 @@ export class Connection {
       if (!this.share.isUsedUp) socket.resume();
       this.#sendWaiting();
     });
-    // The connection ends then, and its streams with it.
+    // An error is followed by `close`, which ends all streams.
     socket.on("error", () => undefined);
     socket.once("close", () => this.#end());
   }
@@ -119,13 +119,13 @@ export class Connection {
     this.#endIfIdle();
   }
 
-  /** Cuts whatever is under way. */
+  /** Aborts the connection and all its streams. */
   destroy(): void {
     this.#socket.destroy();
     this.#end();
   }
 
-  /** Asks whether the client is still there. One that said nothing since the last time is not. */
+  /** Pings the client, or destroys the connection if it has been silent since the last ping. */
   ask(): void {
     if (!this.#heard) {
       this.destroy();
@@ -146,14 +146,14 @@ export class Connection {
     this.#writer.frame(FRAME.data, FLAG.endStream, stream);
   }
 
-  /** Sends a data frame now, unless other streams wait for their turn or the client cannot take it. */
+  /** Sends a data frame now, unless other streams are queued or the window or the socket is full. */
   trySend(stream: number, frame: Buffer): boolean {
     if (this.#sending || this.#waiting.size > 0 || frame.length > this.#sendableBytes) return false;
     this.#sendData(stream, frame);
     return true;
   }
 
-  /** `stream` has data to send. */
+  /** Schedules a stream that has data to send. */
   send(stream: Stream): void {
     this.#waiting.add(stream);
     this.#sendWaiting();
@@ -168,12 +168,12 @@ export class Connection {
       this.#countCancel(stream);
   }
 
-  /** The client may send so much more; on all streams together, when `stream` is 0. */
+  /** Sends a WINDOW_UPDATE. Stream 0 means the whole connection. */
   sendWindow(stream: number, bytes: number): void {
     this.#writer.numbers(FRAME.windowUpdate, stream, bytes);
   }
 
-  /** Bytes that came on a stream need no room any more. */
+  /** Returns consumed bytes to the connection's receive window. */
   use(bytes: number): void {
     const given = this.#window.use(bytes);
     if (given > 0) this.sendWindow(0, given);
@@ -196,13 +196,13 @@ export class Connection {
     this.#writer.frame(FRAME.data, FLAG.none, stream, frame);
   }
 
-  /** Each stream sends a frame in its turn, for as long as client and network take them. */
+  /** Sends one frame per stream, round-robin, until the window or the socket is full. */
   #sendWaiting(): void {
     if (this.#sending) return;
     this.#sending = true;
     for (const stream of this.#waiting) {
       if (this.#sendableBytes <= 0) break;
-      // Once more in the set, it has its next turn behind all others.
+      // Re-adding the stream moves it to the back of the queue.
       this.#waiting.delete(stream);
       const frame = stream.next(this.#outWindow);
       if (frame === undefined) continue;
@@ -220,7 +220,7 @@ export class Connection {
 
   #readFrames(chunk?: Buffer): void {
     if (this.#ended) {
-      // The client's end of the connection is only seen by reading up to it.
+      // Keep reading, or the client's end of the connection would never be seen.
       this.#socket.resume();
       return;
     }
@@ -273,7 +273,7 @@ export class Connection {
     this.share.spend(Math.floor(bytes / HEADER_BYTES_PER_WORK));
     const open = this.#streams.get(id);
     if (open !== undefined) {
-      // Trailers. Clients of gRPC have none.
+      // These are trailers, which gRPC clients do not send.
       if (!last || open.inputEnded) open.reset(open.inputEnded ? REASON.streamClosed : REASON.protocol);
       else open.endInput();
       return;
@@ -283,7 +283,7 @@ export class Connection {
       throw new ConnectionFault(REASON.streamClosed, "Headers of a stream that is over");
     }
     if (id % 2 === 0) throw new ConnectionFault(REASON.protocol, "Streams of clients have odd numbers");
-    // Told to go, the client knows that this one is not carried out.
+    // The GOAWAY tells the client that this request was not processed.
     if (this.#closing) return;
     this.#lastStream = id;
     if (read.type === "large") this.sendReset(id, REASON.calmDown);
@@ -362,7 +362,7 @@ export class Connection {
     if (id > this.#lastStream && !this.#closing) throw new ConnectionFault(REASON.protocol, "Stream has not begun");
   }
 
-  /** A client that was told to go hears that nothing more will come, once all its requests are answered. */
+  /** Ends a closing connection once all its requests have their responses. */
   #endIfIdle(): void {
     if (!this.#closing || this.#ended || this.#streams.size > 0) return;
     this.#writer.flush();

@@ -12,25 +12,25 @@ import {
   WINDOW_BYTES_MAX,
 } from "./frames.ts";
 
-/** What a client said, frame by frame. */
+/** Receives a client's frames. */
 export interface FrameListener {
   /** Called before each frame. False leaves it and the following ones for a later `read`. */
   accepts(): boolean;
-  /** A complete HPACK block lies in `bytes` from `start` to `end`. `last`: no data follow. */
+  /** `bytes` holds a complete HPACK block from `start` to `end`. `last` is END_STREAM. */
   headers(stream: number, bytes: Buffer, start: number, end: number, last: boolean): void;
-  /** `frameBytes`: with padding, which counts in windows. */
+  /** `frameBytes` includes padding, which counts towards flow control. */
   data(stream: number, bytes: Buffer, frameBytes: number, last: boolean): void;
   reset(stream: number): void;
-  /** By their numbers. */
+  /** Values by setting identifier. */
   settings(settings: ReadonlyMap<number, number>): void;
   ping(payload: Buffer): void;
   /** The client has acknowledged a ping. */
   pong(payload: Buffer): void;
-  /** `stream` 0: on the whole connection. */
+  /** Stream 0 means the whole connection. */
   window(stream: number, bytes: number): void;
 }
 
-/** Of a block, as it is sent, with the headers of its frames: any number of them may be empty. */
+/** Maximum wire size of a header block. Frame headers count, or a client could send endless empty frames. */
 const BLOCK_BYTES_MAX = 65_536;
 const PRIORITY_BYTES = 5;
 const NOTHING: Buffer = Buffer.alloc(0);
@@ -42,7 +42,7 @@ interface OpenBlock {
   bytes: number;
 }
 
-/** Reads the frames of a client. What breaks a rule of the frames themselves is a ConnectionFault. */
+/** Parses a client's frames. A framing violation throws a ConnectionFault. */
 export class FrameReader {
   readonly #listener: FrameListener;
   #input = NOTHING;
@@ -70,7 +70,7 @@ export class FrameReader {
     this.#input = at === input.length ? NOTHING : input.subarray(at);
   }
 
-  /** @returns where the first frame begins. */
+  /** @returns The offset of the first frame. */
   #readPreface(input: Buffer): number {
     const length = Math.min(input.length, PREFACE.length);
     if (input.compare(PREFACE, 0, length, 0, length) !== 0)
@@ -87,7 +87,7 @@ export class FrameReader {
     }
     if (this.#block !== undefined && (type !== FRAME.continuation || stream !== this.#block.stream))
       refuse("Headers are not whole");
-    // A frame that holds a complete block and nothing else is read in place, because a view costs as much as reading it.
+    // Decode a plain, complete block in place, because creating a view costs as much as decoding it.
     if (type === FRAME.headers && stream !== 0 && (flags & ~FLAG.endStream) === FLAG.endHeaders)
       this.#listener.headers(stream, input, start, end, (flags & FLAG.endStream) !== 0);
     else this.#takePayload(type, flags, stream, input.subarray(start, end));
@@ -109,7 +109,7 @@ export class FrameReader {
         this.#continue(flags, payload);
         return;
       case FRAME.priority:
-        // Nobody uses it any more (section 5.3.2).
+        // Priorities are deprecated (section 5.3.2).
         expectStream(stream);
         expectLength(payload, PRIORITY_BYTES);
         return;
@@ -131,7 +131,7 @@ export class FrameReader {
         else this.#listener.pong(payload);
         return;
       case FRAME.goAway:
-        // A client goes when its requests are answered.
+        // The client closes the connection itself once it has its responses.
         expectConnection(stream);
         return;
       case FRAME.windowUpdate:
@@ -139,7 +139,7 @@ export class FrameReader {
         this.#listener.window(stream, payload.readUInt32BE(0) & STREAM_MAX);
         return;
       default:
-      // Unknown kinds mean nothing (section 5.5).
+      // Unknown frame types are ignored (section 5.5).
     }
   }
 
@@ -164,7 +164,7 @@ export class FrameReader {
     for (let at = 0; at < payload.length; at += SETTING_BYTES) {
       const [setting, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)];
       checkSetting(setting, value);
-      // The last one counts; of a table, the smallest one was in force as well (RFC 7541, section 4.2).
+      // The last value wins, except that the smallest table size also took effect (RFC 7541, section 4.2).
       const before = setting === SETTING.headerTableBytes ? settings.get(setting) : undefined;
       settings.set(setting, Math.min(value, before ?? value));
     }
@@ -188,7 +188,7 @@ function expectLength(payload: Buffer, length: number): void {
   if (payload.length !== length) throw new ConnectionFault(REASON.frameSize, "Frame of a wrong length");
 }
 
-/** What is left of a payload without its padding, and without `prefixBytes` at its beginning. */
+/** Strips the padding and the first `prefixBytes` from a payload. */
 function contentOf(flags: number, payload: Buffer, prefixBytes = 0): Buffer {
   if ((flags & FLAG.padded) === 0 && prefixBytes === 0) return payload;
   const padded = (flags & FLAG.padded) !== 0;
@@ -198,7 +198,7 @@ function contentOf(flags: number, payload: Buffer, prefixBytes = 0): Buffer {
   return payload.subarray(from, to);
 }
 
-/** Section 6.5.2. */
+/** Validates a setting (RFC 9113, section 6.5.2). */
 function checkSetting(setting: number, value: number): void {
   if (setting === SETTING.enablePush && value > 1) refuse("Push is on or off");
   if (setting === SETTING.frameBytesMax && (value < FRAME_BYTES_MAX || value >= 2 ** 24))

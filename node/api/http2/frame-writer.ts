@@ -2,27 +2,27 @@ import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import { FLAG, FRAME, FRAME_BYTES_MAX, FRAME_HEADER_BYTES, SETTING_BYTES } from "./frames.ts";
 
-/** A longer payload is sent from where it lies. */
+/** A longer payload is sent without copying. */
 const COPY_BYTES_MAX = 4096;
 const BLOCK_BYTES_MIN = 512;
 const BLOCK_BYTES_MAX = 65_536;
 const NOTHING = Buffer.alloc(0);
 
-/** Sends frames. Those of one turn of the event loop leave together: a system call costs more than all else about them. */
+/** Writes frames, batched per event loop iteration, because the system call costs more than the encoding. */
 export class FrameWriter {
   /**
-   * Set while the connection processes a read. What is sent then leaves after all other connections were read too, because
-   * writes in a row are cheaper than writes between reads.
+   * Set while the connection processes a read. Frames are then flushed after all other connections were read too,
+   * because consecutive writes are cheaper than writes between reads.
    */
   isReading = false;
   readonly #socket: Socket;
-  /** Frames of this turn, one behind the other. A connection that sends nothing has none. */
+  /** Buffer for the current batch of frames. An idle connection has none. */
   #block: Buffer = NOTHING;
   /** The bytes of the block from `#start` to `#end` are not among the parts yet. */
   #start = 0;
   #end = 0;
   #copiedBytes = 0;
-  /** As much as was copied for the last flush. */
+  /** Size of the next buffer, estimated from the last flush. */
   #blockBytes = BLOCK_BYTES_MIN;
   #parts: Uint8Array[] = [];
   #waitingBytes = 0;
@@ -37,7 +37,7 @@ export class FrameWriter {
     return this.#waitingBytes + this.#socket.writableLength;
   }
 
-  /** `last`: nothing follows on this stream. */
+  /** `last` sets END_STREAM. */
   headers(stream: number, block: Buffer, last: boolean): void {
     let type: number = FRAME.headers;
     let flags: number = last ? FLAG.endStream : FLAG.none;
@@ -59,14 +59,14 @@ export class FrameWriter {
     this.frame(FRAME.settings, FLAG.none, 0, payload);
   }
 
-  /** A frame of numbers of four bytes. */
+  /** Writes a frame whose payload consists of 32-bit integers. */
   numbers(type: number, stream: number, ...values: readonly number[]): void {
     const payload = Buffer.allocUnsafe(values.length * 4);
     for (const [position, value] of values.entries()) payload.writeUInt32BE(value, position * 4);
     this.frame(type, FLAG.none, stream, payload);
   }
 
-  /** @param payload - nobody changes it any more */
+  /** @param payload - must not be modified afterwards */
   frame(type: number, flags: number, stream: number, payload: Uint8Array = NOTHING): void {
     if (this.#waitingBytes === 0) {
       if (this.isReading) setImmediate(this.#flush);
@@ -111,7 +111,7 @@ export class FrameWriter {
     if (parts.length > 1) socket.uncork();
   }
 
-  /** A short block moves to a longer one, because a socket takes one piece much faster than several. */
+  /** Copies a short block into a larger one, because one socket write is much faster than several. */
   #grow(needed: number): void {
     if (2 * (this.#end - this.#start) > BLOCK_BYTES_MAX) this.#seal();
     const moved = this.#end - this.#start;

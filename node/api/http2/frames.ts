@@ -2,11 +2,11 @@
 
 export const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
 export const FRAME_HEADER_BYTES = 9;
-/** Of a payload, as long as a side has not asked for more. Neither side here does. */
+/** Default maximum frame payload size. This server never sends or accepts larger frames. */
 export const FRAME_BYTES_MAX = 16_384;
 export const SETTING_BYTES = 6;
 export const STREAM_MAX = 2 ** 31 - 1;
-/** Of a window, as long as a side has not said otherwise. */
+/** Initial flow-control window size (RFC 9113, section 6.9.2). */
 export const WINDOW_BYTES = 65_535;
 export const WINDOW_BYTES_MAX = 2 ** 31 - 1;
 
@@ -34,7 +34,7 @@ export const SETTING = {
   headerBytesMax: 6,
 } as const;
 
-/** Why a stream or a connection ends (section 7). */
+/** Error codes (section 7). */
 export const REASON = {
   none: 0,
   protocol: 1,
@@ -48,7 +48,7 @@ export const REASON = {
   calmDown: 11,
 } as const;
 
-/** The client broke a rule, and nothing on its connection can be relied on any more. */
+/** A connection error: the client violated the protocol, and the connection is unusable. */
 export class ConnectionFault extends Error {
   readonly reason: number;
 

@@ -1,6 +1,6 @@
 /**
- * Headers as a server sends them (RFC 7541, section 6.2.2): every name and value as it is, and nothing for the client to
- * remember. So a block means the same on every connection, and may be made once for all of them.
+ * Encodes headers as literals without indexing (RFC 7541, section 6.2.2). The block does not depend on connection
+ * state, so it can be encoded once for all connections.
  */
 export function encodeHeaders(headers: Readonly<Record<string, string>>): Buffer {
   const parts: Buffer[] = [];
@@ -12,14 +12,14 @@ export function encodeHeaders(headers: Readonly<Record<string, string>>): Buffer
 }
 
 /**
- * Precedes a block: the table of the sender has no entries any more. A client that allows a smaller table than before waits
- * for that or refuses what comes (RFC 7541, section 4.2); once the table has no room, no later limit is below it.
+ * A dynamic table size update to 0. A client that shrinks its table requires an update before the next block (RFC 7541,
+ * section 4.2). A size of 0 also satisfies every later limit.
  */
 export const NO_TABLE: Buffer = Buffer.of(0x20);
 
-/** Entry 8 of the known ones, whole. */
+/** Static table entry 8, as an indexed field. */
 const STATUS_200 = 0x88;
-/** A name and a value that enter no table. */
+/** A literal field without indexing. */
 const LITERAL = 0x00;
 /** A length below this takes one byte. */
 const SHORT_MAX = 0x7f;

@@ -1,4 +1,4 @@
-/** A header as it is sent: the name in small letters. */
+/** A header field, with a lowercase name. */
 export interface Field {
   readonly name: string;
   readonly value: string;
@@ -9,7 +9,7 @@ export interface Field {
 const NAME = /^[-!#$%&'*+.^_`|~0-9a-z]+$/;
 const BAD_VALUE = /[\0\r\n]/;
 const PSEUDO = new Set([":method", ":scheme", ":authority", ":path"]);
-/** These control an HTTP/1.1 connection, which HTTP/2 has other means for. */
+/** Connection-specific HTTP/1.1 headers, which HTTP/2 forbids. */
 const FORBIDDEN = new Set(["connection", "proxy-connection", "keep-alive", "transfer-encoding", "upgrade"]);
 
 /** Validates a field once, however many requests refer to it. */
@@ -20,15 +20,15 @@ export function fieldOf(name: string, value: string): Field {
   return { name, value, kind: isAllowed ? "regular" : "malformed" };
 }
 
-/** What every entry counts for besides its characters (RFC 7541, section 4.1). */
+/** Per-entry overhead in size calculations (RFC 7541, section 4.1). */
 const ENTRY_OVERHEAD_BYTES = 32;
 
-/** Bytes of a field in a table and in a list of headers. */
+/** Returns a field's size in a table or a header list. */
 export function sizeOf({ name, value }: Field): number {
   return name.length + value.length + ENTRY_OVERHEAD_BYTES;
 }
 
-/** The fields that a client may name by a number: the known ones, and the newest of its own (RFC 7541, section 2.3). */
+/** HPACK's static and dynamic tables (RFC 7541, section 2.3). */
 export class HeaderTable {
   readonly #bytesMax: number;
   /** Oldest first. */
@@ -36,13 +36,13 @@ export class HeaderTable {
   #bytes = 0;
   #limit: number;
 
-  /** @param bytesMax - as the client was told */
+  /** @param bytesMax - the table size advertised to the client */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
     this.#limit = bytesMax;
   }
 
-  /** @param index - from 1 on. @returns Undefined: there is none. */
+  /** @param index - 1-based. @returns Undefined if the index is out of range. */
   at(index: number): Field | undefined {
     return index <= KNOWN.length ? KNOWN[index - 1] : this.#entries[this.#entries.length - (index - KNOWN.length)];
   }
@@ -53,7 +53,7 @@ export class HeaderTable {
     this.#evict();
   }
 
-  /** The client keeps less from now on, or more again. @returns False: more than it may. */
+  /** Applies a dynamic table size update. @returns False if it exceeds the advertised size. */
   resize(bytes: number): boolean {
     if (bytes > this.#bytesMax) return false;
     this.#limit = bytes;
@@ -66,7 +66,7 @@ export class HeaderTable {
   }
 }
 
-/** RFC 7541, appendix A. */
+/** The static table (RFC 7541, appendix A). */
 const KNOWN: readonly Field[] = [
   ":authority",
   ":method GET",

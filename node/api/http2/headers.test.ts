@@ -6,7 +6,7 @@ const BYTES_MAX = 1000;
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(" ", ""), "hex");
 const REQUEST = { ":method": "GET", ":scheme": "http", ":path": "/", ":authority": "www.example.com" };
 
-/** What a connection makes of blocks that come one after the other. */
+/** Decodes consecutive blocks of one connection. */
 function read(...blocks: readonly Buffer[]): (ReadHeaders["type"] | object)[] {
   const reader = new HeaderReader(BYTES_MAX);
   return blocks.map((block) => {
@@ -116,7 +116,7 @@ test("the limit is for names and values, also when each is named by a byte", () 
   expect(read(encodeHeaders({ a: "x".repeat(BYTES_MAX - 33) }))).toEqual([{ a: "x".repeat(BYTES_MAX - 33) }]);
   expect(read(encodeHeaders({ a: "x".repeat(BYTES_MAX - 32) }))).toEqual(["large"]);
   const entry = Buffer.concat([hex("40 01 61 7f 11"), Buffer.alloc(144, "x")]);
-  // The connection goes on: what enters the table did so.
+  // The connection survives, and the table entry was still added.
   expect(read(entry, Buffer.alloc(100, 0xbe), hex("be"))).toEqual([
     { a: "x".repeat(144) },
     "large",

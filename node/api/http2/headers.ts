@@ -1,35 +1,32 @@
 import { type Field, fieldOf, HeaderTable, sizeOf } from "./header-table.ts";
 import { decodeHuffman } from "./huffman.ts";
 
-/** Names in small letters. A header that comes more than once has its values joined by commas. */
+/** Headers by lowercase name. The values of a repeated header are joined by commas. */
 export type HeaderText = Readonly<Record<string, string | undefined>>;
 
 export type ReadHeaders =
-  /** `isRequest`: with what every request has. Trailers have none of it. `bytes`: the size that the limit applies to. */
+  /** `isRequest`: the required pseudo-headers are present, unlike in trailers. `bytes`: the header list size. */
   | { readonly type: "headers"; readonly headers: HeaderText; readonly isRequest: boolean; readonly bytes: number }
-  /** Read, and not allowed: one stream is at fault (RFC 9113, section 8.1.1). */
+  /** Decoded but invalid, which is a stream error (RFC 9113, section 8.1.1). */
   | { readonly type: "malformed" }
   | { readonly type: "large" }
-  /** Not readable. Nothing that comes later on this connection would be. */
+  /** Decoding failed, which is a connection error. */
   | { readonly type: "broken" };
 
-/** Of either side's table, as long as the other one has not said otherwise. */
+/** Default size of the dynamic table. */
 export const TABLE_BYTES = 4096;
-/** Blocks that are remembered, and the longest of them. */
+/** Limits on the number and size of cached blocks. */
 const KNOWN_MAX = 16;
 const KNOWN_BYTES_MAX = 512;
 
-/** Reads the headers of one connection: HPACK, RFC 7541. */
+/** Decodes the headers of one connection (HPACK, RFC 7541). */
 export class HeaderReader {
   readonly #bytesMax: number;
   readonly #table = new HeaderTable(TABLE_BYTES);
-  /**
-   * Clients send the same few blocks all the time. What one means depends on the table, so all are forgotten when that
-   * changes.
-   */
+  /** Clients repeat the same few blocks. Their meaning depends on the table, so a table change clears this cache. */
   #known: { readonly block: Uint8Array; readonly result: ReadHeaders }[] = [];
 
-  /** @param bytesMax - of all names and values of a request, and 32 for each */
+  /** @param bytesMax - maximum header list size: names and values, plus 32 bytes per field */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
@@ -55,7 +52,7 @@ export class HeaderReader {
     return headers.result();
   }
 
-  /** @param first - nothing but a change of the table's size came before */
+  /** @param first - only table size updates came before */
   #field(input: Input, first: boolean): Field | "none" | "broken" {
     const byte = input.next;
     if (byte >= 0x80) return this.#table.at(input.number(7)) ?? "broken";
@@ -84,7 +81,7 @@ function isAt(block: Uint8Array, bytes: Buffer, start: number, end: number): boo
   return true;
 }
 
-/** Numbers and strings of a block (RFC 7541, section 5). */
+/** Reads the integers and strings of a block (RFC 7541, section 5). */
 class Input {
   changesTable = false;
   readonly #bytes: Buffer;
@@ -102,7 +99,7 @@ class Input {
     return this.#bytes[this.#at] ?? 0;
   }
 
-  /** @returns Infinite for one that is too large, or not whole. */
+  /** @returns Infinity if the integer is too large or truncated. */
   number(bits: number): number {
     const max = (1 << bits) - 1;
     const start = this.next & max;
@@ -132,7 +129,7 @@ class Input {
 
 const LENGTH = /^\d{1,20}$/;
 
-/** Headers inherit nothing, because any name may come. With `null` itself as their prototype, V8 would make them hash tables. */
+/** Headers inherit nothing, because any name is possible. A direct `null` prototype would make V8 use hash tables. */
 const NO_PROPERTIES = Object.create(null) as object;
 
 class RequestHeaders {
@@ -153,7 +150,7 @@ class RequestHeaders {
   add(field: Field): void {
     const { name, value } = field;
     this.#size += sizeOf(field);
-    // What the table holds may be named again and again: the limit is for what it would come to.
+    // A small block can reference table entries repeatedly, so the limit applies to the decoded size.
     if (this.#size > this.#bytesMax) return;
     const before = this.#headers[name];
     if (field.kind === "regular") this.#regular = true;

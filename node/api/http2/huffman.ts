@@ -1,7 +1,6 @@
 /**
- * Reads strings in HPACK's Huffman code (RFC 7541, section 5.2 and appendix B). The code is canonical: among codes of the
- * same length a greater byte has the greater code, and longer codes are greater than all shorter ones. So the lengths
- * alone describe it.
+ * Decodes HPACK's Huffman code (RFC 7541, section 5.2 and appendix B). The code is canonical: codes are ordered by
+ * length and then by symbol, so the lengths alone define it.
  */
 export function decodeHuffman(bytes: Uint8Array, from: number, to: number): string | undefined {
   const characters: number[] = [];
@@ -27,16 +26,16 @@ export function decodeHuffman(bytes: Uint8Array, from: number, to: number): stri
       }
     }
   }
-  // What fills the last byte up is the beginning of the longest code, which is all ones.
+  // Padding must be a prefix of the EOS code, which is all ones.
   if (length > 7 || code !== (1 << length) - 1) return undefined;
   return String.fromCharCode(...characters);
 }
 
-/** Stands for the end of a string, and must not come in one. */
+/** The EOS symbol, which must not appear in a string. */
 const END = 256;
 const LENGTH_MAX = 30;
 
-/** Length of the code of each byte, in bits; the last one is that of the end. */
+/** Code length in bits for each byte, followed by that of EOS. */
 // prettier-ignore
 const LENGTHS = [
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 28,
@@ -52,7 +51,7 @@ const LENGTHS = [
 
 /** How many codes have each length. */
 const COUNTS = Array.from({ length: LENGTH_MAX + 1 }, (_, length) => LENGTHS.filter((each) => each === length).length);
-/** In the order of their codes. */
+/** Symbols in the order of their codes. */
 const SYMBOLS = LENGTHS.map((_, symbol) => symbol).sort(
   (a, b) => (LENGTHS[a] as number) - (LENGTHS[b] as number) || a - b,
 );

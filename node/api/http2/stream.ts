@@ -5,31 +5,31 @@ import { Window } from "./window.ts";
 /** The events that a stream reports to its handler. */
 export interface Receiver {
   received(bytes: Buffer): void;
-  /** The client sends no more, and still listens. */
+  /** The client has half-closed the stream. */
   ended(): void;
-  /** What `write` asked to wait for is on its way. */
+  /** The write buffer has drained after `write` returned false. */
   drained(): void;
-  /** Nothing can be sent or received any more. Comes once, and last. */
+  /** The stream is closed in both directions. Called once, and last. */
   closed(): void;
 }
 
 export interface StreamOptions {
-  /** Bytes that the client may send at first, and that it takes at first. */
+  /** Initial receive and send windows. */
   readonly inWindow: number;
   readonly outWindow: number;
-  /** Of the request; infinite when the client did not say. */
+  /** The request's content length; infinite if it was not declared. */
   readonly contentLength: number;
   readonly hasBody: boolean;
   readonly headerBytes: number;
   readonly openedAt: number;
 }
 
-/** Bytes waiting on a stream from which on `write` asks for a break. */
+/** Buffered bytes at which `write` signals backpressure. */
 const WAITING_BYTES_MAX = 65_536;
 /** curl discards a response that arrives together with a reset, so the client gets this long to end its body itself. */
 const LINGER_MS = 1_000;
 
-/** A request of a client and the answer to it: RFC 9113, section 5. */
+/** One request and its response (RFC 9113, section 5). */
 export class Stream {
   readonly id: number;
   /** False if the request ends with its headers. */
@@ -38,16 +38,16 @@ export class Stream {
   readonly headerBytes: number;
   /** When the request arrived, on the clock of `performance.now()`. */
   readonly openedAt: number;
-  /** Set as soon as the stream is there. */
+  /** Set right after the stream is created. */
   receiver: Receiver | undefined;
   readonly #connection: Connection;
   readonly #window: Window;
-  /** Received while it was paused. */
+  /** Bytes received while paused, which are not yet returned to the window. */
   #unused = 0;
   #paused = false;
-  /** Bytes still to come; infinite when the client did not say. */
+  /** Body bytes still expected; infinite without a content length. */
   #expected: number;
-  /** What may be sent; below zero once the client made its windows smaller. */
+  /** The send window. It can be negative after the client shrinks its initial window. */
   #outWindow: number;
   readonly #waiting: Buffer[] = [];
   #waitingBytes = 0;
@@ -82,7 +82,7 @@ export class Stream {
     return this.#answering;
   }
 
-  /** The client sends no more. */
+  /** Whether the client has finished sending. */
   get inputEnded(): boolean {
     return this.#inputEnded;
   }
@@ -97,7 +97,7 @@ export class Stream {
     if (!this.#closed && !this.#answering) this.#connection.sendHeaders(this.id, headers, false);
   }
 
-  /** Sends headers, as `encodeHeaders` makes them. `last`: nothing follows. */
+  /** Sends a header block from `encodeHeaders`. `last` sets END_STREAM. */
   respond(headers: Buffer, last = false): void {
     if (this.#closed || this.#outputEnded) return;
     this.#answering = true;
@@ -105,7 +105,7 @@ export class Stream {
     if (last) this.#endOutput();
   }
 
-  /** @returns False when the client reads slower than it is written to: wait for `drained`. */
+  /** @returns False if the caller should wait for `drained` before writing more. */
   write(bytes: Buffer | readonly Buffer[]): boolean {
     if (this.#closed || this.#outputEnded) return true;
     if (bytes instanceof Uint8Array) this.#add(bytes);
@@ -133,7 +133,7 @@ export class Stream {
     this.close();
   }
 
-  /** The client may send no more than it was allowed before. What it sends is still handed out. */
+  /** Stops window updates. Data within the current window is still delivered. */
   pause(): void {
     this.#paused = true;
   }
@@ -144,7 +144,7 @@ export class Stream {
     this.#unused = 0;
   }
 
-  /** Takes what a frame brought. `frameBytes`: with its padding, which counts too. */
+  /** Handles a DATA frame. `frameBytes` includes padding, which counts towards flow control. */
   take(bytes: Buffer, frameBytes: number, last: boolean): void {
     this.#window.take(frameBytes);
     if (this.#paused) this.#unused += frameBytes;
@@ -170,14 +170,14 @@ export class Stream {
     if (this.#outputEnded) this.close();
   }
 
-  /** The client takes so many bytes more, or fewer. */
+  /** Adjusts the send window by a positive or negative amount. */
   widen(bytes: number): void {
     this.#outWindow += bytes;
     if (this.#outWindow > WINDOW_BYTES_MAX) this.reset(REASON.flowControl);
     else if (this.#waiting.length > 0) this.#connection.send(this);
   }
 
-  /** Takes as much of what waits as a frame of at most `bytesMax` has; undefined when nothing can be sent. */
+  /** Dequeues the next frame's payload, up to `bytesMax`. Returns undefined if nothing can be sent. */
   next(bytesMax: number): Buffer | undefined {
     const first = this.#waiting[0];
     if (first === undefined || this.#outWindow <= 0) return undefined;
@@ -193,7 +193,7 @@ export class Stream {
     return first.subarray(0, length);
   }
 
-  /** What `next` gave is on its way. @returns whether more could follow. */
+  /** Called after the payload from `next` was written. @returns Whether the stream can send more. */
   sent(): boolean {
     if (this.#waiting.length > 0) return this.#outWindow > 0;
     if (this.#ending) this.#sendEnd();
@@ -204,7 +204,7 @@ export class Stream {
     return false;
   }
 
-  /** Nothing goes either way any more. */
+  /** Closes both directions without sending a frame. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;

@@ -1,9 +1,9 @@
 import { ConnectionFault, REASON } from "./frames.ts";
 
-/** What a client may send before it hears from us again: RFC 9113, section 5.2. */
+/** A flow-control receive window (RFC 9113, section 5.2). */
 export class Window {
   #left: number;
-  /** Used, and not yet given back. */
+  /** Bytes consumed but not yet returned to the client. */
   #used = 0;
 
   constructor(bytes: number) {
@@ -15,7 +15,7 @@ export class Window {
     if (this.#left < 0) throw new ConnectionFault(REASON.flowControl, "More data than the window allows");
   }
 
-  /** Bytes that were taken are used. @returns How much to give back to the client now; 0 until that is worth a frame. */
+  /** Marks bytes as consumed. @returns The window increment to send; 0 until it is worth a frame. */
   use(bytes: number): number {
     this.#used += bytes;
     // This is half of the window, or less while paused streams hold a part of it.

@@ -13,7 +13,7 @@ export interface SessionDoorOptions extends Omit<
   SessionOptions,
   "connection" | "onLimit" | "limits" | "progressIntervalMs"
 > {
-  /** A session keeps the limits that it began with, for it was told of them. */
+  /** A session keeps its initial limits, because they were announced to its client. */
   readonly configuration: Pick<
     Configuration,
     | "maxSessions"
@@ -25,24 +25,24 @@ export interface SessionDoorOptions extends Omit<
   >;
 }
 
-/** The numbers of all sessions together. */
+/** Totals over all sessions. */
 export interface SessionNumbers {
   readonly sessions: number;
   readonly requests: number;
   readonly watches: number;
   readonly bufferedBytes: number;
-  /** How often a session came up against a limit since the start, by the limit's name. */
+  /** How often each limit was hit since startup. */
   readonly limitHits: Readonly<Record<SessionLimit, number>>;
 }
 
-/** Idle watches are told of progress at least so often. */
+/** Maximum interval between progress messages for idle watches. */
 const PROGRESS_MAX_MS = 15_000;
 
 export function isSessionPath(path: string): boolean {
   return path === SESSION_PATH;
 }
 
-/** The native protocol over WebSocket, described in PROTOCOL.md; on connections that began as HTTP/1.1. */
+/** Serves the native protocol (PROTOCOL.md) over WebSockets upgraded from HTTP/1.1. */
 export class SessionDoor {
   readonly #server: WebSocketServer;
   readonly #options: SessionDoorOptions;
@@ -55,7 +55,7 @@ export class SessionDoor {
     this.#server = new WebSocketServer({
       noServer: true,
       clientTracking: false,
-      // What is small when compressed may be anything.
+      // A small compressed message could expand to any size.
       perMessageDeflate: false,
       autoPong: false,
       handleProtocols: () => SUBPROTOCOL,
@@ -90,13 +90,13 @@ export class SessionDoor {
     };
   }
 
-  /** Asks all clients to go to another member, and those that come too. */
+  /** Asks current and future clients to move to another member. */
   drain(): void {
     this.#draining = true;
     for (const session of this.#sessions) session.drain();
   }
 
-  /** Takes no further requests, answers those under way for at most `graceMs`, then ends all sessions. */
+  /** Stops accepting requests, gives those in flight up to `graceMs` to finish, then closes all sessions. */
   async close(graceMs: number): Promise<void> {
     for (const session of this.#sessions) session.end();
     await until(() => this.numbers().requests === 0, graceMs);

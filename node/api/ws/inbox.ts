@@ -1,16 +1,16 @@
 import type { WebSocket } from "ws";
 import { ConcordError } from "../../contract/errors.ts";
 
-/** Starts what a client sends in the order in which it came, also when a record has to wait for its admission. */
+/** Starts a client's records in arrival order, even if one has to wait for admission. */
 export class Inbox {
   readonly #socket: WebSocket;
   readonly #onBug: (error: unknown) => void;
-  /** The steps behind one that waits. The socket is paused meanwhile, which limits their number. */
+  /** Steps queued after one that is waiting. The socket is paused meanwhile, which limits their number. */
   #held: (() => void)[] | undefined;
   #isOutboxFull = false;
   #closed = false;
 
-  /** @param onBug - gets what a step throws after it has waited */
+  /** @param onBug - receives errors from deferred steps */
   constructor(socket: WebSocket, onBug: (error: unknown) => void) {
     this.#socket = socket;
     this.#onBug = onBug;
@@ -30,7 +30,7 @@ export class Inbox {
   /**
    * Calls `start` once `admit` has succeeded: at once, unless that returns a promise. No later step overtakes it.
    *
-   * @param refuse - gets what `admit` or `start` throw
+   * @param refuse - receives errors from `admit` or `start`
    */
   admit(admit: () => unknown, start: () => void, refuse: (error: unknown) => void): void {
     try {
@@ -62,7 +62,7 @@ export class Inbox {
     if (!this.isHeld) this.admit(() => turn, nothing, nothing);
   }
 
-  /** While the client does not read, it is not listened to either. */
+  /** Stops reading from a client that is not reading its responses. */
   regulate(isOutboxFull: boolean): void {
     this.#isOutboxFull = isOutboxFull;
     if (isOutboxFull || this.isHeld) this.#socket.pause();

@@ -4,22 +4,22 @@ import { WireWriter } from "../../contract/wire/fields.ts";
 import type { ServerMessage } from "../../contract/wire/types.ts";
 
 export interface OutboxOptions {
-  /** Bytes that may wait for the client; beyond it no watch is read on and no request is taken. */
+  /** Maximum buffered output. Above it, watches and requests are paused. */
   readonly bufferBytesMax: number;
-  /** How long a watch waits for room before it is ended. */
+  /** How long a watch waits for buffer space before it is ended. */
   readonly slowMs: number;
-  /** The client began to read slower than it is written to (true), or caught up (false). */
+  /** Called with true when the buffer fills, and with false when the client has caught up. */
   readonly onFull: (full: boolean) => void;
-  /** Bytes went to the network. */
+  /** Called when data was written to the network. */
   readonly onProgress: () => void;
 }
 
-/** What was gathered is sent at the latest at this size. */
+/** Batched messages are flushed when they reach this size. */
 const FRAME_BYTES = 64 * 1024;
 
 /**
- * What a session has to say. Everything of one turn of the loop goes into one frame; and a client that does not read costs
- * a bounded buffer, not memory.
+ * A session's outgoing messages, batched into one frame per event loop iteration. The buffer is bounded, so a client
+ * that does not read cannot exhaust memory.
  */
 export class Outbox {
   readonly #socket: WebSocket;
@@ -27,7 +27,7 @@ export class Outbox {
   #writer: WireWriter | undefined;
   /** A frame is likely to be about as long as the previous one, and growing a buffer means allocating another. */
   #nextCapacity: number | undefined;
-  /** Belongs to the messages in `#writer`. */
+  /** Callbacks of the messages in `#writer`. */
   readonly #onSent: (() => void)[] = [];
   #scheduled = false;
   #full = false;
@@ -69,7 +69,7 @@ export class Outbox {
     else this.#send(fragment.finish(), [onSent]);
   }
 
-  /** @param changes - as `encodeChanges` makes them */
+  /** @param changes - results of `encodeChanges` */
   pushChanges(header: ChangesHeader, changes: readonly WireWriter[]): void {
     this.#add((writer) => writeChanges(writer, header, changes));
   }
@@ -80,7 +80,7 @@ export class Outbox {
     try {
       write(this.#writer);
     } catch (error) {
-      // Half a record would be taken for something else.
+      // A partial record would corrupt the frame.
       this.#writer = undefined;
       throw error;
     }
@@ -113,7 +113,7 @@ export class Outbox {
     }
   }
 
-  /** Resolves with true when there is room for more, with false when the client was too slow for too long. */
+  /** Resolves with true when there is buffer space, or with false if the client was too slow for too long. */
   room(): Promise<boolean> | true {
     if (!this.#full) return true;
     if (this.#slow || this.#closed) return Promise.resolve(false);
@@ -134,7 +134,7 @@ export class Outbox {
   #sent(): void {
     if (this.#closed) return;
     this.#options.onProgress();
-    // Half of it, so that a session does not go to and fro at the limit.
+    // Resume at half the limit, so that the session does not oscillate.
     if (!this.#full || this.bufferedBytes > this.#options.bufferBytesMax / 2) return;
     this.#full = false;
     this.#slow = false;

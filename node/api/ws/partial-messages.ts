@@ -7,9 +7,9 @@ import type { RequestLoad } from "../../service/load/load.ts";
 const UNCOUNTED_BYTES = 64 * 1024;
 
 /**
- * Counts what the WebSocket library buffers of an incomplete message among the uploads of the member.
+ * Counts the WebSocket library's buffer of an incomplete message towards the member's upload memory.
  *
- * @param pause - stops reading until the given turn
+ * @param pause - stops reading until the given promise resolves
  */
 export function countPartialMessages(
   webSocket: WebSocket,

@@ -13,7 +13,7 @@ import { SESSION_WINDOW } from "../../machine/tables/write-sessions.ts";
 import { ANSWER_BYTES_MAX } from "../calls.ts";
 import { TIMEOUT_MAX_MS } from "./session.ts";
 
-// PROTOCOL.md says what the code does: its examples are written and read, its tables compared.
+// Checks PROTOCOL.md against the code, by encoding and decoding its examples and comparing its tables.
 
 const DOCUMENT = readFileSync(new URL("PROTOCOL.md", import.meta.url), "utf8");
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -192,7 +192,7 @@ const SERVER: Readonly<Record<string, readonly ServerMessage[]>> = {
   "the watch ended": [{ type: "ended", id: 6, reason: "slow", nextRevision: 7 }],
 };
 
-/** The fenced blocks of the document, by their titles; behind a `#` is a remark. */
+/** The document's fenced blocks by title. `#` starts a comment. */
 const EXAMPLES = new Map(
   [...DOCUMENT.matchAll(/^```hex (.+)\n([\s\S]*?)^```$/gm)].map(([, title = "", block = ""]) => [
     title,

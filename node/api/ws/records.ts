@@ -9,7 +9,7 @@ import type { CallSettings } from "../calls.ts";
 /** An operation of a transaction takes about as much work as this many fields on the other APIs. */
 const FIELDS_PER_PART = 4;
 
-/** A record of a frame. A transaction is decoded only when it is its turn, because a frame can hold very many parts. */
+/** A record of a frame. A transaction is decoded only on admission, because a frame can hold very many parts. */
 export interface Incoming {
   readonly record: WireRecord;
   readonly bytes: number;

@@ -8,15 +8,15 @@ import type { Outbox } from "./outbox.ts";
 
 export interface SessionWatchOptions extends WatchDeliveryOptions {
   readonly id: number;
-  /** Undefined: with its session. */
+  /** `reason` is undefined if the watch ended with its session. */
   readonly onEnded: (reason: WatchEnd | undefined) => void;
-  /** The watch is over; `onEnded` is not called. */
+  /** Called instead of `onEnded` if the watch fails. */
   readonly onFailed: (error: unknown) => void;
 }
 
 /**
- * One watch of a session. It takes no changes that the client has no room for, so a slow client holds a position in the
- * history and no changes; when it stays slow the watch ends, with the revision to continue from.
+ * One watch of a session. It takes changes only when the client can accept them, so a slow client costs only a position
+ * in the history. If the client stays slow, the watch ends with the revision to resume from.
  */
 export class SessionWatch {
   readonly #delivery: WatchDelivery;
@@ -52,12 +52,12 @@ export class SessionWatch {
     outbox.push({ type: "watching", id, revision: this.#delivery.startedAt });
   }
 
-  /** The client wants no more. */
+  /** Ends the watch at the client's request. */
   cancel(): void {
     this.#end("cancelled", this.#nextRevision);
   }
 
-  /** The session is over: nobody is there to be told. */
+  /** Ends the watch silently, because its session has closed. */
   abandon(): void {
     if (this.#ended) return;
     this.#ended = true;
@@ -65,17 +65,17 @@ export class SessionWatch {
     this.#options.onEnded(undefined);
   }
 
-  /** Says how far the watch has come, at once or as soon as that is certain. */
+  /** Reports progress as soon as the watch is synced. */
   progress(): void {
     this.#delivery.askProgress();
   }
 
-  /** From time to time: a client that heard nothing is told how far the watch has come. */
+  /** Called periodically to report progress on an idle watch. */
   tick(): void {
     if (this.#delivery.wasSilent() && this.#delivery.isSynced) this.#delivery.askProgress();
   }
 
-  /** Where a new watch continues without a gap. A revision of which only a part went out comes whole again. */
+  /** The revision from which a new watch resumes without a gap. A partly sent revision is repeated in full. */
   get #nextRevision(): number {
     return Math.max(this.#options.startRevision, this.#delivery.writtenRevision + 1);
   }
@@ -88,7 +88,7 @@ export class SessionWatch {
     void room.then((isThere) => {
       this.#waitsForRoom = false;
       if (isThere) this.#delivery.resume();
-      // A watch that has nothing to say holds nobody up.
+      // A watch with nothing to deliver is not lagging, so it stays open.
       else if (!this.#delivery.isSynced) this.#end("slow", this.#nextRevision);
     });
     return false;
@@ -105,7 +105,7 @@ export class SessionWatch {
 
 const encoded = new WeakMap<WatchBatch, WireWriter>();
 
-/** Many watches get the same changes. */
+/** Cached, because many watches get the same changes. */
 function encodedOnce(batch: WatchBatch): WireWriter {
   const known = encoded.get(batch);
   if (known !== undefined) return known;

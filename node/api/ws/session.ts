@@ -25,20 +25,20 @@ import { countPartialMessages } from "./partial-messages.ts";
 import { admitRecord, callSettings, decodeRecord, frameError, incoming, type Incoming } from "./records.ts";
 import { SessionWatch } from "./session-watch.ts";
 
-/** Which limits sessions came up against, for the metrics. */
+/** Session limits, as named in the metrics. */
 export const SESSION_LIMITS = ["sessions", "frame", "requests", "watches", "buffer"] as const;
 export type SessionLimit = (typeof SESSION_LIMITS)[number];
 
 export interface SessionOptions {
   readonly limits: SessionLimits & { readonly bufferBytesMax: number };
   readonly connection: Socket;
-  /** Version of Concord. */
+  /** Concord's version. */
   readonly version: string;
-  /** Between two marks of progress for an idle watch. */
+  /** Interval between progress messages for an idle watch. */
   readonly progressIntervalMs: number;
-  /** Between two pings; a client that is silent for as long is gone. */
+  /** Interval between pings. A client that is silent for this long is disconnected. */
   readonly pingIntervalMs: number;
-  /** How long a client may read slower than its watches run, before they end. */
+  /** How long a client may lag behind its watches before they are ended. */
   readonly slowMs: number;
   readonly logger: Logger;
   readonly events: RequestEvents;
@@ -47,18 +47,18 @@ export interface SessionOptions {
 
 /** Close codes (RFC 6455, section 7.4). */
 const CLOSE = { goingAway: 1001, protocol: 1002, notBinary: 1003, policy: 1008, internal: 1011 } as const;
-/** Longest that a request may wait. */
+/** Maximum request timeout. */
 export const TIMEOUT_MAX_MS = 60_000;
-/** HTTP status of what went well, as that of an error is in the error table. */
+/** HTTP status recorded for success. Those of errors are in the error table. */
 const GOOD = 200;
-/** Longest reason that a close frame takes. */
+/** Maximum length of the reason in a close frame. */
 const REASON_BYTES_MAX = 123;
 
 type HelloMessage = Extract<ClientMessage, { readonly type: "hello" }>;
 type RequestMessage = Extract<ClientMessage, { readonly type: "request" }>;
 type WatchMessage = Extract<ClientMessage, { readonly type: "watch" }>;
 
-/** One client's connection: requests in any number, answers in any order, and watches beside them. */
+/** One client connection, which multiplexes requests and watches. Responses may be sent in any order. */
 export class Session {
   readonly #socket: WebSocket;
   readonly #services: Services;
@@ -67,7 +67,7 @@ export class Session {
   readonly #inbox: Inbox;
   readonly #outbox: Outbox;
   readonly #watches = new Map<number, SessionWatch>();
-  /** Requests without an answer; those that wait for a lock can be cancelled. */
+  /** Requests in flight. Those that wait for a lock can be cancelled. */
   readonly #requests = new InFlight<number, AbortController | undefined>();
   readonly #client: Client;
   /** Counts the frame that is arriving, and paces the records of the session. */
@@ -75,13 +75,13 @@ export class Session {
   readonly #loads = new InFlight<RequestLoad, true>();
   readonly #timers: readonly NodeJS.Timeout[];
   readonly #helloTimeout: PatientTimeout;
-  /** From the hello; it takes precedence over that of the handshake. */
+  /** The token from the hello, which takes precedence over the handshake's. */
   #token: string | undefined;
   #guard: Guard | undefined;
   #greeted = false;
   #heard = true;
   #checkedAt = performance.now();
-  /** Why the session takes no more requests. */
+  /** Why the session no longer accepts requests. */
   #ending: Error | undefined;
   #closed = false;
 
@@ -143,12 +143,12 @@ export class Session {
     return this.#outbox.bufferedBytes;
   }
 
-  /** Asks the client to go to another member. Until it has, it is served as before. */
+  /** Asks the client to move to another member. It is served as before until it does. */
   drain(): void {
     this.#outbox.push({ type: "leaving", id: 0 });
   }
 
-  /** The server stops: what is in flight is still answered, then the session ends. */
+  /** Shuts down gracefully: requests in flight get their responses, then the session closes. */
   end(): void {
     this.#ending = new ConcordError("CONCORD_STOPPED");
     for (const controller of this.#requests.values()) controller?.abort();
@@ -249,7 +249,7 @@ export class Session {
     this.#outbox.push({ type: "welcome", id: 0, version: PROTOCOL_VERSION, ...member, limits });
   }
 
-  /** @throws ConcordError if the session takes no further request. */
+  /** @throws ConcordError if the session cannot accept another request. */
   #checkCapacity(): void {
     if (this.#ending !== undefined) throw this.#ending;
     const { limits, onLimit } = this.#options;
@@ -338,14 +338,14 @@ export class Session {
     if (reason === "slow") this.#options.onLimit("buffer");
   }
 
-  /** The credential is gone. Requests under way still get their answers, so that no write is left with an unknown outcome. */
+  /** Handles an expired or revoked credential. Requests in flight still finish, so no write has an unknown outcome. */
   #dismiss(refusal: Error): void {
     if (this.#ending !== undefined) return;
     this.#ending = refusal;
     this.drain();
   }
 
-  /** A client that is asked to leave before it gets a refusal knows that another credential may help. */
+  /** Sends `leaving` before the auth error, which tells the client that a new credential may help. */
   #checkCredential(): void {
     try {
       this.#guard?.check();
@@ -360,7 +360,7 @@ export class Session {
     if (isAuthRefusal(error)) this.#checkCredential();
     if (!ConcordError.is(error)) this.#options.logger.error("Request failed by a bug", { door: "session", error });
     const known = ConcordError.is(error) ? error : new ConcordError("CONCORD_INTERNAL");
-    // A store that was never compacted says −1.
+    // A store that was never compacted reports −1.
     const number = (value: unknown): number => (typeof value === "number" ? Math.max(0, value) : 0);
     const { revision, compactRevision } = known.details;
     const revisions = { revision: number(revision), compactRevision: number(compactRevision) };
@@ -368,7 +368,7 @@ export class Session {
     return ERROR_TABLE[known.code].http;
   }
 
-  /** Pongs wait for nobody: a client that pings and does not read would fill the memory. */
+  /** Pongs bypass backpressure, so a client that pings without reading is disconnected before it exhausts memory. */
   #pong(data: Buffer): void {
     this.#heard = true;
     if (this.#outbox.bufferedBytes < this.#options.limits.bufferBytesMax) this.#socket.pong(data);
@@ -377,7 +377,7 @@ export class Session {
 
   #checkAlive(): void {
     const now = performance.now();
-    // What the client said while this process stood still is yet to be read.
+    // Data that the client sent while this process was stalled has not been read yet.
     const stoodStill = now - this.#checkedAt > 2 * this.#options.pingIntervalMs;
     this.#checkedAt = now;
     if (!stoodStill && !this.#inbox.isHeld && !this.#heard) {
@@ -409,7 +409,7 @@ export class Session {
     this.#closeWith(closeCode, new ConcordError("CONCORD_INVALID_ARGUMENT", sentence));
   }
 
-  /** Says why as an error without a request, for programs, and in the close frame, for people. */
+  /** Reports the cause twice: as an error record with id 0 for programs, and in the close frame for people. */
   #closeWith(closeCode: number, error: ConcordError): void {
     if (this.#closed) return;
     this.#pushError(0, error);

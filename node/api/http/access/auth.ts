@@ -135,7 +135,7 @@ const LOCKOUT =
   "Root has neither a password nor a token, so turning auth on would lock it out. Give it one (concord user passwd root), " +
   "or use force if it has a client certificate";
 
-/** Of certificates only the caller's is known. A root that does not exist is refused by `apply`. */
+/** Only the caller's own certificate is known here. A missing root user is rejected by `apply`. */
 function wouldLockOut(access: AccessView, principal: Principal, puts: readonly AccessObject[]): boolean {
   if (principal.kind === "admin" || (principal.kind === "client" && principal.name === ROOT)) return false;
   if (puts.some(({ kind, name }) => kind === "user" && name === ROOT)) return true;
@@ -157,7 +157,7 @@ function rolesAllowing(
   return ({ roles }) => roles.filter(({ capabilities }) => capabilities.includes(action));
 }
 
-/** Whether the range does not end before the key. */
+/** Returns whether the key is before or within the range. */
 function reaches(range: KeyRange, key: Uint8Array): boolean {
   if (isSingleKey(range)) return compareBytes(key, range.key) <= 0;
   return isOpenEnd(range.rangeEnd) || compareBytes(key, range.rangeEnd) < 0;

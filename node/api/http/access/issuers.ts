@@ -54,7 +54,7 @@ const put = endpoint({
   summary: "Creates or replaces an issuer of JWTs",
   description: "Needs the role root: whoever chooses the keys can act as every user that has a subject of this issuer.",
   headers: ["If-Match", "If-None-Match"],
-  // Somebody may send a private key by mistake.
+  // The body may contain a private key by mistake.
   body: secretBody(IssuerRequest),
   answers: [json("The issuer", IssuerInfo, ["ETag"])],
   problems: PROBLEMS_OF_CHANGES,

@@ -1,4 +1,4 @@
-/** What the routes of users, roles and tokens share: names, pages, conditions, and changes that return their result. */
+/** Shared helpers for the user, role and token routes: names, pagination, conditions and changes. */
 import { isUtf8 } from "node:buffer";
 import { Type } from "typebox";
 import { ConcordError } from "../../../contract/errors.ts";
@@ -57,7 +57,7 @@ export const PAGE_QUERY = {
 /** Roles can be large: a page ends early once its JSON is this long. */
 const PAGE_LENGTH = 1024 * 1024;
 
-/** In the order of the names. An object that exists throughout is on exactly one page. */
+/** Paginates by name. An object that exists throughout appears on exactly one page. */
 export function pageOf<T extends Stored, Json>(
   objects: readonly T[],
   { limit = LIST_LIMIT_DEFAULT, cursor = "" }: QueryValues<typeof PAGE_QUERY>,
@@ -77,7 +77,7 @@ export function pageOf<T extends Stored, Json>(
   return items.length < remaining.length ? { items, cursor: last } : { items };
 }
 
-/** Sorting 100,000 names for every page would hold up the member. */
+/** Selects the first names without a full sort, because sorting 100,000 names per page would stall the member. */
 function firstByName<T extends Stored>(objects: readonly T[], count: number): T[] {
   const cut = (some: T[]): T[] => some.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, count);
   let first: T[] = [];
@@ -91,7 +91,7 @@ function firstByName<T extends Stored>(objects: readonly T[], count: number): T[
   return cut(first);
 }
 
-/** @throws ConcordError `CONCORD_CONDITION_FAILED` unless If-Match and If-None-Match hold for the object as it is. */
+/** @throws ConcordError `CONCORD_CONDITION_FAILED` unless the object satisfies If-Match and If-None-Match. */
 export function checkConditions({ request }: Exchange, kind: AccessObject["kind"], object: Stored | undefined): void {
   const { "if-match": ifMatch, "if-none-match": ifNoneMatch } = request.headers;
   if (ifNoneMatch !== undefined && ifNoneMatch !== "*")
@@ -115,8 +115,8 @@ export function asStored<T extends AccessObject>(access: AccessView, object: T):
 }
 
 /**
- * Makes a change, and returns the answer of the plan that was applied. Reading it back would not do: another change may
- * follow at once, and this one may end the caller's credential.
+ * Applies a change and returns the response from its plan. Reading the result back would not work: another change may
+ * follow immediately, and this one may revoke the caller's credential.
  */
 export async function changed<T>(
   exchange: Exchange,

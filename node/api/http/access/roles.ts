@@ -104,7 +104,7 @@ const remove = endpoint({
 
 export const ROLE_ENDPOINTS: readonly Endpoint[] = [list, get, put, remove];
 
-/** What a role allows: for root that is everything, stored or not. */
+/** Formats a role's permissions. Root has all permissions, whatever is stored. */
 export function permissionsJson(name: string, stored: readonly Permission[] = []): PermissionJson[] {
   const permissions = name === ROOT ? [{ verbs: VERBS, ...ALL_KEYS }] : stored;
   return permissions.map(({ verbs, ...range }) => ({ verbs: [...verbs], ...permittedKeys(range) }));
@@ -119,7 +119,7 @@ function roleInfo({ name, permissions, capabilities, epoch }: StoredOf<"role">):
   };
 }
 
-/** Unlike in a read, a forgotten key never means all keys, and keys may be as long as etcd's clients make them. */
+/** Unlike in a read, an omitted key never means all keys, and keys may be as long as the etcd API allows. */
 function permissionOf(where: string, given: PermissionJson): Permission {
   const verbs = VERBS.filter((verb) => given.verbs.includes(verb));
   const key = bytesOf(where, "key", given);

@@ -1,4 +1,4 @@
-/** The same routes twice: for administrators with all tokens, and for every user with its own. */
+/** The token routes exist twice: for administrators with all tokens, and for each user with its own. */
 import { Type } from "typebox";
 import { CreatedToken, RotateRequest, TokenInfo, TokenPage, TokenRequest } from "../../../contract/access.ts";
 import { ConcordError } from "../../../contract/errors.ts";
@@ -25,12 +25,12 @@ import {
 
 interface Scope {
   readonly path: "/admin/v1/tokens" | "/api/v1/me/tokens";
-  /** In the ids of the endpoints. */
+  /** Used in the endpoint ids. */
   readonly noun: string;
-  /** In their summaries. */
+  /** Used in the endpoint summaries. */
   readonly whose: string;
   readonly options: AccessOptions;
-  /** The user whose tokens a request is about; undefined: anybody. */
+  /** Returns the user whose tokens a request concerns, or undefined for all users. */
   readonly owner: (self: User | undefined, asked?: string) => string | undefined;
 }
 
@@ -199,14 +199,14 @@ const endpointsOf = (scope: Scope): Endpoint[] => [list, create, get, revoke, ro
 export const TOKEN_ENDPOINTS: readonly Endpoint[] = endpointsOf(ALL);
 export const OWN_TOKEN_ENDPOINTS: readonly Endpoint[] = endpointsOf(OWN);
 
-/** The token of another owner looks like one that does not exist. */
+/** Another user's token is reported as not found. */
 function find(access: AccessView, id: Buffer, owner: string | undefined): StoredOf<"token"> {
   const token = existing(access, "token", id.toString("latin1"));
   if (owner !== undefined && token.user !== owner) throw new ConcordError("CONCORD_TOKEN_NOT_FOUND");
   return token;
 }
 
-/** @param lifetimeMs - 0: it never expires */
+/** @param lifetimeMs - 0 for a token that never expires */
 function issue(
   access: AccessView,
   { user, roles, description }: Pick<Token, "user" | "roles" | "description">,

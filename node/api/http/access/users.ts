@@ -130,7 +130,7 @@ const logout = endpoint({
 
 export const USER_ENDPOINTS: readonly Endpoint[] = [list, get, put, remove, logout];
 
-/** The user of this name needs no capability for the request. */
+/** Lets the named user make the request without a capability. */
 export function orSelf(name: string): AccessOptions {
   return { isOwn: (self) => self?.name === name };
 }

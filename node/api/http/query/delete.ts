@@ -7,7 +7,7 @@ import { NO_BYTES } from "../row.ts";
 import { pageJson, type PAGES_QUERY, positionOf } from "./pages.ts";
 import { refuseConditionHeaders } from "./where.ts";
 
-/** Deletes the rows of one page that fit. */
+/** Deletes one page of matching rows. */
 export async function deleteWhere(
   exchange: Exchange,
   range: KeyRange,

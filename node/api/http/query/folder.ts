@@ -9,7 +9,7 @@ import { bytes, READ_QUERY, readMode } from "../parameters.ts";
 import { NO_BYTES } from "../row.ts";
 import { PAGES_QUERY } from "./pages.ts";
 
-/** Each of them makes a folder of a list. */
+/** Any of these parameters turns a list into a folder listing. */
 export const FOLDER_QUERY = {
   separator: bytes("Lists the prefix as a folder, whose sub-folders end with this", 1, SEPARATOR_BYTES_MAX),
   startAt: bytes("With `separator`: skips entries whose name, after the prefix, comes before this", 0, KEY_BYTES_MAX),

@@ -37,7 +37,7 @@ const SORT_BY: QueryParameter<string> = {
   },
 };
 
-/** Each of them makes a query of a list. */
+/** Any of these parameters turns a list into a query. */
 const QUERY_OPTIONS = {
   key: RANGE_QUERY.key,
   rangeEnd: RANGE_QUERY.rangeEnd,
@@ -89,7 +89,7 @@ export const list = endpoint({
   },
 });
 
-/** The row of one key, if it fits. @throws ConcordError `CONCORD_KEY_NOT_FOUND` */
+/** Returns a key's row if it matches the filter. @throws ConcordError `CONCORD_KEY_NOT_FOUND` */
 export async function fittingRow(
   exchange: Exchange,
   key: Uint8Array,

@@ -7,7 +7,7 @@ import { KEY_PARAMETER, seconds, WRITE_QUERY } from "../parameters.ts";
 import { pathKey } from "../row.ts";
 import { refuseConditionHeaders, whereParameter } from "./where.ts";
 
-/** It stays text: parsing it here would round its large numbers. */
+/** The patch stays text, because parsing it here would round large numbers. */
 const PATCH_BODY: BodyForm<Buffer> = {
   contentType: "application/json",
   schema: Type.Unknown({ description: "A JSON merge patch; may also be sent as `application/merge-patch+json`" }),
@@ -25,7 +25,7 @@ const PATCH_BODY: BodyForm<Buffer> = {
   },
 };
 
-/** Not a PATCH of the key: older members would take that for a touch, and ignore its body. */
+/** This is not a PATCH on the key, because older members would treat that as a touch and ignore the body. */
 export const merge = endpoint({
   id: "mergeKey",
   method: "POST",

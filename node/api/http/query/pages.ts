@@ -5,7 +5,7 @@ import { badRequest } from "../exchange.ts";
 import { text, wholeNumber } from "../parameters.ts";
 import { NO_BYTES } from "../row.ts";
 
-/** Parameters of everything that works through a range page by page. */
+/** Parameters of all paginated range requests. */
 export const PAGES_QUERY = {
   cursor: text("The previous page's `cursor`; send it with the same keys, `where` and order"),
   timeoutMs: wholeNumber("How long the member may work on this page; default: 5000", {
@@ -15,10 +15,10 @@ export const PAGES_QUERY = {
 };
 
 /**
- * Where a page begins.
+ * Returns the position at which a page starts.
  *
- * @param first - the request of the first page
- * @param revision - that the query names for all pages; 0: none
+ * @param first - the request for the first page
+ * @param revision - the revision that the query pins all pages to; 0 for none
  */
 export function positionOf(first: RequestWithPages, cursor: string | undefined, revision = 0): Position {
   if (cursor === undefined) return { revision, lastKey: NO_BYTES };
@@ -27,7 +27,7 @@ export function positionOf(first: RequestWithPages, cursor: string | undefined, 
   throw badRequest(`The cursor belongs to revision ${position.revision}, not to ${revision}; begin again without it`);
 }
 
-/** The fields that every page has. @param revision - that the following pages keep to */
+/** Returns the fields that every page has. @param revision - the revision to pin later pages to */
 export function pageJson(
   request: RequestWithPages,
   { unread, cursor: lastKey }: PagedReply,

@@ -11,7 +11,7 @@ export function whereParameter(effect: string): QueryParameter<string> {
     schema: Type.String({ minLength: 2, contentMediaType: "application/json", examples: ['{"/env":"prod"}'] }),
     plusIsSpace: true,
     read(name, bytes) {
-      // To the services an empty text means every row, and a script sends one when its variable is not set.
+      // The services treat an empty filter as every row, and a script sends one if its variable is unset.
       if (bytes.length === 0) throw badRequest(`${name} is empty, expected a JSON object such as {"/env":"prod"}`);
       return utf8Of(name, bytes);
     },
@@ -23,7 +23,7 @@ export function utf8Of(name: string, bytes: Buffer): string {
   throw badRequest(`${name} is not valid UTF-8`);
 }
 
-/** Like etcd, the gateway ignores the query of an address and unknown fields, but a filter is never ignored. */
+/** Like etcd, the gateway ignores query strings and unknown fields, but it never ignores a filter. */
 export function noWhereInEtcd(): ConcordError {
   return badRequest("etcd's API has no where; use the REST API under /api/v1/");
 }
