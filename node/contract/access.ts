@@ -1,4 +1,4 @@
-/** Users, roles and tokens in JSON; `api/http/openapi.json` says at which paths. No answer contains a hash. */
+/** JSON schemas of users, roles and tokens; the routes are in `api/http/openapi.json`. No response contains a hash. */
 import { Type, type Static, type TProperties } from "typebox";
 import { TTL_SECONDS_MAX } from "./rest-limits.ts";
 
@@ -18,7 +18,7 @@ export type Capability = Static<typeof Capability>;
 export const AuthMode = Type.Enum(["off", "observe", "on"]);
 export type AuthMode = Static<typeof AuthMode>;
 
-/** Unlike a row, an answer has either the text or base64, so a permission can be sent back as it was read. */
+/** Unlike a row, a permission has either text or base64, so it can be sent back unchanged. */
 export const Permission = request({
   verbs: Type.Array(Verb, { minItems: 1 }),
   key: Type.Optional(Type.String({ contentEncoding: "base64", description: "The key as base64; this or keyText" })),
@@ -39,7 +39,7 @@ export type LoginAnswer = Static<typeof LoginAnswer>;
 export const PasswordRequest = request({ currentPassword: Password, password: Password });
 export type PasswordRequest = Static<typeof PasswordRequest>;
 
-/** The rights are those that the credential gives while auth is on. */
+/** The permissions are those that the credential grants while auth is on. */
 export const Caller = Type.Object({
   auth: AuthMode,
   user: Type.Optional(Type.String({ description: "Absent if the request proves no stored user" })),
@@ -190,7 +190,7 @@ export type AuthRequest = Static<typeof AuthRequest>;
 export const AuthStatus = Type.Object({ mode: AuthMode });
 export type AuthStatus = Static<typeof AuthStatus>;
 
-/** Requests of one kind that worked, but would be refused with auth on. */
+/** Requests of one kind that succeeded, but would be rejected with auth on. */
 export const Observation = Type.Object({
   user: Type.String({ description: "Empty without a valid credential" }),
   address: Type.String(),

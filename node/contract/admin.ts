@@ -3,9 +3,9 @@ import { AuthMode, CertificateRules } from "./access.ts";
 import { Health } from "./health/health.ts";
 
 /**
- * The admin door: what an operator needs of a member. Served on the client port under `/admin/v1`, only to a
- * certificate with the URI SAN `concord://<cluster-uid>/role/admin` (or, while TLS is off, to loopback). All bodies are
- * JSON; errors are `application/problem+json` with a `code`. The routes are in `api/http/openapi.json`.
+ * The admin API, served on the client port under `/admin/v1`. While auth is not on, it requires a certificate with the
+ * URI SAN `concord://<cluster-uid>/role/admin` or, without TLS, a local connection. Bodies are JSON; errors are
+ * `application/problem+json` with a `code`. The routes are in `api/http/openapi.json`.
  */
 export const MemberInfo = Type.Object({
   id: Type.String({ pattern: "^[0-9a-f]{16}$", description: "Raft id, 16 hex digits" }),
@@ -18,7 +18,7 @@ export type MemberInfo = Static<typeof MemberInfo>;
 
 const Fingerprint = Type.String({ pattern: "^[0-9a-f]{64}$", description: "SHA-256 of a certificate's DER form, hex" });
 
-/** One side of a member's TLS, as new connections meet it: what was read from the files last. */
+/** The most recently loaded certificates of a member's client or peer side, which new connections use. */
 export const TlsStatus = Type.Object({
   certificate: Fingerprint,
   trusted: Type.Array(Fingerprint, {
@@ -28,7 +28,10 @@ export const TlsStatus = Type.Object({
 export type TlsStatus = Static<typeof TlsStatus>;
 
 export const MemberStatus = Type.Object({
-  /** `waiting`: empty disk, belongs to no cluster. `founding`: not all founding members vote yet. `recovering`: catching up after damage or a snapshot. */
+  /**
+   * `waiting`: empty disk, belongs to no cluster. `founding`: not all initial members vote yet. `recovering`: catching
+   * up after damage or a snapshot.
+   */
   state: Type.Union([
     Type.Literal("waiting"),
     Type.Literal("founding"),
@@ -43,8 +46,8 @@ export const MemberStatus = Type.Object({
   clusterUid: Type.String(),
   version: Type.String({ description: "Version of Concord" }),
   /**
-   * From the configuration that this member has applied, as `members`: the leader may have applied a newer one. `learner`
-   * also while that configuration does not contain this member yet.
+   * Like `members`, this reflects the configuration that this member has applied; the leader's may be newer. It is also
+   * `learner` while that configuration does not contain this member.
    */
   role: Type.Union([
     Type.Literal("follower"),
@@ -72,7 +75,7 @@ export const MemberStatus = Type.Object({
   databaseBytes: Type.Integer(),
   alarms: Type.Array(Type.String()),
   certificateNotAfter: Type.String({ description: "Expiry of the server certificate, RFC 3339; empty without TLS" }),
-  /** From here on: unknown to the first members, which an operator may meet. */
+  /** The remaining fields are optional because the operator may encounter older members that lack them. */
   configHash: Type.Optional(
     Type.String({
       description: "SHA-256 of the raw bytes of the configuration file in effect, hex; empty without a file",
@@ -97,9 +100,9 @@ export const GrantRequest = Type.Object(
     clusterUid: Type.String({ maxLength: 128 }),
     /** No client write is accepted before this many members vote. */
     size: Type.Integer({ minimum: 1, maximum: 9 }),
-    /** The pod's own view of itself must agree, or the grant is refused. */
+    /** Must match the member's own name, or the grant is rejected. */
     memberName: Type.String(),
-    /** The cluster has it from its first entry on. Only for members whose status has `auth`. */
+    /** Applies from the cluster's first entry. Only members whose status has `auth` accept it. */
     auth: Type.Optional(
       Type.Object(
         { mode: AuthMode, certificates: Type.Required(CertificateRules, { additionalProperties: false }) },
@@ -111,9 +114,9 @@ export const GrantRequest = Type.Object(
 );
 export type GrantRequest = Static<typeof GrantRequest>;
 
-/** Founds a cluster at a waiting member with the data of a backup, which is the body; these are the query. */
+/** Query parameters for bootstrapping a cluster on a waiting member from a backup, which is the request body. */
 export interface RestoreRequest extends Omit<GrantRequest, "auth"> {
-  /** Raft id that the member shows, drawn with its data directory: an emptied one is another member. */
+  /** The Raft id that the member reports. It is generated with the data directory, so a wiped member has a new one. */
   readonly memberId: string;
   /** Added to every revision, and history is dropped; 0 keeps both. */
   readonly revisionBump: number;
@@ -131,7 +134,10 @@ export type AccessSummary = Static<typeof AccessSummary>;
 export const RestoreAnswer = Type.Object({ ...MemberStatus.properties, access: Type.Optional(AccessSummary) });
 export type RestoreAnswer = Static<typeof RestoreAnswer>;
 
-/** The leader asks the member at `peerUrls` for its Raft id (it must be empty and carry this name) and adds it as a learner. */
+/**
+ * The leader queries the member at `peerUrls` for its Raft id and adds it as a learner. The member must be empty and
+ * have this name.
+ */
 export const AddLearnerRequest = Type.Object(
   {
     name: Type.String({ minLength: 1, maxLength: 253 }),
@@ -144,7 +150,7 @@ export type AddLearnerRequest = Static<typeof AddLearnerRequest>;
 export const MembersAnswer = Type.Object({ members: Type.Array(MemberInfo) });
 export type MembersAnswer = Static<typeof MembersAnswer>;
 
-/** Alarms that are set. While there is one, the cluster refuses writes. */
+/** Active alarms. The cluster rejects writes while there is one. */
 export const AlarmsAnswer = Type.Object({
   alarms: Type.Array(
     Type.Object({
@@ -158,7 +164,7 @@ export type AlarmsAnswer = Static<typeof AlarmsAnswer>;
 
 export const TransferRequest = Type.Object(
   {
-    /** Raft id; empty = the voter that is furthest. */
+    /** A Raft id, or empty for the most up-to-date voter. */
     to: Type.String({ pattern: "^([0-9a-f]{16})?$" }),
   },
   { additionalProperties: false },
@@ -169,8 +175,8 @@ export const TransferAnswer = Type.Object({ leaderId: Type.String() });
 export type TransferAnswer = Static<typeof TransferAnswer>;
 
 /**
- * Of the rows as of a revision, as if it had been compacted there: equal on all members. Members of older versions cover the
- * history since their own `compactRevision` as well, and are compared with each other alone.
+ * A hash of the rows at a revision, as if compacted there, which is equal on all members. Older members also hash the
+ * history since their own `compactRevision`, so they are comparable only with each other.
  */
 export const HashAnswer = Type.Object({
   revision: Type.Integer(),

@@ -4,7 +4,7 @@ const REPLACE =
   "remove it at a member that runs (concord members remove), start it with an empty data directory and --initial-cluster-state=existing, " +
   "and add it again (concord members add)";
 
-/** Of failures that a person has to do something about, and not the program that met them. */
+/** Advice for errors that need action from a person rather than from the calling program. */
 const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   CONCORD_NO_LEADER: "see who is missing and what to do: concord status",
   CONCORD_FOUNDING: "start the members that are missing: concord status",
@@ -45,7 +45,7 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   CONCORD_STORAGE_FAILED: `make room on its disk and start it again; when the disk is broken, ${REPLACE}`,
 };
 
-/** What to do next, with the command for it; undefined where the message says all. */
+/** Returns the next step and its command, or undefined if the error message is sufficient. */
 export function adviceFor(code: ErrorCode): string | undefined {
   return ADVICE[code];
 }

@@ -1,13 +1,13 @@
 import { type Static, Type } from "typebox";
 
 export interface AuditQuery {
-  /** `next` of the page before. @default from the oldest line; backward, from the newest */
+  /** `next` of the previous page. @default from the oldest line; backward, from the newest */
   readonly cursor?: string | undefined;
   /** Each page is older than the one before it. */
   readonly backward?: boolean | undefined;
-  /** Leaves out the files that ended before this time, unix ms. */
+  /** Skips files that ended before this time, in Unix milliseconds. */
   readonly sinceMs?: number | undefined;
-  /** Leaves out the files that began after this time, unix ms. */
+  /** Skips files that began after this time, in Unix milliseconds. */
   readonly untilMs?: number | undefined;
 }
 

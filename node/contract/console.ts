@@ -1,10 +1,10 @@
 import { type Static, Type } from "typebox";
 
-/** What a member may offer. The navigation of the console leaves out the pages of the others. */
+/** Features that a member may support. The console hides the pages of unsupported ones. */
 export const CONSOLE_FEATURES = ["folders", "cluster", "revisions", "queues", "queries", "access", "audit"] as const;
 export type ConsoleFeature = (typeof CONSOLE_FEATURES)[number];
 
-/** `console/about.json`: what the page needs before anybody has signed in. */
+/** `console/about.json`, which the page loads before sign-in. */
 export const About = Type.Object({
   name: Type.String({ description: "Of the cluster" }),
   label: Type.String({ description: "--console-label; empty without one" }),

@@ -1,9 +1,9 @@
-/** One row of the error table: what a code means on every door. */
+/** The meaning of an error code in every API. */
 export interface ErrorRow {
   readonly message: string;
-  /** HTTP status of the REST and admin doors. */
+  /** HTTP status in the REST and admin APIs. */
   readonly http: number;
-  /** gRPC status code of the etcd door (google.rpc.Code). */
+  /** gRPC status code in the etcd API (google.rpc.Code). */
   readonly grpc: number;
   /** Whether the same request may succeed later, unchanged. */
   readonly retryable: boolean;
@@ -19,7 +19,7 @@ const failed = (message: string, http: number, grpc: number, retryable = false):
   outcome: "failed",
 });
 
-/** All error codes of Concord. The text of a row is the etcd door's text where etcd has one (api/v3rpc/rpctypes). */
+/** All error codes. Where etcd has an equivalent error, the message is etcd's (api/v3rpc/rpctypes). */
 export const ERROR_TABLE = {
   CONCORD_KEY_EMPTY: failed("key is not provided", 400, 3),
   CONCORD_KEY_NOT_FOUND: failed("key not found", 404, 3),
@@ -37,7 +37,10 @@ export const ERROR_TABLE = {
   CONCORD_TTL_TOO_LARGE: failed("the time to live is too large", 400, 3),
   CONCORD_IDEMPOTENCY_CONFLICT: failed("another request had the same idempotency key", 409, 9),
   CONCORD_IDEMPOTENCY_FULL: failed("no room for another idempotency key", 507, 8, true),
-  /** A late attempt at a write whose answer its client has, or has given up. It may have been done, and will not be again. */
+  /**
+   * A late retry of a write that its client has acknowledged or abandoned. The write may have been applied, but will
+   * not be applied again.
+   */
   CONCORD_WRITE_ACKNOWLEDGED: {
     message: "the client has acknowledged this write before",
     http: 409,
@@ -62,7 +65,7 @@ export const ERROR_TABLE = {
   CONCORD_UNHEALTHY: failed("unhealthy cluster", 503, 14, true),
   /** A read, or a write that was certainly not proposed, ran out of time. */
   CONCORD_TIMEOUT: failed("request timed out", 504, 14, true),
-  /** A write was proposed and its fate is not known. */
+  /** A write was proposed, and its outcome is unknown. */
   CONCORD_OUTCOME_UNKNOWN: { message: "request timed out", http: 504, grpc: 14, retryable: false, outcome: "unknown" },
   CONCORD_CANCELLED: failed("request canceled", 499, 1),
   CONCORD_MEMBER_NOT_FOUND: failed("member not found", 404, 5),
@@ -82,13 +85,13 @@ export const ERROR_TABLE = {
   CONCORD_CLUSTER_MISMATCH: failed("cluster ID mismatch", 409, 9),
   CONCORD_PEER_NOT_EMPTY: failed("the member to add is not an empty, waiting member", 409, 9),
   CONCORD_PEER_UNREACHABLE: failed("the member to add does not answer", 503, 14, true),
-  /** No connection, or it ended before an answer to a request that changes nothing. */
+  /** The connection failed, or closed before the response to a read-only request. */
   CONCORD_UNREACHABLE: failed("the member does not answer", 503, 14, true),
   /** A precondition of the request (If-Match, If-None-Match) does not hold. */
   CONCORD_CONDITION_FAILED: failed("the condition of the request does not hold", 412, 9),
   /** Only the library raises this, when it validates a value that it has read. */
   CONCORD_VALUE_INVALID: failed("the stored value is not JSON, or does not match the schema", 500, 9),
-  /** Of a command: a file of its own, not the data of a member. */
+  /** Concerns a file that a command reads or writes, not a member's data. */
   CONCORD_FILE_FAILED: failed("a file could not be read or written", 500, 15),
   CONCORD_USAGE: failed("the command line is invalid", 400, 3),
   CONCORD_INVALID_ARGUMENT: failed("invalid argument", 400, 3),
@@ -101,7 +104,7 @@ export const ERROR_TABLE = {
   CONCORD_REQUEST_TOO_SLOW: failed("the request did not arrive in time", 408, 4, true),
   CONCORD_HEADERS_TOO_LARGE: failed("the headers of the request are too large", 431, 3),
   CONCORD_UNSUPPORTED_MEDIA_TYPE: failed("the content of the request is of a kind that is not supported", 415, 3),
-  /** To a client with a name and a password. */
+  /** A client sent a name and a password while auth is off. */
   CONCORD_AUTH_NOT_ENABLED: failed("authentication is not enabled", 409, 9),
   CONCORD_UNAUTHENTICATED: failed("a client certificate is required", 401, 16),
   CONCORD_PERMISSION_DENIED: failed("permission denied", 403, 7),
@@ -125,13 +128,13 @@ export const ERROR_TABLE = {
   CONCORD_TOKEN_NOT_FOUND: failed("token not found", 404, 5),
   CONCORD_ROOT_USER_MISSING: failed("root user does not exist", 409, 9),
   CONCORD_ROOT_ROLE_MISSING: failed("root user does not have root role", 409, 9),
-  /** While auth is on, the user root cannot be deleted or disabled, nor lose the role root. */
+  /** While auth is on, the root user cannot be deleted or disabled, or lose the root role. */
   CONCORD_ROOT_REQUIRED: failed("invalid auth management", 409, 3),
   CONCORD_ACCESS_CHANGED: failed("another change of users, roles or tokens came first", 409, 9, true),
   CONCORD_ACCESS_FULL: failed("no room for another user, role or token", 507, 8),
   CONCORD_TENANT_NOT_FOUND: failed("tenant not found", 404, 5),
   CONCORD_TENANT_EXISTS: failed("tenant already exists", 409, 9),
-  /** Prefixes of tenants neither overlap nor change, and the role of a tenant's name is the tenant's own. */
+  /** Tenant prefixes cannot overlap or change, and the role with a tenant's name belongs to that tenant. */
   CONCORD_TENANT_CONFLICT: failed("the change conflicts with a tenant", 409, 9),
   CONCORD_TENANT_FULL: failed("the write would exceed the tenant's limit of keys or bytes", 507, 8),
   CONCORD_MEMBERS_TOO_OLD: failed("not every member is known to run the newer machine version", 409, 9),
@@ -173,14 +176,14 @@ const EXIT_BY_CODE: Readonly<Partial<Record<ErrorCode, number>>> = {
   CONCORD_KEY_NOT_FOUND: 1,
   CONCORD_CREDENTIALS_MISSING: 77,
   CONCORD_LOGIN_FAILED: 77,
-  /** Another member answers it. */
+  /** Another member can serve the request. */
   CONCORD_LEARNER_UNSUPPORTED: 69,
   CONCORD_CONFIGURATION_INVALID: 78,
   CONCORD_MEMBER_LOST_DATA: 78,
   CONCORD_DATA_NEWER: 78,
   CONCORD_RESTORE_UNFINISHED: 78,
   CONCORD_STORAGE_FAILED: 74,
-  /** A removed member has nothing left to do: its end is not a failure. */
+  /** A removed member has nothing left to do, so it exits successfully. */
   CONCORD_MEMBER_REMOVED: 0,
 };
 
@@ -189,14 +192,14 @@ export function exitStatus(code: ErrorCode): number {
   return EXIT_BY_CODE[code] ?? EXIT_BY_GRPC[ERROR_TABLE[code].grpc] ?? 70;
 }
 
-/** Whether a text from elsewhere (an answer, a log) is a code of this table. */
+/** Returns whether a value, such as one from a response or a log, is a known error code. */
 export function isErrorCode(text: unknown): text is ErrorCode {
   return typeof text === "string" && Object.hasOwn(ERROR_TABLE, text);
 }
 
 /**
- * What answers have as their code; the exact one travels beside it. Clients of 0.1.0 take a code that they do not know for a
- * broken server, and they will meet this one.
+ * Returns the code to put in responses; the exact code is sent separately. Clients of 0.1.0 treat an unknown code as a
+ * broken server, and would encounter this one.
  */
 export function generalCode(code: ErrorCode): ErrorCode {
   return code === "CONCORD_CREDENTIALS_MISSING" ? "CONCORD_UNAUTHENTICATED" : code;

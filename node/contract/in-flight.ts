@@ -4,9 +4,9 @@ const DELETES_BETWEEN_COPIES = 256;
 /**
  * A map for entries that come and go with every request.
  *
- * V8 replaces the table of a `Map` or `Set` as entries are deleted, and each discarded table keeps its entries and points
- * to its successor. Once one table is in the old generation, that chain keeps every later entry alive until the next
- * full collection, and minor collections take many times as long. Moving to a new `Map` regularly ends the chain.
+ * V8 replaces the table of a `Map` or `Set` as entries are deleted, and each discarded table keeps its entries and
+ * points to its successor. Once one table is in the old generation, that chain keeps every later entry alive until the
+ * next full collection, and minor collections take many times as long. Moving to a new `Map` regularly ends the chain.
  */
 export class InFlight<Key, Value> {
   #entries = new Map<Key, Value>();

@@ -1,7 +1,7 @@
-/** Issuers of JWTs in JSON: an OpenID provider, or the API server of Kubernetes. */
+/** JSON schemas of JWT issuers, such as an OpenID provider or the Kubernetes API server. */
 import { Type, type Static } from "typebox";
 
-/** Only those with a public key: every backup would contain a shared secret. */
+/** Only asymmetric algorithms are allowed, because a shared secret would end up in every backup. */
 export const JwtAlgorithm = Type.Enum([
   "RS256",
   "RS384",

@@ -2,7 +2,7 @@ import { ConcordError } from "./errors.ts";
 
 const MIB = 1024 * 1024;
 
-/** Received bytes of all unfinished requests together. */
+/** Limit on the received bytes of all unfinished requests. */
 export const UPLOAD_POOL_BYTES = 128 * MIB;
 /** Estimated memory of all requests that are being decoded and handled. */
 export const REQUEST_POOL_BYTES = 6 * MIB;
@@ -11,12 +11,12 @@ export const RESPONSE_POOL_BYTES = 32 * MIB;
 /** A member with little memory still allows a response of this size, when it is the only one. */
 export const RESPONSE_BYTES_LEAST = 128 * MIB;
 
-/** Fields of one protobuf message, or values of one JSON body. A transaction of 500 puts has about 2,000. */
+/** Maximum fields in a protobuf message, or values in a JSON body. A transaction of 500 puts has about 2,000. */
 export const FIELDS_MAX = 32_768;
-/** Each level of `--max-txn-ops` allows a compare and two operations, with up to eight fields each. */
+/** Each unit of `--max-txn-ops` allows a compare and two operations, with up to eight fields each. */
 const FIELDS_PER_OPERATION = 24;
 
-/** The limit on etcd's API, which a raised `--max-txn-ops` raises too. */
+/** Returns the field limit of the etcd API, which grows with `--max-txn-ops`. */
 export function etcdFieldsMax(maxTxnOps: number): number {
   return Math.max(FIELDS_MAX, FIELDS_PER_OPERATION * maxTxnOps);
 }

@@ -1,14 +1,14 @@
 import type { Static, TSchema } from "typebox";
 import { Value } from "typebox/value";
 
-/** Something that one member may ask another, outside the log. Both bodies are JSON, and are checked on arrival. */
+/** A query between members, outside the log. Both bodies are JSON, and are validated on arrival. */
 export interface PeerQuestion<Question, Reply> {
   readonly kind: string;
   isQuestion(body: unknown): body is Question;
   isReply(body: unknown): body is Reply;
 }
 
-/** Releases of different age talk to each other: add only optional fields to a schema, or take a new `kind`. */
+/** Members may run different releases, so add only optional fields to a schema, or use a new `kind`. */
 export function peerQuestion<Q extends TSchema, R extends TSchema>(
   kind: string,
   question: Q,
@@ -21,14 +21,14 @@ export function peerQuestion<Q extends TSchema, R extends TSchema>(
   };
 }
 
-/** `unsupported`: the member runs a release that does not know the question. `silent`: no usable reply came in time. */
+/** `unsupported`: the member's release does not know the query. `silent`: no valid reply arrived in time. */
 export type PeerReply<Reply> =
   { readonly type: "replied"; readonly body: Reply } | { readonly type: "unsupported" | "silent" };
 
-/** Questions between the members of a cluster. They need no leader, and may get lost. */
+/** Queries between the members of a cluster. They need no leader, and may be lost. */
 export interface Peers {
   /** Never rejects. Resolves at once when there is no connection with the member. */
   ask<Q, R>(memberId: string, question: PeerQuestion<Q, R>, body: Q, timeoutMs: number): Promise<PeerReply<R>>;
-  /** @param reply - runs between two turns of the Raft loop, so it must be quick; a promise must not reject */
+  /** @param reply - runs between Raft loop iterations, so it must be quick; a promise must not reject */
   answer<Q, R>(question: PeerQuestion<Q, R>, reply: (body: Q) => R | Promise<R>): void;
 }

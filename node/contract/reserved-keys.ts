@@ -1,13 +1,13 @@
 /**
- * Where Concord's own features keep their rows. They are ordinary rows: backups, history and permissions cover them. A
- * tenant has the same folders below its own prefix, such as `shop/.concord/index/`.
+ * Prefix of the rows that Concord's own features use. They are ordinary rows, covered by backups, history and
+ * permissions. A tenant has the same folders under its own prefix, such as `shop/.concord/index/`.
  */
 export const RESERVED_PREFIX = ".concord/";
-/** Followed by its name: the definition of an index. */
+/** Prefix of index definitions, followed by the index name. */
 export const INDEX_PREFIX = `${RESERVED_PREFIX}index/`;
-/** Followed by its name: the position of a durable watch. */
+/** Prefix of durable watch positions, followed by the watch name. */
 export const WATCH_POSITION_PREFIX = `${RESERVED_PREFIX}watch/`;
-/** Followed by its name: the lock of a durable watch. */
+/** Prefix of durable watch locks, followed by the watch name. */
 export const WATCH_LOCK_PREFIX = `${RESERVED_PREFIX}watch-lock/`;
 
 /** Whether a key belongs to Concord's own features, those of a tenant included, rather than to an application. */

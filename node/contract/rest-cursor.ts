@@ -1,12 +1,12 @@
 import { ConcordError } from "./errors.ts";
 import type { DeleteWhereRequest, DiffRequest, QueryRequest, RevertRequest } from "./wire/query-types.ts";
 
-// Cursors of the REST door, in base64url: a head, the revision of the first page, and the last key seen. A cursor gives
-// nothing that the request itself could not ask for, so it needs no signature.
+// A REST cursor is a header, the revision of the first page and the last key seen, in base64url. It grants no access
+// that the request itself lacks, so it needs no signature.
 
 export type RequestWithPages = QueryRequest | DeleteWhereRequest | DiffRequest | RevertRequest;
 
-/** What is read page by page: a plain list, or one of the requests that take a `where`. */
+/** A paginated request: a plain list, or one of the requests that take a `where`. */
 type Pages = "list" | RequestWithPages;
 
 export interface Position {
@@ -24,7 +24,7 @@ export function encodeCursor(pages: Pages, { revision, lastKey }: Position): str
   return Buffer.concat([headOf(pages), number, lastKey]).toString("base64url");
 }
 
-/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a cursor that is damaged, or belongs to other pages. */
+/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` if the cursor is malformed or belongs to another request. */
 export function decodeCursor(pages: Pages, text: string): Position {
   const head = headOf(pages);
   const bytes = Buffer.from(text, "base64url");
@@ -39,7 +39,7 @@ export function decodeCursor(pages: Pages, text: string): Position {
   );
 }
 
-/** Has a hash (FNV-1a) of what selects the rows: a second page that forgets the `where` must not change every row. */
+/** Includes an FNV-1a hash of the selection, so that a later page that omits the `where` cannot change every row. */
 function headOf(pages: Pages): Buffer {
   if (pages === "list") return Buffer.of(OF_LIST);
   const { type, key, rangeEnd, where } = pages;

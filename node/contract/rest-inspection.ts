@@ -1,4 +1,4 @@
-/** Who changed a key, who waits for a lock, and who renews a lease, in the JSON of the REST door. */
+/** REST schemas for who changed a key, who waits for a lock, and who renews a lease. */
 import { type Static, Type } from "typebox";
 import { BulkGet, KeyName, LeaseId, Revision, Row } from "./rest.ts";
 import { BULK_ITEMS_MAX } from "./rest-limits.ts";
@@ -7,7 +7,7 @@ const Count = Type.Integer({ minimum: 0 });
 const Cursor = Type.Optional(Type.String({ description: "Cursor for the next page; absent on the last page" }));
 const Time = Type.Optional(Type.Integer({ description: "By the leader's clock, unix ms, rounded down to a second" }));
 
-/** When and by whom a revision was made. What the member does not know is absent. */
+/** When and by whom a revision was written. Fields that the member does not know are absent. */
 export const Origin = Type.Object({
   timeMs: Time,
   user: Type.Optional(Type.String()),

@@ -1,4 +1,4 @@
-/** What the REST door answers to the requests that select rows by their content. See rest.ts for the rules. */
+/** REST responses to requests that select rows by their content. See rest.ts for the conventions. */
 import { type Static, Type } from "typebox";
 import { Deleted, Revision, Row, RowPage, Written } from "./rest.ts";
 import { INDEX_STATES } from "./wire/query-types.ts";

@@ -4,8 +4,8 @@ import { leaseOf, leaseText } from "./text.ts";
 import type { KeyValue } from "./wire/types.ts";
 
 /**
- * A row in JSON. Keys and values are bytes, so they come as base64, always; what is valid UTF-8 comes as text beside it,
- * for people. Revisions are JSON numbers: they stay below 2^53.
+ * Converts a row to JSON. Keys and values are always base64, and also text if they are valid UTF-8. Revisions are JSON
+ * numbers, since they stay below 2^53.
  */
 export function rowJson(row: KeyValue, keysOnly: boolean): Row {
   const json: Partial<Row> = asText("key", row.key);
@@ -24,7 +24,7 @@ export function keyJson(key: Uint8Array): KeyName {
   return asText("key", key);
 }
 
-/** The row that was sent as JSON; of a key alone, such as that of a delete, the numbers are 0. */
+/** Converts a row from JSON. For a bare key, as in a delete, the numbers are 0. */
 export function keyValue(row: Partial<Row>): KeyValue {
   const { lease, ttlSeconds, contentType, valueBytes } = row;
   return {
@@ -40,7 +40,7 @@ export function keyValue(row: Partial<Row>): KeyValue {
   };
 }
 
-/** Those of base64; none for no text. */
+/** Decodes base64. Undefined gives empty bytes. */
 export function bytesOf(base64: string | undefined): Uint8Array {
   return Uint8Array.from(Buffer.from(base64 ?? "", "base64"));
 }
@@ -50,7 +50,7 @@ const TEXT_NAMES = { key: "keyText", value: "valueText", name: "nameText", prefi
 type BytesName = keyof typeof TEXT_NAMES;
 type BytesJson<N extends string> = Record<N, string> & Partial<Record<`${N}Text`, string>>;
 
-/** A field of bytes: as base64, and as text beside it if they are valid UTF-8. */
+/** Encodes bytes as a base64 field, plus a text field if they are valid UTF-8. */
 export function asText<N extends BytesName>(name: N, bytes: Uint8Array): BytesJson<N> {
   const fields = {};
   addText(fields, name, bytes);

@@ -13,12 +13,12 @@ import {
 import { MATCHES } from "./wire/query-types.ts";
 
 /**
- * What the REST door takes and gives in JSON; `api/http/openapi.json` says at which paths. Keys and values are bytes: they
- * come as base64, and as text beside it (`keyText`, `valueText`) where they are valid UTF-8; a request gives one of the
- * two. Revisions are JSON numbers. A lease id is 16 hex digits, as etcdctl prints it.
+ * JSON schemas of the REST API; the routes are in `api/http/openapi.json`. Keys and values are base64, and also text
+ * (`keyText`, `valueText`) if they are valid UTF-8; a request gives one of the two. Revisions are JSON numbers. A lease
+ * id is 16 hex digits, as etcdctl prints it.
  */
 
-/** A request: what it does not name is refused, so that a misspelt field is not taken for one left out. */
+/** Requests reject unknown fields, so that a misspelt field is not treated as omitted. */
 const request = <P extends TProperties>(properties: P) => Type.Object(properties, { additionalProperties: false });
 
 export const LeaseId = Type.String({ pattern: LEASE_ID_PATTERN, description: "16 hex digits, not all zero" });
@@ -84,7 +84,7 @@ export const RowPage = Type.Object({
 });
 export type RowPage = Static<typeof RowPage>;
 
-/** A row as it was, or that it was deleted at `modRevision`: then with neither value nor version. */
+/** A past version of a row, or its deletion at `modRevision`, which has neither a value nor a version. */
 export const HistoryRow = Type.Object({
   ...Row.properties,
   type: Type.Enum(["put", "delete"]),
@@ -144,7 +144,7 @@ export type LeaseInfo = Static<typeof LeaseInfo>;
 export const RenewedLease = Type.Object({ id: LeaseId, ttlSeconds: Type.Integer() });
 export type RenewedLease = Static<typeof RenewedLease>;
 
-/** The operand has the name of the target; `exists` is true or false, and only `equal`. */
+/** The operand field is named after the target. `exists` is a boolean, and supports only `equal`. */
 export const TxnCompare = request({
   ...RangeFields,
   ...ValueFields,
@@ -185,7 +185,7 @@ export const TxnPut = request({
   keepLease: Type.Optional(Type.Boolean({ description: "Keeps the current lease; do not give a lease" })),
   keepTtl: Type.Optional(Type.Boolean({ description: "Keeps the current TTL; do not give ttlSeconds" })),
 });
-/** As text: most readers of JSON round numbers beyond 2^53. */
+/** A string, because most JSON parsers round numbers beyond 2^53. */
 const Int64 = Type.String({ pattern: "^-?[0-9]{1,19}$", description: "A signed 64-bit integer, in decimal" });
 /** Adds to a row whose value is a decimal integer; a missing row starts at 0. */
 export const TxnAdd = request({
@@ -219,7 +219,7 @@ export const TxnGet = request({
   maxCreateRevision: Type.Optional(Revision),
 });
 export const TxnDelete = request({ ...RangeFields, previous: Type.Optional(Type.Boolean()) });
-/** Sets how long a row lives from now on, and nothing else; 0: without end. */
+/** Sets a row's TTL from now, and changes nothing else; 0 removes the TTL. */
 export const TouchItem = request({
   ...KeyFields,
   ttlSeconds: Type.Number({ minimum: 0, maximum: SECONDS_MAX, description: `At most ${TTL_SECONDS_MAX}` }),
@@ -228,7 +228,7 @@ export type TouchItem = Static<typeof TouchItem>;
 const oneProperty = { minProperties: 1, maxProperties: 1, additionalProperties: false };
 const Operations = Type.Optional(Type.Array(Type.Ref("TxnOperation"), { maxItems: TXN_OPERATIONS_MAX }));
 
-/** `success` is carried out when all compares hold, else `failure`. */
+/** `success` runs if all compares hold, otherwise `failure`. */
 export const TxnRequest = Type.Cyclic(
   {
     TxnOperation: Type.Object(
@@ -250,7 +250,7 @@ export const TxnRequest = Type.Cyclic(
   },
   "TxnRequest",
 );
-/** Exactly one of them. */
+/** Exactly one field is set. */
 export interface TxnOperation {
   readonly put?: Static<typeof TxnPut>;
   readonly get?: Static<typeof TxnGet>;
@@ -265,7 +265,7 @@ export interface TxnRequest {
   readonly failure?: readonly TxnOperation[];
 }
 
-/** Of the branch that was carried out, in the order of its operations. */
+/** Results of the branch that ran, in the order of its operations. */
 const Results = Type.Array(Type.Ref("TxnResult"));
 export const TxnAnswer = Type.Cyclic(
   {
@@ -313,14 +313,14 @@ export const BulkTouch = request({ items: Type.Array(TouchItem, bulk) });
 export type BulkTouch = Static<typeof BulkTouch>;
 export const BulkDelete = request({ keys: Keys });
 export type BulkDelete = Static<typeof BulkDelete>;
-/** In the order of the keys; null for one that is not there. */
+/** Rows in request order, with null for a missing key. */
 export const BulkRows = Type.Object({ revision: Revision, items: Type.Array(Type.Union([Row, Type.Null()])) });
 export type BulkRows = Static<typeof BulkRows>;
 
 const match = Type.Optional(
   Type.Enum([...MATCHES], { description: "With `where`: whether the row begins, continues or ceases to fit" }),
 );
-/** What happened to one key. A delete has the key alone; `previous` comes when it was asked for. */
+/** A change to one key. A delete has only the key; `previous` is present if it was requested. */
 export const WatchChange = Type.Union([
   Type.Object({ type: Type.Literal("put"), row: Row, previous: Type.Optional(Row), match }),
   Type.Object({ type: Type.Literal("delete"), ...KeyName.properties, previous: Type.Optional(Row), match }),
@@ -350,7 +350,7 @@ export const WatchCompacted = Type.Object(
 );
 export type WatchCompacted = Static<typeof WatchCompacted>;
 
-/** Either a lease of the caller's, or the time to live of one that is granted for it and that the caller renews. */
+/** The caller gives either an existing lease or the TTL for a new one, which it must then renew. */
 const ContestFields = {
   ttlSeconds: Type.Optional(LeaseTtl),
   leaseId: Type.Optional(LeaseId),
@@ -379,7 +379,7 @@ export const AcquiredLock = Type.Object({
 });
 export type AcquiredLock = Static<typeof AcquiredLock>;
 
-/** The value is what others see of the leader; left out, it is empty. */
+/** The value is what observers see of the leader. It is empty by default. */
 export const Campaign = request({ ...ContestFields, ...ValueFields });
 export type Campaign = Static<typeof Campaign>;
 export const WonElection = Type.Object({
@@ -394,12 +394,12 @@ export const Proclamation = request({
   ...ValueFields,
 });
 export type Proclamation = Static<typeof Proclamation>;
-/** History before the revision goes; reads of it and from it on stay. */
+/** Discards the history before the revision. That revision and later ones remain readable. */
 export const Compact = request({ revision: Type.Integer({ minimum: 1, maximum: Number.MAX_SAFE_INTEGER }) });
 export type Compact = Static<typeof Compact>;
 
 const MemberId = Type.String({ pattern: "^([0-9a-f]{16})?$", description: "16 hex digits; empty for none" });
-/** What the member that answers knows by itself. */
+/** The responding member's local status. */
 export const StoreStatus = Type.Object({
   state: Type.String(),
   clusterId: MemberId,

@@ -1,7 +1,7 @@
 import { type Static, type TSchema, Type } from "typebox";
 import { Value } from "typebox/value";
 
-/** What `concord snapshot save` has saved; `--report` writes it as JSON for the caller. */
+/** The result of `concord snapshot save`, which `--report` writes as JSON. */
 export const SavedBackup = Type.Object({
   file: Type.String(),
   bytes: Type.Integer({ description: "As it lies there" }),
@@ -11,16 +11,16 @@ export const SavedBackup = Type.Object({
 });
 export type SavedBackup = Static<typeof SavedBackup>;
 
-/** Undefined when the text is something else. */
+/** Returns undefined if the text is not a valid report. */
 export const readSavedBackup = (text: string): SavedBackup | undefined => read(SavedBackup, text);
 
-/** What `concord snapshot verify --report` says of the end of the log, among much else. */
+/** The part of `concord snapshot verify --report` that describes the end of the log. */
 export const VerifiedBackup = Type.Object({
   lastEntry: Type.Object({ term: Type.Integer(), index: Type.Integer() }),
 });
 export type VerifiedBackup = Static<typeof VerifiedBackup>;
 
-/** Undefined when the text is something else. */
+/** Returns undefined if the text is not a valid report. */
 export const readVerifiedBackup = (text: string): VerifiedBackup | undefined => read(VerifiedBackup, text);
 
 function read<Schema extends TSchema>(schema: Schema, text: string): Static<Schema> | undefined {

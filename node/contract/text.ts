@@ -1,4 +1,4 @@
-/** How members, the command line and the console write the same things. It needs nothing of Node.js. */
+/** Text formatting shared by members, the command line and the console. It must not depend on Node.js. */
 
 /** `a, b and c` */
 export function listText(names: readonly string[]): string {
@@ -15,7 +15,7 @@ export function leaseText(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16).padStart(16, "0");
 }
 
-/** @param text - as `leaseText` made it. */
+/** @param text - a result of `leaseText` */
 export function leaseOf(text: string): bigint {
   return BigInt.asIntN(64, BigInt(`0x${text}`));
 }

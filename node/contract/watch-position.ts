@@ -1,6 +1,6 @@
-/** The value of the row in which a durable watch keeps its position, as JSON. Clients write it; compaction reads it. */
+/** The JSON value of the row in which a durable watch stores its position. Clients write it; compaction reads it. */
 export interface WatchPosition {
-  /** Everything up to this revision is done. */
+  /** All changes up to this revision were processed. */
   readonly revision: number;
   /** A digest of the range and the `where`. */
   readonly of: string;
@@ -8,7 +8,7 @@ export interface WatchPosition {
 
 export const POSITION_BYTES_MAX = 256;
 
-/** Undefined for any other value: everybody who may write the row can put anything there. */
+/** Returns undefined for an invalid value, since any user who may write the row can store anything in it. */
 export function readWatchPosition(value: Uint8Array): WatchPosition | undefined {
   if (value.length > POSITION_BYTES_MAX) return undefined;
   try {

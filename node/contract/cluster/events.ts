@@ -22,7 +22,7 @@ export const EVENT_TYPES = [
   "overloadEnded",
 ] as const;
 
-/** Of a member, and of the cluster. */
+/** Number of events retained for each member and for the cluster. */
 export const EVENTS_MAX = 200;
 
 export const ClusterEvent = Type.Object({

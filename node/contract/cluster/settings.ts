@@ -1,6 +1,6 @@
 import { type Static, Type } from "typebox";
 
-/** The answer to `GET /api/v1/cluster/settings`. */
+/** The response to `GET /api/v1/cluster/settings`. */
 
 export const SettingValue = Type.Object({
   value: Type.Optional(

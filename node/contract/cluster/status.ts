@@ -2,7 +2,7 @@ import { type Static, Type } from "typebox";
 import { Health } from "../health/health.ts";
 import { ClusterEvent } from "./events.ts";
 
-/** The answer to `GET /api/v1/cluster`. Times are Unix milliseconds by the clock of the member that saw the thing. */
+/** The response to `GET /api/v1/cluster`. Times are Unix milliseconds by the observing member's clock. */
 
 export const STEP_MS = 10_000;
 /** An hour. */
@@ -12,7 +12,7 @@ const time = (description: string) => Type.Optional(Type.Integer({ description }
 const p99 = (what: string) =>
   Type.Optional(Type.Number({ description: `${what}, 99th percentile; missing if there was none` }));
 
-/** What a member did in some seconds. */
+/** A member's load over a short interval. */
 export const Load = Type.Object({
   writesPerSecond: Type.Number({ description: "Writes that clients sent to this member, renewals of leases too" }),
   readsPerSecond: Type.Number({ description: "Reads of keys, those inside of txns too" }),

@@ -131,7 +131,7 @@ describe("what several members say", () => {
     health: { members: [...members], revision: 7, awaited: [] },
     clockMs,
   });
-  /** What a member knows of another one. */
+  /** Builds one member's view of another. */
   const heard = (name: string, more: Partial<MemberHealth> = {}): MemberHealth => {
     const { id, role, peerUrls, clientUrls } = member(name);
     return { id, name, role, answers: true, peerUrls, clientUrls, alarms: [], ...more };

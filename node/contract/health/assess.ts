@@ -3,13 +3,13 @@ import type { ClusterFacts, Finding, Health, MemberHealth } from "./health.ts";
 import { memberFindings } from "./member-findings.ts";
 import { majorityOf, noLeaderSentence } from "./no-leader.ts";
 
-/** With them the cluster takes no requests. */
+/** Findings that make the cluster unavailable. */
 const UNAVAILABLE: readonly Finding["code"][] = ["unreachable", "waiting", "founding", "noLeader"];
 const SEVERITIES: readonly Finding["severity"][] = ["critical", "warning", "info"];
 /** The package has no copy of the manual. */
 const MAJORITY_LOST_URL = "https://github.com/concord-kv/concord/blob/main/docs/troubleshooting.md#majority-lost";
 
-/** From what is known of a cluster to what is wrong with it, the most urgent first, and what to do. */
+/** Diagnoses a cluster, and returns its problems with advice, the most urgent first. */
 export function assess(facts: ClusterFacts): Health {
   const { revision, awaited, now, flags } = facts;
   const members = [...facts.members].sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -28,7 +28,7 @@ export function assess(facts: ClusterFacts): Health {
   return { state, summary, findings, members, time: new Date(now).toISOString(), revision, awaited: [...awaited] };
 }
 
-/** A name, and where the member is to be found. */
+/** Formats a member's name and URL. */
 export function labelOf({ name, peerUrls, clientUrls }: MemberHealth): string {
   const url = clientUrls[0] ?? peerUrls[0];
   return url === undefined || url === name ? name : `${name} (${url})`;
@@ -37,7 +37,7 @@ export function labelOf({ name, peerUrls, clientUrls }: MemberHealth): string {
 const labels = (members: readonly MemberHealth[]): string => listText(members.map(labelOf));
 const namesOf = (members: readonly MemberHealth[]): string[] => members.map(({ name }) => name);
 
-/** What concerns all members at once: only the first cause is worth telling. */
+/** Returns cluster-wide findings. Only the first cause is reported. */
 function clusterFindings(facts: ClusterFacts): readonly Finding[] {
   const { members, awaited, unreachable = [] } = facts;
   const here = members.filter(({ answers }) => answers);

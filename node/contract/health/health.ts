@@ -1,8 +1,8 @@
 import { type Static, Type } from "typebox";
 
 /**
- * What is known of a cluster, and what is wrong with it: as one member sees it in the status of its REST and admin doors, as
- * all of them see it together in `concord status`.
+ * A cluster's state and problems: from one member's view in the REST and admin status, or merged from all members in
+ * `concord status`.
  */
 
 const Names = Type.Array(Type.String());
@@ -18,7 +18,7 @@ export const MemberHealth = Type.Object({
   lag: Type.Optional(Type.Integer({ description: "Committed entries that the member does not have yet" })),
   lagMs: Type.Optional(Type.Integer({ description: "For how long the oldest of them has been committed, at least" })),
   caughtUp: Type.Optional(Type.Boolean({ description: "For a learner: whether it can be promoted" })),
-  /** From here on: known to the member itself, and to `concord status`, which asks it. */
+  /** The remaining fields are known only to the member itself, and to `concord status`, which queries it. */
   state: Type.Optional(Type.String({ description: "The `state` in the member's own status" })),
   version: Type.Optional(Type.String()),
   databaseBytes: Type.Optional(Type.Integer({ description: "Bytes that count towards its quota" })),
@@ -99,15 +99,15 @@ export const Health = Type.Object({
 });
 export type Health = Readonly<Static<typeof Health>>;
 
-/** What findings are made of. */
+/** The input from which findings are derived. */
 export interface ClusterFacts {
   readonly revision: number;
   readonly awaited: readonly string[];
   readonly members: readonly MemberHealth[];
   /** Unix milliseconds. */
   readonly now: number;
-  /** Flags with which commands reach the cluster, with a space in front; they are added to every command. */
+  /** Flags that address the cluster, with a leading space. They are appended to every suggested command. */
   readonly flags: string;
-  /** Addresses that were named and are no member's who answers, with the reason. @default none */
+  /** Configured endpoints at which no member responded, with the reason. @default none */
   readonly unreachable?: readonly { readonly url: string; readonly reason: string }[];
 }

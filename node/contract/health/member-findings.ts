@@ -2,11 +2,11 @@ import type { ClusterFacts, Finding, MemberHealth } from "./health.ts";
 import { notices } from "./notices.ts";
 import { percent, shareText, spaceAdvice } from "./space.ts";
 
-/** As the alerts of the operator's chart have them. */
+/** These thresholds match the alerts in the operator's chart. */
 const NEARLY_FULL = 0.8;
 const SLOW_SYNC_MS = 500;
 const CERTIFICATE_MS = 7 * 86_400_000;
-/** An election begins after as long without a sign of life. */
+/** A pause this long triggers an election. */
 const PAUSE_MS = 1_000;
 const LAG_ENTRIES = 5_000;
 const CLOCK_MS = 10_000;
@@ -29,7 +29,7 @@ const noSpace: Rule = ({ alarms, ...member }, { revision }) => {
 
 const certificate: Rule = ({ name, certificateNotAfter = "" }, { now }) => {
   const leftMs = Date.parse(certificateNotAfter) - now;
-  // Not a number without a certificate.
+  // `leftMs` is NaN if there is no certificate.
   if (!(leftMs < CERTIFICATE_MS)) return undefined;
   return {
     severity: leftMs < 0 ? "critical" : "warning",
@@ -120,7 +120,7 @@ const learner: Rule = ({ name, role, answers, caughtUp, state }, { awaited }) =>
 
 const RULES: readonly Rule[] = [noSpace, certificate, recovering, lag, fillsUp, slowDisk, pauses, clock, learner];
 
-/** What is wrong with one member after the other, by kind, and what differs among them. */
+/** Returns per-member findings, ordered by kind, followed by notices and version differences. */
 export function memberFindings(facts: ClusterFacts): readonly Finding[] {
   const found = RULES.flatMap((rule) =>
     facts.members.flatMap((member) => {

@@ -1,16 +1,16 @@
 import type { ClusterFacts, Health, MemberHealth } from "./health.ts";
 
-/** What one member says, and how it was heard. */
+/** One member's report. */
 export interface View {
-  /** Of the member that says it. */
+  /** The reporting member's id. */
   readonly memberId: string;
   readonly clusterId: string;
   readonly health: Pick<Health, "members" | "revision" | "awaited">;
-  /** Its clock against the one of who asked, ms; positive: it is ahead. */
+  /** Offset of its clock from the caller's; positive if it is ahead. */
   readonly clockMs: number;
 }
 
-/** What all members know together: each tells of itself, and the leader, where it answers, of the others. */
+/** Merges the members' reports. Each is the source for itself, and the leader, if it responds, for the others. */
 export function mergeViews(views: readonly View[]): Pick<ClusterFacts, "members" | "revision" | "awaited"> {
   const isLeaders = ({ memberId, health }: View): boolean =>
     health.members.some(({ id, role }) => id === memberId && role === "leader");

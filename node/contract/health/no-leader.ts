@@ -1,13 +1,15 @@
-/** A member with a vote, and whether it can be spoken to. */
+/** A voting member, and whether it is reachable. */
 export interface Voter {
   readonly name: string;
   readonly answers: boolean;
 }
 
-/** So many voters have to agree on everything. */
+/** Returns the quorum size. */
 export const majorityOf = (voters: number): number => Math.floor(voters / 2) + 1;
 
-/** Why a cluster has no leader, in one sentence: how many voters answer, how many are needed, and who is missing. */
+/**
+ * Explains in one sentence why there is no leader: how many voters respond, how many are needed, and who is missing.
+ */
 export function noLeaderSentence(voters: readonly Voter[]): string {
   const missing = voters.filter(({ answers }) => !answers).map(({ name }) => name);
   const here = voters.length - missing.length;

@@ -1,7 +1,7 @@
 import type { ClusterFacts, Finding, MemberHealth } from "./health.ts";
 import { spaceAdvice } from "./space.ts";
 
-/** What deserves a look although the cluster is healthy. All of it is `info`, so scripts and probes are not alarmed. */
+/** Notices about a cluster that is still healthy. All are `info`, so they do not affect scripts and probes. */
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -75,7 +75,7 @@ const configuration: Rule = ({ name, configurationRejected }) =>
 
 const RULES: readonly Rule[] = [lag, fillsUp, slowDisk, overloaded, certificate, configuration];
 
-/** @param found - what is wrong with members; no notice repeats it */
+/** @param found - existing member findings, which notices do not repeat */
 export function notices(facts: ClusterFacts, found: readonly Finding[]): readonly Finding[] {
   const isFound = ({ code }: Notice, name: string): boolean =>
     found.some((finding) => finding.code === code && finding.members.includes(name));
@@ -101,7 +101,7 @@ function fewVoters({ members, awaited }: ClusterFacts): Notice | undefined {
   };
 }
 
-/** Any member may have served the last backup, so all of them must have been heard. */
+/** Any member may have served the last backup, so this needs a report from all of them. */
 function backupOld({ members, now }: ClusterFacts): Notice | undefined {
   const times = members.flatMap(({ lastBackupAt }) => (lastBackupAt === undefined ? [] : [Date.parse(lastBackupAt)]));
   if (times.length === 0 || members.some(({ state }) => state === undefined)) return undefined;

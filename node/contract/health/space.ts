@@ -12,18 +12,18 @@ const powerOf = (bytes: number): number => Math.min(UNITS.length - 1, Math.floor
 /** `480 MiB` */
 export const sizeText = (bytes: number): string => `${inUnit(bytes, powerOf(bytes))} ${UNITS[powerOf(bytes)] ?? ""}`;
 
-/** `310 of 512 MiB`, in the unit of the whole. */
+/** `310 of 512 MiB`, in the unit of the total. */
 export const shareText = (bytes: number, whole: number): string =>
   `${inUnit(bytes, powerOf(whole))} of ${sizeText(whole)}`;
 
 export const percent = (bytes: number, whole: number): number => Math.round((100 * bytes) / whole);
 
-/** Below it the alarm is lowered, and above it the quota is what fills the store. */
+/** Share of the quota below which the alarm clears. Above it, the quota rather than the disk is the cause. */
 const NEARLY = 0.9;
 
 type Space = Pick<MemberHealth, "name" | "databaseBytes" | "historyBytes" | "quotaBytes" | "autoCompaction">;
 
-/** Why a member raised the alarm NOSPACE, and what makes room again. */
+/** Explains why a member raised the NOSPACE alarm, and how to free space. */
 export function spaceAdvice(
   { name, databaseBytes = 0, historyBytes = 0, quotaBytes = 0, autoCompaction = true }: Space,
   revision: number,

@@ -25,9 +25,9 @@ import {
 import { isDataReply, readDataReply, writeDataReply } from "./query-replies.ts";
 import { readFrame, REQUEST_KIND, type WireRecord } from "./requests.ts";
 
-/** Added to the kind of a request, it is the kind of its answer. */
+/** A response's kind is its request's kind plus this offset. */
 export const ANSWER = 0x80;
-/** Kinds of records that a server sends, beside the answers. */
+/** Kinds of server records other than responses. */
 export const ANSWER_KIND = {
   welcome: ANSWER + REQUEST_KIND.hello,
   watching: ANSWER + REQUEST_KIND.watch,
@@ -83,14 +83,14 @@ export function writeServerMessage(writer: WireWriter, message: ServerMessage): 
   });
 }
 
-/** Changes as they stand in a message, for any number of messages. */
+/** Encodes changes once, for use in any number of messages. */
 export function encodeChanges(changes: readonly Change[]): WireWriter {
   const fields = new WireWriter();
   for (const change of changes) fields.nested(3, (inner) => writeChange(inner, change));
   return fields;
 }
 
-/** Adds a message of a watch to a frame. */
+/** Adds a watch's `changes` message to a frame. */
 export function writeChanges(
   writer: WireWriter,
   { id, revision, fragment }: ChangesHeader,
@@ -115,7 +115,7 @@ function writeFreshness(fields: WireWriter, { level, term, stalenessMs }: Freshn
   fields.present(32, READ_LEVELS.indexOf(level)).number(33, term).optional(34, stalenessMs);
 }
 
-/** The fields of an answer that follow its reply. */
+/** Writes the fields of a response that follow its reply. */
 export function writeAnswerEnd(fields: WireWriter, answer: Extract<ServerMessage, { readonly type: "answer" }>): void {
   if (answer.freshness !== undefined) writeFreshness(fields, answer.freshness);
   fields.flag(35, answer.replayed);
@@ -209,9 +209,9 @@ export function readServerMessage({ kind, id, fields }: WireRecord): ServerMessa
 }
 
 /**
- * The messages of a frame. Of kinds that are not known here there are none.
+ * Decodes the messages of a frame, and skips unknown kinds.
  *
- * @throws WireError when the frame or one of its messages is not right.
+ * @throws WireError if the frame or one of its messages is malformed.
  */
 export function decodeServerMessages(frame: Uint8Array): readonly ServerMessage[] {
   const records = readFrame(frame, { recordsMax: frame.length, tolerant: true });
@@ -252,7 +252,7 @@ function readError(fields: WireReader, id: number): ServerMessage {
     else if (fields.tag === 7) exact = fields.text();
     else fields.unknown();
   }
-  // A newer server may have codes that are not known here; what it says of the outcome counts all the same.
+  // A newer server may send an unknown code, but its outcome flag still applies.
   const known = [exact, code].find(isErrorCode) ?? (unknown ? "CONCORD_OUTCOME_UNKNOWN" : "CONCORD_INTERNAL");
   return { type: "error", id, code: known, message, revision, compactRevision };
 }

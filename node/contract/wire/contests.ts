@@ -48,7 +48,7 @@ export function writeContest(fields: WireWriter, request: ContestRequest): void 
   }
 }
 
-/** Undefined for a kind that is none of these. */
+/** Returns undefined unless the kind is a lock or election request. */
 export function readContest(fields: WireReader, kind: number, other: OtherField): ContestRequest | undefined {
   let [name, holder, lease, value] = ["", "", 0n, EMPTY];
   let [third, waitMs, keepPlace] = [0, 0, false];
@@ -96,7 +96,7 @@ export function writeContestReply(fields: WireWriter, reply: ContestReply): void
   }
 }
 
-/** Undefined for a kind that is none of these. */
+/** Returns undefined unless the kind is a lock or election request. */
 export function readContestReply(fields: WireReader, kind: number, other: OtherField): ContestReply | undefined {
   const { lock, unlock, campaign, proclaim, resign, leader } = CONTEST_KIND;
   switch (kind) {

@@ -1,11 +1,11 @@
 /**
- * The smallest parts of a session's frames, as node/api/ws/PROTOCOL.md describes them: numbers, and fields that carry
- * their own length, so that a reader steps over what it does not know.
+ * Primitives of the session protocol (node/api/ws/PROTOCOL.md): numbers, and length-prefixed fields that a reader can
+ * skip if it does not know them.
  */
 
-/** Bytes that do not mean what their format says. The bytes are at fault, never the caller. */
+/** Malformed protocol data. It indicates bad input, not a bug in the caller. */
 export class WireError extends Error {
-  /** The bytes may be right for a newer reader: it knows a field, or a kind of request, that this one does not. */
+  /** Whether the data may be valid for a newer reader, because it has an unknown field or request kind. */
   readonly unknown: boolean;
 
   constructor(message: string, options: { readonly unknown?: boolean } = {}) {
@@ -15,7 +15,7 @@ export class WireError extends Error {
   }
 }
 
-/** Below it a field changes what a request means, from it on it may be left out of account. */
+/** Fields with lower tags change a request's meaning. Those from this tag on may be ignored. */
 export const IGNORABLE_TAG = 128;
 
 const VARINT_BYTES_MAX = 8;
@@ -24,7 +24,7 @@ const ID_BYTES = 8;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Writes records and fields into one growing piece of memory. */
+/** Writes records and fields into a growing buffer. */
 export class WireWriter {
   #bytes: Uint8Array;
   #length = 0;
@@ -45,7 +45,7 @@ export class WireWriter {
     return this;
   }
 
-  /** Seven bits a byte, the lowest first; the top bit says that another byte follows. */
+  /** Writes seven bits per byte, least significant first. The top bit marks a continuation. */
   varint(value: number): this {
     this.#reserve(VARINT_BYTES_MAX);
     let rest = checkNumber(value);
@@ -59,7 +59,7 @@ export class WireWriter {
     return this;
   }
 
-  /** A number that is there, 0 too. */
+  /** Writes a number, even if it is 0. */
   present(tag: number, value: number): this {
     let size = 0;
     for (let rest = checkNumber(value); rest > 0; rest = Math.floor(rest / 0x100)) size += 1;
@@ -73,7 +73,7 @@ export class WireWriter {
     return this;
   }
 
-  /** A number whose 0 is the same as none. */
+  /** Writes a number, and omits 0. */
   number(tag: number, value: number): this {
     return value === 0 ? this : this.present(tag, value);
   }
@@ -86,14 +86,14 @@ export class WireWriter {
     return value ? this.#head(tag, 0) : this;
   }
 
-  /** A place in `codes`; the first one is the same as none. */
+  /** Writes the value's index in `codes`, and omits index 0. */
   code<T>(tag: number, value: T, codes: readonly T[]): this {
     const code = codes.indexOf(value);
     if (code < 0) throw new WireError(`${String(value)} is none of ${codes.join(", ")}`);
     return this.number(tag, code);
   }
 
-  /** 64 bits; 0 is the same as none. */
+  /** Writes a 64-bit integer, and omits 0. */
   id(tag: number, value: bigint): this {
     if (value === 0n) return this;
     this.#head(tag, ID_BYTES);
@@ -102,7 +102,7 @@ export class WireWriter {
     return this;
   }
 
-  /** Bytes that are there, none of them too. */
+  /** Writes bytes, even if they are empty. */
   presentBytes(tag: number, value: Uint8Array): this {
     this.#head(tag, value.length);
     this.#bytes.set(value, this.#length);
@@ -110,7 +110,7 @@ export class WireWriter {
     return this;
   }
 
-  /** Bytes of which none are the same as no field. */
+  /** Writes bytes, and omits empty ones. */
   bytes(tag: number, value: Uint8Array): this {
     return value.length === 0 ? this : this.presentBytes(tag, value);
   }
@@ -119,17 +119,17 @@ export class WireWriter {
     return this.bytes(tag, encoder.encode(value));
   }
 
-  /** Text that is there, an empty one too. */
+  /** Writes text unless it is undefined, even if it is empty. */
   optionalText(tag: number, value: string | undefined): this {
     return value === undefined ? this : this.presentBytes(tag, encoder.encode(value));
   }
 
-  /** A field whose content `write` writes. */
+  /** Writes a field whose content comes from `write`. */
   nested(tag: number, write: (writer: WireWriter) => void): this {
     return this.u8(tag).sized(write);
   }
 
-  /** What `write` writes, with its length before it. */
+  /** Prefixes the output of `write` with its length. */
   sized(write: (writer: WireWriter) => void): this {
     this.#reserve(1);
     const at = this.#length;
@@ -138,7 +138,7 @@ export class WireWriter {
     const size = this.#length - at - 1;
     let extra = 0;
     for (let rest = size; rest >= 0x80; rest = Math.floor(rest / 0x80)) extra += 1;
-    // One byte was left for the length. What needs more moves what was written aside; nearly everything is short.
+    // One byte was reserved for the length, which is nearly always enough. Otherwise the content is shifted.
     this.#reserve(extra + VARINT_BYTES_MAX);
     if (extra > 0) this.#bytes.copyWithin(at + 1 + extra, at + 1, this.#length);
     this.#length = at;
@@ -147,7 +147,7 @@ export class WireWriter {
     return this;
   }
 
-  /** Adds what another writer wrote. */
+  /** Appends another writer's output. */
   append(other: WireWriter): this {
     return this.raw(other.finish());
   }
@@ -167,7 +167,7 @@ export class WireWriter {
     return removed;
   }
 
-  /** Everything that was written. The writer is not used again. */
+  /** Returns the written bytes. The writer must not be used afterwards. */
   finish(): Uint8Array {
     return this.#bytes.subarray(0, this.#length);
   }
@@ -187,8 +187,8 @@ export class WireWriter {
 }
 
 /**
- * Reads what a WireWriter wrote; whatever does not fit is a WireError. Tags ascend, and a tag comes twice only where it
- * is a list: so every content has one form, and a field cannot be given two meanings.
+ * Reads a WireWriter's output, and throws a WireError if it is malformed. Tags must ascend and may repeat only in
+ * lists, so the encoding is canonical and a field cannot have two values.
  */
 export class WireReader {
   readonly #bytes: Uint8Array;
@@ -221,7 +221,7 @@ export class WireReader {
     return this.#end - this.#offset;
   }
 
-  /** A second reader of what is not read yet. */
+  /** Returns an independent reader of the remaining bytes. */
   copy(): WireReader {
     return new WireReader(this.#bytes, { tolerant: this.#tolerant }, this.#offset, this.#end);
   }
@@ -250,7 +250,7 @@ export class WireReader {
     throw new WireError(`A number at byte ${this.#offset} is beyond 2^53`);
   }
 
-  /** The next part with its length before it, as a reader of its own. */
+  /** Returns a reader for the next length-prefixed part. */
   sized(): WireReader {
     const size = this.varint();
     if (size > this.#end - this.#offset) throw this.#short();
@@ -260,7 +260,7 @@ export class WireReader {
     return new WireReader(this.#bytes, { tolerant: this.#tolerant }, start, this.#offset);
   }
 
-  /** Goes to the next field; false behind the last one. A field whose content was not read is passed over. */
+  /** Advances to the next field, skipping unread content. Returns false after the last field. */
   next(): boolean {
     this.#offset = this.#fieldEnd;
     if (this.done) return false;
@@ -274,7 +274,7 @@ export class WireReader {
     return true;
   }
 
-  /** For a field that this reader does not know. */
+  /** Handles an unknown field: skips it if that is allowed, and throws otherwise. */
   unknown(): void {
     if (this.#tolerant || this.#tag >= IGNORABLE_TAG) return;
     throw new WireError(`Field ${this.#tag} is not known here`, { unknown: true });
@@ -323,7 +323,7 @@ export class WireReader {
     return BigInt.asIntN(64, value);
   }
 
-  /** A view of the frame, which it keeps in memory: copy what stays for long. */
+  /** Returns a view that keeps the whole frame in memory, so copy it for long-term use. */
   bytes(): Uint8Array {
     this.#once();
     return this.eachBytes();
@@ -342,7 +342,7 @@ export class WireReader {
     }
   }
 
-  /** The content of this field, as a reader of its own. */
+  /** Returns a reader for this field's content. */
   nested(): WireReader {
     this.#once();
     return this.each();

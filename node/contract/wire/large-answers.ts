@@ -62,7 +62,7 @@ function* writeRows(output: Pieces, tag: number, rows: readonly KeyValue[]): Ste
 
 const isLong = ({ value }: KeyValue): boolean => value.length > LONG_VALUE_BYTES;
 
-/** A long value is sent from where it lies, between the key and the other fields of its row. */
+/** A long value is sent without copying, between the key and the other fields of its row. */
 function* writeLongRow(output: Pieces, row: KeyValue): Steps<void> {
   const none = new Uint8Array(0);
   output.write((fields) => fields.bytes(1, row.key).u8(2).varint(row.value.length));
@@ -92,7 +92,7 @@ class Pieces {
     this.#length += piece.length;
   }
 
-  /** Writes `head` and the length of what `write` adds before it. */
+  /** Prefixes the output of `write` with `head` and its length. */
   *sized(head: WireWriter, write: () => Steps<void>): Steps<void> {
     const at = this.pieces.push(new Uint8Array(0)) - 1;
     const before = this.#length;

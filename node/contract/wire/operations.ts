@@ -15,17 +15,17 @@ import {
 import { WireError, type WireReader, type WireWriter } from "./fields.ts";
 import { type Match, MATCHES } from "./query-types.ts";
 
-/** What a record is, and what an operation inside a txn is: the answer to a request has the same kind plus `ANSWER`. */
+/** Kinds of records, also used for the operations in a txn. A response has its request's kind plus `ANSWER`. */
 export const OPERATION_KIND = { range: 0x01, put: 0x02, delete: 0x03, touch: 0x04, txn: 0x05, add: 0x0a } as const;
 
-/** Deeper txns are refused by the store; this only keeps the reader's stack bounded. */
+/** Only bounds the reader's stack. The store's own nesting limit is lower. */
 export const TXN_DEPTH_MAX = 64;
-/** Operations and compares of one request, all txns inside counted; the store's own limits are lower. */
+/** Maximum operations and compares per request, including nested txns. The store's own limits are lower. */
 export const TXN_PARTS_MAX = 8192;
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 
-/** Bounds what one request may unfold to: a few bytes of a frame become an object each. */
+/** Bounds the objects decoded from one request, since each takes only a few bytes on the wire. */
 export interface Budget {
   parts: number;
 }
@@ -310,7 +310,7 @@ export function readChange(reader: WireReader): Change {
   return match === undefined ? { type, row, previous } : { type, row, previous, match };
 }
 
-/** The reply to an operation, behind the revision (field 1) of an answer. */
+/** Writes an operation's reply, which follows the revision (field 1) of a response. */
 export function writeOperationReply(writer: WireWriter, reply: OperationReply): void {
   switch (reply.type) {
     case "put": {

@@ -68,7 +68,7 @@ function writeIndex(fields: WireWriter, index: IndexStatus): void {
   fields.text(5, index.reason).optional(6, index.entries).optional(7, index.bytes);
 }
 
-/** Undefined for a kind that is none of these. */
+/** Returns undefined unless the kind is in `DATA_KIND`. */
 export function readDataReply(fields: WireReader, kind: number, other: OtherField): DataReply | undefined {
   switch (kind) {
     case DATA_KIND.query:

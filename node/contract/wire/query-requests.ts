@@ -4,7 +4,7 @@ import { type OtherField, readPut, writeOperation } from "./operations.ts";
 import type { DataRequest, PagedRequest } from "./query-types.ts";
 import type { SessionRequest } from "./types.ts";
 
-/** Requests that look into values, or into the names of keys. */
+/** Requests that inspect values or key names. */
 export const DATA_KIND = {
   query: 0x30,
   putWhere: 0x31,
@@ -28,7 +28,7 @@ export function writeDataRequest(fields: WireWriter, request: DataRequest): void
   switch (request.type) {
     case "query":
       writePaged(fields, request).number(5, request.revision).number(6, request.limit);
-      // The empty text is a path: that of the whole value.
+      // The empty string is a valid path, which selects the whole value.
       fields.optionalText(7, request.sortBy === "key" ? undefined : request.sortBy).flag(8, request.descending);
       fields.flag(9, request.keysOnly).flag(10, request.countOnly).flag(11, request.explain);
       return;
@@ -61,7 +61,7 @@ function writePaged(fields: WireWriter, { key, rangeEnd, where, cursor }: PagedR
   return fields.bytes(1, key).bytes(2, rangeEnd).text(3, where).bytes(4, cursor);
 }
 
-/** Undefined for a kind that is none of these. */
+/** Returns undefined unless the kind is in `DATA_KIND`. */
 export function readDataRequest(fields: WireReader, kind: number, other: OtherField): DataRequest | undefined {
   switch (kind) {
     case DATA_KIND.query:

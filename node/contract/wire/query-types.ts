@@ -1,30 +1,30 @@
 /**
- * The requests that select rows by their content, and their replies. None of them is an operation, so neither a txn nor
- * the log can contain a `where`. A member that does not know them refuses them, so a filter is never ignored.
+ * Requests that select rows by their content, and their replies. None is an operation, so neither a txn nor the log can
+ * contain a `where`. A member that does not know them rejects them, so a filter is never ignored.
  */
 import type { KeyRange, KeyValue, PutOperation } from "./types.ts";
 
 export interface Filtered {
-  /** JSON text, see docs/queries.md. Empty: every row fits. */
+  /** JSON text, see docs/queries.md. An empty filter matches every row. */
   readonly where: string;
 }
 
-/** Work on a range that is done page by page. */
+/** A paginated request over a range. */
 export interface PagedRequest extends KeyRange, Filtered {
-  /** The `cursor` of the page before. Empty for the first page. */
+  /** The `cursor` of the previous page. Empty for the first page. */
   readonly cursor: Uint8Array;
 }
 
 export interface PagedReply {
   /** The last key that this page covers, which need not be among its rows. Undefined on the last page. */
   readonly cursor: Uint8Array | undefined;
-  /** Rows of this page that the `where` could not judge. They are neither returned nor changed. */
+  /** Rows of this page that the `where` could not evaluate. They are neither returned nor changed. */
   readonly unread: number;
 }
 
 export interface QueryRequest extends PagedRequest {
   readonly type: "query";
-  /** 0 = the newest. Later pages name the `readRevision` of the first. */
+  /** 0 = the newest. Later pages pass the `readRevision` of the first. */
   readonly revision: number;
   /** 0 = as many as a page holds. */
   readonly limit: number;
@@ -32,7 +32,7 @@ export interface QueryRequest extends PagedRequest {
   readonly sortBy: string;
   readonly descending: boolean;
   readonly keysOnly: boolean;
-  /** Looks at the whole range, and returns no rows. */
+  /** Scans the whole range, and returns no rows. */
   readonly countOnly: boolean;
   readonly explain: boolean;
 }
@@ -40,16 +40,16 @@ export interface QueryRequest extends PagedRequest {
 export interface QueryReply extends PagedReply {
   readonly type: "query";
   readonly rows: readonly KeyValue[];
-  /** Rows that fit among those that were looked at: all of the range for a count or a sort, else those of this page. */
+  /** Number of matching rows: in the whole range for a count or a sort, otherwise on this page. */
   readonly count: number;
-  /** Rows that were looked at for this answer, whether they fit or not. */
+  /** Number of rows examined for this response, whether or not they matched. */
   readonly looked: number;
-  /** The revision that the rows show. */
+  /** The revision at which the rows were read. */
   readonly readRevision: number;
   readonly explanation: Explanation | undefined;
 }
 
-/** How an answer was found. */
+/** How a query was executed. */
 export interface Explanation {
   /** Name of the index that was used. Undefined: the member scanned. */
   readonly index: string | undefined;
@@ -61,7 +61,7 @@ export interface Explanation {
   readonly micros: number;
 }
 
-/** A put that is applied only if the row fits. Its reply is that of a put. */
+/** A put that is applied only if the row matches. Its reply is that of a put. */
 export interface PutWhereRequest extends Filtered {
   readonly type: "putWhere";
   readonly put: PutOperation;
@@ -77,7 +77,7 @@ export interface MergeRequest extends Filtered {
   readonly ttlMs: number;
 }
 
-/** Safe to repeat, so it takes no idempotency key and no number of a write session. */
+/** Safe to repeat, so it takes no idempotency key or write session number. */
 export interface DeleteWhereRequest extends PagedRequest {
   readonly type: "deleteWhere";
 }
@@ -90,7 +90,7 @@ export interface DeleteWhereReply extends PagedReply {
 export interface DiffRequest extends PagedRequest {
   readonly type: "diff";
   readonly fromRevision: number;
-  /** 0 = the newest. Later pages name the `toRevision` of the first reply. */
+  /** 0 = the newest. Later pages pass the `toRevision` of the first reply. */
   readonly toRevision: number;
   /** 0 = as many as a page holds. */
   readonly limit: number;
@@ -108,10 +108,10 @@ export interface DiffReply extends PagedReply {
   readonly toRevision: number;
 }
 
-/** Safe to repeat with the same `until`, so it takes no idempotency key and no number of a write session. */
+/** Safe to repeat with the same `until`, so it takes no idempotency key or write session number. */
 export interface RevertRequest extends PagedRequest {
   readonly type: "revert";
-  /** The state to bring back. */
+  /** The revision to restore. */
   readonly revision: number;
   /** Rows that changed after this revision stay as they are. 0 = the newest. */
   readonly until: number;
@@ -132,7 +132,7 @@ export interface RevertReply extends PagedReply {
 export const INDEX_STATES = ["building", "ready", "invalid", "noSpace"] as const;
 export type IndexState = (typeof INDEX_STATES)[number];
 
-/** An index at the member that answers. */
+/** The state of an index on the responding member. */
 export interface IndexStatus {
   readonly name: string;
   /** Both are empty if the definition cannot be read. */
@@ -158,15 +158,15 @@ export interface FolderRequest {
   readonly type: "folder";
   readonly prefix: Uint8Array;
   readonly separator: Uint8Array;
-  /** Entries are skipped if what follows the prefix comes before this. Not looked at with a cursor. */
+  /** Skips entries whose name after the prefix sorts before this. It is ignored with a cursor. */
   readonly startAt: Uint8Array;
-  /** The `cursor` of the page before. Empty for the first page. */
+  /** The `cursor` of the previous page. Empty for the first page. */
   readonly cursor: Uint8Array;
   /** 0 = the default. */
   readonly limit: number;
 }
 
-/** Of all rows below a prefix, at any depth. A row counts for its key, its content type and its uncompressed value. */
+/** Totals over all rows under a prefix. A row's size is that of its key, content type and uncompressed value. */
 export interface FolderSize {
   readonly keys: number;
   readonly bytes: number;
@@ -196,6 +196,6 @@ export type DataRequest =
 
 export type DataReply = QueryReply | DeleteWhereReply | DiffReply | RevertReply | IndexesReply | FolderReply;
 
-/** What a change means for the rows that fit the `where` of a watch. */
+/** How a change affects the set of rows that match a watch's `where`. */
 export const MATCHES = ["enter", "change", "leave"] as const;
 export type Match = (typeof MATCHES)[number];

@@ -12,14 +12,14 @@ import { WireError, WireReader, WireWriter } from "./fields.ts";
 import { OPERATION_KIND, readOperation, TXN_PARTS_MAX, writeOperation, type OtherField } from "./operations.ts";
 import { DATA_KIND, isDataRequest, readDataRequest, writeDataRequest } from "./query-requests.ts";
 
-/** Version of the protocol: the first message of both sides says it. */
+/** The protocol version, which both sides send in their first message. */
 export const PROTOCOL_VERSION = 1;
 /** The WebSocket subprotocol. */
 export const SUBPROTOCOL = "concord.v1";
-/** Where a session is opened, on the port for clients. */
+/** The path of the session endpoint on the client port. */
 export const SESSION_PATH = "/api/v1/session";
 
-/** Kinds of records that a client sends, beside those of operations. */
+/** Kinds of records that a client sends. */
 export const REQUEST_KIND = {
   ...OPERATION_KIND,
   ...CONTEST_KIND,
@@ -39,10 +39,10 @@ export const REQUEST_KIND = {
   progress: 0x22,
 } as const;
 
-/** In a hello. Members of a release without users skip it, like every tag from 128 on. */
+/** Tag of the token in a hello. Releases without users skip it, like every unknown tag from 128 on. */
 const TOKEN_TAG = 128;
 
-/** A record: what it is, whose it is, and its fields. */
+/** A record: its kind, its request or watch id, and its fields. */
 export interface WireRecord {
   readonly kind: number;
   readonly id: number;
@@ -50,9 +50,9 @@ export interface WireRecord {
 }
 
 /**
- * The records of a frame, all of them or none: a frame is read to its end before anything in it is acted on.
+ * Splits a frame into records. The whole frame is read before any record is processed.
  *
- * @throws WireError when it is no sequence of records, or one of more than `recordsMax`.
+ * @throws WireError if the frame is malformed or has more than `recordsMax` records.
  */
 export function readFrame(
   frame: Uint8Array,
@@ -70,7 +70,7 @@ export function readFrame(
   return records;
 }
 
-/** Adds a message to a frame. @throws WireError for a number that has no form on the wire. */
+/** Adds a message to a frame. @throws WireError for a number that cannot be encoded. */
 export function writeClientMessage(writer: WireWriter, message: ClientMessage): void {
   const { type, id } = message;
   const kind = REQUEST_KIND[type === "request" ? message.request.type : type];
@@ -151,7 +151,7 @@ function writeSettings(fields: WireWriter, settings: RequestSettings): void {
   if (settings.compress !== undefined) fields.number(128, settings.compress ? COMPRESS.yes : COMPRESS.no);
 }
 
-/** @throws WireError when the fields are not those of the kind; the other records of the frame are not concerned. */
+/** @throws WireError if the fields are invalid for the kind. The frame's other records are unaffected. */
 export function readClientMessage({ kind, id, fields }: WireRecord): ClientMessage {
   switch (kind) {
     case REQUEST_KIND.hello: {
@@ -177,7 +177,7 @@ export function readClientMessage({ kind, id, fields }: WireRecord): ClientMessa
   }
 }
 
-/** @throws WireError when the frame or one of its messages is not right. */
+/** @throws WireError if the frame or one of its messages is malformed. */
 export function decodeClientMessages(frame: Uint8Array): readonly ClientMessage[] {
   return readFrame(frame, { recordsMax: frame.length, tolerant: false }).map(readClientMessage);
 }
@@ -187,7 +187,7 @@ function readWatch(fields: WireReader): WatchRequest {
   let [previous, filterPut, filterDelete, fragment] = [false, false, false, false];
   let cut: Pick<WatchRequest, "valueBytesMax"> = {};
   while (fields.next()) {
-    // Copies: a watch lives on, its frame need not.
+    // Copy the keys, so that a long-lived watch does not retain its frame.
     if (fields.tag === 1) key = Uint8Array.from(fields.bytes());
     else if (fields.tag === 2) rangeEnd = Uint8Array.from(fields.bytes());
     else if (fields.tag === 3) startRevision = fields.number();

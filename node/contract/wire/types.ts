@@ -1,6 +1,6 @@
 /**
- * What a session says, as values. The operations and their replies are those of the state machine
- * (node/machine/commands.ts), field for field: a server hands them on as they come.
+ * Message types of the session protocol. The operations and their replies match those of the state machine
+ * (node/machine/commands.ts) field for field, so a server passes them on unchanged.
  */
 import type { ErrorCode } from "../errors.ts";
 import type { DataReply, DataRequest, Match } from "./query-types.ts";
@@ -20,11 +20,11 @@ export interface PutOperation {
   readonly previous: boolean;
   readonly ignoreValue: boolean;
   readonly ignoreLease: boolean;
-  /** How long the row lives; left out, it has no end. */
+  /** The row's TTL. Without it the row never expires. */
   readonly ttlMs?: number;
-  /** What the value is, as a media type: printable ASCII. Left out, nothing is said. */
+  /** The value's media type, in printable ASCII. */
   readonly contentType?: string;
-  /** The row keeps the time to live that it has. */
+  /** Keeps the row's current TTL. */
   readonly keepTtl?: true;
 }
 
@@ -36,11 +36,11 @@ export interface AddOperation {
   readonly delta: bigint;
 }
 
-/** Sets how long a row lives from now on, and changes nothing else: no revision, no event. */
+/** Sets a row's TTL from now. It creates no revision and no event. */
 export interface TouchOperation {
   readonly type: "touch";
   readonly key: Uint8Array;
-  /** 0 = without end. */
+  /** 0 = never expires. */
   readonly ttlMs: number;
 }
 
@@ -80,11 +80,11 @@ export interface TxnOperation {
 
 export type Operation = PutOperation | RangeOperation | DeleteOperation | TouchOperation | AddOperation | TxnOperation;
 
-/** What became of one key since the last compaction, newest first. */
+/** Reads a key's history since the last compaction, newest first. */
 export interface HistoryOperation {
   readonly type: "history";
   readonly key: Uint8Array;
-  /** Changes from this revision on. 0: all that compaction has left, the row as it was then included. */
+  /** First revision to include. 0 = all retained history, including the row as of the last compaction. */
   readonly fromRevision: number;
   /** Up to this revision; 0 = the newest. */
   readonly toRevision: number;
@@ -111,15 +111,15 @@ export interface KeyValue {
   readonly version: number;
   /** 0 = none. */
   readonly lease: bigint;
-  /** What was left of its time when it was read, ms; absent from a row without an end, and from one that is history. */
+  /** Remaining TTL at the time of the read. Absent if the row has no TTL or is a past version. */
   readonly ttlMs?: number;
-  /** Absent when the put named none. */
+  /** Absent if the put did not set one. */
   readonly contentType?: string;
-  /** The length of the whole value; only where `value` is less than that. */
+  /** Length of the full value. Present only if `value` is truncated. */
   readonly valueBytes?: number;
 }
 
-/** What an operation gives. */
+/** The result of an operation. */
 export type OperationReply =
   | { readonly type: "put"; readonly previous: KeyValue | undefined }
   | { readonly type: "range"; readonly rows: readonly KeyValue[]; readonly count: number; readonly more: boolean }
@@ -129,7 +129,7 @@ export type OperationReply =
   | { readonly type: "add"; readonly sum: bigint }
   | { readonly type: "txn"; readonly succeeded: boolean; readonly replies: readonly OperationReply[] };
 
-/** A wish to be the first of those who want the same: on a lease of the caller's, or (`lease` 0) on one that is granted for it. */
+/** A request to queue for a lock or an election, on the caller's lease or, if `lease` is 0, on a new one. */
 export interface Contention {
   readonly name: string;
   readonly lease: bigint;
@@ -139,20 +139,20 @@ export interface Contention {
   readonly keepPlace: boolean;
 }
 
-/** What the answer to a campaign said. */
+/** Identifies a leader, as returned by its campaign. */
 export interface Leading {
   readonly name: string;
   readonly lease: bigint;
   readonly fencingToken: number;
 }
 
-/** Everything that has one answer. */
+/** All requests that have exactly one response. */
 export type SessionRequest =
   | Operation
   | HistoryOperation
   | DataRequest
   | { readonly type: "compact"; readonly revision: number }
-  /** `id` 0 has one chosen. */
+  /** With `id` 0, the server chooses one. */
   | { readonly type: "leaseGrant"; readonly id: bigint; readonly ttlSeconds: number }
   | { readonly type: "leaseRevoke"; readonly id: bigint }
   | { readonly type: "leaseKeepAlive"; readonly id: bigint }
@@ -160,66 +160,66 @@ export type SessionRequest =
   | { readonly type: "leases" }
   | ({ readonly type: "lock"; readonly holder?: string | undefined } & Contention)
   | { readonly type: "unlock"; readonly name: string; readonly lease: bigint }
-  /** `value` is what the others see of the leader. */
+  /** `value` is what observers see of the leader. */
   | ({ readonly type: "campaign"; readonly value: Uint8Array } & Contention)
   | ({ readonly type: "proclaim"; readonly value: Uint8Array } & Leading)
   | ({ readonly type: "resign" } & Leading)
   | { readonly type: "leader"; readonly name: string }
-  /** What became of the write with this idempotency key. */
+  /** Looks up the outcome of the write with this idempotency key. */
   | { readonly type: "writeRevision"; readonly key: Uint8Array }
   | { readonly type: "status" };
 
 export const READ_LEVELS = ["strong", "leader", "eventual"] as const;
 export type ReadLevel = (typeof READ_LEVELS)[number];
 
-/** Where a write stands among those that its client numbers, over all of its connections. */
+/** A write's position in its client's sequence of writes, which spans all of the client's connections. */
 export interface SessionWrite {
-  /** Id of the write session: 16 bytes, drawn by chance. */
+  /** Id of the write session: 16 random bytes. */
   readonly session: Uint8Array;
-  /** From 1 on; the same at every attempt, and of no other write of the session. */
+  /** Starts at 1. It is unique within the session, and stays the same across retries. */
   readonly sequence: number;
-  /** The client needs no answer any more to writes with lower numbers, and sends none of them again. */
+  /** The client no longer needs responses to writes with lower numbers, and will not resend them. */
   readonly acknowledgedBelow: number;
 }
 
 /** How far a write's number may be ahead of `acknowledgedBelow`. */
 export const SESSION_WINDOW = 1024;
 
-/** How a request is carried out. */
+/** Per-request options. */
 export interface RequestSettings {
-  /** Of a read. @default strong */
+  /** Consistency level of a read. @default strong */
   readonly level?: ReadLevel | undefined;
-  /** Of an eventual read: nothing older than this revision. */
+  /** For an eventual read: the minimum revision of the result. */
   readonly minRevision?: number | undefined;
-  /** Of an eventual read: everything is seen that was acknowledged this long before. */
+  /** For an eventual read: the result includes every write acknowledged at least this long ago. */
   readonly maxStalenessMs?: number | undefined;
-  /** Of a range, a history, a query or a txn without writes: at most so many bytes of each value. */
+  /** For a range, history, query or read-only txn: truncates each value to this many bytes. */
   readonly valueBytesMax?: number | undefined;
-  /** Of a write, 1 to 255 bytes: it is applied once, however often it is sent. */
+  /** For a write: 1 to 255 bytes. The write is applied once, however often it is sent. */
   readonly idempotencyKey?: Uint8Array | undefined;
-  /** Of a write, in place of a key: so much for clients that send many. */
+  /** For a write: an alternative to an idempotency key, for clients that send many writes. */
   readonly sessionWrite?: SessionWrite | undefined;
-  /** Milliseconds until the server gives up. @default 5000 */
+  /** Server-side timeout. @default 5000 */
   readonly timeoutMs?: number | undefined;
-  /** Of a write: whether the store keeps its values compressed. @default by their length, as the member is configured */
+  /** For a write: whether to store its values compressed. @default by their length, as the member is configured */
   readonly compress?: boolean | undefined;
 }
 
 export interface WatchRequest extends KeyRange {
-  /** First revision wanted; 0 = from the next change on. */
+  /** First revision to deliver; 0 starts at the next change. */
   readonly startRevision: number;
   readonly previous: boolean;
   readonly filterPut: boolean;
   readonly filterDelete: boolean;
-  /** JSON text: only changes of rows that fit before or after them. */
+  /** A JSON filter. Only rows that match before or after a change are reported. */
   readonly where?: string;
-  /** At most so many bytes of each value. */
+  /** Truncates each value to this many bytes. */
   readonly valueBytesMax?: number;
   /** The changes of a large revision may come in several messages. */
   readonly fragment: boolean;
 }
 
-/** From a client. `id` names the request or the watch; hello has 0. */
+/** A message from a client. `id` identifies the request or watch, and is 0 for the hello. */
 export type ClientMessage =
   | { readonly type: "hello"; readonly id: number; readonly version: number; readonly token?: string }
   | {
@@ -229,9 +229,9 @@ export type ClientMessage =
       readonly settings: RequestSettings;
     }
   | { readonly type: "watch"; readonly id: number; readonly watch: WatchRequest }
-  /** Ends a watch, or the wait for an answer. */
+  /** Cancels a watch or a waiting request. */
   | { readonly type: "cancel"; readonly id: number }
-  /** Asks a watch how far it has come. */
+  /** Requests a watch's progress. */
   | { readonly type: "progress"; readonly id: number };
 
 /** State of the member at the other end. */
@@ -252,14 +252,14 @@ export interface SessionStatus {
   readonly alarms: readonly string[];
 }
 
-/** What was won in a queue. */
+/** An acquired lock or leadership. */
 export interface FirstPlace {
   readonly key: Uint8Array;
   readonly lease: bigint;
   readonly fencingToken: number;
 }
 
-/** What a request gives. */
+/** The result of a request. */
 export type SessionReply =
   | OperationReply
   | DataReply
@@ -267,12 +267,12 @@ export type SessionReply =
   | { readonly type: "history"; readonly rows: readonly KeyValue[]; readonly more: boolean }
   | { readonly type: "compact" }
   | { readonly type: "leaseGrant"; readonly id: bigint; readonly ttlSeconds: number }
-  | { readonly type: "leaseRevoke"; /** Keys that went with it. */ readonly deleted: number }
-  /** 0 for a lease that is not there. */
+  | { readonly type: "leaseRevoke"; /** Number of keys deleted with the lease. */ readonly deleted: number }
+  /** `ttlSeconds` is 0 if the lease does not exist. */
   | { readonly type: "leaseKeepAlive"; readonly ttlSeconds: number }
   | {
       readonly type: "leaseTimeToLive";
-      /** Undefined: the lease is not there. */
+      /** Undefined if the lease does not exist. */
       readonly ttlSeconds: number | undefined;
       readonly grantedSeconds: number;
       readonly keys: readonly Uint8Array[];
@@ -283,18 +283,18 @@ export type SessionReply =
   | ({ readonly type: "campaign" } & FirstPlace)
   | { readonly type: "proclaim" }
   | { readonly type: "resign"; readonly deleted: number }
-  /** Undefined: nobody leads. The create revision is the fencing token. */
+  /** `row` is undefined if there is no leader. Its create revision is the fencing token. */
   | { readonly type: "leader"; readonly row: KeyValue | undefined }
-  /** Undefined: none was applied so far, or it is forgotten. */
+  /** `writtenAt` is undefined if no such write was applied, or its record has expired. */
   | { readonly type: "writeRevision"; readonly writtenAt: number | undefined }
   | { readonly type: "status"; readonly status: SessionStatus };
 
-/** What the answer to a read is worth. */
+/** The consistency and staleness of a read's result. */
 export interface Freshness {
-  /** As it was read; stronger than asked for where that was not enough. */
+  /** The level actually used, which may be stronger than requested. */
   readonly level: ReadLevel;
   readonly term: number;
-  /** What was acknowledged longer ago is seen. Undefined: not known. */
+  /** The result includes every write acknowledged at least this long ago. Undefined if unknown. */
   readonly stalenessMs: number | undefined;
 }
 
@@ -316,14 +316,14 @@ export interface Lineage {
   readonly compactRevision: number;
 }
 
-/** What a server allows a session. */
+/** The limits that a server imposes on a session. */
 export interface SessionLimits {
   readonly frameBytesMax: number;
   readonly requestsMax: number;
   readonly watchesMax: number;
 }
 
-/** From a server; `id` is that of the request or watch. */
+/** A message from a server. `id` identifies the request or watch. */
 export type ServerMessage =
   | {
       readonly type: "welcome";
@@ -338,7 +338,7 @@ export type ServerMessage =
   | {
       readonly type: "answer";
       readonly id: number;
-      /** Of the store after a write, or that a read was made at. */
+      /** The store's revision after a write, or at the time of a read. */
       readonly revision: number;
       readonly reply: SessionReply;
       /** The write was applied before, at `revision`. */
@@ -347,18 +347,18 @@ export type ServerMessage =
     }
   | {
       readonly type: "error";
-      /** 0: the session ends with it. */
+      /** 0 for an error that ends the session. */
       readonly id: number;
       readonly code: ErrorCode;
       readonly message: string;
       readonly revision: number;
       readonly compactRevision: number;
     }
-  /** The member stops: what is under way is still answered, what is new goes to another one. */
+  /** The member is stopping. Requests in flight still get responses; new ones should go to another member. */
   | { readonly type: "leaving"; readonly id: number }
-  /** The watch began; `revision` is that of the store. */
+  /** The watch has started. `revision` is the store's. */
   | { readonly type: "watching"; readonly id: number; readonly revision: number }
-  /** All changes of one or more revisions, or with `fragment` a part of one that is not the last. */
+  /** All changes of one or more revisions. With `fragment`, more changes of the last revision follow. */
   | {
       readonly type: "changes";
       readonly id: number;

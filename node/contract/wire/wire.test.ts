@@ -317,7 +317,7 @@ describe("what was written is read again", () => {
 });
 
 describe("bytes of anybody", () => {
-  /** Every content has one form: what can be read is what would be written. */
+  /** The encoding is canonical, so anything that decodes must survive a round trip. */
   const oneForm = (frame: Uint8Array): void => {
     let messages: readonly ClientMessage[];
     try {
