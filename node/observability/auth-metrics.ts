@@ -3,13 +3,13 @@ import { addSeries } from "./series.ts";
 
 const MODES = ["off", "observe", "on"] as const;
 
-/** Without names of users: `/metrics` is open to everybody. */
+/** It contains no user names, because `/metrics` is public. */
 export interface AuthSnapshot {
-  /** Undefined while this member does not have the state of a cluster. */
+  /** Undefined until this member has a cluster's state. */
   readonly mode: (typeof MODES)[number] | undefined;
   readonly denied: number;
   readonly wouldDeny: number;
-  /** By the name of each issuer that refreshes its keys. */
+  /** Key refresh status by issuer name. */
   readonly keyRefresh?: ReadonlyMap<string, { readonly refreshedAt?: string; readonly failures: number }>;
 }
 

@@ -25,7 +25,7 @@ import type {
   TermChanged,
 } from "./events.ts";
 
-/** A channel of Node.js that carries one kind of event. Publishing to it costs nanoseconds while nobody listens. */
+/** A Node.js diagnostics channel for one kind of event. Publishing costs nanoseconds without subscribers. */
 export type EventChannel<Event extends NodeEvent> = Channel<unknown, Event>;
 
 /**
@@ -71,5 +71,5 @@ export const CHANNELS = {
   certificate: channel("concord:state:certificate") as EventChannel<CertificateReloaded>,
 } as const;
 
-/** The request whose work is being done; entered by the doors while somebody listens to `CHANNELS.started`. */
+/** The request being processed. The APIs set it only while `CHANNELS.started` has subscribers. */
 export const currentRequest = new AsyncLocalStorage<ApiRequest>();

@@ -4,10 +4,10 @@ import type { NodeHandle } from "./events.ts";
 import { listen } from "./listen.ts";
 import type { Logger } from "./log.ts";
 
-/** What is remembered: the longest of this minute and of the one before. */
+/** The maximum is kept for the current and the previous minute. */
 const MINUTE_MS = 60_000;
 const RESOLUTION_MS = 20;
-/** A write to the log that takes longer is told, once a minute. */
+/** A slower log write is logged, at most once a minute. */
 const SLOW_SYNC_MS = 500;
 
 export interface LongestDelays {
@@ -15,7 +15,7 @@ export interface LongestDelays {
   readonly longestPauseMs: number;
 }
 
-/** The longest writes to the log, and the longest times that this process stood still, of the last minute or two. */
+/** Tracks the slowest log write and the longest process stall of the last one to two minutes. */
 export class Delays {
   readonly #loop = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
   readonly #now: () => number;
@@ -25,7 +25,7 @@ export class Delays {
   #before: LongestDelays = { slowestSyncMs: 0, longestPauseMs: 0 };
   #toldAt = Number.NEGATIVE_INFINITY;
 
-  /** @param now - monotonic ms */
+  /** @param now - a monotonic clock in milliseconds */
   constructor(node: NodeHandle, logger: Logger, now: () => number = () => performance.now()) {
     this.#now = now;
     this.#logger = logger;

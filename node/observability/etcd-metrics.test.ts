@@ -26,7 +26,7 @@ async function linesAfter(act: (node: { name: string }) => void): Promise<string
     () => [PEER],
   );
   act(node);
-  // A second look must not count anything twice.
+  // A second scrape must not count anything twice.
   await metrics.text();
   const { text } = await metrics.text();
   metrics.close();
@@ -93,7 +93,7 @@ test("leaders, failed writes, disk and network are counted from what the node sa
     CHANNELS.checkpoint.publish({ ...checkpoint, step: "written", commitMs: 5 });
     CHANNELS.checkpoint.publish({ ...checkpoint, step: "failed", commitMs: 0 });
     CHANNELS.peer.publish({ node, memberId: PEER.memberId, durationMs: 0.3 });
-    // A peer that is gone takes its series along.
+    // A removed peer's series disappear.
     CHANNELS.peer.publish({ node, memberId: "00000000000000c3", durationMs: 1 });
   });
   for (const line of [
@@ -140,7 +140,7 @@ test("members, versions and alarms are in labels, ids as etcd writes them", asyn
 test("leases that end are counted by the leader, and whole states by the members that they go to and come from", async () => {
   const lines = await linesAfter((node) => {
     const expired = { node, kind: "lease", leaseId: "1", deleted: 2, revision: 3 } as const;
-    // The snapshot is one of a leader.
+    // The snapshot reports this member as the leader.
     CHANNELS.expiry.publish(expired);
     CHANNELS.expiry.publish({ ...expired, kind: "row", leaseId: "" });
     CHANNELS.role.publish({ node, role: "follower", previous: "leader", term: 4 });

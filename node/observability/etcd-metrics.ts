@@ -8,7 +8,7 @@ import { addSeries, type Labels, type SeriesDescription } from "./series.ts";
 import { addTallies, Tally } from "./tally.ts";
 import { addTransferMetrics } from "./transfer-metrics.ts";
 
-/** What a member has done, and how many of its watches lag. */
+/** A member's activity counters, and its number of lagging watches. */
 export type Activity = Readonly<
   Record<
     | "puts"
@@ -29,8 +29,8 @@ export type Activity = Readonly<
 type Row = readonly [name: string, help: string, value: (now: NodeSnapshot) => number];
 
 /**
- * Metrics of etcd's that alerts, dashboards and monitoring systems ask for, where this node knows the same number. The two
- * counts of proposals are gauges at etcd too: its commit index and its applied index.
+ * The etcd metrics that alerts and dashboards use and that have an equivalent here. As in etcd, the two proposal totals
+ * are gauges: the commit index and the applied index.
  */
 const GAUGES: readonly Row[] = [
   ["etcd_server_has_leader", "Same as concord_raft_has_leader", (now) => Number(now.hasLeader)],
@@ -101,7 +101,7 @@ const COUNTERS: readonly Row[] = [
   ],
 ];
 
-/** Facts in labels, each with the value 1. */
+/** Info metrics, which have the value 1 and carry their data in labels. */
 const FACTS: readonly [
   name: string,
   help: string,
@@ -150,7 +150,7 @@ const PEER_COUNTERS: readonly [
   ],
 ];
 
-/** Of this member and another one. */
+/** Metrics labelled with this member and a peer. */
 const PAIRS: readonly [
   name: string,
   type: SeriesDescription["type"],
@@ -167,20 +167,20 @@ const PAIRS: readonly [
   ],
 ];
 
-/** 16 hex digits as etcd writes them, and etcdctl: without zeros in front. */
+/** Formats a member id as etcd and etcdctl do: hex without leading zeros. */
 function etcdId(memberId: string): string {
   return memberId.replace(/^0+(?=.)/, "");
 }
 
-/** `count` bounds, each twice the one before, as etcd has them. */
+/** Returns exponential bucket bounds with a factor of 2, as in etcd. */
 const doubling = (first: number, count: number): number[] => Array.from({ length: count }, (_, at) => first * 2 ** at);
 const DISK_BUCKETS = doubling(0.001, 14);
 const NETWORK_BUCKETS = doubling(0.0001, 16);
 
 /**
- * Names of etcd's for what the node knows, so that what watched etcd works with it.
+ * Exports metrics under etcd's names, so that monitoring built for etcd keeps working.
  *
- * @returns What ends the counting.
+ * @returns A function that stops collecting.
  */
 export function addEtcdMetrics(
   registers: Registry[],
@@ -238,7 +238,7 @@ function countConsensus(registers: Registry[], node: NodeHandle): (() => void)[]
   ];
 }
 
-/** As at etcd, where the leader ends them, it alone counts them. */
+/** Only the leader counts expired leases, as in etcd. */
 function countExpiredLeases(registers: Registry[], node: NodeHandle, snapshot: () => NodeSnapshot): () => void {
   const expired = new Counter({
     name: "etcd_debugging_server_lease_expired_total",
@@ -250,7 +250,7 @@ function countExpiredLeases(registers: Registry[], node: NodeHandle, snapshot: (
     listen(CHANNELS.role, node, ({ role }) => (isLeader = role === "leader")),
     listen(CHANNELS.expiry, node, ({ kind }) => {
       if (kind !== "lease") return;
-      // It may have led before anybody listened.
+      // The member may have become the leader before this subscription.
       isLeader ??= snapshot().isLeader;
       if (isLeader) expired.inc();
     }),

@@ -1,20 +1,20 @@
 /**
- * What the channels carry. Several nodes may run in one process, so every event says whose it is. Keys, values and
- * certificates are never in one. Ids of members and leases are 16 hex digits, durations are milliseconds.
+ * Event types of the channels. Several nodes may run in one process, so every event identifies its node. Events never
+ * contain keys, values or certificates. Member and lease ids are 16 hex digits; durations are milliseconds.
  */
 
-/** A node, the same object in all its events: `Concord.handle` of the program that embeds it. */
+/** Identifies a node. All its events carry the same object, which an embedding program gets as `Concord.handle`. */
 export interface NodeHandle {
-  /** Of the member, as configured. */
+  /** The member's configured name. */
   readonly name: string;
 }
 
-/** What every event has. */
+/** The base of all events. */
 export interface NodeEvent {
   readonly node: NodeHandle;
 }
 
-/** Where a request belongs in a trace (W3C Trace Context). */
+/** A request's position in a trace (W3C Trace Context). */
 export interface TraceContext {
   /** 32 hex digits. */
   readonly traceId: string;
@@ -22,27 +22,27 @@ export interface TraceContext {
   readonly spanId: string;
 }
 
-/** Whether a request or its answer is a stream; gRPC's four kinds, less the one that no method is of. */
+/** gRPC's method types, except client streaming, which no method uses. */
 export type RequestKind = "unary" | "serverStream" | "bidiStream";
 
-/** Which door a request came to. `gateway`: etcd's methods as JSON. */
+/** The API that received a request. `gateway` is etcd's JSON gateway. */
 export type DoorName = "etcd" | "gateway" | "session" | "http" | "embed";
 
 /** A request has started. All events that it causes at this member hold the same object. */
 export interface ApiRequest extends NodeEvent {
   readonly door: DoorName;
-  /** gRPC service with its package, such as `etcdserverpb.KV`; empty where there is none. */
+  /** Fully qualified gRPC service, such as `etcdserverpb.KV`; empty if there is none. */
   readonly service: string;
-  /** gRPC method, route, or method of the store: a closed set, never what a client wrote. */
+  /** The gRPC method, route or store method. It comes from a fixed set, never from client input. */
   readonly operation: string;
   readonly kind: RequestKind;
-  /** The client's `traceparent`, as it came. */
+  /** The client's `traceparent`, unparsed. */
   readonly traceparent: string | undefined;
-  /** The client's `tracestate`, as it came. */
+  /** The client's `tracestate`, unparsed. */
   readonly tracestate?: string | undefined;
   /**
-   * To be set by a tracer while it is told of the request: goes with the write to every member, and into log lines.
-   * Undefined: not traced.
+   * A tracer sets this while it handles the `started` event. It is replicated with the write and added to log lines.
+   * Undefined if the request is not traced.
    */
   trace: TraceContext | undefined;
 }
@@ -50,7 +50,7 @@ export interface ApiRequest extends NodeEvent {
 /** A request has ended, for whatever reason. */
 export interface RequestFinished extends NodeEvent {
   readonly request: ApiRequest;
-  /** gRPC status code at the doors `etcd` and `gateway`, HTTP status at the others. */
+  /** A gRPC status code for `etcd` and `gateway`, otherwise an HTTP status. */
   readonly status: number;
   readonly durationMs: number;
 }
@@ -61,7 +61,7 @@ export interface Proposed extends NodeEvent {
   readonly term: number;
   /** Type of the command: `put`, `txn`, `leaseExpire`. */
   readonly operation: string;
-  /** Undefined for what another member handed on, and for what the node does by itself. */
+  /** Undefined for forwarded writes and for the node's own commands. */
   readonly request: ApiRequest | undefined;
   readonly trace: TraceContext | undefined;
 }
@@ -78,7 +78,7 @@ export interface Forwarded extends NodeEvent {
 export interface Persisted extends NodeEvent {
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** From when they were given to the log, the wait for the group before them included. */
+  /** Time since the entries were submitted to the log, including the wait for the previous batch. */
   readonly durationMs: number;
 }
 
@@ -99,9 +99,9 @@ export interface Applied extends NodeEvent {
   readonly index: number;
   readonly term: number;
   readonly operation: string;
-  /** False: the state machine refused it, and nothing changed. */
+  /** False if the state machine rejected the command and nothing changed. */
   readonly ok: boolean;
-  /** Of the store, behind it. */
+  /** The store's revision after the command. */
   readonly revision: number;
   readonly trace: TraceContext | undefined;
 }
@@ -110,7 +110,7 @@ export interface Applied extends NodeEvent {
 export interface Answered extends NodeEvent {
   readonly operation: string;
   readonly outcome: "ok" | "failed" | "unknown";
-  /** Code of the error table, or reason of the state machine; empty for `ok`. */
+  /** An error code, or the state machine's reason; empty for `ok`. */
   readonly reason: string;
   readonly durationMs: number;
   readonly request: ApiRequest | undefined;
@@ -125,7 +125,7 @@ export interface RoleChanged extends NodeEvent {
 
 /** This member follows another leader. */
 export interface LeaderChanged extends NodeEvent {
-  /** Empty: it knows none. */
+  /** Empty if no leader is known. */
   readonly leaderId: string;
   readonly previous: string;
   readonly term: number;
@@ -138,8 +138,8 @@ export interface TermChanged extends NodeEvent {
 }
 
 /**
- * A step of an election: this member asks for votes (`campaign`), was elected (`won`) or gives up (`lost`), or as leader has
- * applied an entry of its own term (`office`): from then on its state is current.
+ * A step of an election: this member asks for votes (`campaign`), was elected (`won`) or gives up (`lost`), or as
+ * leader has applied an entry of its own term (`office`): from then on its state is current.
  */
 export interface Election extends NodeEvent {
   readonly step: "campaign" | "won" | "lost" | "office";
@@ -160,7 +160,7 @@ export interface SnapshotMoved extends NodeEvent {
   readonly step: "taken" | "sending" | "sent" | "receiving" | "received" | "failed";
   /** The other member; empty for `taken`. */
   readonly memberId: string;
-  /** Of the last entry in it; 0 for `failed`. */
+  /** Index of the snapshot's last entry; 0 for `failed`. */
   readonly index: number;
 }
 
@@ -168,9 +168,9 @@ export interface SnapshotMoved extends NodeEvent {
 export interface Checkpointed extends NodeEvent {
   readonly step: "started" | "written" | "failed";
   readonly index: number;
-  /** From the start; 0 there. */
+  /** Time since the start; 0 for `started`. */
   readonly durationMs: number;
-  /** How much of it the last, atomic write took; 0 unless `written`. */
+  /** Duration of the final, atomic write; 0 unless `written`. */
   readonly commitMs: number;
 }
 
@@ -179,7 +179,7 @@ export interface Expired extends NodeEvent {
   readonly kind: "lease" | "row";
   /** Empty for rows. */
   readonly leaseId: string;
-  /** Keys that went. */
+  /** Number of deleted keys. */
   readonly deleted: number;
   readonly revision: number;
 }

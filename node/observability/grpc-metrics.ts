@@ -4,9 +4,9 @@ import type { Operation } from "./request-metrics.ts";
 import { addSeries, type Labels } from "./series.ts";
 import { addTallies, DURATION_BUCKETS, Tally } from "./tally.ts";
 
-/** What clients of gRPC and this member have sent each other for one method. Bytes are those of messages. */
+/** gRPC traffic counters for one method. Byte counts cover messages only. */
 export interface GrpcTraffic {
-  /** With its package: `etcdserverpb.KV`. */
+  /** Fully qualified, such as `etcdserverpb.KV`. */
   readonly service: string;
   readonly name: string;
   readonly kind: RequestKind;
@@ -45,17 +45,17 @@ const GRPC_TYPES: Readonly<Record<RequestKind, string>> = {
 
 const LABEL_NAMES = ["grpc_type", "grpc_service", "grpc_method"] as const;
 
-/** Made once for each method: there are hundreds of series, and while Prometheus is answered nobody else is. */
+/** Cached per method, because there are hundreds of series and a scrape blocks the event loop. */
 interface MethodLabels {
   readonly method: Labels;
-  /** By the number of the code. */
+  /** Indexed by status code. */
   readonly codes: readonly Labels[];
 }
 
 /**
- * The metrics that gRPC servers in Go have. As there, every method has its series from the start, so that a rate sees the
- * first call and the difference of two counters is one. etcd's own gateway calls its gRPC server, so the requests of the
- * gateway are calls here too; it has no messages.
+ * The standard metrics of Go gRPC servers. As in Go, every method has its series from the start, so that rates include
+ * the first call and counters can be subtracted. etcd's gateway calls its gRPC server, so gateway requests count as
+ * calls here too, but not as messages.
  */
 export function addGrpcMetrics(
   registers: readonly Registry[],

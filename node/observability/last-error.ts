@@ -1,6 +1,6 @@
 import type { Logger } from "./log.ts";
 
-/** A logger that remembers its last error. Of the fields only `reason` is kept: the others may hold keys. */
+/** A logger that remembers its last error. It keeps only the `reason` field, because others may contain keys. */
 export class LastErrorLogger implements Logger {
   readonly #inner: Logger;
   last: { readonly atMs: number; readonly message: string } | undefined;

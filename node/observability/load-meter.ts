@@ -4,13 +4,13 @@ import type { ApiRequest, NodeHandle } from "./events.ts";
 import { listen } from "./listen.ts";
 import { Tally } from "./tally.ts";
 
-/** From 0.1 ms to 16 s, each 30 % above the one before: the buckets of the metrics are too wide for a chart. */
+/** From 0.1 ms to about 17 s in steps of 30%. The buckets of the metrics are too wide for a chart. */
 const BUCKETS = Array.from({ length: 47 }, (_, at) => 0.0001 * 1.3 ** at);
 const LOOP_RESOLUTION_MS = 100;
-/** What the doors call a read of keys. Over REST it is a request for `kv` that wrote nothing. */
+/** Operation names of key reads. In REST, a read is a `kv` request that wrote nothing. */
 const READS: ReadonlySet<string> = new Set(["Range", "range", "kv"]);
 
-/** What was measured in a stretch of time. */
+/** The measurements of one interval. */
 export interface Stretch {
   readonly writes: Tally;
   readonly reads: Tally;
@@ -20,7 +20,7 @@ export interface Stretch {
 
 const begin = () => ({ writes: new Tally(BUCKETS), reads: new Tally(BUCKETS), syncs: new Tally(BUCKETS) });
 
-/** Durations of writes, reads and syncs. It hears events that are made for the metrics anyway, at one addition each. */
+/** Measures the durations of writes, reads and syncs. It reuses the metrics' events, at one addition each. */
 export class LoadMeter {
   readonly #loop = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS });
   readonly #ends: readonly (() => void)[];
@@ -43,7 +43,7 @@ export class LoadMeter {
     ];
   }
 
-  /** Since the last `restart`. */
+  /** The measurements since the last `restart`. */
   get stretch(): Stretch {
     return { ...this.#tallies, loopDelayMs: Math.max(0, this.#loop.percentile(99) / 1e6 - LOOP_RESOLUTION_MS) };
   }

@@ -2,7 +2,7 @@ import { destination, pino } from "pino";
 import { currentRequest } from "./channels.ts";
 import type { ApiRequest } from "./events.ts";
 
-/** Where a node writes what happened. Messages are constants, so that they can be searched for; data goes into fields. */
+/** A node's log. Messages are constants, so that they can be searched for; data goes into fields. */
 export interface Logger {
   debug(message: string, fields?: Readonly<Record<string, unknown>>): void;
   info(message: string, fields?: Readonly<Record<string, unknown>>): void;
@@ -10,25 +10,24 @@ export interface Logger {
   error(message: string, fields?: Readonly<Record<string, unknown>>): void;
 }
 
-/** etcd knows three above `error`; nothing that a node says is worse than that, so they are silence. */
+/** etcd has three levels above `error`. Concord never logs at those, so they silence the log. */
 export type LogLevel = "debug" | "info" | "warn" | "error" | "dpanic" | "panic" | "fatal";
 
 export interface LeveledLogger extends Logger {
-  /** From now on. */
   setLevel(level: LogLevel): void;
 }
 
 export interface JsonLoggerOptions {
   readonly level: LogLevel;
-  /** Fields of every line: the member's name, for instance. */
+  /** Fields added to every line, such as the member's name. */
   readonly fields?: Readonly<Record<string, unknown>>;
-  /** Takes the lines. @default standard error, written synchronously so that the last line of a process is not lost */
+  /** Receives the lines. @default standard error, written synchronously so that a process's last line is not lost */
   readonly stream?: { write(line: string): void };
 }
 
 /**
- * One JSON object a line: `time` (RFC 3339), `level`, `message`, fields. Errors under `error` keep their stack and cause. What
- * is said on behalf of a traced request has its `trace_id` and `span_id`.
+ * Logs one JSON object per line: `time` (RFC 3339), `level`, `message` and the fields. Errors under `error` keep their
+ * stack and cause. Lines logged during a traced request have its `trace_id` and `span_id`.
  */
 export function jsonLogger(options: JsonLoggerOptions): LeveledLogger {
   const inner = pino(
@@ -56,7 +55,7 @@ function pinoLevel(level: LogLevel): string {
   return level === "dpanic" || level === "panic" ? "fatal" : level;
 }
 
-/** The fields of a line about a request: none when it is not traced. */
+/** Returns a request's trace fields for a log line, or none if it is not traced. */
 export function traceFields(request: ApiRequest | undefined): {
   readonly trace_id?: string;
   readonly span_id?: string;
@@ -65,7 +64,7 @@ export function traceFields(request: ApiRequest | undefined): {
   return trace === undefined ? {} : { trace_id: trace.traceId, span_id: trace.spanId };
 }
 
-/** For embedding and tests: says nothing. */
+/** Discards everything. It is used for embedding and in tests. */
 export const SILENT_LOGGER: Logger = {
   debug: () => undefined,
   info: () => undefined,

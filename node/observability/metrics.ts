@@ -12,13 +12,13 @@ import { addProcessMetrics } from "./process-metrics.ts";
 import { addQueryMetrics, type QuerySnapshot } from "./query-metrics.ts";
 import { addRequestMetrics } from "./request-metrics.ts";
 
-/** The numbers a node has at any time; read when Prometheus asks, so that nothing is kept twice. */
+/** A node's current values. They are read at scrape time, so that nothing is stored twice. */
 export interface NodeSnapshot {
   /** 16 hex digits. */
   readonly memberId: string;
-  /** Of etcd's API that is spoken here. */
+  /** The etcd API version that this member implements. */
   readonly etcdVersion: string;
-  /** Since the member started. */
+  /** Counters since the member started. */
   readonly activity: Activity & { readonly queries?: QuerySnapshot | undefined };
   readonly term: number;
   readonly commitIndex: number;
@@ -31,15 +31,15 @@ export interface NodeSnapshot {
   readonly databaseBytes: number;
   readonly databaseBytesInUse: number;
   readonly quotaBytes: number;
-  /** Live ones. */
+  /** Number of live keys. */
   readonly keys: number;
   readonly leases: number;
-  /** With a time to live. */
+  /** Number of rows with a TTL. */
   readonly rowsWithEnd: number;
-  /** That have no outcome yet, at this member. */
+  /** Writes received by this member that have no outcome yet. */
   readonly pendingWrites: number;
   readonly idempotencyKeys: number;
-  /** Of clients that number their writes. */
+  /** Number of remembered client write sessions. */
   readonly writeSessions: number;
   readonly idempotencyBytes: number;
   readonly idempotencyBytesMax: number;
@@ -53,22 +53,22 @@ export interface NodeSnapshot {
   readonly alarms: number;
   readonly alarmedMembers: readonly string[];
   readonly watches: number;
-  /** Of gRPC. */
+  /** Number of gRPC watch streams. */
   readonly watchStreams: number;
-  /** Of every method that gRPC has here. */
+  /** Traffic of each gRPC method. */
   readonly grpcTraffic: readonly GrpcTraffic[];
-  /** How often `/health` was asked for. */
+  /** Counts of `/health` requests by result. */
   readonly healthChecks: { readonly passed: number; readonly failed: number };
   readonly connections: number;
   readonly sessions: number;
-  /** Requests of sessions without an answer. */
+  /** Session requests in flight. */
   readonly sessionRequests: number;
   readonly sessionBufferedBytes: number;
   /** Absent in a program that serves no network clients. */
   readonly requestMemoryBytes?: number;
-  /** By the name of the limit, a fixed set. */
+  /** Counts by limit name, which is a fixed set. */
   readonly sessionLimitHits: Readonly<Record<string, number>>;
-  /** The newest configuration file makes no sense, or needs a restart. */
+  /** Whether the newest configuration file is invalid or needs a restart. */
   readonly isConfigurationRejected: boolean;
   /** Unix seconds; 0 without TLS. */
   readonly certificateNotAfter: number;
@@ -162,7 +162,7 @@ export class NodeMetrics {
   readonly #loopDelay: ReturnType<typeof monitorEventLoopDelay>;
   readonly #ends: readonly (() => void)[];
   readonly #snapshot: () => NodeSnapshot;
-  /** A registry asks all metrics in one turn: they see the same numbers. */
+  /** Cached for one scrape, so that all metrics see the same values. */
   #now: NodeSnapshot | undefined;
 
   /** @param peers Traffic with the other members. @default none */
@@ -203,7 +203,7 @@ export class NodeMetrics {
     this.#ends = [endRequests, endRefusals, addEtcdMetrics(registers, node, now, peers)];
   }
 
-  /** Every metric there is, in the order of `text`, for the reference. */
+  /** Describes all metrics in the order of `text`, for the reference documentation. */
   descriptions(): readonly MetricDescription[] {
     return this.#registry.getMetricsAsArray().map((metric) => {
       const { name, type, help, labelNames = [] } = metric as typeof metric & { labelNames?: readonly string[] };
@@ -215,7 +215,7 @@ export class NodeMetrics {
     return { text: await this.#registry.metrics(), contentType: this.#registry.contentType };
   }
 
-  /** Some of the metrics, for a program that has others of its own. */
+  /** Returns a registry with a subset of the metrics, for a program that has its own. */
   registryOf(includes: (name: string) => boolean): Registry {
     const registry = new Registry();
     for (const metric of this.#registry.getMetricsAsArray())
@@ -253,7 +253,7 @@ export class NodeMetrics {
       name: "concord_event_loop_delay_max_seconds",
       help: "Longest delay of the event loop since the last scrape",
       registers,
-      // Registered behind the percentile, and so collected behind it, which looks at both.
+      // This is collected after the percentile gauge, which records the maximum before resetting the histogram.
       collect() {
         this.set(longest);
       },
@@ -261,7 +261,7 @@ export class NodeMetrics {
   }
 }
 
-/** Limits of the state machine and of the loop refuse writes for a reason of a closed set. @returns What ends the counting. */
+/** Counts unsuccessful writes by reason, which is a fixed set. @returns A function that stops counting. */
 function countRefusals(registers: Registry[], node: NodeHandle): () => void {
   const refusals = new Counter({
     name: "concord_writes_not_done_total",

@@ -30,7 +30,7 @@ test("nodes in one process count their own requests only, and stop with close", 
   expect(other).toContain("concord_raft_term 4");
   leftMetrics.close();
   rightMetrics.close();
-  // Other tests of this process may have nodes of their own, so it counts who looks at an event of these two.
+  // Other tests in this process may have their own nodes, so count only reads of this event.
   let looks = 0;
   const event = { node: left, request, durationMs: 2 };
   CHANNELS.finished.publish(Object.defineProperty(event, "status", { get: () => (looks += 1) }));
@@ -78,7 +78,7 @@ test("traffic is told by peer, and a peer that is gone is not told any more", as
     () => snapshot,
     () => peers,
   );
-  // A second look must not count anything twice.
+  // A second scrape must not count anything twice.
   await metrics.text();
   const { text } = await metrics.text();
   const label = '{peer="00000000000000b2"}';

@@ -1,7 +1,7 @@
 /**
- * Where traces go, as a setting says it.
+ * Parses the trace endpoint setting.
  *
- * @returns the URL without the slash at its end, or undefined for what is no http or https URL
+ * @returns The URL without trailing slashes, or undefined if it is not an http or https URL.
  */
 export function otlpEndpoint(text: string): string | undefined {
   const isUrl = URL.canParse(text) && /^https?:$/.test(new URL(text).protocol);
@@ -9,9 +9,9 @@ export function otlpEndpoint(text: string): string | undefined {
 }
 
 /**
- * Whether anybody wants traces: by a setting, or by a variable that the SDK of OpenTelemetry reads itself.
+ * Returns whether tracing is enabled, by a setting or by a variable that the OpenTelemetry SDK reads itself.
  *
- * @param endpoint - of the setting; empty or undefined when it has none
+ * @param endpoint - the configured endpoint; empty or undefined if there is none
  */
 export function wantsTraces(endpoint: string | undefined, env: Readonly<Record<string, string | undefined>>): boolean {
   const { OTEL_SDK_DISABLED: disabled = "", OTEL_TRACES_EXPORTER: exporter = "" } = env;

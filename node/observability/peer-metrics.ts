@@ -1,6 +1,6 @@
 import { Counter, Gauge, type Registry } from "prom-client";
 
-/** What a transport has counted for one peer since it became one. Bytes are those of payloads. */
+/** Transport counters for one peer since it was added. Byte counts cover payloads only. */
 export interface PeerSnapshot {
   /** 16 hex digits. */
   readonly memberId: string;
@@ -12,7 +12,7 @@ export interface PeerSnapshot {
   readonly sentBytes: number;
   readonly receivedFrames: number;
   readonly receivedBytes: number;
-  /** By reason, a fixed set. */
+  /** Counts by reason, which is a fixed set. */
   readonly droppedFrames: Readonly<Record<string, number>>;
 }
 
@@ -31,7 +31,7 @@ const COUNTERS: readonly Row[] = [
   ["concord_peer_received_bytes_total", "Bytes of frames received from this member", (peer) => peer.receivedBytes],
 ];
 
-/** Metrics of the traffic with the other members, a series for each peer there is; a removed one takes its series along. */
+/** Adds traffic metrics with one series per peer. A removed peer's series disappear. */
 export function addPeerMetrics(registers: Registry[], peers: () => readonly PeerSnapshot[]): void {
   for (const [name, help, value] of GAUGES) {
     new Gauge({

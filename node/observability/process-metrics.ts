@@ -5,8 +5,8 @@ import { addSeries, type SeriesDescription, type SeriesValue } from "./series.ts
 const KIB = 1024;
 
 /**
- * What client libraries of Prometheus tell of a process, under their names, and etcd under two names more. Where the system
- * has no /proc, what stands there is left out.
+ * Adds the standard Prometheus process metrics, and etcd's two aliases. Those that need /proc are omitted on systems
+ * without it.
  */
 export function addProcessMetrics(registers: Registry[]): void {
   const memory = (name: string, help: string, bytes: () => number): void => {
@@ -53,7 +53,7 @@ async function filesMax(): Promise<number | undefined> {
   return numberIn("/proc/self/limits", /^Max open files\s+(\d+)/m);
 }
 
-/** Less the one that reading them takes. Not done at once: there may be thousands. */
+/** Excludes the descriptor used for the listing. It is asynchronous because there may be thousands. */
 async function openFiles(): Promise<number | undefined> {
   const found = await readdir("/proc/self/fd").catch(() => undefined);
   return found === undefined ? undefined : found.length - 1;

@@ -5,7 +5,7 @@ export interface QuerySnapshot {
   readonly looked: number;
   readonly unread: number;
   readonly waiting: number;
-  /** Those that are building or ready: 32 at most. */
+  /** Indexes that are building or ready; at most 32. */
   readonly indexes: readonly {
     readonly name: string;
     readonly entries: number;

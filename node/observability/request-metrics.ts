@@ -5,11 +5,11 @@ import { addGrpcMetrics, type GrpcTraffic } from "./grpc-metrics.ts";
 import { listen } from "./listen.ts";
 import { addTallies, DURATION_BUCKETS, Tally } from "./tally.ts";
 
-/** What became of the requests of one door to one operation. */
+/** Request statistics for one operation of one API. */
 export interface Operation {
   readonly door: ApiRequest["door"];
   readonly name: string;
-  /** Empty where it is no method of gRPC's. */
+  /** Empty unless the operation is a gRPC method. */
   readonly service: string;
   started: number;
   readonly finished: Map<number, number>;
@@ -17,9 +17,9 @@ export interface Operation {
 }
 
 /**
- * Counts requests, under Concord's names and, those of etcd's methods, under the names that gRPC servers in Go have.
+ * Counts requests under Concord's metric names, and etcd's methods also under those of Go gRPC servers.
  *
- * @returns What ends the counting.
+ * @returns A function that stops counting.
  */
 export function addRequestMetrics(
   registers: Registry[],
@@ -27,7 +27,7 @@ export function addRequestMetrics(
   traffic: () => readonly GrpcTraffic[],
 ): () => void {
   const operations: Operation[] = [];
-  // A few operations have one name. Asked twice for each request, so without a string made of all three.
+  // A few operations share a name. This is looked up twice per request, so it avoids building a composite key.
   const byName = new Map<string, Operation[]>();
   const operationOf = ({ door, service, operation }: ApiRequest): Operation => {
     const namesakes = byName.get(operation) ?? [];

@@ -10,17 +10,17 @@ export interface SeriesDescription {
 }
 
 export interface SeriesValue {
-  /** Of a histogram's parts. @default that of the metric */
+  /** The name of a histogram's part. @default the metric's name */
   readonly metricName?: string;
   readonly labels?: Labels;
-  /** More labels. The library writes those of one object once, and remembers the text. */
+  /** Additional labels. The library formats each such object once and caches the text. */
   readonly sharedLabels?: Labels;
   readonly value: number;
 }
 
 /**
- * A metric whose values are counted elsewhere: read when Prometheus asks, and kept nowhere else. One without values has no
- * line, while the library's own says 0.
+ * Registers a metric whose values are read from elsewhere at scrape time. Without values it emits no line, whereas the
+ * library's own metrics emit 0.
  */
 export function addSeries(
   registers: readonly Registry[],
@@ -30,9 +30,9 @@ export function addSeries(
   const known = { aggregator: "sum", labelNames: [], ...description };
   const metric = {
     ...known,
-    // Called for all metrics at once, so that they are of the same moment.
+    // The registry calls this for all metrics together, so their values are consistent.
     get: async () => ({ ...known, values: await values() }),
-    // The registry asks for no more than this of a metric.
+    // The registry needs no other part of the Metric interface.
   } as unknown as Metric;
   for (const registry of registers) registry.registerMetric(metric);
 }

@@ -3,15 +3,15 @@ import type { NodeHandle } from "./events.ts";
 import { listen } from "./listen.ts";
 import { type Logger, traceFields } from "./log.ts";
 
-/** They wait by design: for somebody else's lock, or until this member is ready. */
+/** These operations wait by design, for a lock or until this member is ready. */
 const PATIENT = new Set(["lock", "election", "probes", "Lock", "Campaign", "campaign"]);
 
 /**
- * Warns of requests that took longer than `slowRequestMs`; streams last as long as they like. A request that waited for a
- * leader is none of them: that there was none is told once, for all.
+ * Warns about unary requests that took longer than `slowRequestMs`. Requests that waited for a leader are skipped,
+ * because the missing leader is logged once for all of them.
  *
- * @param hasLeader - whether one is known now
- * @returns What ends it.
+ * @param hasLeader - whether a leader is currently known
+ * @returns A function that stops logging.
  */
 export function logSlowRequests(
   node: NodeHandle,
@@ -19,7 +19,7 @@ export function logSlowRequests(
   configuration: { readonly slowRequestMs: number },
   hasLeader: () => boolean,
 ): () => void {
-  /** Monotonic ms. */
+  /** When the cluster last regained a leader, in monotonic milliseconds. */
   let ledSince = performance.now();
   const ends = [
     listen(CHANNELS.leader, node, ({ leaderId, previous }) => {

@@ -21,25 +21,25 @@ import type { Logger } from "./log.ts";
 import { type TraceVariables, traceVariables, withoutPassword } from "./trace-variables.ts";
 
 export interface SpanSenderOptions {
-  /** Where OTLP is received, without the path: `http://localhost:4318`. Empty: where the variables of OpenTelemetry say. */
+  /** The OTLP endpoint without a path, such as `http://localhost:4318`. If empty, OpenTelemetry's variables apply. */
   readonly endpoint: string;
   readonly serviceName: string;
   readonly instanceId: string;
   readonly version: string;
-  /** Of what has no trace of its own. Whatever belongs to a trace that is sampled always is. */
+  /** Sampling rate of root spans. Spans with a sampled parent are always sampled. */
   readonly samplesPerMillion: () => number;
   readonly logger: Pick<Logger, "info" | "warn">;
 }
 
-/** What a process is called that nobody has named: variables may say otherwise. */
+/** Default service names, which environment variables may override. */
 const SERVICE_NAMES: readonly string[] = ["concord", "concord-hub", "concord-operator"];
-/** When a process stops, the last spans are given this long to leave. */
+/** Time allowed for flushing spans on shutdown. */
 const CLOSE_MS = 1_000;
 
 /**
- * Samples the spans of a process, and sends them by the SDK of OpenTelemetry. Members and the operator do it alike. The SDK reads
+ * Samples a process's spans and exports them with the OpenTelemetry SDK, for members and the operator. The SDK reads
  * its standard variables itself: `OTEL_SDK_DISABLED`, `OTEL_RESOURCE_ATTRIBUTES`, `OTEL_TRACES_SAMPLER`, `OTEL_BSP_*`,
- * `OTEL_EXPORTER_OTLP_HEADERS` and the others.
+ * `OTEL_EXPORTER_OTLP_HEADERS` and others.
  */
 export class SpanSender {
   readonly tracer: Tracer;
@@ -49,7 +49,7 @@ export class SpanSender {
     const warn = (reason: string): void => options.logger.warn("A setting needs attention", { reason });
     const variables = traceVariables(options.endpoint, process.env);
     for (const reason of variables.warnings) warn(reason);
-    // The SDK has one provider for a process. Where several members share one, each takes its own before the next one starts.
+    // The SDK has one global provider. If members share a process, each gets its tracer before the next starts.
     trace.disable();
     try {
       using _variables = overrideEnvironment(variables.overrides);
@@ -61,7 +61,7 @@ export class SpanSender {
     this.tracer = trace.getTracer("concord", options.version);
   }
 
-  /** Sends what is left, for a moment. */
+  /** Flushes the remaining spans, for at most `CLOSE_MS`. */
   async close(): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<void>((resolve) => (timer = setTimeout(resolve, CLOSE_MS)));
@@ -79,7 +79,7 @@ function startSdk(options: SpanSenderOptions, variables: TraceVariables): NodeSD
       "service.instance.id": instanceId,
       "service.version": version,
     }),
-    // Unless somebody asks for more: what the others add changes with each start, or has the command line in it.
+    // The other detectors are opt-in, because their attributes change with each start or contain the command line.
     ...(getStringFromEnv("OTEL_NODE_RESOURCE_DETECTORS") === undefined
       ? { resourceDetectors: [resourceAttributesEnvDetector, serviceNameEnvDetector] }
       : {}),
@@ -118,7 +118,7 @@ function overrideEnvironment(overrides: Readonly<Record<string, string>>): Dispo
   };
 }
 
-/** Reports the values that the SDK ignores, such as a timeout that is no number. With `OTEL_LOG_LEVEL` it prints them itself. */
+/** Reports values that the SDK ignores, such as a non-numeric timeout. With `OTEL_LOG_LEVEL` it prints them itself. */
 function forwardWarnings(warn: (reason: string) => void): Disposable | undefined {
   if (getStringFromEnv("OTEL_LOG_LEVEL") !== undefined) return undefined;
   const report = (message: string): void => {
@@ -129,7 +129,7 @@ function forwardWarnings(warn: (reason: string) => void): Disposable | undefined
   return { [Symbol.dispose]: () => diag.disable() };
 }
 
-/** Takes so many of a million, which may change meanwhile. */
+/** Samples at a rate per million that can change at runtime. */
 class RateSampler implements Sampler {
   readonly #samplesPerMillion: () => number;
   #rate = 0;

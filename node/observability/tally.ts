@@ -1,25 +1,25 @@
 import type { Registry } from "prom-client";
 import { addSeries, type Labels, type SeriesValue } from "./series.ts";
 
-/** For requests: from a cached read to a write across continents, seconds. */
+/** Request duration buckets in seconds, from a cached read to a write across continents. */
 export const DURATION_BUCKETS: readonly number[] = [
   0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ];
 
-/** Durations of one series, by bucket. To add one costs a fraction of what it costs a histogram with labels. */
+/** A duration histogram for one series. Recording is much cheaper than in a labelled histogram. */
 export class Tally {
   readonly #bounds: readonly number[];
-  /** One more than there are bounds: the last has what is above all. */
+  /** One count per bound, plus one for +Inf. */
   readonly #counts: number[];
   #sum = 0;
 
-  /** @param bounds upper ones, ascending, seconds */
+  /** @param bounds ascending upper bounds in seconds */
   constructor(bounds: readonly number[]) {
     this.#bounds = bounds;
     this.#counts = Array.from({ length: bounds.length + 1 }, () => 0);
   }
 
-  /** Below which this share of the durations lies, as Prometheus estimates it. Undefined: there are none. */
+  /** Estimates a quantile as Prometheus does. Returns undefined if there are no samples. */
   static quantileMs(tallies: readonly Tally[], share: number): number | undefined {
     const [first] = tallies;
     if (first === undefined) return undefined;
@@ -49,13 +49,13 @@ export class Tally {
     this.#sum += seconds;
   }
 
-  /** Takes over what another one with the same bounds has. */
+  /** Adds the samples of another tally with the same bounds. */
   merge(other: Tally): void {
     for (const [bucket, count] of other.#counts.entries()) this.#counts[bucket] = (this.#counts[bucket] ?? 0) + count;
     this.#sum += other.#sum;
   }
 
-  /** As Prometheus has it: every bucket with all that is below it. */
+  /** Returns the Prometheus series, with cumulative buckets. */
   values(name: string, labels: Labels): SeriesValue[] {
     let count = 0;
     const buckets = this.#counts.map((own, position) => {
@@ -71,7 +71,7 @@ export class Tally {
   }
 }
 
-/** A histogram in a registry whose series are tallies. */
+/** Registers a histogram whose series are tallies. */
 export function addTallies(
   registers: readonly Registry[],
   description: { readonly name: string; readonly help: string; readonly labelNames: readonly string[] },

@@ -19,12 +19,12 @@ export interface TraceVariables {
   readonly protocol: string;
   /** Where OTLP is sent; empty for the default of the SDK. */
   readonly url: string;
-  /** What the SDK should see instead of the process's own values. An empty one counts as unset. */
+  /** Values that the SDK should see instead of the process's own. An empty one counts as unset. */
   readonly overrides: Readonly<Record<string, string>>;
   readonly warnings: readonly string[];
 }
 
-/** @param endpoint - of `--otlp-endpoint`, which `OTEL_EXPORTER_OTLP_ENDPOINT` may have set; empty if there is none */
+/** @param endpoint - `--otlp-endpoint`, which `OTEL_EXPORTER_OTLP_ENDPOINT` may have set; empty if there is none */
 export function traceVariables(endpoint: string, env: Variables): TraceVariables {
   const warnings: string[] = [];
   const valuesOf = (name: string, known: readonly string[]): string[] =>
@@ -44,7 +44,7 @@ export function traceVariables(endpoint: string, env: Variables): TraceVariables
   const targets = named.has("otlp") ? targetsOf(endpoint, protocol, env) : [];
   for (const { name } of targets.filter(({ url }) => url === undefined)) warnings.push(unusable(name, protocol, env));
   const url = targets.find((target) => target.url !== undefined)?.url ?? "";
-  // The default address of the SDK is used only if somebody asks for OTLP and names no other one.
+  // The SDK's default address is used only if OTLP is requested explicitly and no address is given.
   if (url === "" && (targets.length > 0 || given.length === 0)) named.delete("otlp");
 
   const exporters = [...named];
@@ -73,7 +73,7 @@ function targetsOf(endpoint: string, protocol: string, env: Variables): { name: 
   });
 }
 
-/** Converts a gRPC target name to one of the two forms that the exporter understands: `host:port` and `unix:///path`. */
+/** Converts a gRPC target name to one of the two forms that the exporter accepts: `host:port` or `unix:///path`. */
 function grpcTarget(text: string): string | undefined {
   if (text.startsWith("unix:/")) return text.replace(/^unix:\/+/, "unix:///");
   const address = text.replace(/^(dns|passthrough|ipv4|ipv6):(\/\/\/)?(?!\d+$)/, "").replace(/\/$/, "");

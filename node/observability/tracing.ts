@@ -25,15 +25,15 @@ import type {
 import { listen } from "./listen.ts";
 import { SpanSender, type SpanSenderOptions } from "./span-sender.ts";
 
-/** gRPC codes that are the server's fault, by the conventions of OpenTelemetry. */
+/** gRPC codes that count as server errors under OpenTelemetry's conventions. */
 const GRPC_FAULTS: ReadonlySet<number> = new Set([2, 4, 12, 13, 14, 15]);
 const STATES_MAX = 4096;
 const propagator = new W3CTraceContextPropagator();
 
 /**
- * Follows requests from their door through the log into the state machine, and sends what is sampled as OpenTelemetry spans:
- * one of the request at its door, and as its children the way through Raft at the leader and the apply at every
- * member. It knows a node by its channels alone.
+ * Traces requests from the API through the log to the state machine, as OpenTelemetry spans: one for the request, with
+ * children for the Raft commit on the leader and for the apply on every member. It observes a node only through its
+ * channels.
  */
 export class Tracing {
   readonly #sender: SpanSender;
@@ -43,9 +43,9 @@ export class Tracing {
    * The log carries no `tracestate`, so other members do not know it.
    */
   readonly #states = new Map<string, TraceState>();
-  /** By index: in the leader's log, and not committed yet. */
+  /** Spans of the leader's uncommitted entries, by index. */
   readonly #proposals = new Map<number, Span>();
-  /** What is committed and not applied yet, and since when (monotonic ms). */
+  /** Entries that are committed but not yet applied, with the monotonic time of the commit. */
   #commits: { readonly lastIndex: number; readonly at: number }[] = [];
   readonly #ends: readonly (() => void)[];
 
@@ -65,7 +65,7 @@ export class Tracing {
     ];
   }
 
-  /** Sends what is left, for a moment. */
+  /** Flushes the remaining spans, with a short time limit. */
   async close(): Promise<void> {
     for (const end of this.#ends) end();
     this.#lostOffice();
@@ -139,13 +139,13 @@ export class Tracing {
     this.#sender.tracer.startSpan("apply", { attributes, startTime }, this.#contextOf(parent)).end();
   }
 
-  /** What was not committed by then may be or not: nobody here will see it. */
+  /** Ends the spans of uncommitted proposals, whose outcome this member can no longer follow. */
   #lostOffice(): void {
     for (const span of this.#proposals.values()) span.setStatus({ code: SpanStatusCode.ERROR, message: "lost" }).end();
     this.#proposals.clear();
   }
 
-  /** Only what is sampled is carried, so the parent was. */
+  /** Only sampled contexts are propagated, so the parent was sampled. */
   #contextOf({ traceId, spanId }: TraceContext): Context {
     const parent = { traceId, spanId, traceFlags: TraceFlags.SAMPLED, isRemote: true };
     const traceState = this.#states.get(spanId);

@@ -5,11 +5,11 @@ import { listen } from "./listen.ts";
 import { addSeries } from "./series.ts";
 import { addTallies, Tally } from "./tally.ts";
 
-/** From 0.1 to 51.2 s, as etcd has them. */
+/** From 0.1 to 51.2 s, as in etcd. */
 const BUCKETS = Array.from({ length: 10 }, (_, at) => 0.1 * 2 ** at);
 
 interface Transfers {
-  /** `performance.now()` of the one under way. */
+  /** Start of the current transfer, from `performance.now()`. */
   began: number | undefined;
   done: number;
   failed: number;
@@ -17,11 +17,11 @@ interface Transfers {
 }
 
 /**
- * etcd's metrics of whole states that members send each other. A sender does not learn why the receiver asks no further, so
- * it counts none that failed.
+ * etcd's metrics for snapshot transfers between members. A sender does not learn why a receiver stops fetching, so only
+ * receivers count failures.
  *
- * @param peerName - as etcd writes the id of a member
- * @returns What ends the counting.
+ * @param peerName - formats a member id as etcd does
+ * @returns A function that stops counting.
  */
 export function addTransferMetrics(
   registers: readonly Registry[],
