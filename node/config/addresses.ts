@@ -36,7 +36,7 @@ function peerUrlOf(text: string): string {
   }
 }
 
-/** In a form in which equal lists are equal texts. */
+/** Normalizes a list of URLs to a string for comparison. */
 export function sameAddresses(urls: readonly string[]): string {
   const resolved = urls.map((each) => each.replace("://localhost:", "://127.0.0.1:"));
   return resolved.sort().join(",");
@@ -44,7 +44,7 @@ export function sameAddresses(urls: readonly string[]): string {
 
 export const isEveryAddress = (each: string): boolean => ["0.0.0.0", "::"].includes(listenAddress(each).host);
 
-/** A member that listens on all addresses is known by the name of its machine. */
+/** A member that listens on all addresses advertises its host name. */
 export function advertisedToClients({ advertiseClientUrls, listenClientUrls }: Settings, hostname: string): string[] {
   if (advertiseClientUrls.length > 0) return [...advertiseClientUrls];
   const forOthers = listenClientUrls.filter((each) => !isOfThisMachine(listenAddress(each)));
@@ -52,14 +52,14 @@ export function advertisedToClients({ advertiseClientUrls, listenClientUrls }: S
   return [...new Set(forOthers.map((each) => (isEveryAddress(each) ? withHost(each, hostname) : each)))];
 }
 
-/** Where a person on the member's machine reaches it. A certificate is made for the advertised name. */
+/** Returns the endpoint for local use. With TLS that is the advertised name, which the certificate is issued for. */
 export function localEndpoint(settings: Pick<Settings, "listenClientUrls" | "advertiseClientUrls">): string {
   const plain = settings.listenClientUrls.find((each) => each.startsWith("http:"));
   if (plain === undefined) return settings.advertiseClientUrls[0] ?? "";
   return isEveryAddress(plain) ? withHost(plain, "127.0.0.1") : plain;
 }
 
-/** Where a browser finds the console; undefined when it is switched off, or behind sockets alone. */
+/** Returns the console's URL, or undefined if it is disabled or reachable only through Unix sockets. */
 export function consoleUrl(
   settings: Pick<Settings, "enableConsole" | "listenClientUrls" | "advertiseClientUrls">,
 ): string | undefined {
@@ -72,7 +72,10 @@ function withHost(listenUrl: string, host: string): string {
   return `${secure ? "https" : "http"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
-/** Who listens on all addresses is known by the one in the founding list; a member alone, as in etcd, by that of its machine. */
+/**
+ * A member that listens on all addresses advertises its URL from `--initial-cluster` or, as in etcd, an address of its
+ * machine.
+ */
 export function advertisedToPeers(
   settings: Settings,
   ownAddress: () => string | undefined,
@@ -96,7 +99,7 @@ export function advertisedToPeers(
   return [own];
 }
 
-/** What stands open beside addresses with TLS, and not for this machine alone. */
+/** Warns about non-local plaintext addresses that are configured alongside TLS addresses. */
 export function plainAddresses(settings: Settings, side: "client" | "peer"): string[] {
   const flag = side === "client" ? "listen-client-urls" : "listen-peer-urls";
   const urls = side === "client" ? settings.listenClientUrls : settings.listenPeerUrls;

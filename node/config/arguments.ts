@@ -2,13 +2,12 @@ import type { Command, Option } from "commander";
 import { EXPERIMENTAL, FLAGS_WITHOUT_EFFECT } from "./etcd-flags.ts";
 import { readBoolean } from "./values.ts";
 
-/** Flags as etcd's users write them: one dash or two, two letters at least. One letter is an option of the command itself. */
+/** Matches etcd-style flags: one or two dashes, and at least two letters. Single letters are the command's options. */
 const FLAG = /^--?([A-Za-z][\w.-]+)(?:=(.*))?$/s;
 
 /**
- * The arguments of a command with configuration flags, read as Go reads those of etcd, and written as commander wants them:
- * `-name a` becomes `--name=a`. So a value may begin with a dash, and a switch takes none but `=value`, or a plain
- * `true` or `false` behind it.
+ * Parses arguments as Go's flag package does for etcd, and rewrites them for commander: `-name a` becomes `--name=a`. A
+ * value may therefore begin with a dash, and a switch takes only `=value` or a following boolean.
  */
 export function readFlags(args: readonly string[], command: Command): string[] {
   const read: string[] = [];
@@ -41,7 +40,7 @@ export function readFlags(args: readonly string[], command: Command): string[] {
   return read;
 }
 
-/** Version 0.1.0 took each flag without effect with or without a value. */
+/** Version 0.1.0 accepted ignored flags with or without a value. */
 function isValueWithoutEffect(next: string | undefined, option: Option, command: Command): boolean {
   if (next === undefined) return false;
   if (!option.optional) return optionOf(command, FLAG.exec(next)?.[1] ?? "") === undefined;
@@ -54,7 +53,7 @@ function optionOf({ options }: Command, written: string): Option | undefined {
   return find(written) ?? (written.startsWith(EXPERIMENTAL) ? find(written.slice(EXPERIMENTAL.length)) : undefined);
 }
 
-/** `-ojson`: an option of one letter with its value. */
+/** Matches a one-letter option joined to its value, such as `-ojson`. */
 function isGroup({ options }: Command, arg: string): boolean {
   return !arg.startsWith("--") && options.some(({ short }) => short === arg.slice(0, 2));
 }

@@ -1,10 +1,10 @@
-/** Whether a new cluster asks for credentials, and what a member warns of once it knows whether its cluster does. */
+/** Decides whether a new cluster requires credentials, and which security warnings a member logs. */
 import { ConcordError } from "../contract/errors.ts";
 import { isEveryAddress } from "./addresses.ts";
 import type { Settings } from "./schema.ts";
 import { isOfThisMachine, listenAddress } from "./values.ts";
 
-/** `clientCertAuth` and `peerClientCertAuth` as they follow from the CA files. */
+/** `clientCertAuth` and `peerClientCertAuth` are the values derived from the CA files. */
 type AuthSettings = Pick<
   Settings,
   | "auth"
@@ -19,11 +19,11 @@ type AuthSettings = Pick<
 >;
 
 /**
- * The first rule that fits decides. By itself auth is on only for a command line that neither etcd nor version 0.1
- * accepts, so no script that founds an open cluster gets a closed one.
+ * The first matching rule wins. Auth is enabled automatically only for a command line that neither etcd nor version 0.1
+ * accepts, so existing scripts that bootstrap an open cluster keep working.
  *
- * @param settings - `advertiseClientUrls` as it was given
- * @param hasEtcdFlags - a founding list, a flag that only etcd has, or one of its variables
+ * @param settings - with `advertiseClientUrls` as given, before defaults
+ * @param hasEtcdFlags - whether an initial cluster, an etcd-only flag or an etcd variable was given
  * @throws ConcordError `CONCORD_CONFIGURATION_INVALID`
  */
 export function foundingAuth(settings: AuthSettings, hasEtcdFlags: boolean): "on" | "off" {
@@ -32,21 +32,21 @@ export function foundingAuth(settings: AuthSettings, hasEtcdFlags: boolean): "on
   const every = unguarded(settings.listenClientUrls, needsCertificate(settings)).find(isEveryAddress);
   if (every === undefined) return "off";
   if (!hasEtcdFlags && settings.startMode !== "wait") return "on";
-  // etcd refuses this too. If it meant "off", one stray variable would open the cluster to the whole network.
+  // etcd rejects this too. If it meant "off", one stray variable would open the cluster to the whole network.
   throw new ConcordError(
     "CONCORD_CONFIGURATION_INVALID",
     `--advertise-client-urls is not given, expected an address that others can reach, or --auth=on or --auth=off: the node listens on ${every}`,
   );
 }
 
-/** @param mode - of the cluster, which keeps it whatever the flags say */
+/** @param mode - the cluster's stored mode, which flags do not override */
 export function authWarnings(settings: AuthSettings, mode: "off" | "observe" | "on"): string[] {
   const { auth, startMode } = settings;
   const command = auth === "on" ? "enable" : "disable";
   const ignored = `--auth=${auth} only counts at the member that founds a cluster. In this cluster auth is "${mode}"; "concord auth ${command}" changes that`;
   return [
     ...(auth === "auto" || auth === mode ? [] : [ignored]),
-    // Whoever founds such a cluster has chosen who gets in.
+    // In `wait` mode, the operator that bootstraps the cluster controls access.
     ...(startMode === "wait" ? [] : exposures(settings, mode === "on")),
   ];
 }
@@ -73,7 +73,7 @@ function exposures(settings: AuthSettings, isOn: boolean): string[] {
 
 const needsCertificate = (settings: AuthSettings): boolean => settings.clientCertAuth && !settings.clientCertOptional;
 
-/** The addresses that other machines can reach, without those that TLS guards. */
+/** Returns the addresses that other machines can reach and that TLS does not protect. */
 function unguarded(urls: readonly string[], tlsGuards: boolean): string[] {
   return urls.filter((url) => {
     const address = listenAddress(url);

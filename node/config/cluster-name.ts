@@ -9,8 +9,8 @@ export const DEV_CLUSTER_TOKEN = "concord-local";
 const OPERATOR_HOST = /^([a-z0-9-]+)-m\d+-0\.\1-peers\.([a-z0-9-]+)\.svc$/;
 
 /**
- * What people call this cluster. No setting says so, because a new flag would restart every pod when the operator is
- * upgraded. Any other `--initial-cluster-token` is not shown: some people choose a secret for it.
+ * Returns the cluster's display name. It is not a setting, because a new flag would restart every pod when the operator
+ * is upgraded. Any other `--initial-cluster-token` is not shown, because some users treat it as a secret.
  */
 export function clusterName(
   settings: Pick<Settings, "clusterUid" | "advertiseClientUrls" | "initialClusterToken">,

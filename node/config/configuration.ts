@@ -14,7 +14,7 @@ import { flagName, KEY_BYTES_MAX, type Settings, type SettingName } from "./sche
 import { type TlsSettings, tlsSettings } from "./tls-settings.ts";
 import { listenAddress } from "./values.ts";
 
-/** How much history stays. */
+/** How much history is retained. */
 export type AutoCompaction =
   | { readonly mode: "off" }
   | { readonly mode: "periodic"; readonly retentionMs: number }
@@ -23,17 +23,17 @@ export type AutoCompaction =
 export interface ConfigurationFile {
   readonly path: string;
   readonly hash: string;
-  /** What it says, be it overruled by a flag or a variable. */
+  /** The settings in the file, including those that a flag or a variable overrides. */
   readonly settings: readonly SettingName[];
 }
 
-/** A setting as somebody gave it. */
+/** An explicitly configured value and its source. */
 export interface GivenSetting {
   readonly from: "flag" | "variable" | "file";
   readonly value: unknown;
 }
 
-/** All settings, checked against each other, defaults worked out, deeply frozen. */
+/** All settings, validated against each other, with defaults applied, and deeply frozen. */
 export interface Configuration extends Readonly<
   Omit<
     Settings,
@@ -47,65 +47,65 @@ export interface Configuration extends Readonly<
 > {
   /** The settings that are not left to their defaults. */
   readonly given: Readonly<Partial<Record<SettingName, GivenSetting>>>;
-  /** The founding list; empty in mode `wait`. */
+  /** The initial cluster; empty in `wait` mode. */
   readonly initialMembers: readonly InitialMember[];
-  /** Of a cluster that this member founds. */
+  /** The auth mode of a cluster that this member bootstraps. */
   readonly foundingAuth: "on" | "off";
   readonly clientTls: TlsSettings | undefined;
   readonly peerTls: TlsSettings | undefined;
   readonly autoCompaction: AutoCompaction;
   readonly watchProgressNotifyIntervalMs: number;
-  /** Infinite: no request is warned of. */
+  /** Infinite if slow requests are not logged. */
   readonly slowRequestMs: number;
   readonly shutdown: {
-    /** For others to forget this member. */
+    /** Time for load balancers to stop routing to this member. */
     readonly delayMs: number;
-    /** For the requests that are under way behind it. */
+    /** Time for in-flight requests to finish after the delay. */
     readonly graceMs: number;
   };
-  /** The file among the sources, and the SHA-256 of its bytes, hex. */
+  /** The configuration file, if any, with the hex SHA-256 of its bytes. */
   readonly configFile: ConfigurationFile | undefined;
-  /** What the person who started the node should know: flags of etcd that have no effect. */
+  /** Warnings to log at startup, such as etcd flags that have no effect. */
   readonly warnings: readonly string[];
-  /** Of the outcomes of writes with idempotency keys. */
+  /** Retention limits for the outcomes of writes with idempotency keys. */
   readonly idempotency: { readonly ttlMs: number; readonly budgetBytes: number };
 }
 
 const QUOTA_BYTES_MAX = 8 * 1024 ** 3;
 const QUOTA_SHARE_OF_MEMORY = 0.6;
-/** A checkpoint or a snapshot from the leader lies beside the state that it replaces, and the log beside both. */
+/** The disk must hold the state, the checkpoint or snapshot that replaces it, and the log. */
 const QUOTA_SHARE_OF_DISK = 0.3;
-/** What the log and LevelDB need of every disk, however small. */
+/** Fixed disk overhead of the log and LevelDB. */
 const DISK_BYTES_TAKEN = 32 * 1024 ** 2;
-/** A retry comes within a minute at most; nobody waits for one longer than a year. */
+/** The TTL must cover a retry, which comes within a minute, and need never exceed a year. */
 const IDEMPOTENCY_TTL_MIN_MS = 60_000;
 const IDEMPOTENCY_TTL_MAX_MS = 8760 * 3_600_000;
 const SESSION_FRAME_OVERHEAD_BYTES = 512 * 1024;
 const RETENTION_DEFAULT_MS = 3_600_000;
 const SNAPSHOT_COUNT_DEFAULT = 10_000;
-/** What a stop takes at most when nothing is waited for: see `concord node`. */
+/** Maximum duration of a shutdown, excluding its waits; see `concord node`. */
 export const STOP_MAX_MS = 5_000;
-/** Raft's rule of thumb, as a rule: an election never starts because one heartbeat was late. */
+/** Enforces Raft's rule of thumb, so that one late heartbeat never starts an election. */
 const HEARTBEATS_PER_ELECTION_MIN = 5;
 
-/** What the settings alone do not tell. */
+/** Inputs other than the settings themselves. */
 interface Circumstances {
-  /** The settings that somebody gave, as opposed to defaults, and where: a flag, a variable, a line of a file. */
+  /** The source of each explicit setting: a flag, a variable, or a line of a file. */
   readonly given: ReadonlyMap<SettingName, string>;
   readonly warnings: readonly string[];
   /** Whether a flag that only etcd has was given, or one of its variables. */
   readonly usesEtcdNames: boolean;
   readonly hostname: string;
   readonly memoryBytes: number;
-  /** Size of the file system that a path is on, or will be. */
+  /** Returns the size of the file system that contains, or will contain, a path. */
   readonly diskBytes: (path: string) => number;
-  /** An address of this machine for others. */
+  /** Returns an address of this machine that others can reach. */
   readonly ownAddress: () => string | undefined;
   readonly configFile: ConfigurationFile | undefined;
 }
 
 /**
- * Checks the settings against each other and works out what follows from them.
+ * Validates the settings against each other and computes the derived values.
  *
  * @throws ConcordError `CONCORD_CONFIGURATION_INVALID`
  */
@@ -117,7 +117,7 @@ export function derive(settings: Settings, circumstances: Circumstances): Config
   }
 }
 
-/** The sentences speak of flags: where such a setting was given otherwise, they say where. */
+/** Error messages name flags, so this adds the actual source of settings that came from a variable or a file. */
 function withOrigins(error: ConcordError, given: ReadonlyMap<SettingName, string>): ConcordError {
   let { message } = error;
   const origins: string[] = [];
@@ -206,7 +206,7 @@ function deriveAll(settings: Settings, circumstances: Circumstances): Configurat
   });
 }
 
-/** Labels are `--a-flag`, `A_VARIABLE`, or `"a-key"` with its place in the file. */
+/** Labels are `--a-flag`, `A_VARIABLE`, or `"a-key"` with its location in the file. */
 function sourceOf(label: string): GivenSetting["from"] {
   if (label.startsWith("--")) return "flag";
   return label.startsWith('"') ? "file" : "variable";
@@ -221,7 +221,7 @@ function quotaBytes(dataDir: string, { memoryBytes, diskBytes }: Circumstances, 
   return Math.max(1, Math.min(most, Math.floor(room)));
 }
 
-/** A request of the largest size fits into a frame. */
+/** A frame must be able to hold a request of the maximum size. */
 function sessionFrameBytes({ maxSessionFrameBytes: given, maxRequestBytes }: Settings): number {
   const least = maxRequestBytes + SESSION_FRAME_OVERHEAD_BYTES;
   if (given === 0) return least;
@@ -236,7 +236,7 @@ function idempotencyTtlMs(text: string): number {
   return ttlMs;
 }
 
-/** Whether etcd's founding flags start the node: then etcd's default (no automatic compaction) holds too. */
+/** Whether etcd's bootstrap flags were given, in which case etcd's default of no automatic compaction applies too. */
 function startedLikeEtcd(given: ReadonlyMap<SettingName, string>): boolean {
   return given.has("initialCluster") || given.has("initialClusterState") || given.has("initialClusterToken");
 }

@@ -23,7 +23,7 @@ function refusal(given: () => unknown): string {
   throw new Error("The configuration was accepted");
 }
 
-/** What Go takes for each type of flag, and what neither it nor Concord takes. */
+/** For each flag type, values that Go accepts and values that both Go and Concord reject. */
 const FORMS = {
   bool: {
     taken: ["1", "t", "T", "TRUE", "true", "True", "0", "f", "F", "FALSE", "false", "False"],
@@ -175,7 +175,7 @@ const FLAGS: Readonly<Record<keyof typeof FORMS, readonly string[]>> = {
 const CLIENT_TLS = { ETCD_CERT_FILE: "c", ETCD_KEY_FILE: "k", ETCD_LISTEN_CLIENT_URLS: "https://127.0.0.1:2379" };
 const PEER_TLS = { ETCD_PEER_CERT_FILE: "c", ETCD_PEER_KEY_FILE: "k", ETCD_LISTEN_PEER_URLS: "https://127.0.0.1:2380" };
 
-/** Those that take some values only, or make sense together with others. */
+/** Flags that accept only certain values, or depend on other flags. */
 const SPECIAL: readonly (readonly [
   flag: string,
   values: readonly string[],
@@ -257,7 +257,7 @@ test("flags with one dash or two, with their values behind them or after =", () 
   expect(refusal(() => load(["-name"]))).toContain("argument missing");
 });
 
-/** With everything that etcd's sample has in it: empty keys, sections, lists, a bracket that closes one at the beginning of a line. */
+/** Has all features of etcd's sample file: empty keys, sections, lists, and a closing bracket in the first column. */
 const ETCD_FILE = `
 name: 'infra1'
 data-dir:
@@ -305,7 +305,7 @@ test("a configuration file of etcd, as it is and as Windows saves it", () => {
   const ofWindows = ETCD_FILE.replaceAll("\n", "\r\n");
   for (const bytes of [Buffer.from(`\uFEFF${ofWindows}`), Buffer.from(`\uFEFF${ofWindows}`, "utf16le")]) {
     const { configFile, ...settings } = read(bytes);
-    // What `sha256sum` says of the file.
+    // The hash matches that of `sha256sum`.
     expect(configFile?.hash).toBe(createHash("sha256").update(bytes).digest("hex"));
     expect({ ...settings, configFile: undefined }).toEqual({ ...configuration, configFile: undefined });
   }

@@ -3,8 +3,8 @@ import { variableName, type SettingName } from "./schema.ts";
 import { readBoolean } from "./values.ts";
 
 /**
- * Flags of etcd 3.4 to 3.7 that are no settings of Concord. They are accepted so that a manifest made for etcd starts a
- * member, each with a warning that it has no effect.
+ * Flags of etcd 3.4 to 3.7 that Concord ignores. They are accepted with a warning, so that a manifest written for etcd
+ * can start a member.
  */
 export const FLAGS_WITHOUT_EFFECT: readonly string[] = [
   "auth-token",
@@ -86,7 +86,7 @@ export const FLAGS_WITHOUT_EFFECT: readonly string[] = [
   "warning-apply-duration",
 ];
 
-/** What to give instead of a flag without effect, where there is something. */
+/** Hints appended to the warning about an ignored flag. */
 const INSTEAD: Readonly<Record<string, string>> = {
   "auth-token": ": login tokens are signed with keys that the members make themselves",
   "auth-token-ttl": ": a login is valid for 12 hours",
@@ -101,9 +101,9 @@ const INSTEAD: Readonly<Record<string, string>> = {
 };
 
 interface RefusedFlag {
-  /** Values that ask for nothing. */
+  /** Values that leave the feature disabled. */
   readonly harmless: readonly string[];
-  /** Why it cannot be passed over. */
+  /** Why the flag cannot be ignored. */
   readonly because: string;
 }
 
@@ -111,7 +111,7 @@ const OTHER_CLUSTER =
   "the founding list is given by --initial-cluster, and a member without it would found another cluster";
 const LETS_IN = "a member that passed over it would let in whom it keeps out";
 
-/** Flags of etcd whose neglect would change who gets in, or which cluster this is: with a value they are refused. */
+/** etcd flags that are rejected when set, because ignoring them would change access or the cluster's identity. */
 export const REFUSED_FLAGS: Readonly<Record<string, RefusedFlag>> = {
   discovery: { harmless: [""], because: OTHER_CLUSTER },
   "discovery-endpoints": { harmless: [""], because: OTHER_CLUSTER },
@@ -128,7 +128,7 @@ export const REFUSED_FLAGS: Readonly<Record<string, RefusedFlag>> = {
 /** All flags that are accepted besides the settings. */
 export const OTHER_ETCD_FLAGS: readonly string[] = [...FLAGS_WITHOUT_EFFECT, ...Object.keys(REFUSED_FLAGS)].sort();
 
-/** Those of them that stand without a value. */
+/** Matches the flags that take no value. */
 const SWITCHES =
   /^((peer-)?auto-tls|debug|discovery-insecure-.*|enable-.*|experimental-.*|force-new-cluster|initial-election-tick-advance|memory-mlock|next-cluster-version-compatible|peer-skip-client-san-verification|pre-vote|socket-reuse-.*|strict-reconfig-check|unsafe-no-fsync)$/;
 
@@ -136,13 +136,13 @@ export function isSwitch(flag: string): boolean {
   return SWITCHES.test(flag) && flag !== "experimental-enable-v2v3";
 }
 
-/** Before etcd 3.6 many flags had this in front, and manifests still have it. */
+/** Many flags had this prefix before etcd 3.6, and manifests still use it. */
 export const EXPERIMENTAL = "experimental-";
 
-/** Variables of etcd and of its Service in Kubernetes that are no flags. */
+/** Variables of etcd and of its Kubernetes Service that do not correspond to flags. */
 const OTHER_VARIABLES = /^ETCD_(UNSUPPORTED_ARCH|CONFIG_FILE|(.*_)?(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_.*)?))$/;
 
-/** The names that etcd gives to the variable of a setting: `dataDir` -> `ETCD_DATA_DIR`, and what it was called before. */
+/** Returns etcd's variable names for a setting: `dataDir` -> `ETCD_DATA_DIR`, and its `ETCD_EXPERIMENTAL_` form. */
 export function etcdVariableNames(name: SettingName): readonly string[] {
   // etcd has no such setting, and scripts use ETCD_AUTH for their own purposes, such as a password.
   if (name === "auth") return [];
@@ -154,18 +154,18 @@ function variablesOf(flag: string): readonly string[] {
   return [`ETCD_${name}`, `ETCD_EXPERIMENTAL_${name}`];
 }
 
-/** A value that somebody gave, and where: `--name`, `ETCD_NAME`, or `"name" in line 3 of etcd.conf.yml`. */
+/** A configured value and its source: `--name`, `ETCD_NAME`, or `"name" in line 3 of etcd.conf.yml`. */
 export interface Given {
   readonly value: unknown;
   readonly label: string;
 }
 
 /**
- * What a person should know of flags, variables and keys of a file that are etcd's alone: one sentence for each.
+ * Returns one warning for each flag, variable or file key that only etcd supports.
  *
- * @param flags - as commander parsed them: camel case
- * @param file - by the name of the flag
- * @throws ConcordError `CONCORD_USAGE`, `CONCORD_CONFIGURATION_INVALID` for one that cannot be passed over.
+ * @param flags - as parsed by commander, in camel case
+ * @param file - the file's entries by flag name
+ * @throws ConcordError `CONCORD_USAGE` or `CONCORD_CONFIGURATION_INVALID` for one that cannot be ignored.
  */
 export function etcdWarnings(
   flags: Readonly<Record<string, unknown>>,
@@ -208,7 +208,7 @@ function asksForNothing({ harmless }: RefusedFlag, value: unknown): boolean {
   return harmless.includes(String(value)) || (harmless.includes("false") && readBoolean(value) === false);
 }
 
-/** As commander names what it parsed. */
+/** Returns commander's property name for a flag. */
 function attributeName(flag: string): string {
   return flag.replace(/-[a-z0-9]/g, (part) => part.slice(1).toUpperCase());
 }

@@ -16,13 +16,13 @@ import { EXPERIMENTAL, type Given, OTHER_ETCD_FLAGS } from "./etcd-flags.ts";
 import { flagName, SETTING_NAMES, settingSchema, type SettingName } from "./schema.ts";
 import { suggestion } from "../text/suggestion.ts";
 
-/** What a configuration file says. A key without a value says nothing, as in etcd. */
+/** A parsed configuration file. As in etcd, a key without a value is unset. */
 export interface SettingsFile {
   readonly path: string;
   /** SHA-256 of its bytes, hex. */
   readonly hash: string;
   readonly settings: ReadonlyMap<SettingName, Given>;
-  /** Of etcd's flags that are no settings of ours, by their names. */
+  /** etcd flags that are not Concord settings, by name. */
   readonly others: ReadonlyMap<string, Given>;
 }
 
@@ -30,13 +30,13 @@ export type ReadFile = (path: string) => Uint8Array;
 
 /** The sections of etcd's file for certificates. */
 const SECTIONS = ["client-transport-security", "peer-transport-security"];
-/** Groups of settings without a flag, none of which has a meaning here. */
+/** Sections of etcd's file that have no flags and are ignored. */
 const OTHER_SECTIONS = ["discovery-config", "socket-options", "grpc-additional-server-options"];
-/** etcd's file has durations as whole nanoseconds. */
+/** In etcd's file, these durations are integer nanoseconds. */
 const IN_NANOSECONDS: readonly SettingName[] = ["watchProgressNotifyInterval", "warningUnaryRequestDuration"];
 /** These strings may be plain numbers, in any of YAML's notations, such as `1e4` or `1.0`. */
 const AMOUNTS: readonly SettingName[] = ["autoCompactionRetention", "shutdownDelayDuration"];
-/** Aliases of aliases multiply, so a small file can expand to gigabytes. All settings together have a few hundred values. */
+/** Nested aliases can expand a small file to gigabytes. All settings together have a few hundred values. */
 const VALUES_MAX = 10_000;
 
 /** @throws ConcordError `CONCORD_CONFIGURATION_INVALID`, with the line. */
@@ -67,19 +67,19 @@ export function readSettingsFile(path: string, readFile: ReadFile = readFileSync
 }
 
 interface Entry {
-  /** As it is written. */
+  /** The key as written in the file. */
   readonly key: string;
   /** The name of its flag. */
   readonly flag: string;
   readonly value: unknown;
-  /** The text of a value without quotes, which YAML may have made a number of. */
+  /** Source text of an unquoted value, which YAML may have parsed as a number. */
   readonly plain: string | undefined;
   readonly line: number;
 }
 
 function entriesOf(path: string, bytes: Uint8Array): readonly Entry[] {
   const decoded = decodeText(bytes, `The configuration file "${path}"`, "CONCORD_CONFIGURATION_INVALID");
-  // etcd's own sample closes a list at the beginning of a line, which YAML wants further in.
+  // etcd's sample file closes a list in the first column, but YAML requires indentation there.
   const text = decoded.replace(/^(?=[\]}])/gm, " ");
   const lineAt = (position: number): number => text.slice(0, position).split(/\r\n|\r|\n/).length;
   let events: Event[];
@@ -126,7 +126,7 @@ function hasTooManyValues(content: object): boolean {
   return false;
 }
 
-/** `allowed-cn` of the members is `peer-cert-allowed-cn`, and `cert-file` of the clients just that. */
+/** Maps a section's key to its flag: the peers' `allowed-cn` is `peer-cert-allowed-cn`. */
 function flagInSection(section: string, key: string): string {
   const isOfPeers = section.startsWith("peer-");
   if (key.startsWith("allowed-")) return `${isOfPeers ? "peer" : "client"}-cert-${key}`;
@@ -138,10 +138,10 @@ interface Mark {
   readonly plain: string | undefined;
 }
 
-/** Where the keys stand, those of a map within the map as `outer.inner`, and their values as they are written. */
+/** Returns each key's position and raw value. Nested keys are named `outer.inner`. */
 function marksOf(text: string, events: readonly Event[]): ReadonlyMap<string, Mark> {
   const marks = new Map<string, Mark>();
-  // Of each open collection: its key in a map that is of interest, and the key whose value comes next.
+  // For each open collection: its path if it is a relevant map, and the key whose value comes next.
   const open: {
     readonly path: string | undefined;
     key: { readonly name: string; readonly position: number } | undefined;
@@ -174,7 +174,7 @@ function marksOf(text: string, events: readonly Event[]): ReadonlyMap<string, Ma
   return marks;
 }
 
-/** YAML makes numbers and truth values of texts that look like them: `name: 0123`, `client-cert-auth: yes`. */
+/** Converts by the setting's type rather than YAML's inferred one, as in `name: 0123` or `client-cert-auth: yes`. */
 function typed(name: SettingName, value: unknown, plain: string | undefined): unknown {
   const { type } = settingSchema(name);
   if (plain === undefined) return value;

@@ -23,22 +23,22 @@ import { SERVICE_VARIABLES } from "./service-variables.ts";
 import { suggestion } from "../text/suggestion.ts";
 import { BadValue, mostAllowed, parseSetting } from "./values.ts";
 
-/** What the loader asks the machine for; tests give their own. */
+/** The loader's system dependencies, which tests replace. */
 export interface LoadOptions {
   readonly readFile?: ReadFile;
-  /** Bytes of memory this process may use: the cgroup limit, or all there is. */
+  /** Bytes of memory that this process may use: the cgroup limit, or the machine's total. */
   readonly memoryBytes?: number;
-  /** Bytes of the file system that a path is on, or will be. */
+  /** Returns the size of the file system that contains, or will contain, a path. */
   readonly diskBytes?: (path: string) => number;
-  /** An address of this machine for others; undefined when it has none. */
+  /** Returns an address of this machine that others can reach, if it has one. */
   readonly ownAddress?: () => string | undefined;
 }
 
 /**
- * The configuration of a node from its arguments (without the program's and the command's names) and environment.
+ * Loads a node's configuration from its arguments (without the program and command names) and environment.
  *
- * @throws ConcordError `CONCORD_USAGE` (exit status 64) for a wrong flag, `CONCORD_CONFIGURATION_INVALID` (78) for a wrong
- * variable, file or combination: one sentence that names the value and what was expected.
+ * @throws ConcordError `CONCORD_USAGE` (exit status 64) for an invalid flag, `CONCORD_CONFIGURATION_INVALID` (78) for
+ * an invalid variable, file or combination. The message names the value and what was expected.
  */
 export function loadConfiguration(
   argv: readonly string[],
@@ -57,7 +57,7 @@ export function loadConfiguration(
   return configurationFrom(command.opts(), env, options);
 }
 
-/** Adds every setting as a flag, with its help, to a command of the command line. */
+/** Adds every setting to a command as a flag, with its help text. */
 export function addConfigurationOptions(command: Command): Command {
   command.option(
     "--config-file <path>",
@@ -74,7 +74,7 @@ export function addConfigurationOptions(command: Command): Command {
   return command;
 }
 
-/** The configuration from flags that commander has parsed already (`command.opts()`). @see loadConfiguration */
+/** Loads the configuration from flags that commander has parsed (`command.opts()`). @see loadConfiguration */
 export function configurationFrom(
   flags: Readonly<Record<string, unknown>>,
   env: Readonly<Record<string, string | undefined>>,
@@ -126,7 +126,7 @@ function readConfiguration(
   });
 }
 
-/** An empty variable is an unset one, as in etcd: shells and manifests cannot always leave it out. */
+/** As in etcd, an empty variable counts as unset, because shells and manifests cannot always omit it. */
 const isSet = (value: unknown): boolean => value !== undefined && value !== "";
 
 function flagOf(name: SettingName): Option {
@@ -142,7 +142,10 @@ function flagOf(name: SettingName): Option {
 /** Settings that etcd does not have, and that version 0.1.0 did not read from `ETCD_*` variables. */
 const NOT_OF_ETCD = /^(audit|console|enableConsole)/;
 
-/** Scripts use names such as ETCD_AUDIT for their own purposes, so a value that is invalid here is not meant for Concord. */
+/**
+ * Scripts use names such as ETCD_AUDIT for their own purposes, so a value that is invalid here is not meant for
+ * Concord.
+ */
 function unlessForeign(name: SettingName, found: Given | undefined, warnings: string[]): Given | undefined {
   if (found?.label.startsWith("ETCD_") !== true || !NOT_OF_ETCD.test(name)) return found;
   try {
@@ -157,13 +160,13 @@ function unlessForeign(name: SettingName, found: Given | undefined, warnings: st
   }
 }
 
-/** Variables of OpenTelemetry that say the same as a setting. */
+/** OpenTelemetry variables that are equivalent to a setting. */
 const SHARED_VARIABLES: Partial<Readonly<Record<SettingName, string>>> = {
   otlpEndpoint: "OTEL_EXPORTER_OTLP_ENDPOINT",
   distributedTracingServiceName: "OTEL_SERVICE_NAME",
 };
 
-/** What counts of everything that was given for a setting. */
+/** Returns a setting's value from the source with the highest precedence. */
 function pick(
   name: SettingName,
   flags: Readonly<Record<string, unknown>>,
@@ -178,7 +181,7 @@ function pick(
 }
 
 function parse(name: SettingName, { value, label }: Given): unknown {
-  // Node.js has put this character in the place of bytes that it could not read.
+  // Node.js substitutes this character for invalid UTF-8.
   if (typeof value === "string" && value.includes("\uFFFD"))
     throw new ConcordError(
       "CONCORD_CONFIGURATION_INVALID",
@@ -194,7 +197,7 @@ function parse(name: SettingName, { value, label }: Given): unknown {
   }
 }
 
-/** Variables that belong to Concord without being settings of a node. */
+/** Concord's variables that are not node settings. */
 const OTHER_VARIABLES =
   /^CONCORD_(CONFIG_FILE|VERIFY|SLOW|ENDPOINTS|CACERT|CERT|KEY|USER|PASSWORD|TOKEN(_FILE)?|CLUSTER_ID|SHIPPED_BY|OVERWRITE|LOCK_KEY|LEASE_ID|FENCING_TOKEN|IMAGE|SEEDS?|(E2E|HUB|MODEL|OPERATOR|TEST)(_.*)?)$/;
 
@@ -209,7 +212,7 @@ function refuseUnknownVariables(env: Readonly<Record<string, string | undefined>
   }
 }
 
-/** The data directory may not be made yet: then it will be on the file system of the folder above. */
+/** The data directory may not exist yet, in which case its nearest existing ancestor is used. */
 export function fileSystemBytes(path: string): number {
   for (let at = resolve(path); ; at = dirname(at)) {
     try {
@@ -221,7 +224,7 @@ export function fileSystemBytes(path: string): number {
   }
 }
 
-/** The first address that is not of this machine alone, IPv4 before IPv6, as etcd takes it. */
+/** Returns the first external address, preferring IPv4, as etcd does. */
 function ownAddress(): string | undefined {
   const addresses = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
   const reachable = addresses.filter(({ internal, address }) => !internal && !address.startsWith("fe80:"));

@@ -8,9 +8,9 @@ const QUOTED = /^(["']).*\1$/s;
 const PATH_VARIABLE = /_(DIR|FILE)$/;
 
 /**
- * Loads a configuration whose variables may still have the quotation marks of an env file, which `docker run --env-file`
- * and `kubectl create configmap --from-env-file` keep. The marks are removed, unless the variables also work as they are:
- * a member may have run with them in its name, its token or the path of its data.
+ * Loads a configuration whose variables may still have the quotation marks of an env file, which `docker run
+ * --env-file` and `kubectl create configmap --from-env-file` keep. The marks are removed, unless the variables also
+ * work as they are: a member may have run with them in its name, its token or the path of its data.
  */
 export function withQuotedVariables(env: Variables, load: (env: Variables) => Configuration): Configuration {
   const quoted = Object.entries(env).flatMap(([name, value = ""]) =>

@@ -1,9 +1,9 @@
 import { Type, type Static } from "typebox";
 
 /**
- * The one description of a node's settings. From it come the types, the flags (`--data-dir`), the environment variables
- * (`CONCORD_DATA_DIR`), the keys of the configuration file (`data-dir`), defaults, validation, `--help` and the
- * reference page. Flags keep etcd's names where etcd has them.
+ * The single definition of a node's settings. It generates the types, the flags (`--data-dir`), the environment
+ * variables (`CONCORD_DATA_DIR`), the file keys (`data-dir`), defaults, validation, `--help` and the reference page.
+ * Flags keep etcd's names where etcd has them.
  *
  * Precedence: flag > environment > file > default.
  */
@@ -40,7 +40,7 @@ const names = (what: string, maxItems: number, placeholder: string) =>
   Type.Array(Type.String({ format: "name" }), { description: what, default: [], maxItems, placeholder });
 const tlsVersion = (what: string, fallback: string) => text(what, fallback, "TLS1.2|TLS1.3", "^(TLS1\\.[23])?$");
 
-/** No member applies a write with a longer key, whatever is set. */
+/** Hard limit on key length, regardless of the settings. */
 export const KEY_BYTES_MAX = 16 * 1024 * 1024;
 
 const MEMBER = {
@@ -364,7 +364,7 @@ export const SettingsSchema = Type.Object(
 export type Settings = Static<typeof SettingsSchema>;
 export type SettingName = keyof Settings;
 
-/** What a running member takes over from its configuration file when that changes. The rest needs a restart. */
+/** Settings that a running member reloads when its configuration file changes. The rest need a restart. */
 const RELOADABLE = [
   "logLevel",
   "warningUnaryRequestDuration",
@@ -392,14 +392,14 @@ const RELOADABLE = [
   "consoleLinks",
 ] as const satisfies readonly SettingName[];
 
-/** Settings that may be others while a member runs. */
+/** Settings that can change while a member runs. */
 export type ReloadableSettings = Pick<Settings, (typeof RELOADABLE)[number]>;
 
 export function isReloadable(name: SettingName): name is keyof ReloadableSettings {
   return (RELOADABLE as readonly SettingName[]).includes(name);
 }
 
-/** What the loader, the help and the reference need of one setting's schema. */
+/** The parts of a setting's schema that the loader, the help and the reference use. */
 export interface SettingSchema {
   readonly type: "string" | "integer" | "boolean" | "array";
   readonly description: string;

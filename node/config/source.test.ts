@@ -19,7 +19,7 @@ function start(text: string, ...flags: string[]): void {
   source = new ConfigurationSource(() => loadConfiguration([`--config-file=${path}`, ...flags], {}));
   source.on("rejected", ({ message }: ConcordError) => void rejected.push(message.replace(path, "FILE")));
   const note = (message: string): void => void log.push(message);
-  // Nothing but an explicit look, and the file system, find a change.
+  // With polling effectively off, only `check` and file system events detect a change.
   source.open({ info: note, error: note }, { pollIntervalMs: 3_600_000 });
 }
 

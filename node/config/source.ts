@@ -6,7 +6,7 @@ import { fileSystemBytes } from "./load.ts";
 import { flagName, isReloadable } from "./schema.ts";
 import { WatchedFiles, type WatchedFilesOptions } from "./watched-files.ts";
 
-/** Between two looks at the size of the disk. */
+/** Interval between checks of the disk size. */
 const DISK_LOOK_MS = 2_000;
 
 export interface ConfigurationLogger {
@@ -15,10 +15,10 @@ export interface ConfigurationLogger {
 }
 
 /**
- * The configuration of a node that runs, and follows its file. A file is taken as a whole or not at all: one that makes no
- * sense, or changes what needs a restart, is reported, and everything stays as it is.
+ * A running node's configuration, reloaded when its file changes. A file is applied entirely or not at all: if it is
+ * invalid or changes a setting that needs a restart, it is reported and nothing changes.
  *
- * Emits `changed` after a new file was taken, and `rejected` with the reason when one was not.
+ * Emits `changed` after applying a new file, and `rejected` with the reason otherwise.
  */
 export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [ConcordError] }> {
   /**
@@ -32,8 +32,8 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
   #rejection: ConcordError | undefined;
 
   /**
-   * @param load - from flags, variables and the file as they are now
-   * @throws ConcordError as `load`
+   * @param load - reads the current flags, variables and file
+   * @throws ConcordError from `load`
    */
   constructor(load: () => Configuration) {
     super();
@@ -41,12 +41,12 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
     this.configuration = { ...load() };
   }
 
-  /** Why the newest file is not in force; undefined when it is. */
+  /** Why the newest file was rejected; undefined if it is in effect. */
   get rejection(): ConcordError | undefined {
     return this.#rejection;
   }
 
-  /** Follows the file from now on, if there is one, and the size of the disk. */
+  /** Starts watching the file, if there is one, and the disk size. */
   open(logger: ConfigurationLogger, options: Pick<WatchedFilesOptions, "pollIntervalMs"> = {}): void {
     const { configFile, dataDir } = this.configuration;
     this.#logger = logger;
@@ -67,7 +67,7 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
     this.#files?.close();
   }
 
-  /** Looks at the file and the disk now. Never throws: what is wrong is logged and emitted. */
+  /** Checks the file and the disk now. Configuration errors are logged and emitted, not thrown. */
   check(): void {
     const before = this.configuration.configFile;
     try {
@@ -77,7 +77,7 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
       this.#rejection = undefined;
     } catch (error) {
       if (!ConcordError.is(error)) throw error;
-      // The same file is looked at again and again.
+      // The same file is checked repeatedly, so report each error only once.
       if (error.message === this.#rejection?.message) return;
       this.#rejection = error;
       this.#logger?.error("The new configuration is not taken", { configFile: before?.path, reason: error.message });
@@ -85,7 +85,7 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
     }
   }
 
-  /** Where nobody chose one it follows from the size of the disk, and volumes grow. */
+  /** The default quota depends on the disk size, and volumes can grow. */
   #takeQuota({ quotaBackendBytes, idempotency }: Configuration): void {
     if (quotaBackendBytes === this.configuration.quotaBackendBytes) return;
     Object.assign(this.configuration, { quotaBackendBytes, idempotency });
@@ -94,7 +94,7 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
   }
 
   #take(next: Configuration): void {
-    // Whatever else changes follows from them, such as a data directory that is named after the member.
+    // Only the files' own settings are compared. Other changes derive from them, as `dataDir` does from `name`.
     const said = [this.configuration, next].flatMap(({ configFile }) => configFile?.settings ?? []);
     const fixed = [...new Set(said)].filter((name) => !isReloadable(name) && !isSame(name, this.configuration, next));
     if (fixed.length > 0) {
@@ -111,7 +111,7 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
   }
 }
 
-/** Settings that need a restart are in the configuration under their own names. */
+/** Settings that need a restart keep their own names in `Configuration`. */
 function isSame(name: string, before: object, next: object): boolean {
   return isDeepStrictEqual((before as Record<string, unknown>)[name], (next as Record<string, unknown>)[name]);
 }

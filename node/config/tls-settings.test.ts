@@ -27,7 +27,7 @@ test("suites by their IANA names; those of TLS 1.3 are always there", () => {
     ciphers: "ECDHE-RSA-AES128-GCM-SHA256:ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305:AES256-SHA",
     minVersion: "TLSv1.2",
   });
-  // Who names none of TLS 1.2 gets TLS 1.3 alone, as in etcd.
+  // Listing no TLS 1.2 suite enables only TLS 1.3, as in etcd.
   expect(suites("TLS_AES_128_GCM_SHA256")).toMatchObject({ ciphers: undefined, minVersion: "TLSv1.3" });
   expect(refusal(...CLIENT, "--cipher-suites=TLS_RSA_WITH_RC4_128_SHA")).toMatch(
     /^--cipher-suites contains "TLS_RSA_WITH_RC4_128_SHA", expected suites that OpenSSL has/,

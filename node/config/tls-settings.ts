@@ -6,22 +6,24 @@ import { listenAddress } from "./values.ts";
 
 type TlsVersion = "TLSv1.2" | "TLSv1.3";
 
-/** PEM files and rules of one set of addresses. With `caFile` the other side must show a certificate of that CA. */
+/**
+ * TLS files and rules for one set of addresses. With `caFile`, the other side must present a certificate of that CA.
+ */
 export interface TlsSettings {
   readonly certFile: string;
   readonly keyFile: string;
   readonly caFile: string | undefined;
-  /** Shown to other members by the one that connects; undefined: the certificate above. */
+  /** Certificate for outgoing peer connections; undefined means `certFile`. */
   readonly clientCertFile: string | undefined;
   readonly clientKeyFile: string | undefined;
   readonly crlFile: string | undefined;
-  /** Suites of TLS 1.2 as OpenSSL calls them; undefined: the safe ones. */
+  /** TLS 1.2 cipher suites by their OpenSSL names; undefined means the secure defaults. */
   readonly ciphers: string | undefined;
   readonly minVersion: TlsVersion;
   readonly maxVersion: TlsVersion | undefined;
-  /** What the certificate of the other side has to say; empty: anything. */
+  /** Names that the other side's certificate must match; empty allows any. */
   readonly allowed: { readonly commonNames: readonly string[]; readonly hostnames: readonly string[] };
-  /** The member makes the certificate itself, and verifies nobody's. */
+  /** If set, the member generates its own certificate and verifies no others. */
   readonly selfSigned: { readonly hosts: readonly string[]; readonly years: number } | undefined;
 }
 
@@ -29,7 +31,7 @@ type TlsSide = "client" | "peer";
 
 const listening = (flag: string, urls: readonly string[]) => urls.map((url) => ({ flag, url }));
 
-/** The flags of one side, under one name each. */
+/** Returns the client or peer flags under common names. */
 function flagsOf(settings: Settings, side: TlsSide) {
   return side === "client"
     ? {
@@ -61,17 +63,17 @@ function flagsOf(settings: Settings, side: TlsSide) {
 }
 
 /**
- * Works out what the flags of one side ask for.
+ * Derives the TLS settings of the client or peer side from its flags.
  *
- * @returns undefined: its addresses are without TLS
- * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` for flags that do not go together
+ * @returns Undefined if that side does not use TLS.
+ * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` for conflicting flags
  */
 export function tlsSettings(settings: Settings, side: TlsSide, dataDir: string): TlsSettings | undefined {
   const flags = flagsOf(settings, side);
   const { prefix, ca } = flags;
   requirePair(flags.cert, flags.key, prefix);
   requirePair(flags.clientCert, flags.clientKey, "peer-client-");
-  // As in etcd: certificates that are given are used.
+  // As in etcd, an explicit certificate takes precedence over auto TLS.
   const isAuto = flags.auto && flags.cert === "";
   const withTls = flags.cert !== "" || isAuto;
   requireSchemes(flags, withTls, isAuto ? `${prefix}auto-tls` : `${prefix}cert-file`);
@@ -80,7 +82,7 @@ export function tlsSettings(settings: Settings, side: TlsSide, dataDir: string):
   if (flags.commonNames.length > 0 && flags.hostnames.length > 0)
     throw invalid("--peer-cert-allowed-cn and --peer-cert-allowed-hostname are given, expected one of them");
   const names = [...flags.commonNames, ...flags.hostnames];
-  // Without an authority nobody has to show a certificate, and these would keep out nobody.
+  // Without a CA no certificate is required, so these restrictions would have no effect.
   for (const [flag, given] of [
     [flags.crlFlag, flags.crl !== ""],
     [flags.allowedFlag, names.length > 0],
@@ -111,7 +113,7 @@ export function tlsSettings(settings: Settings, side: TlsSide, dataDir: string):
   };
 }
 
-/** Never quietly less secure than the files suggest. Beside https, an address of clients may have http. */
+/** Rejects URL schemes that contradict the TLS flags. An http address is allowed alongside an https one. */
 function requireSchemes({ listen, prefix }: ReturnType<typeof flagsOf>, withTls: boolean, because: string): void {
   const secure = listen.find(({ url }) => listenAddress(url).secure);
   const { flag, url } = secure ?? listen[0] ?? { flag: "", url: "" };
@@ -147,9 +149,9 @@ function protocolOf({
 }
 
 /**
- * `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256`, as etcd and the IANA call it, is `ECDHE-RSA-AES128-GCM-SHA256` in OpenSSL.
+ * Converts an IANA name such as `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256` to OpenSSL's `ECDHE-RSA-AES128-GCM-SHA256`.
  *
- * @returns undefined for a suite of TLS 1.3: all of these are always there
+ * @returns Undefined for a TLS 1.3 suite, since those are always enabled.
  */
 function opensslCipher(name: string): string | undefined {
   const known = getCiphers();

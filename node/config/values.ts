@@ -1,7 +1,7 @@
 import { durationMs, sizeBytes } from "../text/units.ts";
 import { flagName, settingSchema, type SettingName } from "./schema.ts";
 
-/** What a value should have been. The loader adds where the value came from. */
+/** Its message describes the expected value. The loader adds the value's source. */
 export class BadValue extends Error {}
 
 const READERS: Readonly<Record<string, (entry: unknown) => string>> = {
@@ -11,7 +11,7 @@ const READERS: Readonly<Record<string, (entry: unknown) => string>> = {
   name: entry,
 };
 
-/** One setting from a text (flag, variable) or from a value of a configuration file. @throws BadValue */
+/** Parses one setting from a string (flag, variable) or from a configuration file's value. @throws BadValue */
 export function parseSetting(name: SettingName, given: unknown): unknown {
   const schema = settingSchema(name);
   switch (schema.type) {
@@ -26,10 +26,10 @@ export function parseSetting(name: SettingName, given: unknown): unknown {
   }
 }
 
-/** Limits that etcd leaves to its users. A program that needs more than there is gets an error of its own. */
+/** Limits that etcd does not cap. Higher values are clamped, and a request that needs more gets its own error. */
 const LOWERED: readonly SettingName[] = ["maxTxnOps", "maxRequestBytes", "selfSignedCertValidity"];
 
-/** The largest value of a limit that is given as more than that; undefined where it is not. */
+/** Returns the maximum if the given value must be clamped to it, otherwise undefined. */
 export function mostAllowed(name: SettingName, given: unknown): number | undefined {
   const { maximum = Number.MAX_SAFE_INTEGER } = settingSchema(name);
   if (!LOWERED.includes(name)) return undefined;
@@ -55,7 +55,7 @@ function integer(name: SettingName, given: unknown): number {
   const value = numberOf(name, given);
   if (Number.isInteger(value) && value >= minimum) {
     if (value <= maximum) return value;
-    // Go counts further than a number is exact here: there is nothing to tell such limits apart by.
+    // Go accepts integers beyond the safe range. Such limits are all effectively unbounded, so clamp them.
     if (maximum === Number.MAX_SAFE_INTEGER && value <= GO_NUMBER_MAX) return maximum;
   }
   throw new BadValue(`a whole number ${rangeText(minimum, maximum)}${UNITS[placeholder]?.hint ?? ""}`);
@@ -79,7 +79,7 @@ function rangeText(minimum: number, maximum: number): string {
 const TRUE = ["1", "t", "T", "TRUE", "true", "True"];
 const FALSE = ["0", "f", "F", "FALSE", "false", "False"];
 
-/** As etcd reads them, and Python and Ansible write them; undefined for anything else. */
+/** Parses the booleans that etcd accepts, which include Python's and Ansible's. Returns undefined otherwise. */
 export function readBoolean(given: unknown): boolean | undefined {
   if (typeof given === "boolean") return given;
   return TRUE.includes(String(given)) ? true : FALSE.includes(String(given)) ? false : undefined;
@@ -106,7 +106,7 @@ function string(name: SettingName, given: unknown): string {
   return value;
 }
 
-/** The patterns of the schema in words. */
+/** Descriptions of the schema's patterns, for error messages. */
 const PATTERN_TEXT: Readonly<Record<string, string>> = {
   name: '1 to 253 characters without "=", "," and white space',
   "tls-min-version": "TLS1.2 or TLS1.3",
@@ -115,7 +115,7 @@ const PATTERN_TEXT: Readonly<Record<string, string>> = {
   "cluster-uid": "at most 64 letters, digits and dashes",
 };
 
-/** A name or an address, in a list of them. */
+/** Parses a name or an address in a list. */
 function entry(given: unknown): string {
   if (typeof given === "string" && given.trim() !== "" && given.length <= 253) return given.trim();
   throw new BadValue("names with commas between them");
@@ -131,7 +131,7 @@ function list(given: unknown, most: number, read: (entry: unknown) => string): r
   return entries.map((entry) => read(entry));
 }
 
-/** `http(s)://host:port` without anything behind the port. */
+/** Parses `http(s)://host:port`, without a path. */
 export function url(given: unknown, expected = "URLs like https://host:2379"): string {
   if (typeof given !== "string") throw new BadValue(expected);
   const match = /^(https?):\/\/(\[[0-9A-Fa-f:.%]+\]|[A-Za-z0-9._-]+):(\d{1,5})\/?$/.exec(given.trim());
@@ -139,10 +139,10 @@ export function url(given: unknown, expected = "URLs like https://host:2379"): s
   return `${match[1]}://${match[2]}:${match[3]}`;
 }
 
-/** The longest path of a socket, in bytes; Linux has one more, macOS four fewer. */
+/** Maximum length of a Unix socket path on macOS. Linux allows four more bytes. */
 export const SOCKET_PATH_BYTES_MAX = 103;
 
-/** The same, or a socket in the file system: `unix:///run/concord.sock`, with TLS `unixs://`. */
+/** Like `url`, but also accepts a Unix socket: `unix:///run/concord.sock`, or `unixs://` with TLS. */
 export function clientUrl(given: unknown): string {
   // etcd's own tests write `unix://localhost:2379`: that is a file of this name in the working directory.
   const match = typeof given === "string" ? /^(unixs?):(?:\/\/)?([^\0?#]+)$/.exec(given.trim()) : null;
@@ -154,10 +154,10 @@ export function clientUrl(given: unknown): string {
 
 export interface ListenAddress {
   readonly secure: boolean;
-  /** Empty for a socket in the file system. */
+  /** Empty for a Unix socket. */
   readonly host: string;
   readonly port: number;
-  /** Of a socket in the file system. */
+  /** Path of a Unix socket. */
   readonly path?: string;
 }
 
@@ -178,7 +178,7 @@ export function isOfThisMachine({ host, path }: ListenAddress): boolean {
   return path !== undefined || host === "localhost" || host === "::1" || /^127\.\d+\.\d+\.\d+$/.test(host);
 }
 
-/** Where a web page comes from, in the form that it is compared in: in lower case, without a final dot. */
+/** A web origin, normalized for comparison: lower case, without a trailing dot. */
 export interface Origin {
   readonly secure: boolean;
   /** An IPv6 address has its brackets. */
@@ -186,7 +186,7 @@ export interface Origin {
   readonly port: number;
 }
 
-/** An origin as browsers write it; undefined when it is none. */
+/** Parses an origin as browsers send it. Returns undefined if it is invalid. */
 export function originOf(text: string): Origin | undefined {
   const match = /^(https?):\/\/(\[[0-9a-f:.]{2,45}\]|[\w.-]{1,254}?)\.?(?::(\d{1,5}))?$/i.exec(text);
   if (match === null) return undefined;
@@ -206,11 +206,11 @@ function origin(given: unknown): string {
   throw new BadValue("origins of web pages like https://ops.example.org");
 }
 
-/** `Grafana=https://…`; undefined when it is none. Other schemes are left out, because `javascript:` would run in the page. */
+/** Parses `Grafana=https://…`, or returns undefined. Only http(s) is allowed: `javascript:` would run in the page. */
 export function linkOf(text: string): { readonly name: string; readonly url: string } | undefined {
   const [, name, address = ""] = /^([^=\s][^=]{0,39})=(https?:\/\/\S{1,2000})$/i.exec(text) ?? [];
   const url = URL.parse(address);
-  // Everybody can read the links, so none may hold a password.
+  // Links are public, so they must not contain credentials.
   if (name === undefined || url === null || url.username + url.password !== "") return undefined;
   return { name: name.trim(), url: url.href };
 }

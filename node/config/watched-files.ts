@@ -2,17 +2,19 @@ import { type FSWatcher, watch } from "node:fs";
 import { dirname } from "node:path";
 
 export interface WatchedFilesOptions {
-  /** Milliseconds between two looks, should the file system not tell of a change. @default 60000 */
+  /** Polling interval, in case the file system does not report a change. @default 60000 */
   readonly pollIntervalMs?: number | undefined;
-  /** Told of a directory that cannot be watched; the poll remains. */
+  /** Called for a directory that cannot be watched. Polling continues. */
   readonly onUnwatched: (directory: string, reason: string) => void;
 }
 
 const POLL_INTERVAL_MS = 60_000;
-/** After a change is told of, others follow for a moment: files that belong together are replaced one after the other. */
+/** Debounce delay, because related files are replaced one after another. */
 const SETTLE_MS = 100;
 
-/** Files that may be replaced at any time: by a Kubernetes Secret or ConfigMap, by cert-manager, by an administrator. */
+/**
+ * Files that may be replaced at any time: by a Kubernetes Secret or ConfigMap, by cert-manager, by an administrator.
+ */
 export class WatchedFiles {
   readonly #look: () => void;
   readonly #options: WatchedFilesOptions;
@@ -20,7 +22,7 @@ export class WatchedFiles {
   readonly #poll: NodeJS.Timeout;
   #settle: NodeJS.Timeout | undefined;
 
-  /** @param look - called when they may have changed, and from time to time. */
+  /** @param look - called when the files may have changed, and on every poll */
   constructor(paths: readonly string[], look: () => void, options: WatchedFilesOptions) {
     this.#look = look;
     this.#options = options;
