@@ -201,7 +201,9 @@ test("helm finds the same release by every document", () => {
     expect.arrayContaining(["README.md", "docs/kubernetes.md", "charts/concord-operator/README.md"]),
   );
   expect(
-    releases.filter(({ line }) => !/^helm \w+ concord-operator .*--namespace concord-system\b/.test(`${line} `)),
+    releases.filter(
+      ({ line }) => !/^helm \w+ concord-(operator .*--namespace concord-system|hub .*--namespace hub)\b/.test(line),
+    ),
   ).toEqual([]);
 });
 

@@ -26,17 +26,24 @@ export interface LoadResult extends LoadFigures {
 }
 
 /** With the packages that it uses, which the image does not have. */
-async function bundledScript(): Promise<string> {
-  const input = fileURLToPath(new URL("load-generator.ts", import.meta.url));
+async function bundledScript(file: string): Promise<string> {
+  const input = fileURLToPath(new URL(file, import.meta.url));
   const { output } = await build({ input, platform: "node", write: false, output: { format: "esm", minify: true } });
   return output[0].code;
 }
 
-const SCRIPT = await bundledScript();
+/** A program that prints its figures as JSON lines, and its result once /tmp/stop exists. */
+interface Generator {
+  readonly file: string;
+  readonly args: readonly (string | number)[];
+  /** Mounted at /tls. */
+  readonly volume: object;
+}
+
 let serial = 0;
 
 /** A pod that writes through the client Service of a cluster, from outside its pods. */
-export class Load {
+export class Load<Result = LoadResult> {
   readonly #namespace: string;
   readonly #pod: string;
 
@@ -46,7 +53,7 @@ export class Load {
   }
 
   /** Starts it and waits for the first acknowledged writes. */
-  static async start(
+  static start(
     namespace: string,
     cluster: string,
     image: string,
@@ -57,16 +64,24 @@ export class Load {
       readonly secretName?: string;
     } = {},
   ): Promise<Load> {
+    return Load.run(namespace, image, {
+      file: "load-generator.ts",
+      args: [`${cluster}.${namespace}.svc:2379`, options.workers ?? 8, options.channels ?? 4, options.pauseMs ?? 0],
+      volume: { secret: { secretName: options.secretName ?? `${cluster}-client-tls` } },
+    });
+  }
+
+  /** Starts any generator, and waits for its first acknowledged writes. */
+  static async run<Result>(namespace: string, image: string, { file, args, volume }: Generator): Promise<Load<Result>> {
     serial += 1;
     const pod = `load-${serial}`;
-    const target = `${cluster}.${namespace}.svc:2379`;
     const metadata = { namespace, labels: { "app.kubernetes.io/name": "concord-e2e" } };
     await apply(
       {
         apiVersion: "v1",
         kind: "ConfigMap",
         metadata: { ...metadata, name: "load-generator" },
-        data: { "load-generator.mjs": SCRIPT },
+        data: { "load-generator.mjs": await bundledScript(file) },
       },
       {
         apiVersion: "v1",
@@ -81,8 +96,8 @@ export class Load {
               name: "load",
               image,
               imagePullPolicy: "IfNotPresent",
-              command: ["node", "/scripts/load-generator.mjs", target],
-              args: [options.workers ?? 8, options.channels ?? 4, options.pauseMs ?? 0].map(String),
+              command: ["node", "/scripts/load-generator.mjs"],
+              args: args.map(String),
               volumeMounts: [
                 { name: "scripts", mountPath: "/scripts" },
                 { name: "tls", mountPath: "/tls" },
@@ -93,13 +108,13 @@ export class Load {
           ],
           volumes: [
             { name: "scripts", configMap: { name: "load-generator" } },
-            { name: "tls", secret: { secretName: options.secretName ?? `${cluster}-client-tls` } },
+            { name: "tls", ...volume },
             { name: "tmp", emptyDir: {} },
           ],
         },
       },
     );
-    const load = new Load(namespace, pod);
+    const load = new Load<Result>(namespace, pod);
     await until("acknowledged writes", 60_000, async () => (await load.figures()).acknowledged > 20);
     return load;
   }
@@ -119,7 +134,7 @@ export class Load {
   }
 
   /** Ends the writing, reads everything back and takes the pod away. */
-  async stop(): Promise<LoadResult> {
+  async stop(): Promise<Result> {
     const write = "require('node:fs').writeFileSync('/tmp/stop', '')";
     await kubectl("-n", this.#namespace, "exec", this.#pod, "--", "node", "-e", write);
     await until("the end of the load", 120_000, async () => {
@@ -127,7 +142,7 @@ export class Load {
       return ["Succeeded", "Failed"].includes((pod?.status?.["phase"] as string | undefined) ?? "");
     });
     const lines = (await kubectl("-n", this.#namespace, "logs", this.#pod, "--tail=1")).trim();
-    const result = JSON.parse(lines) as LoadResult & { readonly type: string };
+    const result = JSON.parse(lines) as Result & { readonly type: string };
     if (result.type !== "result") throw new Error(`Load generator ended without a result: ${lines}`);
     await kubectl("-n", this.#namespace, "delete", "pod", this.#pod, "--wait=false");
     return result;

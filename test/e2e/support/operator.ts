@@ -27,18 +27,23 @@ export async function installOperator(image = imageUnderTest()): Promise<Install
   return process.env["CONCORD_E2E_OPERATOR"] === "process" ? runHere() : helmInstall(image);
 }
 
-async function helmInstall(image: string): Promise<InstalledOperator> {
+/** Installs or upgrades a chart of this repository under its own name, and waits until its objects are ready. */
+export async function installChart(chart: string, namespace: string, image: string, values: object = {}): Promise<string> {
   const colon = image.lastIndexOf(":");
-  await run(
+  return run(
     "helm",
     [
-      ...["upgrade", "--install", RELEASE, `${root}charts/concord-operator`],
-      ...["--namespace", OPERATOR_NAMESPACE, "--create-namespace", "--take-ownership", "--wait", "--timeout", "120s"],
+      ...["upgrade", "--install", chart, `${root}charts/${chart}`, "--values", "-"],
+      ...["--namespace", namespace, "--create-namespace", "--take-ownership", "--wait", "--timeout", "120s"],
       ...["--set", `image.repository=${image.slice(0, colon)}`, "--set-string", `image.tag=${image.slice(colon + 1)}`],
       ...["--set", "image.pullPolicy=IfNotPresent"],
     ],
-    { timeoutMs: 150_000 },
+    { timeoutMs: 150_000, input: JSON.stringify(values) },
   );
+}
+
+async function helmInstall(image: string): Promise<InstalledOperator> {
+  await installChart(RELEASE, OPERATOR_NAMESPACE, image);
   return {
     uninstall: async () => {
       await run("helm", ["uninstall", RELEASE, "--namespace", OPERATOR_NAMESPACE, "--wait"]);

@@ -1,6 +1,6 @@
 type Json = Record<string, unknown>;
 
-interface Panel {
+export interface Panel {
   readonly title: string;
   readonly unit: string;
   readonly queries: readonly (readonly [expression: string, legend: string])[];
@@ -9,10 +9,10 @@ interface Panel {
 const CLUSTER = 'namespace="$namespace",concord_cluster="$cluster"';
 const WIDTH = 12;
 const HEIGHT = 8;
-const RATE = "$__rate_interval";
+export const RATE = "$__rate_interval";
 
-const quantile = (metric: string, by: string): string =>
-  `histogram_quantile(0.99, sum by (le, ${by}) (rate(${metric}_bucket{${CLUSTER}}[${RATE}])))`;
+export const quantile = (metric: string, by: string, labels = CLUSTER): string =>
+  `histogram_quantile(0.99, sum by (le, ${by}) (rate(${metric}_bucket{${labels}}[${RATE}])))`;
 
 /** What somebody looks at who was woken: is there a leader, is it quick, is there room. */
 const PANELS: readonly Panel[] = [
@@ -82,10 +82,17 @@ const PANELS: readonly Panel[] = [
 ];
 
 /** The Grafana dashboard of one cluster. */
-export function buildDashboard(): Json {
+export const buildDashboard = (): Json =>
+  dashboard("Concord", PANELS, {
+    namespace: "label_values(concord_cluster_voters, namespace)",
+    cluster: 'label_values(concord_cluster_voters{namespace="$namespace"}, concord_cluster)',
+  });
+
+/** @param variables - the query of each variable */
+export function dashboard(title: string, panels: readonly Panel[], variables: Readonly<Record<string, string>>): Json {
   return {
-    title: "Concord",
-    uid: "concord",
+    title,
+    uid: title.toLowerCase().replaceAll(" ", "-"),
     tags: ["concord"],
     schemaVersion: 39,
     refresh: "30s",
@@ -93,11 +100,10 @@ export function buildDashboard(): Json {
     templating: {
       list: [
         { name: "datasource", type: "datasource", query: "prometheus" },
-        variable("namespace", "label_values(concord_cluster_voters, namespace)"),
-        variable("cluster", 'label_values(concord_cluster_voters{namespace="$namespace"}, concord_cluster)'),
+        ...Object.entries(variables).map(([name, query]) => variable(name, query)),
       ],
     },
-    panels: PANELS.map(panel),
+    panels: panels.map(panel),
   };
 }
 

@@ -14,6 +14,8 @@ import { ANNOTATIONS, buildServiceVersion, bundleDockerfile } from "./bundle.ts"
 import { casesPage, taggedTests } from "./cases.ts";
 import { buildDashboard } from "./dashboard.ts";
 import { errorCodes } from "./errors.ts";
+import { buildHubDashboard } from "./hub-dashboard.ts";
+import { hubValuesSchema } from "./hub-values.ts";
 import { buildManifest } from "./manifest.ts";
 import { withGenerated } from "./markdown.ts";
 import {
@@ -66,6 +68,8 @@ export function generatedFiles(): readonly (readonly [string, string])[] {
     ["charts/concord-operator/templates/_rules.tpl", chartRules()],
     ["charts/concord-operator/files/dashboard.json", `${JSON.stringify(buildDashboard(), null, 2)}\n`],
     ["charts/concord-operator/values.schema.json", `${JSON.stringify(valuesSchema(), null, 2)}\n`],
+    ["charts/concord-hub/files/dashboard.json", `${JSON.stringify(buildHubDashboard(), null, 2)}\n`],
+    ["charts/concord-hub/values.schema.json", `${JSON.stringify(hubValuesSchema(), null, 2)}\n`],
     ["charts/concord-operator.yaml", HEADER + buildManifest().map(yaml).join("---\n")],
     ["charts/olm/manifests/concord-operator.clusterserviceversion.yaml", HEADER + yaml(buildServiceVersion())],
     ...crds.map((crd): [string, string] => [`charts/olm/manifests/${pluralOf(crd)}.yaml`, HEADER + yaml(crd)]),

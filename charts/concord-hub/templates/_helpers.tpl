@@ -1,0 +1,89 @@
+{{- define "concord-hub.name" -}}
+{{- default .Chart.Name .Values.nameOverride | trunc 63 | trimSuffix "-" }}
+{{- end }}
+
+{{- define "concord-hub.fullname" -}}
+{{- if .Values.fullnameOverride }}
+{{- .Values.fullnameOverride | trunc 63 | trimSuffix "-" }}
+{{- else }}
+{{- $name := include "concord-hub.name" . }}
+{{- if contains $name .Release.Name }}
+{{- .Release.Name | trunc 63 | trimSuffix "-" }}
+{{- else }}
+{{- printf "%s-%s" .Release.Name $name | trunc 63 | trimSuffix "-" }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "concord-hub.selectorLabels" -}}
+app.kubernetes.io/name: {{ include "concord-hub.name" . }}
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end }}
+
+{{- define "concord-hub.labels" -}}
+{{ include "concord-hub.selectorLabels" . }}
+app.kubernetes.io/component: hub
+app.kubernetes.io/part-of: concord
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- end }}
+
+{{- define "concord-hub.serviceAccountName" -}}
+{{- if .Values.serviceAccount.create }}
+{{- default (include "concord-hub.fullname" .) .Values.serviceAccount.name }}
+{{- else }}
+{{- default "default" .Values.serviceAccount.name }}
+{{- end }}
+{{- end }}
+
+{{- define "concord-hub.image" -}}
+{{- $registry := .Values.image.registry }}
+{{- with .Values.global }}{{ $registry = default $registry .imageRegistry }}{{ end }}
+{{- with $registry }}{{ . }}/{{ end }}{{ .Values.image.repository }}
+{{- if .Values.image.digest }}@{{ .Values.image.digest }}
+{{- else }}:{{ default .Chart.AppVersion .Values.image.tag }}
+{{- end }}
+{{- end }}
+
+{{/* Takes root, and optionally name (default: the full name), labels, and keep for objects whose deletion loses data. */}}
+{{- define "concord-hub.metadata" -}}
+name: {{ default (include "concord-hub.fullname" .root) .name | quote }}
+namespace: {{ .root.Release.Namespace | quote }}
+labels:
+  {{- include "concord-hub.labels" .root | fromYaml | merge (dict) (default (dict) .labels) | toYaml | nindent 2 }}
+{{- if .keep }}
+annotations:
+  helm.sh/resource-policy: keep
+  argocd.argoproj.io/sync-options: Delete=false,Prune=false
+{{- end }}
+{{- end }}
+
+{{- define "concord-hub.scheme" -}}
+{{ ternary "https" "http" .Values.tls.enabled }}
+{{- end }}
+
+{{- define "concord-hub.serviceHost" -}}
+{{ include "concord-hub.fullname" . }}.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{- define "concord-hub.cluster" -}}
+{{ default (printf "%s-store" (include "concord-hub.fullname" .)) .Values.store.existingCluster }}
+{{- end }}
+
+{{- define "concord-hub.claim" -}}
+{{ default (printf "%s-history" (include "concord-hub.fullname" .)) .Values.history.volume.existingClaim }}
+{{- end }}
+
+{{- define "concord-hub.keySecret" -}}
+{{ default (printf "%s-encryption" (include "concord-hub.fullname" .)) .Values.encryption.existingSecret }}
+{{- end }}
+
+{{- define "concord-hub.tlsSecret" -}}
+{{ default (printf "%s-tls" (include "concord-hub.fullname" .)) .Values.tls.existingSecret }}
+{{- end }}
+
+{{/* Empty without a connection to Kubernetes. With one, a lookup returns a list, even if the list has no items. */}}
+{{- define "concord-hub.isConnected" -}}
+{{ if lookup "v1" "ServiceAccount" .Release.Namespace "" }}true{{ end }}
+{{- end }}

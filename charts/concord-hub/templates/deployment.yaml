@@ -1,0 +1,240 @@
+{{- $name := include "concord-hub.fullname" . }}
+{{- $scheme := include "concord-hub.scheme" . }}
+{{- $config := include "concord-hub.config" . | fromJson }}
+{{- $s3 := .Values.history.s3 }}
+{{- $kafka := .Values.kafka }}
+{{- $storeSecret := default (printf "%s-concord" $name) .Values.store.existingSecret }}
+
+{{- /* Each entry is a folder in /etc/concord, with the name of a Secret and its keys. Entries without a name are skipped. */}}
+{{- $secrets := dict
+  "store" (list $storeSecret "token" "ca.crt")
+  "encryption" (list (include "concord-hub.keySecret" .) "encryption.key")
+  "tls" (list (ternary (include "concord-hub.tlsSecret" .) "" .Values.tls.enabled) "tls.crt" "tls.key")
+  "s3" (list $s3.caSecret "ca.crt")
+  "kafka-ca" (list $kafka.tls.caSecret "ca.crt")
+  "kafka-client" (list $kafka.tls.clientSecret "tls.crt" "tls.key")
+  "kafka-sasl" (list $kafka.sasl.passwordSecret "password")
+}}
+{{- range $secret, $keys := $config.secrets }}
+  {{- $_ := set $secrets (printf "secrets/%s" $secret) (prepend $keys $secret) }}
+{{- end }}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  {{- include "concord-hub.metadata" (dict "root" .) | nindent 2 }}
+spec:
+  {{- if not .Values.autoscaling.enabled }}
+  replicas: {{ .Values.replicaCount }}
+  {{- end }}
+  strategy:
+    {{- if and $s3.bucket (eq .Values.updateStrategy "RollingUpdate") }}
+    type: RollingUpdate
+    rollingUpdate:
+      maxSurge: 1
+      maxUnavailable: 0
+    {{- else }}
+    type: Recreate
+    {{- end }}
+  selector:
+    matchLabels:
+      {{- include "concord-hub.selectorLabels" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- with .Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- include "concord-hub.selectorLabels" . | nindent 8 }}
+        app.kubernetes.io/component: hub
+        app.kubernetes.io/part-of: concord
+      annotations:
+        checksum/config: {{ toJson $config.file | sha256sum | quote }}
+        {{- $scraped := dict "prometheus.io/scrape" "true" "prometheus.io/port" "8480" "prometheus.io/scheme" $scheme }}
+        {{- toYaml (mergeOverwrite $scraped (default (dict) .Values.podAnnotations)) | nindent 8 }}
+    spec:
+      serviceAccountName: {{ include "concord-hub.serviceAccountName" . }}
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      # This covers the pause below, and the 25 seconds after which a hub cuts its stop short.
+      terminationGracePeriodSeconds: 35
+      securityContext:
+        {{- $context := default (dict) .Values.podSecurityContext }}
+        {{- toYaml (ternary (omit $context "fsGroup") $context (.Capabilities.APIVersions.Has "security.openshift.io/v1")) | nindent 8 }}
+      containers:
+        - name: hub
+          image: {{ include "concord-hub.image" . | quote }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          # An IPv6 address needs brackets, and the family of the pod's address is not known before it starts.
+          command:
+            - sh
+            - -c
+            - |
+              case "$POD_IP" in *:*) all="[::]" own="[$POD_IP]" ;; *) all=0.0.0.0 own="$POD_IP" ;; esac
+              exec concord hub --listen="$all:8480" {{- if .Values.grpc.enabled }} --listen-grpc="$all:8481" {{- end }} --advertise-url="{{ $scheme }}://$own:8480" "$@"
+            - hub
+          args:
+            - --data-dir=/var/lib/concord
+            - --config-file=/etc/concord/hub.json
+            - --encryption-key-file=/etc/concord/encryption/encryption.key
+            - --token-file=/etc/concord/store/token
+            - --store-cacert=/etc/concord/store/ca.crt
+            - --prefix={{ .Values.store.prefix }}
+            - --log-level={{ .Values.logging.level }}
+            {{- if $s3.bucket }}
+            - {{ printf "--history=s3://%s/%s" $s3.bucket (trimAll "/" $s3.prefix) | trimSuffix "/" | quote }}
+            {{- else }}
+            - --history=/var/lib/concord/history
+            {{- end }}
+            {{- if .Values.tls.enabled }}
+            - --cert-file=/etc/concord/tls/tls.crt
+            - --key-file=/etc/concord/tls/tls.key
+            {{- else }}
+            - --allow-plain-http
+            {{- end }}
+            {{- with default (ternary (printf "https://%s" .Values.ingress.host) "" .Values.ingress.create) .Values.publicUrl }}
+            - {{ printf "--public-url=%s" . | quote }}
+            {{- end }}
+            {{- with .Values.allowAddresses }}
+            - {{ printf "--allow-addresses=%s" (join "," .) | quote }}
+            {{- end }}
+            {{- if $kafka.brokers }}
+            - {{ printf "--kafka=%s" (join "," $kafka.brokers) | quote }}
+            {{- with $kafka.topic }}
+            - --kafka-topic={{ . }}
+            {{- end }}
+            {{- if $kafka.tls.enabled }}
+            - --kafka-tls
+            {{- end }}
+            {{- if $kafka.tls.caSecret }}
+            - --kafka-cacert=/etc/concord/kafka-ca/ca.crt
+            {{- end }}
+            {{- if $kafka.tls.clientSecret }}
+            - --kafka-cert=/etc/concord/kafka-client/tls.crt
+            - --kafka-key=/etc/concord/kafka-client/tls.key
+            {{- end }}
+            {{- with $kafka.sasl.mechanism }}
+            - --kafka-sasl={{ . }}
+            - {{ printf "--kafka-user=%s" $kafka.sasl.user | quote }}
+            - --kafka-password-file=/etc/concord/kafka-sasl/password
+            {{- end }}
+            {{- end }}
+            {{- with .Values.extraArgs }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          env:
+            - name: POD_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
+            - name: CONCORD_HUB_ENDPOINTS
+              valueFrom:
+                secretKeyRef:
+                  name: {{ quote $storeSecret }}
+                  key: endpoints
+            {{- range $variable, $value := dict "AWS_REGION" $s3.region "AWS_ENDPOINT_URL_S3" $s3.endpoint "AWS_CA_BUNDLE" (and $s3.caSecret "/etc/concord/s3/ca.crt") }}
+            {{- with $value }}
+            - name: {{ $variable }}
+              value: {{ quote . }}
+            {{- end }}
+            {{- end }}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          {{- with $s3.credentialsSecret }}
+          envFrom:
+            - secretRef:
+                name: {{ quote . }}
+          {{- end }}
+          ports:
+            - name: api
+              containerPort: 8480
+            {{- if .Values.grpc.enabled }}
+            - name: grpc
+              containerPort: 8481
+            {{- end }}
+          # A hub may have to read a long journal before it listens.
+          startupProbe:
+            httpGet: { path: /livez, port: api, scheme: {{ upper $scheme }} }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 150
+          livenessProbe:
+            httpGet: { path: /livez, port: api, scheme: {{ upper $scheme }} }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: api, scheme: {{ upper $scheme }} }
+            periodSeconds: 2
+            timeoutSeconds: 5
+          # The hub keeps serving until the Service and the Ingress have stopped sending it new connections.
+          lifecycle:
+            preStop:
+              sleep:
+                seconds: 5
+          resources:
+            {{- toYaml .Values.resources | nindent 12 }}
+          securityContext:
+            {{- toYaml .Values.securityContext | nindent 12 }}
+          volumeMounts:
+            - name: config
+              mountPath: /etc/concord
+              readOnly: true
+            - name: data
+              mountPath: /var/lib/concord
+            - name: tmp
+              mountPath: /tmp
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+      volumes:
+        - name: config
+          projected:
+            sources:
+              - configMap:
+                  name: {{ $name }}
+              {{- range $folder, $secret := $secrets }}
+              {{- if first $secret }}
+              - secret:
+                  name: {{ first $secret | quote }}
+                  items:
+                    {{- range rest $secret }}
+                    - { key: {{ quote . }}, path: {{ printf "%s/%s" $folder . }} }
+                    {{- end }}
+              {{- end }}
+              {{- end }}
+        - name: data
+          {{- if $s3.bucket }}
+          emptyDir: {}
+          {{- else }}
+          persistentVolumeClaim:
+            claimName: {{ include "concord-hub.claim" . | quote }}
+          {{- end }}
+        - name: tmp
+          emptyDir: {}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" "affinity" "topologySpreadConstraints" }}
+      {{- with get $.Values $field }}
+      {{- dict $field . | toYaml | nindent 6 }}
+      {{- end }}
+      {{- end }}
+      {{- $hubs := dict "matchLabels" (include "concord-hub.selectorLabels" . | fromYaml) | toJson }}
+      {{- if not .Values.affinity }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector: {{ $hubs }}
+      {{- end }}
+      {{- if not .Values.topologySpreadConstraints }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {{ $hubs }}
+          matchLabelKeys: [pod-template-hash]
+      {{- end }}

@@ -1,0 +1,94 @@
+{{- $scheme := include "concord-hub.scheme" . }}
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "concord-hub.metadata" (dict "root" .) | nindent 2 }}
+  {{- with .Values.service.annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .Values.service.type }}
+  selector:
+    {{- include "concord-hub.selectorLabels" . | nindent 4 }}
+  ports:
+    # Several Ingress controllers and meshes take the protocol from the name of the port.
+    - name: {{ $scheme }}
+      port: 8480
+      targetPort: api
+      appProtocol: {{ $scheme }}
+    {{- if .Values.grpc.enabled }}
+    - name: grpc
+      port: 8481
+      targetPort: grpc
+      appProtocol: {{ ternary "https" "kubernetes.io/h2c" .Values.tls.enabled }}
+    {{- end }}
+{{- with .Values.ingress }}
+{{- if .create }}
+{{- /* Events must not wait in a buffer, streams last for hours, and a file can have 2 GiB. */}}
+{{- $annotations := dict
+  "nginx.ingress.kubernetes.io/backend-protocol" (upper $scheme)
+  "nginx.ingress.kubernetes.io/proxy-buffering" "off"
+  "nginx.ingress.kubernetes.io/proxy-request-buffering" "off"
+  "nginx.ingress.kubernetes.io/proxy-body-size" "2g"
+  "nginx.ingress.kubernetes.io/proxy-read-timeout" "3600"
+  "nginx.ingress.kubernetes.io/proxy-send-timeout" "3600"
+}}
+{{- /* URLs contain people's names and tokens, and the verifyToken of Meta's channels. */}}
+{{- $_ := set $annotations "nginx.ingress.kubernetes.io/enable-access-log" "false" }}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  {{- include "concord-hub.metadata" (dict "root" $) | nindent 2 }}
+  annotations:
+    {{- mergeOverwrite $annotations (default (dict) .annotations) | toYaml | nindent 4 }}
+spec:
+  {{- with .className }}
+  ingressClassName: {{ quote . }}
+  {{- end }}
+  tls:
+    - hosts: [{{ quote .host }}]
+      {{- with .tlsSecret }}
+      secretName: {{ quote . }}
+      {{- end }}
+  rules:
+    - host: {{ quote .host }}
+      http:
+        paths:
+          {{- range .paths }}
+          - path: {{ quote . }}
+            pathType: Prefix
+            backend:
+              service:
+                name: {{ include "concord-hub.fullname" $ }}
+                port:
+                  name: {{ $scheme }}
+          {{- end }}
+{{- end }}
+{{- end }}
+{{- if .Values.networkPolicy.create }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "concord-hub.metadata" (dict "root" .) | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "concord-hub.selectorLabels" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - port: api
+        {{- if .Values.grpc.enabled }}
+        - port: grpc
+        {{- end }}
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "concord-hub.selectorLabels" . | nindent 14 }}
+        {{- with .Values.networkPolicy.from }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+{{- end }}

@@ -1,0 +1,230 @@
+# The manual: https://github.com/concord-kv/concord/blob/main/docs/hub/kubernetes.md
+
+# Replaces the name of the chart in the names of objects.
+nameOverride: ""
+# Replaces the whole prefix of the names of objects.
+fullnameOverride: ""
+
+image:
+  registry: ""
+  repository: ghcr.io/concord-kv/concord
+  # Default: the chart's appVersion.
+  tag: ""
+  # Takes precedence over the tag.
+  digest: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The number of hubs. More than one needs history.s3.
+replicaCount: 1
+# Replaces replicaCount. It needs history.s3, and a metrics server in the Kubernetes cluster.
+autoscaling:
+  enabled: false
+  minReplicas: 2
+  maxReplicas: 8
+  # A percentage of resources.requests.cpu.
+  targetCPUUtilizationPercentage: 70
+# Recreate stops all hubs before it starts new ones. Use it for the upgrade that adds Kafka. A hub on a volume always does.
+updateStrategy: RollingUpdate
+podDisruptionBudget:
+  create: true
+
+# The location of the Parquet files and attachments: a bucket if one is named, and otherwise a volume.
+history:
+  s3:
+    bucket: ""
+    prefix: ""
+    region: ""
+    # The URL of a service other than Amazon S3.
+    endpoint: ""
+    # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Leave it empty to use the role of the ServiceAccount.
+    credentialsSecret: ""
+    # A Secret with ca.crt, for an endpoint with a private certificate authority.
+    caSecret: ""
+  volume:
+    size: 10Gi
+    storageClassName: ""
+    existingClaim: ""
+
+encryption:
+  # A Secret with the key file in encryption.key. If it is empty, the chart generates a key once, which needs a
+  # connection to Kubernetes. `helm template` and Argo CD have none.
+  existingSecret: ""
+
+# The Concord cluster with people's keys, accounts, users and, without Kafka, the journal. By default, the chart creates one.
+store:
+  # The name of a ConcordCluster in this namespace to use instead.
+  existingCluster: ""
+  # For any other cluster: a Secret with endpoints, token and ca.crt. The chart then creates no users.
+  existingSecret: ""
+  # The prefix of the hub's keys and permissions.
+  prefix: hub/
+  # The spec of the ConcordCluster that the chart creates.
+  spec:
+    replicas: 3
+    deletionProtection: true
+    # The quota is the least of 8 GiB, 60 % of the memory limit and 30 % of the volume. These values give 2.4 GiB.
+    storage:
+      size: 10Gi
+    resources:
+      requests:
+        cpu: 100m
+        memory: 512Mi
+      limits:
+        memory: 4Gi
+    # Trimmed journal entries and erased keys stay in memory until the cluster compacts.
+    config:
+      autoCompactionMode: periodic
+      autoCompactionRetention: 20s
+
+# Keeps the journal in Apache Kafka if brokers are listed.
+kafka:
+  # Each is host:port.
+  brokers: []
+  # Default: a name that is derived from the id of the history.
+  topic: ""
+  tls:
+    enabled: true
+    # A Secret with ca.crt. Default: the public certificate authorities.
+    caSecret: ""
+    # A Secret with tls.crt and tls.key, for brokers that require a client certificate.
+    clientSecret: ""
+  sasl:
+    # plain, scram-sha-256 or scram-sha-512.
+    mechanism: ""
+    user: ""
+    # A Secret with the key password.
+    passwordSecret: ""
+
+# Each entry becomes a ConcordUser, whose token is in the Secret <full name>-<entry>-concord. It has the fields
+# permissions, serviceAccounts and token of a ConcordUser. Keys are relative to store.prefix.
+users:
+  admin:
+    permissions:
+      - { prefix: person/, access: [Read, Write, Delete] }
+      - { prefix: account/, access: [Write] }
+      - { key: admin, access: [Read, Write] }
+
+# Accounts and endpoints by name, as in the hub's configuration file. Any setting or header can come from a Secret, and
+# secrets must:
+#   accounts:
+#     bot:
+#       type: telegram
+#       token: { secretKeyRef: { name: telegram, key: token } }
+accounts: {}
+endpoints: {}
+# Private host names, addresses and ranges that accounts and endpoints may call, such as app.shop.svc.
+allowAddresses: []
+# The URL at which channels reach the hub. Default: https://<ingress.host>, if there is an Ingress.
+publicUrl: ""
+
+tls:
+  # Turn this off only if something else, such as a service mesh, encrypts the traffic between pods.
+  enabled: true
+  # A Secret with tls.crt and tls.key, such as one from cert-manager. If it is empty, the chart generates a certificate
+  # once, and puts its authority into the ConfigMap <full name>-ca.
+  existingSecret: ""
+
+# The HTTP API is on port 8480, and the gRPC API on port 8481.
+service:
+  type: ClusterIP
+  annotations: {}
+grpc:
+  enabled: false
+
+ingress:
+  create: false
+  className: ""
+  host: ""
+  # A Secret with the certificate for the host. Default: the certificate of the Ingress controller.
+  tlsSecret: ""
+  # These take precedence over the annotations for ingress-nginx that the chart sets.
+  annotations: {}
+  # Channels need only /v1/hooks. The list leaves out /metrics, the probes and /v1/peers, which connects the hubs.
+  paths:
+    - /v1/hooks
+    - /v1/messages
+    - /v1/typing
+    - /v1/people
+    - /v1/events
+    - /v1/accounts
+    - /v1/endpoints
+    - /v1/status
+    - /v1/flush
+    - /v1/backup
+    - /console
+
+networkPolicy:
+  create: false
+  # The pods that may connect, besides the hubs. Add those of your Ingress controller and of Prometheus.
+  from:
+    - podSelector: {}
+
+# serviceMonitor and rules need the CRDs of the Prometheus operator.
+monitoring:
+  serviceMonitor:
+    create: false
+    labels: {}
+    interval: 30s
+    # Default: Prometheus expects the Service's name, and trusts ca.crt of the hub's certificate.
+    tlsConfig: {}
+  # The alerts cover all hubs that a Prometheus scrapes, so one release is enough.
+  rules:
+    create: false
+    labels: {}
+  # A ConfigMap that Grafana's sidecar finds.
+  dashboard:
+    create: false
+    labels:
+      grafana_dashboard: "1"
+
+logging:
+  level: info
+
+serviceAccount:
+  create: true
+  # Default: the full name.
+  name: ""
+  # For example eks.amazonaws.com/role-arn, to reach the bucket without keys.
+  annotations: {}
+
+podLabels: {}
+# These take precedence over the annotations prometheus.io/scrape, port and scheme that the chart sets.
+podAnnotations: {}
+
+# The user comes from the image. On OpenShift, the chart leaves out fsGroup, because the platform sets it.
+podSecurityContext:
+  runAsNonRoot: true
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+
+# The limit includes the processes that run SQL.
+resources:
+  requests:
+    cpu: 500m
+    memory: 512Mi
+  limits:
+    memory: 2Gi
+
+nodeSelector: {}
+tolerations: []
+# Default: hubs prefer different nodes.
+affinity: {}
+# Default: hubs prefer different zones.
+topologySpreadConstraints: []
+priorityClassName: ""
+
+# Other flags of `concord hub`, such as --keep-history=730d.
+extraArgs: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+# Additional objects. Strings in them are rendered as templates.
+extraObjects: []
