@@ -24,8 +24,12 @@ import {
 import { hubValuesSchema } from "./gen/hub-values.ts";
 import { allCommands } from "./gen/reference.ts";
 
-// The generated key and certificate need a connection to Kubernetes, so test/e2e/hub.test.ts covers them.
-const chart = openChart("concord-hub", "--namespace=hub", '--set-json=encryption.existingSecret="key",tls.existingSecret="tls"');
+// The generated key and certificate need a connection to Kubernetes, so test/e2e/hub-chart.test.ts covers them.
+const chart = openChart(
+  "concord-hub",
+  "--namespace=hub",
+  '--set-json=encryption.existingSecret="key",tls.existingSecret="tls"',
+);
 const { values, render } = chart;
 const objects = (...settings: string[]): Objects => new Objects(render(...settings.map((each) => `--set=${each}`)));
 
@@ -326,7 +330,7 @@ describe.skipIf(helm === undefined)("the chart", () => {
   });
 
   const secretSettings = BUILT_IN.flatMap(({ settings }) =>
-    Object.entries(settings.properties ?? {}).flatMap(([name, schema]) => ("writeOnly" in schema ? name : [])),
+    Object.entries((settings as { properties: Record<string, object> }).properties).flatMap(([name, schema]) => ("writeOnly" in schema ? name : [])),
   );
 
   it.each([...new Set(secretSettings), "headers.Authorization"])("rejects %s in plain text", (name) => {

@@ -87,7 +87,7 @@ while (isWaiting() && Date.now() < deadlineMs) await sleep(100);
 const counts = { delivered: 0, lost: 0, duplicates: 0, reordered: 0 };
 for (const [person, { accepted, delivered }] of people.entries()) {
   const page = JSON.parse(await call(`/v1/people/sms:${person}/messages?limit=1000`)) as { items: { text: string }[] };
-  const copies = [delivered, page.items.map((message) => message.text)];
+  const copies = [delivered, page.items.map((message) => message.text).toReversed()];
   counts.delivered += new Set(delivered).size;
   counts.lost += accepted.filter((key) => copies.some((copy) => !copy.includes(key))).length;
   for (const copy of copies) counts.duplicates += copy.length - new Set(copy).size;

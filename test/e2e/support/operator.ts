@@ -28,7 +28,12 @@ export async function installOperator(image = imageUnderTest()): Promise<Install
 }
 
 /** Installs or upgrades a chart of this repository under its own name, and waits until its objects are ready. */
-export async function installChart(chart: string, namespace: string, image: string, values: object = {}): Promise<string> {
+export async function installChart(
+  chart: string,
+  namespace: string,
+  image: string,
+  values: object = {},
+): Promise<string> {
   const colon = image.lastIndexOf(":");
   return run(
     "helm",

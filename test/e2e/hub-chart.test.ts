@@ -26,7 +26,7 @@ async function hub(name: string, ...command: string[]): Promise<string> {
   const token = await here("get", `secret/${name}-admin-concord`, "-o", "go-template={{.data.token | base64decode}}");
   const ca = await here("get", `configmap/${name}-ca`, "-o", String.raw`jsonpath={.data.ca\.crt}`);
   const script = `echo "$0" >/tmp/ca.crt; cat >/tmp/token
-    NODE_EXTRA_CA_CERTS=/tmp/ca.crt concord hub "$@" --url=https://${name}:8480 --token-file=/tmp/token`;
+    concord hub "$@" --cacert=/tmp/ca.crt --url=https://${name}:8480 --token-file=/tmp/token`;
   const exec = ["-n", NAMESPACE, "exec", "-i", `deployment/${name}`, "--", "sh", "-c", script, ca, ...command];
   return run("kubectl", exec, { input: token });
 }
@@ -39,7 +39,9 @@ scenario("hub: scales from 2 to 4 to 2, and is upgraded under load", { needs: "s
   await apply(
     object("Secret", "s3", { stringData: { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey } }),
     object("Secret", "sms", { stringData: { secret } }),
-    object("Service", "sms", { spec: { selector: { "app.kubernetes.io/name": "concord-e2e" }, ports: [{ port: 8080 }] } }),
+    object("Service", "sms", {
+      spec: { selector: { "app.kubernetes.io/name": "concord-e2e" }, ports: [{ port: 8080 }] },
+    }),
   );
   const sms = { type: "webhook", url: "http://sms:8080", secret: { secretKeyRef: { name: "sms", key: "secret" } } };
   const permissions = [
@@ -60,7 +62,10 @@ scenario("hub: scales from 2 to 4 to 2, and is upgraded under load", { needs: "s
   expect(await hub("concord-hub", "send", "sandbox", "ann", "Hello", "--wait")).toMatch(/sent|read/);
   expect(await conversation("concord-hub")).toContain("Hello");
 
-  const sources = [{ secret: { name: "concord-hub-app-concord", items: [{ key: "token", path: "token" }] } }, { configMap: { name: "concord-hub-ca" } }];
+  const sources = [
+    { secret: { name: "concord-hub-app-concord", items: [{ key: "token", path: "token" }] } },
+    { configMap: { name: "concord-hub-ca" } },
+  ];
   const load = await Load.run<HubLoadResult>(NAMESPACE, stage.image, {
     file: "hub-load-generator.ts",
     args: [`https://concord-hub.${NAMESPACE}.svc:8480`],
@@ -93,7 +98,11 @@ scenario("hub: scales from 2 to 4 to 2, and is upgraded under load", { needs: "s
 });
 
 async function ownedPartitions({ metadata }: PodObject): Promise<number> {
-  const metrics = await kubectl("get", "--raw", `/api/v1/namespaces/${NAMESPACE}/pods/https:${metadata.name}:8480/proxy/metrics`);
+  const metrics = await kubectl(
+    "get",
+    "--raw",
+    `/api/v1/namespaces/${NAMESPACE}/pods/https:${metadata.name}:8480/proxy/metrics`,
+  );
   return Number(/^concord_hub_owned_partitions (\d+)$/m.exec(metrics)?.[1]);
 }
 
