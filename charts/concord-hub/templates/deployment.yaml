@@ -79,6 +79,7 @@ spec:
             - --token-file=/etc/concord/store/token
             - --store-cacert=/etc/concord/store/ca.crt
             - --prefix={{ .Values.store.prefix }}
+            - --audit-sink=stdout
             - --log-level={{ .Values.logging.level }}
             {{- if $s3.bucket }}
             - {{ printf "--history=s3://%s/%s" $s3.bucket (trimAll "/" $s3.prefix) | trimSuffix "/" | quote }}
