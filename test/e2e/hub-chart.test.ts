@@ -57,6 +57,7 @@ scenario("hub: scales from 2 to 4 to 2, and is upgraded under load", { needs: "s
     // The API server validates these too, although the test sends nothing through them.
     ingress: { create: true, host: "hub.example.com" },
     networkPolicy: { create: true },
+    grpc: { enabled: true },
   };
   await install(values);
   expect(await hub("concord-hub", "send", "sandbox", "ann", "Hello", "--wait")).toMatch(/sent|read/);

@@ -330,7 +330,9 @@ describe.skipIf(helm === undefined)("the chart", () => {
   });
 
   const secretSettings = BUILT_IN.flatMap(({ settings }) =>
-    Object.entries((settings as { properties: Record<string, object> }).properties).flatMap(([name, schema]) => ("writeOnly" in schema ? name : [])),
+    Object.entries((settings as { properties: Record<string, object> }).properties).flatMap(([name, schema]) =>
+      "writeOnly" in schema ? name : [],
+    ),
   );
 
   it.each([...new Set(secretSettings), "headers.Authorization"])("rejects %s in plain text", (name) => {

@@ -191,6 +191,9 @@ spec:
       volumes:
         - name: config
           projected:
+            {{- if $context.fsGroup }}
+            defaultMode: 0440
+            {{- end }}
             sources:
               - configMap:
                   name: {{ $name }}

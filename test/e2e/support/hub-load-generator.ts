@@ -17,7 +17,7 @@ export interface HubLoadResult {
   readonly duplicates: number;
   /** People whose messages reached the channel or the history in another order. */
   readonly reordered: number;
-  /** Requests that were repeated, by their status or error code. */
+  /** Requests that were repeated, by their cause. */
   readonly errors: Readonly<Record<string, number>>;
   /** The longest time that any message needed to get its 202. */
   readonly longestGapMs: number;
@@ -59,7 +59,8 @@ async function call(path: string, body?: object, key?: string): Promise<string> 
     const result = await attempt(path, body, key).catch((error: unknown) => String((error as { code: unknown }).code));
     if (typeof result !== "string" && result.status < 300) return result.body;
     if (typeof result !== "string" && result.status < 500) throw new Error(`${path}: ${result.body}`);
-    const cause = typeof result === "string" ? result : result.status;
+    const cause =
+      typeof result === "string" ? result : `${result.status} ${/"detail":"([^"]*)/.exec(result.body)?.[1]}`;
     figures.errors[cause] = (figures.errors[cause] ?? 0) + 1;
     await sleep(100);
   }
