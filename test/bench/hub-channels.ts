@@ -1,12 +1,12 @@
 import { fork } from "node:child_process";
-import { createHmac } from "node:crypto";
 import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { HubProcess } from "../hub/delivery/hub-process.ts";
 import { type Figures, sample } from "./hub-subjects.ts";
-import { forSeconds, inFlight, MB, percentiles, timed } from "./hub-timing.ts";
-import { BareClient, type Reply, serveBare } from "./hub-wire.ts";
+import { arrived, forSeconds, inFlight, MB, openLoop, percentiles, timed } from "./hub-timing.ts";
+import { accountName, addAccount, addressOf, CHECKED, incoming, numberIn, sent } from "./hub-whatsapp.ts";
+import { BareClient, type Post, type Reply, serveBare } from "./hub-wire.ts";
 import { cpuSecondsOf, residentBytesOf } from "./system.ts";
 
 // Measures sending and receiving through a WhatsApp account whose pace is lifted.
@@ -18,24 +18,10 @@ export type Direction = "deliver" | "receive";
 const PEOPLE = 1000;
 const STEADY_PER_SECOND = 500;
 const BATCH = 500;
-const STALL_MS = 60_000;
-const [PHONE_NUMBER_ID, APP_SECRET] = ["106540352242922", "0123456789abcdef0123456789abcdef"];
 const EXPIRED_TOKEN = JSON.stringify({ error: { code: 190, type: "OAuthException", message: "Session has expired" } });
 
-const addressOf = (index: number): string => String(4915100000000 + (index % PEOPLE));
-const outgoing = (index: number) => ({ account: "shop", to: addressOf(index), text: sample(index).text });
-
-function incoming(index: number): string {
-  const [from, timestamp] = [addressOf(index), String(Math.floor(Date.now() / 1000))];
-  const value = {
-    messaging_product: "whatsapp",
-    metadata: { display_phone_number: "15550783881", phone_number_id: PHONE_NUMBER_ID },
-    contacts: [{ profile: { name: "Ann" }, wa_id: from }],
-    messages: [{ from, id: `wamid.in${index}`, timestamp, type: "text", text: { body: sample(index).text } }],
-  };
-  const entry = [{ id: "102290129340398", changes: [{ field: "messages", value }] }];
-  return JSON.stringify({ object: "whatsapp_business_account", entry });
-}
+const addressAt = (index: number): string => addressOf(index % PEOPLE);
+const outgoing = (index: number) => ({ account: accountName(0), to: addressAt(index), text: sample(index).text });
 
 /** Plays the channel and the endpoint, and notes when each message reaches them. */
 class Recipients {
@@ -44,34 +30,16 @@ class Recipients {
 
   respond(head: string, body: string): Reply {
     if (!this.isTokenValid) return [401, EXPIRED_TOKEN];
-    const number = /Message (\d+):/.exec(body)?.[1];
-    if (number === undefined) return [200, `{"id":"${PHONE_NUMBER_ID}"}`];
+    const number = numberIn(body);
+    if (number === undefined) return CHECKED;
     if (head.startsWith("POST /events")) {
       // The last event of a message completes it.
-      if (!body.includes('"message.accepted"')) this.arrivals.endpoint.set(Number(number), performance.now());
+      if (!body.includes('"message.accepted"')) this.arrivals.endpoint.set(number, performance.now());
       return [200, "{}"];
     }
-    this.arrivals.channel.set(Number(number), performance.now());
-    return [200, `{"messaging_product":"whatsapp","messages":[{"id":"wamid.out${number}"}]}`];
+    this.arrivals.channel.set(number, performance.now());
+    return sent(number);
   }
-}
-
-async function arrived(arrivals: ReadonlyMap<number, number>, count: number): Promise<void> {
-  for (let size = -1, sinceMs = 0; arrivals.size < count;) {
-    await delay(5);
-    if (arrivals.size !== size) [size, sinceMs] = [arrivals.size, performance.now()];
-    if (performance.now() - sinceMs > STALL_MS) throw new Error(`Only ${size} of ${count} messages have arrived`);
-  }
-}
-
-function addAccount(hub: HubProcess, apiUrl: string, token = "first"): Promise<unknown> {
-  const secrets = { token, appSecret: APP_SECRET, verifyToken: "verify" };
-  const pace = { perSecond: 1e6, perSecondInConversation: 1e6 };
-  return hub.json("PUT", "accounts/shop", {
-    ...{ type: "whatsapp", phoneNumberId: PHONE_NUMBER_ID, apiUrl },
-    ...secrets,
-    ...pace,
-  });
 }
 
 async function startBaseline(target: string) {
@@ -84,28 +52,6 @@ async function startBaseline(target: string) {
   return { pid: child.pid!, port, authorization: "", [Symbol.asyncDispose]: stop };
 }
 
-/** Repeats a request that the hub sheds. Returns how often that happened. */
-async function postUntilAccepted(client: BareClient, path: string, header: string, body: string): Promise<number> {
-  for (let shed = 0; ; shed++) {
-    const [status, text] = await client.post(path, header, body);
-    if (status < 300) return shed;
-    if (status !== 503) throw new Error(`POST ${path}: ${text}`);
-    await delay(10);
-  }
-}
-
-/** Starts calls on schedule, however slow the earlier ones are. Returns when each was due and when it ended. */
-async function openLoop(count: number, work: () => Promise<unknown>): Promise<{ dueMs: number; endMs: number }[]> {
-  const startMs = performance.now();
-  const calls = [];
-  for (let index = 0; index < count; index++) {
-    const dueMs = startMs + (1000 * index) / STEADY_PER_SECOND;
-    while (performance.now() < dueMs) await delay(1);
-    calls.push(work().then(() => ({ dueMs, endMs: performance.now() })));
-  }
-  return Promise.all(calls);
-}
-
 export async function traffic(
   dataDir: string,
   direction: Direction,
@@ -116,7 +62,7 @@ export async function traffic(
   using mock = await serveBare((head, body) => recipients.respond(head, body));
   await using server = setup === "express" ? await startBaseline(mock.url) : await HubProcess.open(dataDir);
   if (server instanceof HubProcess) {
-    await addAccount(server, mock.url);
+    await addAccount(server, mock.url, 0);
     if (setup !== "hub") await server.json("PUT", "endpoints/app", { url: `${mock.url}/events` });
   }
   const { channel, endpoint } = recipients.arrivals;
@@ -128,15 +74,11 @@ export async function traffic(
   let [count, shed] = [0, 0];
   const post = async (): Promise<void> => {
     const index = count++;
-    const body = direction === "deliver" ? JSON.stringify(outgoing(index)) : incoming(index);
-    const [path, header] =
+    const request: Post =
       direction === "deliver"
-        ? ["/v1/messages", `authorization: ${server.authorization}`]
-        : [
-            "/v1/hooks/shop",
-            `x-hub-signature-256: sha256=${createHmac("sha256", APP_SECRET).update(body).digest("hex")}`,
-          ];
-    const repeats = await postUntilAccepted(client, path, header, body);
+        ? ["/v1/messages", `authorization: ${server.authorization}`, JSON.stringify(outgoing(index))]
+        : incoming(0, addressAt(index), index);
+    const repeats = await client.postUntilAccepted(...request);
     shed += repeats;
     if (isStoredOnly) arrivals.set(index, performance.now());
   };
@@ -152,7 +94,7 @@ export async function traffic(
   const before = { memory: residentBytesOf(server.pid) };
   shed = 0;
   // This phase is long enough to include garbage collections and new log segments at their usual rate.
-  const steady = await openLoop(3 * STEADY_PER_SECOND * seconds, post);
+  const steady = await openLoop(STEADY_PER_SECOND, 3 * seconds, post);
   await arrived(arrivals, count);
   const untilArrival = steady.map(({ dueMs }, at) => arrivals.get(first + at)! - dueMs);
   const untilResponse = steady.map(({ dueMs, endMs }) => endMs - dueMs);
@@ -178,15 +120,16 @@ export async function backlog(dataDir: string, messages: number): Promise<Figure
   recipients.isTokenValid = false;
   using mock = await serveBare((head, body) => recipients.respond(head, body));
   await using hub = await HubProcess.open(dataDir);
-  await addAccount(hub, mock.url);
+  await addAccount(hub, mock.url, 0);
   const before = residentBytesOf(hub.pid);
   using client = new BareClient(hub.port);
   const postBatch = (batch: number): Promise<number> => {
     const body = { messages: Array.from({ length: BATCH }, (_, at) => outgoing(batch * BATCH + at)) };
-    return postUntilAccepted(client, "/v1/messages", `authorization: ${hub.authorization}`, JSON.stringify(body));
+    return client.postUntilAccepted("/v1/messages", `authorization: ${hub.authorization}`, JSON.stringify(body));
   };
   const allWait = async (): Promise<void> => {
-    while ((await hub.json<{ waiting: number }>("GET", "accounts/shop")).waiting < messages) await delay(20);
+    while ((await hub.json<{ waiting: number }>("GET", `accounts/${accountName(0)}`)).waiting < messages)
+      await delay(20);
   };
   const acceptMs = await timed(() => inFlight(2, (batch) => batch * BATCH < messages, postBatch).then(allWait));
   const filled = residentBytesOf(hub.pid);
@@ -198,7 +141,7 @@ export async function backlog(dataDir: string, messages: number): Promise<Figure
   const restarted = residentBytesOf(hub.pid);
 
   recipients.isTokenValid = true;
-  await addAccount(hub, mock.url, "second");
+  await addAccount(hub, mock.url, 0, "second");
   const sendMs = await timed(() => arrived(recipients.arrivals.channel, messages));
   return {
     "accepted in batches (messages/s)": (1000 * messages) / acceptMs,

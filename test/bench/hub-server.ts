@@ -3,11 +3,12 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { Agent, type IncomingMessage, request } from "node:http";
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { crc32 } from "node:zlib";
 import { HubProcess } from "../hub/delivery/hub-process.ts";
+import { follow, possibleFollowers, type Protocol } from "./hub-followers.ts";
 import { type Figures, sample } from "./hub-subjects.ts";
 import { forSeconds, inFlight, latencies, MB, percentiles, timed } from "./hub-timing.ts";
 import { cpuSecondsOf, residentBytesOf } from "./system.ts";
@@ -15,8 +16,6 @@ import { cpuSecondsOf, residentBytesOf } from "./system.ts";
 // Measures `concord hub` with its defaults: a token on each request, encryption, and a log line for each request.
 
 const CHUNK = randomBytes(2 ** 20);
-/** The hub and this process also need some descriptors for their files. */
-const SPARE_DESCRIPTORS = 500;
 
 interface Hub {
   readonly pid: number;
@@ -68,33 +67,13 @@ export function post(dataDir: string, calls: number, seconds: number): Promise<F
   });
 }
 
-/** Each follower has a connection and a person of its own. */
-export function followers(dataDir: string, wanted: number, protocol: "SSE" | "WebSocket"): Promise<Figures> {
-  const descriptors = Number(/^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1"))?.[1]);
-  const count = Math.min(wanted, descriptors - SPARE_DESCRIPTORS);
-  const key = randomBytes(16).toString("base64");
-  const headers =
-    protocol === "SSE"
-      ? ["Accept: text/event-stream"]
-      : ["Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13", `Sec-WebSocket-Key: ${key}`];
+export function followers(dataDir: string, wanted: number, protocol: Protocol): Promise<Figures> {
+  const count = possibleFollowers(wanted);
   return withHub(dataDir, async (hub) => {
     await append(hub, "ann", 0);
     const before = residentBytesOf(hub.pid);
-    const sockets: Socket[] = [];
-    const follow = async (index: number): Promise<void> => {
-      // One source address has too few ports for 50,000 connections.
-      const socket = connect({ host: "127.0.0.1", port: hub.port, localAddress: `127.0.0.${1 + (index % 16)}` });
-      sockets[index] = socket;
-      const lines = [
-        `GET /v1/people/p${index}/events HTTP/1.1`,
-        "Host: localhost",
-        `Authorization: ${hub.authorization}`,
-      ];
-      socket.write([...lines, ...headers, "", ""].join("\r\n"));
-      assert.match(String(await once(socket, "data")), /^HTTP\/1.1 (200|101)/);
-    };
+    const sockets = await follow({ port: hub.port, authorization: hub.authorization, protocol, first: 0, count });
     try {
-      await inFlight(64, (index) => index < count, follow);
       const after = residentBytesOf(hub.pid);
       const deliveries = await latencies(100, (index) =>
         Promise.all([received(sockets[index]!, "message.stored"), append(hub, `p${index}`, index)]),

@@ -8,6 +8,8 @@ export type SubjectName = (typeof SUBJECTS)[number];
 
 /** Figures by their label, which includes the unit. */
 export type Figures = Record<string, number>;
+/** The figures of a section, by column. */
+export type Table = Record<string, Figures>;
 
 export interface Sample {
   readonly id?: string;

@@ -1,8 +1,9 @@
-import { setImmediate as nextIteration } from "node:timers/promises";
+import { setTimeout as delay, setImmediate as nextIteration } from "node:timers/promises";
 import { quantile } from "../support/quantile.ts";
 import type { Figures } from "./hub-subjects.ts";
 
 export const MB = 1e6;
+const STALL_MS = 60_000;
 
 export async function timed(work: () => unknown): Promise<number> {
   const started = performance.now();
@@ -41,4 +42,28 @@ export async function inFlight(
 export function forSeconds(seconds: number): () => boolean {
   const end = performance.now() + 1000 * seconds;
   return () => performance.now() < end;
+}
+
+/** Starts calls on schedule, however slow the earlier ones are. Returns when each was due and when it ended. */
+export async function openLoop(
+  perSecond: number,
+  seconds: number,
+  work: () => Promise<unknown>,
+): Promise<{ dueMs: number; endMs: number }[]> {
+  const startMs = performance.now();
+  const calls = [];
+  for (let index = 0; index < perSecond * seconds; index++) {
+    const dueMs = startMs + (1000 * index) / perSecond;
+    while (performance.now() < dueMs) await delay(1);
+    calls.push(work().then(() => ({ dueMs, endMs: performance.now() })));
+  }
+  return Promise.all(calls);
+}
+
+export async function arrived(arrivals: { readonly size: number }, count: number): Promise<void> {
+  for (let size = -1, sinceMs = 0; arrivals.size < count;) {
+    await delay(5);
+    if (arrivals.size !== size) [size, sinceMs] = [arrivals.size, performance.now()];
+    if (performance.now() - sinceMs > STALL_MS) throw new Error(`Only ${size} of ${count} messages have arrived`);
+  }
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { setTimeout as delay } from "node:timers/promises";
 
 // The load and the mock channel share the cores with the hub. They use bare sockets, which take a fraction of the
 // processor time of `node:http`. Every message must have a Content-Length or no body.
@@ -25,6 +26,7 @@ function readMessages(socket: Socket, onMessage: (head: string, body: string) =>
 const withBody = (head: string, body: string): string =>
   `${head}\r\ncontent-type: application/json\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
 
+export type Post = readonly [path: string, header: string, body: string];
 export type Reply = readonly [status: number, body: string];
 
 export async function serveBare(respond: (head: string, body: string) => Reply) {
@@ -60,8 +62,21 @@ export class BareClient implements Disposable {
     this.#port = port;
   }
 
-  /** @param header - one line, without its end */
-  post(path: string, header: string, body: string): Promise<Reply> {
+  /**
+   * Repeats a request that the hub sheds. Returns how often that happened.
+   *
+   * @param header - without the end of its last line
+   */
+  async postUntilAccepted(path: string, header: string, body: string): Promise<number> {
+    for (let shed = 0; ; shed++) {
+      const [status, text] = await this.#post(path, header, body);
+      if (status < 300) return shed;
+      if (status !== 503) throw new Error(`POST ${path}: ${text}`);
+      await delay(10);
+    }
+  }
+
+  #post(path: string, header: string, body: string): Promise<Reply> {
     const connection = this.#idle.shift() ?? this.#connect();
     connection.socket.write(withBody(`POST ${path} HTTP/1.1\r\nhost: 127.0.0.1\r\n${header}`, body));
     return new Promise((resolve, reject) => {

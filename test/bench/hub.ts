@@ -3,10 +3,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs, promisify } from "node:util";
+import { hasKafka } from "../support/kafka.ts";
 import { backlog, type Direction, PROCESSOR_TIME, SETUPS, traffic } from "./hub-channels.ts";
+import { clusterFollowers, growth, HUB_TIME, hubs, inactive } from "./hub-cluster.ts";
 import type { Job } from "./hub-library.ts";
 import { file, followers, post } from "./hub-server.ts";
-import { type Figures, SUBJECTS, type SubjectName } from "./hub-subjects.ts";
+import { type Figures, SUBJECTS, type SubjectName, type Table } from "./hub-subjects.ts";
 
 // npm run bench:hub -- [--quick] [--dir=DIRECTORY] [SECTION...]
 // docs/hub/performance.md describes the method. This runs on Linux only, because it reads /proc.
@@ -24,6 +26,7 @@ const SIZES = options.quick
       followers: 2000,
       mebibytes: 256,
       waiting: 5000,
+      cluster: { rate: 25, seconds: 2, warmUp: 200, people: 20_000 },
     }
   : {
       calls: 2000,
@@ -33,15 +36,14 @@ const SIZES = options.quick
       followers: 50_000,
       mebibytes: 2048,
       waiting: 100_000,
+      cluster: { rate: 30, seconds: 10, warmUp: 3000, people: 1_000_000 },
     };
-
-/** The figures of a section, by column. */
-type Table = Record<string, Figures>;
 
 /** Says that `value` is at most `factor` times `base`. The factors are wide, so that a busy machine passes. */
 type Check = readonly [what: string, value: number | undefined, factor: number, base: number | undefined];
 
 interface Section {
+  readonly needsKafka?: boolean;
   measure(): Promise<Table>;
   checks(...columns: Figures[]): Check[];
 }
@@ -60,6 +62,13 @@ const channelSection = (direction: Direction): Section => ({
     ["processor time against that of express", hub[PROCESSOR_TIME], 8, express[PROCESSOR_TIME]],
     ["processor time with an endpoint against that without", withEndpoint[PROCESSOR_TIME], 5, hub[PROCESSOR_TIME]],
   ],
+});
+
+const clusterSection = (measure: typeof growth, factor: number): Section => ({
+  needsKafka: true,
+  measure: () => inDirectory((directory) => measure(directory, SIZES.cluster)),
+  checks: (first, ...others) =>
+    others.map((other) => ["processor time against the first column", other[HUB_TIME], factor, first[HUB_TIME]]),
 });
 
 const SECTIONS: Record<string, Section> = {
@@ -136,9 +145,29 @@ const SECTIONS: Record<string, Section> = {
       ["memory against the size of the file", hub["peak additional memory (MB)"], 0.75, SIZES.mebibytes],
     ],
   },
+  growth: clusterSection(growth, 2),
+  inactive: clusterSection(inactive, 5),
+  hubs: clusterSection(hubs, 3),
+  "cluster-followers": {
+    needsKafka: true,
+    measure: () =>
+      columns(
+        [1, 4],
+        (count) => (count === 1 ? "1 hub" : `${count} hubs`),
+        (count) => inDirectory((directory) => clusterFollowers(directory, count, SIZES.followers)),
+      ),
+    checks: (one, four) => [
+      [
+        "KB for a follower against a single hub",
+        four["memory for a follower (KB)"],
+        3,
+        one["memory for a follower (KB)"],
+      ],
+    ],
+  },
 };
 
-async function inDirectory(measure: (directory: string) => Promise<Figures>): Promise<Figures> {
+async function inDirectory<Result>(measure: (directory: string) => Promise<Result>): Promise<Result> {
   const directory = mkdtempSync(join(options.dir, "concord-bench-"));
   try {
     return await measure(directory);
@@ -196,7 +225,11 @@ function format(value = NaN): string {
 function markdown(name: string, table: Table): string {
   const figures = Object.values(table);
   const head = [name, ...Object.keys(table)];
-  const rows = Object.keys(figures[0] ?? {}).map((label) => [label, ...figures.map((column) => format(column[label]))]);
+  const labels = [...new Set(figures.flatMap((column) => Object.keys(column)))];
+  const rows = labels.map((label) => [
+    label,
+    ...figures.map((column) => (label in column ? format(column[label]) : "")),
+  ]);
   const widths = head.map((_, at) => Math.max(...[head, ...rows].map((row) => row[at]?.length ?? 0)));
   const line = (cells: string[]): string =>
     `| ${cells.map((cell, at) => cell[at === 0 ? "padEnd" : "padStart"](widths[at] ?? 0)).join(" | ")} |`;
@@ -212,6 +245,10 @@ if (unknown !== undefined) {
 console.log(`Node.js ${process.version}, ${availableParallelism()} cores, load ${format(loadavg()[0])}`);
 for (const [name, section] of Object.entries(SECTIONS)) {
   if (positionals.length > 0 && !positionals.includes(name)) continue;
+  if (section.needsKafka === true && !hasKafka()) {
+    console.log(`\nSkipped "${name}". Install Java 17 and Maven, then run: node test/support/kafka.ts`);
+    continue;
+  }
   const started = performance.now();
   const table = await section.measure();
   console.log(`\n${markdown(name, table)}\n\nMeasured in ${format((performance.now() - started) / 1000)} s.`);
