@@ -194,7 +194,8 @@ class Cluster implements AsyncDisposable {
     const count = (this.#sizes.warmUp / 2) * this.deployment.hubs.length;
     for (const kind of KINDS) {
       let ms = 0;
-      const run = async (): Promise<unknown> => (ms = await timed(() => this.traffic.saturate([kind], count, this.#nextActive)));
+      const run = async (): Promise<unknown> =>
+        (ms = await timed(() => this.traffic.saturate([kind], count, this.#nextActive)));
       Object.assign(figures, await this.#costs(`${kind} at full load`, count, run));
       figures[`${kind} at full load: messages a second`] = (1000 * count) / ms;
     }
