@@ -75,7 +75,7 @@ async function startCluster({ start, run, path }: ReturnType<typeof shell>, stor
   const asRoot = `${endpoints} --cacert=tls.crt --token-file=${rootFile}`;
   await until(async () => (await start(`user list ${asRoot}`).ended).status).toBe(0);
   writeFileSync(path("hub.token"), await run(`token create hub --write hub/data/ ${asRoot}`));
-  return { members, endpoints, rootFile };
+  return { members, endpoints, rootFile, asRoot };
 }
 
 test.runIf(IS_DEEP && hasKafka()).for(["new", "restored"])(
@@ -143,6 +143,16 @@ test.runIf(IS_DEEP && hasKafka()).for(["new", "restored"])(
     expect(await exports()).toEqual(expected);
     console.log(`Cluster: ${Object.keys(expected).length} exported files are equal`);
 
+    for (const { child } of cluster.members) {
+      // A new token is in no cache, so the hubs must find a member that responds.
+      const fresh = (await sh.run(`token create root --expires 1h ${cluster.asRoot}`)).trim();
+      child.kill("SIGSTOP");
+      const statuses = () =>
+        Promise.all(hubs.map(async ({ url }) => (await send(url, fresh, "GET /v1/status")).status));
+      await until(statuses).toEqual([200, 200]);
+      child.kill("SIGCONT");
+    }
+
     await using kafka = await KafkaCluster.start();
     const withKafka = ` --kafka=${kafka.addresses.join()}`;
     const early = await sh.start(`hub --listen=127.0.0.1:0 ${shared}${withKafka}`).ended;
@@ -165,7 +175,8 @@ test.runIf(IS_DEEP && hasKafka()).for(["new", "restored"])(
     await until(async () => (await call("GET accounts/shop"))["waiting"]).toBe(0);
     await until(async () => (await call("GET endpoints/app"))["waiting"]).toBe(0);
     expected = await exports();
-    await stopAll("SIGTERM");
+    await call("POST flush");
+    for (const hub of hubs) await hub.stop("SIGTERM");
 
     const id = /in Kafka \((.+?)\)/.exec((await sh.start(`hub --listen=127.0.0.1:0 ${shared}`).ended).err)![1];
     await kafka.close();

@@ -6,6 +6,7 @@ import type { Engine } from "../../hub/history/engine.ts";
 import { openEngine } from "../../hub/history/open.ts";
 import type { OpenOptions } from "../../hub/history/options.ts";
 import { ConcordJournal } from "../../hub/journal/concord-journal.ts";
+import type { Folder } from "../../node/backup/place.ts";
 import { Concord } from "../../node/index.ts";
 import { IS_DEEP, sized } from "../support/depth.ts";
 import { MockEndpoint } from "./delivery/endpoint-mock.ts";
@@ -13,6 +14,7 @@ import { NEVER_MS, openDelivery, started, until } from "./delivery/rig.ts";
 import { ignore, injected } from "./model/rig.ts";
 
 const PEOPLE = ["ann", "bob", "eve", "kim"];
+const nothing = () => Promise.resolve();
 const WRITES = new Set<unknown>(["put", "delete", "txn"]);
 
 /** A store and a folder for a series of processes. A second `ConcordJournal` stands in for Kafka. */
@@ -31,9 +33,16 @@ async function storage() {
       },
     });
     const kafka = (id: string) => () =>
-      Promise.resolve(Object.assign(new ConcordJournal(store, `${id}/`), { id, close: () => Promise.resolve() }));
+      Promise.resolve(Object.assign(new ConcordJournal(store, `${id}/`), { id, close: nothing, trim: nothing }));
+    const wrapFolder = (folder: Folder): Folder => ({
+      ...folder,
+      place: (name) => ({ ...folder.place(name), ...(writes <= 0 && { write: () => Promise.reject(injected(name)) }) }),
+    });
     const open = ({ topic, ...options }: OpenOptions & { topic?: string } = {}, isShared = false) =>
-      openEngine({ dataDir, store, partitions: 2, ...(topic && { openKafka: kafka(topic) }), ...options }, isShared);
+      openEngine(
+        { dataDir, store, wrapFolder, partitions: 2, ...(topic && { openKafka: kafka(topic) }), ...options },
+        isShared,
+      );
     return { store, open, kill: () => (writes = 0) };
   }
   return { real, process, open: process().open };
@@ -92,6 +101,30 @@ test("a history opens only with its own topic, until that topic is abandoned", a
     await reopened.close();
   }
   await expect(open({ abandonJournal: "a" })).rejects.toThrow("is in Kafka (b)");
+});
+
+test.runIf(IS_DEEP).for([
+  { where: "in the store", options: {}, kept: ["saved", "flushed"] },
+  { where: "in a topic", options: { topic: "a" }, kept: ["saved", "flushed", "last"] },
+])("a restored store opens with newer files and a journal $where", async ({ options, kept }) => {
+  const { real, process, open } = await storage();
+  const first = process();
+  const engine = await first.open(options);
+  const append = (text: string) => Promise.all(PEOPLE.map((person) => engine.append(person, [{ text }])));
+  await append("saved");
+  const backup = await real.list({ prefix: "hub/" });
+  await Promise.all([append("flushed"), engine.append("newer", [{ text: "has no key in the backup" }])]);
+  await engine.flush();
+  await append("last");
+  first.kill();
+  await engine.close().catch(ignore);
+  await real.delete({ prefix: "hub/" });
+  for (const { key, value } of backup) await real.put(key, value);
+  const restored = await open(options);
+  await restored.flush();
+  expect(await textsOf(restored)).toEqual(PEOPLE.map(() => kept));
+  expect((await restored.list("newer")).items).toEqual([]);
+  await restored.close();
 });
 
 test.runIf(IS_DEEP)("the partitions do not change while another hub runs", async () => {

@@ -37,16 +37,15 @@ export async function copyRecords(
       number,
       end: (await journal.append(partitionName(number), FENCE)) + 1,
     }));
+  // A writer that has failed never settles the records that are added later, so each wait also ends with the failure.
+  const { promise: failure, reject: failed } = Promise.withResolvers<never>();
+  failure.catch(ignore);
   const targets = (await fenceAll(to)).map(({ number, end }) => ({
     ...{ number, start: end, feed: end },
-    writer: new JournalWriter(
-      to.journal,
-      partitionName(number),
-      { at: end, offset: 0 },
-      { appended: ignore, failed: ignore },
-    ),
+    writer: new JournalWriter(to.journal, partitionName(number), { at: end, offset: 0 }, { appended: ignore, failed }),
   }));
-  const allDurable = (): Promise<unknown> => Promise.all(targets.map(({ writer }) => writer.durable));
+  const allDurable = (): Promise<unknown> =>
+    Promise.race([failure, Promise.all(targets.map(({ writer }) => writer.durable))]);
   let [records, buffered] = [0, 0];
   const copy = async ({ journal }: Partitioned, number: number, start: number, end: number): Promise<void> => {
     if (start >= end) return;
