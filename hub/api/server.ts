@@ -97,7 +97,10 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
   server.on("upgrade", (request: IncomingMessage, socket: Socket) => {
     // A stream cannot begin while the response to a pipelined request is using the connection.
     if (hasResponse(socket.on("error", ignore))) return void socket.destroy();
-    if (peers !== undefined && isPeerRequest(request)) return peers.accept(socket);
+    if (peers !== undefined && isPeerRequest(request)) {
+      peers.accept(socket);
+      return;
+    }
     // It goes through the same checks as any request, and needs a response for their errors.
     const response = new ServerResponse(request);
     response.shouldKeepAlive = false;

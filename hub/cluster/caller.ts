@@ -21,6 +21,8 @@ const errorOf = ({ code, message, details = {} }: Failure): Error =>
 interface Receiver {
   resolve(value: unknown): void;
   reject(error: Error): void;
+  /** Only the receiver of a stream has this. */
+  push?(value: unknown, bytes: number): void;
 }
 
 /** The side of a connection that passes work to another hub. */
@@ -57,11 +59,11 @@ export class Caller {
   }
 
   #receive(frame: Frame, bytes: number): void {
-    if (frame.kind === "goodbye") return this.#end(movedError);
+    if (frame.kind === "goodbye") this.#end(movedError);
     const { id } = frame;
     const receiver = this.#calls.get(id);
     if (receiver === undefined) return;
-    if (frame.kind === "item") (receiver as RemoteItems).push(frame.value, bytes);
+    if (frame.kind === "item") receiver.push?.(frame.value, bytes);
     else if (frame.kind === "head") {
       const items = new RemoteItems(id, this.#frames, this.#calls);
       this.#calls.set(id, items);

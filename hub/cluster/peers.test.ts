@@ -17,7 +17,10 @@ const failureOf = (work: Promise<unknown>) => work.catch((error: unknown) => err
 async function connected(serve: Serve, key = KEY) {
   const [remote, local] = [new Peers(KEY, serve, undefined), new Peers(key, never, undefined)];
   const sockets: Socket[] = [];
-  const server = createServer().on("upgrade", (_, socket: Socket) => (sockets.push(socket), remote.accept(socket)));
+  const server = createServer().on("upgrade", (_, socket: Socket) => {
+    sockets.push(socket);
+    remote.accept(socket);
+  });
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(async () => {
     await local.close();
@@ -71,8 +74,11 @@ test("a stream is produced only as fast as it is read, and stops when its reader
 });
 
 test("a hub that closes finishes its running calls, and the others may be repeated", async () => {
-  const [begun, result] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()];
-  const { call, remote } = await connected(() => (begun.resolve(), result.promise));
+  const [begun, result] = [Promise.withResolvers<undefined>(), Promise.withResolvers<string>()];
+  const { call, remote } = await connected(() => {
+    begun.resolve(undefined);
+    return result.promise;
+  });
   const running = call("write");
   await begun.promise;
   const closed = remote.stopAccepting();

@@ -51,8 +51,8 @@ export class Responder {
   }
 
   #receive(frame: Frame): void {
-    if (frame.kind === "call") {
-      if (this.#isClosing) return this.#fail(frame.id, movedError());
+    if (frame.kind === "call" && this.#isClosing) this.#fail(frame.id, movedError());
+    else if (frame.kind === "call") {
       const running: Promise<void> = this.#respond(frame).then(() => void this.#running.delete(running));
       this.#running.add(running);
     } else if (frame.kind === "cancel") this.#cancel(frame.id);

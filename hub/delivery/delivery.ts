@@ -112,9 +112,7 @@ export class Delivery {
     });
     const queues: Queues = new Queues(backlogs, times, logger);
     const directory = new Directory(engine, store, `${prefix}aliases/`);
-    const checkpointEach = hubs.atEach("checkpoint", (_: undefined) =>
-      backlogs.caughtUp().then(() => backlogs.checkpoint()),
-    );
+    const checkpointEach = hubs.atEach("checkpoint", () => backlogs.caughtUp().then(() => backlogs.checkpoint()));
     const parts = {
       ...{ engine, store, prefix, backlogs, queues, accounts, directory, http, logger, times },
       findRow: engine.runner.defineRead("findRow", rowFor),

@@ -96,7 +96,8 @@ export class Queues {
     if (error instanceof InvariantError) throw error;
     const code = ConcordError.is(error) ? error.code : "CONCORD_INTERNAL";
     // Other messages can quote content, which must stay out of the log.
-    const detail = STORAGE_CODES.has(code) ? (error as Error).message : stackOf(error);
+    const isSafe = STORAGE_CODES.has(code) || code === "CONCORD_UNHEALTHY" || code === "CONCORD_UNREACHABLE";
+    const detail = isSafe ? (error as Error).message : stackOf(error);
     if (!isMoved(error)) this.#logger.error("A task failed and will be retried", { queue, code, detail });
     return { result: "retry", cause: "conversation", code, detail };
   }

@@ -35,9 +35,10 @@ export class Webhooks {
     this.#waitingBytesMax = waitingBytesMax;
     const { hubs } = context.engine;
     this.#requeue = hubs.atOwner("requeue", (keys) => this.#requeueHere(keys), { isRepeatable: true });
-    this.#resume = hubs.atEach("resume", (name: string) =>
-      Promise.resolve(context.queues.get(`webhook/${name}`).reset()),
-    );
+    this.#resume = hubs.atEach("resume", (name: string) => {
+      context.queues.get(`webhook/${name}`).reset();
+      return Promise.resolve();
+    });
     const run = (name: string, task: Task, attempt: Attempt): Promise<Outcome> => this.#run(name, task, attempt);
     context.queues.register("webhook", { parallel: PARALLEL_CALLS, run });
   }

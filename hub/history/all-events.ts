@@ -13,7 +13,7 @@ export interface AllEvents extends AsyncIterable<HistoryEvent> {
 /** Returns a function that follows the changes of all people, at all hubs. */
 export function allEventsOf({ hubs, broadcast }: Services): (signal?: AbortSignal) => AllEvents {
   if (!hubs.isShared) return (signal) => broadcast.follow(signal);
-  const followEach = hubs.atEach("followAll", (_: undefined) =>
+  const followEach = hubs.atEach("followAll", () =>
     Promise.resolve(new Stream(undefined, broadcast.follow()[Symbol.asyncIterator]())),
   );
   const hubStates = (): string =>

@@ -32,7 +32,6 @@ interface Append extends AppendOptions {
 export type Operations = ReturnType<typeof defineOperations>;
 
 /** Defines the part of each operation that runs at the person's owner. The arguments have been validated. */
-// eslint-disable-next-line @typescript-eslint/explicit-module-boundary-types -- the type would repeat every signature
 export function defineOperations({ people, runner, flusher, groups, sql, transfers }: OperationParts) {
   const { hubs, attachments } = people.services;
   const flush = async (number: number): Promise<void> => flusher.flushAll([await people.running(number)]);
@@ -58,7 +57,7 @@ export function defineOperations({ people, runner, flusher, groups, sql, transfe
     }),
     list: runner.defineRead("list", listMessages),
     conversations: runner.defineRead("conversations", listConversations),
-    describe: runner.defineRead("describe", ({ key, tail }, _: undefined) =>
+    describe: runner.defineRead("describe", ({ key, tail }) =>
       Promise.resolve(key === undefined ? [] : [{ name: key.name, changed: tail.changed }]),
     ),
     sql: runner.defineUse("sql", (person, { query, format }: { query: SqlQuery; format: SqlFormat }, signal) =>
@@ -72,7 +71,7 @@ export function defineOperations({ people, runner, flusher, groups, sql, transfe
     ),
     export: runner.define(
       "export",
-      async (pseudonym, _: undefined) => {
+      async (pseudonym) => {
         const chunks = (async function* (): AsyncGenerator<Uint8Array> {
           const person = await people.acquire(pseudonym);
           try {
@@ -88,7 +87,7 @@ export function defineOperations({ people, runner, flusher, groups, sql, transfe
       },
       { isRepeatable: true },
     ),
-    erase: runner.defineUse("erase", async (person, _: undefined) => {
+    erase: runner.defineUse("erase", async (person) => {
       const { cacheKey } = person;
       await erase(groups, person).finally(() => sql.forget(cacheKey));
     }),

@@ -34,13 +34,15 @@ function shell(env: Record<string, string>) {
     child.stderr.setEncoding("utf8").on("data", (text: string) => (output.err += text));
     const ended = once(child, "close").then(([status]) => ({ status: status as number | null, ...output }));
     const stop = (signal: NodeJS.Signals) => (child.kill(signal), ended);
-    onTestFinished(async () => void (await stop("SIGKILL")));
+    onTestFinished(async () => {
+      await stop("SIGKILL");
+    });
     return { child, output, ended, stop };
   }
   return {
     start,
     path: (name: string) => join(cwd, name),
-    async run(line: string) {
+    run: async (line: string) => {
       const { status, out, err } = await start(line).ended;
       expect(status, err).toBe(0);
       return out;

@@ -26,10 +26,11 @@ async function own(journal: KafkaJournal, partition: number, appends: Append[], 
     appends.push({ partition, text, isFence: at === undefined, outcome });
     return outcome;
   };
-  while (!signal.aborted) {
+  const isRunning = () => !signal.aborted;
+  while (isRunning()) {
     const term = randomUUID();
     let last = await append(`${term} fence`);
-    while (typeof last === "number" && !signal.aborted) last = await append(`${term} ${last + 1}`, last + 1);
+    while (typeof last === "number" && isRunning()) last = await append(`${term} ${last + 1}`, last + 1);
     await sleep(Math.random() * 100);
   }
 }

@@ -380,7 +380,7 @@ describe("opening", () => {
 
   test("data of a newer version is rejected", async () => {
     await using store = await Concord.open({ memory: true });
-    await store.put("hub/data/identity", '{"format":2}');
+    await store.put("hub/data/identity", '{"format":99}');
     await expect(open({ store })).rejects.toMatchObject(code("DATA_NEWER"));
   });
 

@@ -51,7 +51,7 @@ const SUMMED = [
 
 /** Returns a function that describes all hubs together. A hub that does not respond is left out of the numbers. */
 export function statusOfAll(engine: Engine, delivery: Delivery): () => Promise<Static<typeof Status>> {
-  const atEach = engine.hubs.atEach("status", (_: undefined) =>
+  const atEach = engine.hubs.atEach("status", () =>
     Promise.resolve({ ...engine.status(), hubs: [], problem: delivery.problem }),
   );
   return async () => {

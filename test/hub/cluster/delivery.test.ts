@@ -162,7 +162,7 @@ test("a hub that loses its partition while it prepares an event does not send it
   const { a, ann } = await twoHubs();
   const app = await started(new MockEndpoint());
   await a.delivery.endpoints.put("app", app.endpoint);
-  const resumed = Promise.withResolvers<void>();
+  const resumed = Promise.withResolvers<undefined>();
   const keyOf = a.engine.keyOf.bind(a.engine);
   const read = vi.spyOn(a.engine, "keyOf").mockImplementation((name) => resumed.promise.then(() => keyOf(name)));
   await a.engine.append(`shop:${ann}`, [{ text: "Hello" }]);
@@ -170,7 +170,7 @@ test("a hub that loses its partition while it prepares an event does not send it
   await a.expire();
   await until(() => a.owns(`shop:${ann}`)).toBe(false);
   await until(() => app.requests.length).toBe(1);
-  resumed.resolve();
+  resumed.resolve(undefined);
   await a.delivery.close();
   expect(app.requests.length).toBe(1);
 });

@@ -58,7 +58,10 @@ export class HubCluster {
     const cut = { isJournalCut: false };
     const step = async <Result>(name: string, work: () => Promise<Result>): Promise<Result> => {
       if (cut.isJournalCut && name.startsWith("journal")) throw injected(name);
-      if (gate?.matching.test(name)) await (gate.reach(), gate.opened);
+      if (gate?.matching.test(name)) {
+        gate.reach();
+        await gate.opened;
+      }
       return work();
     };
     const real = new ConcordJournal(store, "hub/data/journal/");
@@ -95,13 +98,19 @@ export class HubCluster {
       owns: (person: string) => engine.hubs.owns(engine.hubs.partitionOf(engine.pseudonymOf(person))),
       /** Returns a name whose person this hub owns. */
       own(prefix = "", form = (name: string) => name): string {
-        for (let number = 0; ; number++) if (hub.owns(form(prefix + number))) return prefix + number;
+        for (let number = 0; ; number++) if (hub.owns(form(`${prefix}${number}`))) return `${prefix}${number}`;
       },
       /** Holds this hub's matching storage operations back, as a pause of its process would. */
       hold(matching: RegExp) {
-        const [reached, opened] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-        gate = { matching, reach: reached.resolve, opened: opened.promise };
-        return { reached: reached.promise, release: () => ((gate = undefined), opened.resolve()) };
+        const [reached, opened] = [Promise.withResolvers<undefined>(), Promise.withResolvers<undefined>()];
+        gate = { matching, reach: () => reached.resolve(undefined), opened: opened.promise };
+        return {
+          reached: reached.promise,
+          release: () => {
+            gate = undefined;
+            opened.resolve(undefined);
+          },
+        };
       },
       /** Ends the hub's lease, and keeps it from getting partitions again. */
       expire: async () => {

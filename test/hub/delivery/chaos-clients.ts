@@ -2,6 +2,7 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { EventSourceParserStream } from "eventsource-parser/stream";
 import type { MessageEvent } from "../../../hub/history/schema.ts";
+import { pause } from "../../../node/client/store/timers.ts";
 import type { Prng } from "../../support/prng.ts";
 import type { HubProcess } from "./hub-process.ts";
 import type { Findings } from "./ledger.ts";
@@ -47,9 +48,10 @@ export class Clients implements Disposable {
       }
     };
     const giveUp = async (): Promise<void> => {
-      for (; !isDone; await delay(1000, undefined, { ref: false })) {
+      while (!isDone) {
         if (this.isPatient) sinceMs = performance.now();
         if (performance.now() - sinceMs > STALL_MS) throw new Error(`${request.path} was never confirmed`);
+        await delay(1000, undefined, { ref: false });
       }
     };
     let turn = 1 - copies;
@@ -67,7 +69,8 @@ export class Clients implements Disposable {
 
   /** Adds a person's events to the list until the clients close. A restless follower also changes hubs by itself. */
   async follow(person: string, events: MessageEvent[], isRestless: boolean): Promise<void> {
-    for (const closed = this.#closed.signal; !closed.aborted; await delay(RETRY_MS)) {
+    const closed = this.#closed.signal;
+    while (await pause(RETRY_MS, closed)) {
       const { url, authorization } = this.#random.pick(this.#hubs);
       const left = isRestless ? [AbortSignal.timeout(this.#random.between(200, 5000))] : [];
       try {

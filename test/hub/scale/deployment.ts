@@ -75,7 +75,10 @@ export class Deployment implements AsyncDisposable {
     const advertised = `--advertise-url=${await this.#expose(port, () => hub)}`;
     const name = `hub${this.hubs.length + 1}`;
     const all = [...this.flags, advertised, ...(this.#options.flags ?? []), ...flags];
-    const hub = new HubProcess(port, join(this.#options.directory, name), all, { log: this.#log(name), env: this.env });
+    const hub: HubProcess = new HubProcess(port, join(this.#options.directory, name), all, {
+      log: this.#log(name),
+      env: this.env,
+    });
     hub.authorization = `Bearer ${this.rootToken}`;
     this.hubs.push(this.#parts.use(hub));
     await hub.start();
@@ -111,7 +114,7 @@ export class Deployment implements AsyncDisposable {
         // The processes share a few cores, so the default timeout would cause elections without a fault.
         ...["--auto-compaction-retention=20s", "--heartbeat-interval=100", "--election-timeout=1000"],
       ];
-      const member = new ServerProcess(port, words, { log: this.#log(name) });
+      const member: ServerProcess = new ServerProcess(port, words, { log: this.#log(name) });
       this.members.push(this.#parts.use(member));
       this.endpoints.push(url);
       peers.push(`${name}=${peerUrl}`);

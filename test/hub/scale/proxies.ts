@@ -58,10 +58,11 @@ class Proxies {
 
   /** Reading the table of connections is expensive, so new ones are sorted in batches. */
   async #sortArrivals(side: Side): Promise<void> {
-    for (; this.#isolated === side; await delay(BATCH_MS)) {
+    while (this.#isolated === side) {
       const links = this.#arrived.splice(0);
       if (links.length > 0) await this.#holdCrossing(links, side);
       for (const link of links) if (!this.#held.has(link)) this.#join(link);
+      await delay(BATCH_MS);
     }
   }
 

@@ -153,8 +153,11 @@ class Faults {
   }
 
   async #until(violation: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-    for (const deadline = performance.now() + RECOVERY_MAX_MS; performance.now() < deadline; await delay(200))
+    const deadline = performance.now() + RECOVERY_MAX_MS;
+    while (performance.now() < deadline) {
       if (await holds()) return;
+      await delay(200);
+    }
     this.#load.findings.violations.push(violation);
   }
 
