@@ -135,7 +135,8 @@ const meanResidentMb = (servers: readonly { readonly pid: number }[]): number =>
 /** Resolves when all hubs have their share of the partitions. */
 async function addHubs(deployment: Deployment, count: number): Promise<void> {
   for (let added = 0; added < count; added++) await deployment.addHub();
-  for (; ; await delay(100)) {
+  for (;;) {
+    await delay(100);
     const status = await deployment.hubs[0]!.json<{ partitions: number; hubs: { partitions: number }[] }>(
       "GET",
       "status",
