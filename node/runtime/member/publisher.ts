@@ -51,8 +51,11 @@ export class Publisher {
     if (this.#hasPeerUrls && isListed(replica, this.#options)) return;
     this.#isBusy = true;
     replica.propose({ type: "publish", member: own.id, name, peerUrls, clientUrls }, TIMEOUT_MS, (result) => {
-      if (result.ok && result.value.ok) this.#isBusy = false;
-      else if (!replica.stopped) this.#cancel = replica.environment.timer(RETRY_MS, () => this.#publish());
+      if (result.ok && result.value.ok) {
+        // The member list may never show these URLs here, if an administrator's update is applied in the same batch.
+        this.#hasPeerUrls = true;
+        this.#isBusy = false;
+      } else if (!replica.stopped) this.#cancel = replica.environment.timer(RETRY_MS, () => this.#publish());
     });
   }
 }
