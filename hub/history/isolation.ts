@@ -27,7 +27,7 @@ export class Isolation {
     this.#isIsolated = isIsolated;
     hubs.ownership.setIsolated(isIsolated);
     if (!isIsolated) logger?.info("The hub is no longer isolated");
-    else logger?.error(`The hub cannot reach ${journal ? "any other hub" : "its journal"}, and offers its partitions`);
+    else logger?.error(`The hub is isolated from ${journal ? "all other hubs" : "its journal"}. Check its network`);
   }
 
   async #reachesJournal(): Promise<boolean> {

@@ -77,7 +77,7 @@ export class Runner {
   /** Runs a write under the person's lock, and resolves when it is durable. */
   write<Result>(pseudonym: string, write: (person: Person) => Promise<Result>): Promise<Result> {
     return this.use(pseudonym, async (person) => {
-      // Backpressure comes first and has its own queue, so that writes keep their order while flushes go on.
+      // Backpressure comes first and has its own queue, so that writes keep their order while flushes continue.
       await person.admitting.run(() => this.#flusher.admit(person.partition));
       const result = await person.writing
         .run(() => write(person))
