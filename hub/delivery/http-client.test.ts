@@ -279,3 +279,13 @@ it.each([
 ])("parseJson reads %j", (text, value) => {
   expect(parseJson(Buffer.from(text))).toEqual(value);
 });
+
+it("does not write a request whose claim has ended while it was connecting", async () => {
+  const { url, requests } = await serve();
+  const [client, claim] = [clientOf(), { isValid: true }];
+  const late = failure(client.request(get(`${url}/late`), { claim }));
+  claim.isValid = false;
+  expect(await late).toContain("another hub has taken over");
+  await client.request(get(`${url}/next`), { claim: { isValid: true } });
+  expect(requests.map(({ request }) => request.url)).toEqual(["/next"]);
+});

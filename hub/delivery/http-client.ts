@@ -3,6 +3,7 @@ import { unescape } from "node:querystring";
 import type { Readable } from "node:stream";
 import type { Agent, Dispatcher } from "undici";
 import { VERSION } from "../../node/package.ts";
+import type { Claim } from "../cluster/ownership.ts";
 import type { Exchange, HttpRequest, HttpResponse } from "../connectors/connector.ts";
 import type { Download } from "../history/backend.ts";
 import { invalid } from "../history/input.ts";
@@ -24,6 +25,8 @@ export interface CallContext {
     { readonly origin: string | undefined; readonly headers: Readonly<Record<string, string>> } | undefined;
   readonly openFile?: ((id: string) => Promise<Download>) | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** The request is written only while this is valid, because the next owner may have sent it and later ones. */
+  readonly claim?: Pick<Claim, "isValid"> | undefined;
 }
 
 /** The caller must either read the body or discard it. */
@@ -175,6 +178,8 @@ class Call implements Dispatcher.DispatchHandler {
   }
 
   onRequestStart(controller: Dispatcher.DispatchController): void {
+    // This is the last moment before the write. The hub may have been paused while it was connecting.
+    if (this.#context.claim?.isValid === false) this.#fail("was not called, because another hub has taken over");
     this.#controller = controller;
     if (this.#failure !== undefined) controller.abort(this.#failure);
   }

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ConcordError } from "../../node/contract/errors.ts";
+import type { Claim } from "../cluster/ownership.ts";
 import type { Outgoing, Rejected, Retry, Sent } from "../connectors/connector.ts";
 import type { FeedItem } from "../history/feed.ts";
 import { isNotFound } from "../history/attachments.ts";
@@ -86,8 +87,9 @@ export class Sender {
 
   async #send(account: ActiveAccount, task: Task, message: Outgoing): Promise<Outcome> {
     const limits = { ...account.limits, ...account.connector.limitsFor?.(message), ...account.overrides };
+    const { claim } = this.#context.backlogs.of(task.pseudonym);
     const startedMs = Date.now();
-    const response = await this.#call(account, message);
+    const response = await this.#call(account, message, claim);
     const report = { step: "send", target: account.name, traceparent: message.traceparent } as const;
     const times = { durationMs: Date.now() - startedMs, waitedMs: startedMs - task.createdMs };
     if (response.result === "retry") {
@@ -113,11 +115,11 @@ export class Sender {
     return { result: "done", more, limits, hold: isHeld ? { id: channelId, ms: holdMs } : undefined };
   }
 
-  async #call(account: ActiveAccount, message: Outgoing): Promise<Sent | Retry | Rejected> {
+  async #call(account: ActiveAccount, message: Outgoing, claim: Claim): Promise<Sent | Retry | Rejected> {
     const { engine, http, signal } = this.#context;
     try {
       const openFile = (id: string) => engine.download(message.person, id);
-      return await http.run(account.connector.send(message, account), { account, openFile, signal });
+      return await http.run(account.connector.send(message, account), { account, openFile, signal, claim });
     } catch (error) {
       if (isNotFound(error))
         return { result: "rejected", reason: "content", detail: "An attachment was deleted before it was sent" };

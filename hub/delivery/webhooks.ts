@@ -1,5 +1,5 @@
 import { type AtOwner, gathered } from "../cluster/hubs.ts";
-import { movedError } from "../cluster/ownership.ts";
+import type { Claim } from "../cluster/ownership.ts";
 import type { Retry } from "../connectors/connector.ts";
 import { signedHeaders } from "../connectors/signature.ts";
 import { changeIn, type FeedItem } from "../history/feed.ts";
@@ -151,10 +151,8 @@ export class Webhooks {
     if (event === undefined || endpoint?.isDisabled !== false) return SKIPPED;
     // A retried event comes after later ones, so it must not bring back a message that has been deleted since.
     if ("problem" in task && event.type !== "message.deleted" && (await this.#isDeleted(task))) return SKIPPED;
-    // The reads above can outlast the lease, and the next owner may have sent this event and later ones since.
-    if (!backlog.claim.isValid) throw movedError();
     const startedMs = Date.now();
-    const failure = await this.#call(endpoint, idOf(task), event);
+    const failure = await this.#call(endpoint, idOf(task), event, backlog.claim);
     const isSetAside = failure !== undefined && failingAloneMs >= times.setAsideMs;
     DELIVERIES.publish({
       ...{
@@ -174,13 +172,16 @@ export class Webhooks {
     return SKIPPED;
   }
 
-  async #call({ url, secret }: Endpoint, id: string, event: MessageEvent): Promise<Retry | undefined> {
+  async #call({ url, secret }: Endpoint, id: string, event: MessageEvent, claim: Claim): Promise<Retry | undefined> {
     const { http, signal, times } = this.#context;
     const body = JSON.stringify(event);
     const { traceparent } = event.data;
     const headers = { ...signedHeaders(secret, id, body), ...(traceparent && { traceparent }) };
     try {
-      const response = await http.open({ method: "POST", url, headers, body, timeoutMs: times.webhookMs }, { signal });
+      const response = await http.open(
+        { method: "POST", url, headers, body, timeoutMs: times.webhookMs },
+        { signal, claim },
+      );
       response.discard();
       const { status } = response;
       if (status >= 200 && status < 300) return undefined;

@@ -252,9 +252,9 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "an earlier part is sent again after a failure",
     file: "hub/delivery/sender.ts",
-    find: "const response = await this.#call(account, message);",
+    find: "const response = await this.#call(account, message, claim);",
     replace:
-      'const response = await this.#call(account, message);\nif (response.result === "retry" && message.part > 0) await this.#call(account, { ...message, part: 0 });',
+      'const response = await this.#call(account, message, claim);\nif (response.result === "retry" && message.part > 0) await this.#call(account, { ...message, part: 0 }, claim);',
     foundBy: delivery("recovery", "retried without the parts before it"),
   },
   {
@@ -372,8 +372,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "each attempt has a new webhook-id",
     file: "hub/delivery/webhooks.ts",
-    find: "this.#call(endpoint, idOf(task), event)",
-    replace: "this.#call(endpoint, idOf(task) + crypto.randomUUID(), event)",
+    find: "this.#call(endpoint, idOf(task), event, backlog.claim)",
+    replace: "this.#call(endpoint, idOf(task) + crypto.randomUUID(), event, backlog.claim)",
     foundBy: delivery("webhooks", "keeps its webhook-id"),
   },
   {

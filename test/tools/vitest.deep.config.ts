@@ -8,7 +8,21 @@ const include = globSync("test/**/*.test.ts", { cwd: SHARED.root }).filter((path
   readFileSync(join(SHARED.root, path), "utf8").includes("support/depth.ts"),
 );
 
+/** Its ledger excuses a duplicate only near a fault, and other tests on the same cores would stall its nine servers. */
+const ALONE = "test/hub/scale/chaos.test.ts";
+
 export default defineConfig({
   // The longest takes minutes.
-  test: { ...SHARED, testTimeout: 1_800_000, env: { ...SHARED.env, CONCORD_TEST_DEPTH: "deep" }, include },
+  test: {
+    ...SHARED,
+    testTimeout: 1_800_000,
+    env: { ...SHARED.env, CONCORD_TEST_DEPTH: "deep" },
+    projects: [
+      {
+        extends: true,
+        test: { name: "all", include: include.filter((path) => path !== ALONE), sequence: { groupOrder: 1 } },
+      },
+      { extends: true, test: { name: "alone", include: [ALONE], sequence: { groupOrder: 2 } } },
+    ],
+  },
 });
