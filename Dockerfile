@@ -5,7 +5,7 @@ WORKDIR /concord
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json ./
-COPY test/tools/program.ts test/tools/console-build.ts ./test/tools/
+COPY tools/build ./tools/build
 COPY node ./node
 COPY operator ./operator
 COPY hub ./hub

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { programPath } from "../../test/tools/programs.ts";
+import { programPath } from "../../test/repository/programs.ts";
 import { processInfo, wasTyped } from "./typed-command.ts";
 
 const NPX = { npm_lifecycle_event: "npx", _: "/usr/bin/npx" };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { buildServiceVersion } from "../../test/tools/gen/bundle.ts";
-import { buildManifest } from "../../test/tools/gen/manifest.ts";
+import { buildServiceVersion } from "../../tools/generate/olm.ts";
+import { buildManifest } from "../../tools/generate/manifest.ts";
 import { buildSnapshotJob } from "./jobs.ts";
 import { buildShipper } from "./shipper.ts";
 import { buildStatefulSet } from "./statefulset.ts";

@@ -48,7 +48,7 @@ function build(commit: string): string {
   execFileSync("tar", ["-xf", archive], { cwd: checkout });
   symlinkSync(join(ROOT, "node_modules"), join(checkout, "node_modules"));
   cpSync(join(ROOT, "test/bench"), join(checkout, "test/bench"), { recursive: true });
-  execFileSync(process.execPath, ["test/tools/program.ts"], { cwd: checkout });
+  execFileSync("npm", ["run", "--silent", "build:program"], { cwd: checkout });
   return checkout;
 }
 

@@ -1,4 +1,4 @@
-import { programPath } from "../tools/programs.ts";
+import { programPath } from "../repository/programs.ts";
 
 /** The etcd to measure beside: as given, of `CONCORD_ETCD_BIN`, or the one on the PATH. Undefined: none, or "none" was given. */
 export function etcdBinary(given: string | undefined): string | undefined {

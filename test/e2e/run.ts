@@ -12,7 +12,7 @@ const taken = new Set(
 );
 const rest = process.argv.slice(2).filter((_, at) => !taken.has(at));
 const env = { ...process.env, ...(typeof values.level === "string" ? { CONCORD_E2E_LEVEL: values.level } : {}) };
-const { status } = spawnSync("vitest", ["run", "--config", "test/tools/vitest.e2e.config.ts", ...rest], {
+const { status } = spawnSync("vitest", ["run", "--config", "tools/test/vitest.e2e.config.ts", ...rest], {
   stdio: "inherit",
   env,
 });

@@ -22,7 +22,7 @@ import { MockLanguageModelV4 } from "ai/test";
 import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { History, type Message } from "../../hub/history/index.ts";
-import { fencedExamples } from "../tools/documents.ts";
+import { fencedExamples } from "../repository/documents.ts";
 
 // The real frameworks with fake models. Neither framework may export traces.
 setTracingDisabled(true);

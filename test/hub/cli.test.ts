@@ -22,8 +22,8 @@ import { packagePath } from "../../node/package.ts";
 import { runCommand } from "../support/command.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
-import { textOf } from "../tools/documents.ts";
-import { programPath } from "../tools/programs.ts";
+import { textOf } from "../repository/documents.ts";
+import { programPath } from "../repository/programs.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "concord-hub-cli-"));
 const children = new Set<ChildProcess>();

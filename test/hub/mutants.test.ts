@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { runMutant } from "../simulation/mutation.ts";
 import { IS_DEEP } from "../support/depth.ts";
-import { textOf } from "../tools/documents.ts";
+import { textOf } from "../repository/documents.ts";
 import { MUTANTS } from "./mutants.ts";
 
 const COPIED = ["node", "hub", "test/support", "test/hub", "package.json"];

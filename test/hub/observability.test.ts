@@ -7,7 +7,7 @@ import { OPERATIONS } from "../../hub/history/telemetry.ts";
 import { jsonLogger } from "../../node/observability/log.ts";
 import { startTestHub } from "../support/hub.ts";
 import { SpanReceiver } from "../support/span-receiver.ts";
-import { textOf } from "../tools/documents.ts";
+import { textOf } from "../repository/documents.ts";
 import { MockService } from "./channels/webhook-mock.ts";
 import { MockWhatsApp } from "./channels/whatsapp-mock.ts";
 import { securedHub } from "./secured-hub.ts";

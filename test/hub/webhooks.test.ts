@@ -10,7 +10,7 @@ import type { MessageEvent, Page } from "../../hub/history/schema.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
 import { startTestHub, type TestHub } from "../support/hub.ts";
-import { ROOT, textOf } from "../tools/documents.ts";
+import { ROOT, textOf } from "../repository/documents.ts";
 
 const TIMES = { retryMs: 5, retryMaxMs: 20, setAsideMs: 60, checkpointMs: 20 };
 const shared = await startTestHub({ delivery: { testing: TIMES } });

@@ -5,7 +5,7 @@ import { CHANNELS, Concord, type NodeHandle } from "../../node/index.ts";
 import * as index from "../../node/index.ts";
 import { EventRecorder } from "../support/event-recorder.ts";
 import { freePort } from "../support/free-port.ts";
-import { channelReferences } from "../tools/gen/channels.ts";
+import { channelReferences } from "../../tools/generate/channels.ts";
 
 // What a program that embeds a node is told of it, by real members.
 

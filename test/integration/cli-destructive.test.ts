@@ -9,7 +9,7 @@ import { op } from "../../node/client/store/operations.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../support/command.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
-import { programPath } from "../tools/programs.ts";
+import { programPath } from "../repository/programs.ts";
 
 // One member serves all tests. Each test has its own prefix, and the last ones compact and enable auth.
 

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { rightsOf } from "../support/fake-apiserver/index.ts";
-import { CLUSTER_RULES, LEASE_RULES, OWN_POD_RULES } from "../tools/gen/rbac.ts";
+import { CLUSTER_RULES, LEASE_RULES, OWN_POD_RULES } from "../../tools/generate/rbac.ts";
 
 const HERE = new URL(".", import.meta.url).pathname;
 const USED = process.env["CONCORD_TEST_RIGHTS"] ?? "";

@@ -5,7 +5,7 @@ import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { hasPython, PythonClient } from "../support/python.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
-import { fencedBlocks } from "../tools/documents.ts";
+import { fencedBlocks } from "../repository/documents.ts";
 
 const INSTALL_TIMEOUT_MS = 300_000;
 

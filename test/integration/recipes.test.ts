@@ -8,7 +8,7 @@ import { connect } from "../../node/client/connect.ts";
 import { openServer } from "../conformance/doors/member.ts";
 import { sized } from "../support/depth.ts";
 import { Prng } from "../support/prng.ts";
-import { fencedExamples, ROOT } from "../tools/documents.ts";
+import { fencedExamples, ROOT } from "../repository/documents.ts";
 
 // The queue and the cron of docs/recipes.md run in real processes, which are killed and paused in the middle of their
 // work.

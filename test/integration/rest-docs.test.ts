@@ -2,7 +2,7 @@ import { execFile, spawnSync } from "node:child_process";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { openDoors, type OpenDoors } from "../support/open-doors.ts";
-import { textOf } from "../tools/documents.ts";
+import { textOf } from "../repository/documents.ts";
 
 let doors: OpenDoors;
 

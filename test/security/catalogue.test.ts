@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { mismatches, taggedTests } from "../tools/gen/cases.ts";
+import { mismatches, taggedTests } from "../../tools/generate/cases.ts";
 import { CASES } from "./catalogue.ts";
 
 test("every case has a test or a reason, and every tag names a case", () => {

@@ -10,7 +10,7 @@ import { ERROR_TABLE, isErrorCode } from "../../node/contract/errors.ts";
 import type { ServerMessage } from "../../node/contract/wire/types.ts";
 import { etcdClient, etcdMethods } from "../support/open-doors.ts";
 import { SessionTester, watchOf } from "../support/session-tester.ts";
-import { code, item, paragraph, section } from "../tools/gen/markdown.ts";
+import { code, item, paragraph, section } from "../../tools/generate/markdown.ts";
 import { openCallers, type Caller, type Callers } from "./roles.ts";
 import {
   ELECTION,

@@ -1,5 +1,5 @@
 # Alerts for hubs, with or without Kubernetes. Hubs with the same `namespace` and `job` count as one installation.
-# Their unit tests: `promtool test rules test/tools/hub-rules.test.yaml`.
+# Their unit tests: `promtool test rules test/repository/hub-rules.test.yaml`.
 groups:
   - name: concord-hub
     rules:

@@ -1,4 +1,4 @@
-# Alerts on every cluster that the operator runs. `promtool test rules test/tools/rules.test.yaml` tries them.
+# Alerts on every cluster that the operator runs. `promtool test rules test/repository/rules.test.yaml` tries them.
 # Where a Prometheus puts its own `namespace` over that of the operator's metrics, it keeps theirs as `exported_namespace`.
 groups:
   - name: concord

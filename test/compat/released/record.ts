@@ -168,7 +168,7 @@ if (machineVersion >= 2) await recordAccess(program, recorder, join(work, "acces
 await recordOperator();
 rmSync(work, { recursive: true });
 writeFileSync(release.path("release.json"), JSON.stringify({ version, commit, machineVersion }));
-const prettier = ["--config", "test/tools/prettier.json", "--write", release.path()];
+const prettier = ["--config", "tools/lint/prettier.json", "--write", release.path()];
 execFileSync("node_modules/.bin/prettier", prettier, {
   cwd: resolve(import.meta.dirname, "../../.."),
   stdio: "inherit",

@@ -1,6 +1,6 @@
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
-import { fencedBlocks } from "../../tools/documents.ts";
+import { fencedBlocks } from "../../repository/documents.ts";
 import { ConsoleCluster } from "../support/cluster.ts";
 import { sees, useBrowser } from "../support/journey.ts";
 import { listening } from "../support/proxy.ts";

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { CONSOLE_FILES } from "../../tools/console-build.ts";
+import { CONSOLE_FILES } from "../../../tools/build/console.ts";
 
 /** After gzip. */
 export const BUDGET_BYTES = { firstView: 75_000, everything: 150_000 };

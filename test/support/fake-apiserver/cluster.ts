@@ -4,7 +4,7 @@ import { expect } from "vitest";
 import { Operator, type OperatorOptions } from "../../../operator/operator.ts";
 import { Connection } from "../../../operator/runtime/connection.ts";
 import { type Logger, silentLogger } from "../../../operator/runtime/logger.ts";
-import { CLUSTER_RULES, LEASE_RULES } from "../../tools/gen/rbac.ts";
+import { CLUSTER_RULES, LEASE_RULES } from "../../../tools/generate/rbac.ts";
 import { freePort } from "../free-port.ts";
 import type { JsonObject, StoredObject } from "./json.ts";
 import { FakeKubelet } from "./kubelet.ts";

@@ -1,6 +1,6 @@
 import { appendFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import type { PolicyRule } from "../../tools/gen/rbac.ts";
+import type { PolicyRule } from "../../../tools/generate/rbac.ts";
 import { type Address, Refusal } from "./storage.ts";
 
 /** `group/resource verb`; a sub-resource belongs to the resource. */

@@ -1,0 +1,236 @@
+import { spawn, spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { afterAll, expect, test } from "vitest";
+import {
+  commandLines,
+  commentExamples,
+  DOCUMENTS,
+  expectedOutput,
+  fencedExamples,
+  FILES,
+  headings,
+  links,
+  namedPaths,
+  ROOT,
+  textOf,
+  type Example,
+} from "./documents.ts";
+import { allCommands } from "../../tools/generate/reference.ts";
+
+// What the documents say is tried here: their examples compile and run, their commands, links and paths exist.
+
+const PACKAGE = JSON.parse(textOf("package.json")) as {
+  readonly name: string;
+  readonly exports: Readonly<Record<string, { readonly types: string; readonly default?: string }>>;
+  readonly scripts: Readonly<Record<string, string>>;
+};
+
+/**
+ * The package's entry points, by the name a program imports, and the source each is built from. Examples are checked
+ * against the sources, and run with the bundled library, which `fresh-program.ts` keeps current.
+ */
+const ENTRIES = Object.entries(PACKAGE.exports).map(([subpath, { types, default: bundle }]) => ({
+  subpath,
+  bundle,
+  name: PACKAGE.name + subpath.slice(1),
+  source: types.replace(/^\.\/dist\//, "").replace(/\.d\.ts$/, ".ts"),
+}));
+
+const EXAMPLES: readonly Example[] = [
+  ...DOCUMENTS.flatMap(fencedExamples),
+  ...FILES.filter((path) => /^(node|operator|hub)\/.*(?<!\.test)\.ts$/.test(path)).flatMap(commentExamples),
+];
+const titleOf = ({ path, line }: Example): string => `${path}:${line}`;
+
+test("the entry points have sources", () => {
+  expect(ENTRIES.map(({ name }) => name)).toEqual([
+    "concord-kv",
+    "concord-kv/client",
+    "concord-kv/history",
+    "concord-kv/connector",
+  ]);
+  expect(ENTRIES.filter(({ source }) => !FILES.includes(source))).toEqual([]);
+});
+
+test("every example is a fenced block of TypeScript that begins with what it imports", () => {
+  expect(EXAMPLES.filter(({ code }) => !/^import (type )?\{/.test(code)).map(titleOf)).toEqual([]);
+  expect(EXAMPLES.map(({ path }) => path)).toEqual(expect.arrayContaining(["README.md", "node/index.ts"]));
+});
+
+const directory = mkdtempSync(join(tmpdir(), "concord-examples-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+// Examples may use other packages, such as AI frameworks. Node.js finds them in the parent of a program's folder.
+symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
+
+/** Returns the compiler's errors, each with the line of its document. */
+function typeErrors(examples: readonly Example[]): readonly string[] {
+  for (const [at, { path, code }] of examples.entries()) {
+    const moved = code.replaceAll('from "./', `from "${join(ROOT, dirname(path))}/`);
+    writeFileSync(join(directory, `example-${at}.mts`), moved);
+  }
+  const compilerOptions = {
+    noEmit: true,
+    declaration: false,
+    rewriteRelativeImportExtensions: false,
+    allowImportingTsExtensions: true,
+    noUnusedLocals: false,
+    paths: Object.fromEntries(ENTRIES.map(({ name, source }) => [name, [join(ROOT, source)]])),
+  };
+  const config = { extends: join(ROOT, "tsconfig.json"), compilerOptions, include: ["example-*.mts"] };
+  writeFileSync(join(directory, "tsconfig.json"), JSON.stringify(config));
+  const tsc = [join(ROOT, "node_modules/typescript-7/bin/tsc"), "--pretty", "false"];
+  const { stdout } = spawnSync(process.execPath, tsc, { cwd: directory, encoding: "utf8" });
+  return (stdout.match(/^\S.*/gm) ?? []).map((error) =>
+    error.replace(/^example-(\d+)\.mts\((\d+),\d+\):/, (_, at: string, line: string) => {
+      const example = examples[Number(at)]!;
+      return `${example.path}:${example.line + Number(line) - 1}`;
+    }),
+  );
+}
+
+test("examples compile", () => {
+  // One that is wrong shows that the compiler looks. It goes with the others: reading the sources takes seconds.
+  const wrong = { path: "README.md", line: 1, code: 'import { Concord } from "concord-kv";\nawait Concord.open(7);\n' };
+  expect(typeErrors([...EXAMPLES, wrong])).toEqual([expect.stringContaining("README.md:2 ")]);
+});
+
+/** A program's folder, with the package installed: its entry points lead to the bundled library. */
+function programDirectory(name: string): string {
+  const program = join(directory, name);
+  const installed = join(program, "node_modules", PACKAGE.name);
+  mkdirSync(installed, { recursive: true });
+  const files = ENTRIES.flatMap(({ subpath, bundle }, at) => {
+    if (bundle === undefined) return [];
+    const file = `./entry-${at}.js`;
+    writeFileSync(join(installed, file), `export * from ${JSON.stringify(pathToFileURL(join(ROOT, bundle)).href)};\n`);
+    return [[subpath, file]];
+  });
+  writeFileSync(
+    join(installed, "package.json"),
+    JSON.stringify({ name: PACKAGE.name, type: "module", exports: Object.fromEntries(files) }),
+  );
+  return program;
+}
+
+interface Run {
+  readonly status: number | null;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+function run(cwd: string, args: readonly string[]): Promise<Run> {
+  const child = spawn(process.execPath, args, { cwd, stdio: ["ignore", "pipe", "pipe"] });
+  const text = { stdout: "", stderr: "" };
+  child.stdout.on("data", (chunk: Buffer) => (text.stdout += chunk.toString()));
+  child.stderr.on("data", (chunk: Buffer) => (text.stderr += chunk.toString()));
+  return new Promise((resolve, reject) => {
+    child.on("error", reject);
+    child.on("close", (status) => resolve({ status, ...text }));
+  });
+}
+
+const RUNNABLE = EXAMPLES.filter((example) => expectedOutput(example).length > 0);
+
+test("the examples of the README and of the entry point say what they print", () => {
+  expect(RUNNABLE.map(({ path }) => path)).toEqual(expect.arrayContaining(["README.md", "node/index.ts"]));
+});
+
+test.each([
+  "queries",
+  "indexes",
+  "filtered-watches",
+  "durable-watches",
+  "conditional-writes",
+  "diff-and-revert",
+  "counters",
+])("docs/%s.md has an example that is run", (page) => {
+  expect(RUNNABLE.map(({ path }) => path)).toContain(`docs/${page}.md`);
+});
+
+test.each(RUNNABLE.map((example, at) => [titleOf(example), example, at] as const))(
+  "%s runs to its end and prints what it says",
+  async (_, example, at) => {
+    const program = programDirectory(String(at));
+    writeFileSync(join(program, "example.mts"), example.code);
+    const { status, stdout, stderr } = await run(program, ["example.mts"]);
+    expect(stderr).toBe("");
+    expect(stdout.trimEnd().split("\n")).toEqual(expectedOutput(example));
+    expect(status).toBe(0);
+  },
+);
+
+const COMMANDS = DOCUMENTS.flatMap((path) => commandLines(path).map((line) => ({ path, line })));
+
+test("scripts that are named anywhere exist", () => {
+  const texts = FILES.filter((path) => /\.(md|ts|js|ya?ml|tpl)$|^Dockerfile$|^\.ci\//.test(path));
+  const named = texts.flatMap((path) =>
+    [...textOf(path).matchAll(/\bnpm (?:run |(?=start\b|test\b))([a-z][a-z0-9:]*)/g)].map(([, name = ""]) => ({
+      path,
+      name,
+    })),
+  );
+  expect(named.map(({ name }) => name)).toEqual(expect.arrayContaining(["start", "test", "check", "generate"]));
+  expect(named.filter(({ name }) => !(name in PACKAGE.scripts))).toEqual([]);
+});
+
+test("commands and flags of the executable that documents name exist", () => {
+  const commands = allCommands();
+  const named = COMMANDS.filter(({ line }) => /^concord [a-z]/.test(line));
+  expect(named.map(({ line }) => line)).toEqual(expect.arrayContaining(["concord dev"]));
+  const unknown = named.flatMap(({ path, line }) => {
+    const at = `${path}: ${line}`;
+    const found = commands.find((each) => `${line} `.startsWith(`concord ${each.path} `));
+    // One may be named that only holds others.
+    if (found === undefined) return commands.some((each) => `concord ${each.path}`.startsWith(`${line} `)) ? [] : [at];
+    const flags = new Set(["--help", ...found.command.options.map(({ long }) => long)]);
+    const missing = (line.match(/(?<= )--[a-z-]+/g) ?? []).filter((flag) => !flags.has(flag));
+    return missing.map((flag) => `${at}: no ${flag}`);
+  });
+  expect(unknown).toEqual([]);
+});
+
+test("helm finds the same release by every document", () => {
+  const notes = "charts/concord-operator/templates/NOTES.txt";
+  const lines = [...DOCUMENTS, notes].flatMap((path) => commandLines(path).map((line) => ({ path, line })));
+  const releases = lines.filter(({ line }) => /^helm (install|upgrade|uninstall|rollback) /.test(line));
+  expect(releases.map(({ path }) => path)).toEqual(
+    expect.arrayContaining(["README.md", "docs/kubernetes.md", "charts/concord-operator/README.md"]),
+  );
+  expect(
+    releases.filter(
+      ({ line }) => !/^helm \w+ concord-(operator .*--namespace concord-system|hub .*--namespace hub)\b/.test(line),
+    ),
+  ).toEqual([]);
+});
+
+test("links lead to a file, and to a heading of it", () => {
+  const broken = DOCUMENTS.flatMap((path) =>
+    links(path)
+      .filter(({ to, heading }) => {
+        if (!existsSync(join(ROOT, to))) return true;
+        return heading !== undefined && !(to.endsWith(".md") && headings(to).includes(heading));
+      })
+      .map(({ to, heading }) => `${path}: ${to}${heading === undefined ? "" : `#${heading}`}`),
+  );
+  expect(broken).toEqual([]);
+});
+
+test("source files that documents name by the end of their path exist", () => {
+  const named = DOCUMENTS.flatMap((path) =>
+    (textOf(path).match(/(?<![\w*./<>-])\w[\w./-]*\.ts\b/g) ?? []).map((end) => ({ path, end })),
+  );
+  expect(named.map(({ end }) => end)).toContain("raft/voting.ts");
+  expect(named.filter(({ end }) => !FILES.some((file) => `/${file}`.endsWith(`/${end}`)))).toEqual([]);
+});
+
+test("paths that documents name exist", () => {
+  const named = DOCUMENTS.flatMap((path) => namedPaths(path).map((to) => ({ path, to })));
+  expect(named.map(({ to }) => to)).toEqual(expect.arrayContaining(["operator/examples/minimal.yaml"]));
+  expect(
+    named.filter(({ path, to }) => !existsSync(join(ROOT, to)) && !existsSync(join(ROOT, dirname(path), to))),
+  ).toEqual([]);
+});

@@ -1,0 +1,90 @@
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, relative } from "node:path";
+import { loadAll } from "js-yaml";
+import { describe, expect, it } from "vitest";
+import { buildCrds } from "../../operator/api/v1alpha1/crd.ts";
+import { buildDeletionProtection } from "../../operator/api/v1alpha1/deletion-protection.ts";
+import { buildServiceVersion } from "../../tools/generate/olm.ts";
+import { buildManifest, IMAGE } from "../../tools/generate/manifest.ts";
+import { programPath } from "./programs.ts";
+
+const CHARTS = new URL("../../charts", import.meta.url).pathname;
+
+interface Installed {
+  readonly kind: string;
+  readonly metadata: { readonly name: string; readonly namespace?: string };
+  readonly subjects?: readonly { readonly namespace: string }[];
+}
+
+interface Install {
+  readonly clusterPermissions: readonly { readonly rules: readonly { readonly resourceNames: readonly string[] }[] }[];
+  readonly deployments: readonly object[];
+}
+
+const kubectl = programPath("kubectl");
+
+describe.skipIf(kubectl === undefined)("the kustomization", () => {
+  const build = (directory: string): readonly Installed[] =>
+    loadAll(execFileSync(kubectl ?? "", ["kustomize", directory]).toString()) as Installed[];
+  const key = ({ kind, metadata }: Installed): string => `${kind} ${metadata.name}`;
+  const sorted = (objects: readonly Installed[]) => objects.toSorted((a, b) => (key(a) < key(b) ? -1 : 1));
+
+  it("is the plain manifest", () => {
+    expect(sorted(build(CHARTS))).toEqual(sorted(buildManifest() as unknown as Installed[]));
+  });
+
+  it("is a base: namespace and image are an overlay's to say", () => {
+    const overlay = mkdtempSync(join(tmpdir(), "concord-overlay-"));
+    try {
+      const [name = ""] = IMAGE.split(":");
+      const kustomization = {
+        resources: [relative(overlay, CHARTS)],
+        namespace: "kv",
+        images: [{ name, newTag: "9" }],
+      };
+      writeFileSync(join(overlay, "kustomization.yaml"), JSON.stringify(kustomization));
+      const objects = build(overlay);
+      const namespaces = objects.flatMap(({ kind, metadata, subjects = [] }) => [
+        ...(kind === "Namespace" ? [metadata.name] : []),
+        ...(metadata.namespace === undefined ? [] : [metadata.namespace]),
+        ...subjects.map(({ namespace }) => namespace),
+      ]);
+      expect(new Set(namespaces)).toEqual(new Set(["kv"]));
+      expect(JSON.stringify(objects)).toContain(`"${name}:9"`);
+    } finally {
+      rmSync(overlay, { recursive: true });
+    }
+  });
+});
+
+describe("the bundle of the Operator Lifecycle Manager", () => {
+  const { metadata, spec } = buildServiceVersion() as {
+    metadata: { annotations: Record<string, string> };
+    spec: { customresourcedefinitions: { owned: { name: string; kind: string; description: string }[] } };
+  };
+
+  it("owns every kind, says what it is and has an example of it", () => {
+    const { owned } = spec.customresourcedefinitions;
+    const examples = JSON.parse(metadata.annotations["alm-examples"] ?? "") as { kind: string }[];
+    expect(owned.map(({ name }) => name)).toEqual(buildCrds().map((crd) => (crd["metadata"] as { name: string }).name));
+    expect(owned.filter(({ description }) => description === "")).toEqual([]);
+    expect(examples.map(({ kind }) => kind)).toEqual(owned.map(({ kind }) => kind));
+  });
+
+  it("lets the operator make the policy that it cannot carry, and no other", () => {
+    const { clusterPermissions, deployments } = (spec as unknown as { install: { spec: Install } }).install.spec;
+    const [policy, binding] = buildDeletionProtection() as { metadata: { name: string } }[];
+    expect(clusterPermissions[0]?.rules).toHaveLength(1);
+    expect(clusterPermissions[0]?.rules[0]?.resourceNames).toEqual([policy?.metadata.name]);
+    expect(binding?.metadata.name).toBe(policy?.metadata.name);
+    expect(JSON.stringify(deployments)).toContain("CONCORD_OPERATOR_APPLY_DELETION_PROTECTION");
+  });
+
+  it("has an icon that is SVG", () => {
+    expect(readFileSync(join(CHARTS, "icon.svg"), "utf8")).toMatch(
+      /^<svg xmlns="http:\/\/www.w3.org\/2000\/svg" .*<\/svg>\n$/,
+    );
+  });
+});

@@ -1,0 +1,21 @@
+import { expect, test } from "vitest";
+import { ERROR_TABLE } from "../../node/contract/errors.ts";
+import { SETTING_NAMES } from "../../node/config/schema.ts";
+import { metricDescriptions } from "../../tools/generate/reference.ts";
+import { LIMITS } from "../../tools/generate/limits.ts";
+
+test("every limit has metrics and settings that exist, and errors too", () => {
+  const names = new Set(metricDescriptions().map(({ name }) => name));
+  for (const { what, bound, beyond, metrics } of LIMITS) {
+    expect(metrics.length, what).toBeGreaterThan(0);
+    expect(metrics.filter((name) => !names.has(name))).toEqual([]);
+    if (typeof bound !== "string") expect(bound.filter((name) => !SETTING_NAMES.includes(name))).toEqual([]);
+    expect((beyond.match(/CONCORD_\w+/g) ?? []).filter((code) => !(code in ERROR_TABLE))).toEqual([]);
+  }
+});
+
+test("every setting that is a limit is in the list", () => {
+  const named = new Set(LIMITS.flatMap(({ bound }) => (typeof bound === "string" ? [] : bound)));
+  const limits = SETTING_NAMES.filter((name) => /^max|BytesMax$|^quota/.test(name));
+  expect(limits.filter((name) => !named.has(name))).toEqual([]);
+});

@@ -1,0 +1,50 @@
+import { readFileSync } from "node:fs";
+import { load } from "js-yaml";
+import { describe, expect, it } from "vitest";
+import { OperatorMetrics } from "../../operator/runtime/metrics.ts";
+import { buildDashboard } from "../../tools/generate/dashboard.ts";
+import { metricDescriptions } from "../../tools/generate/reference.ts";
+
+/** Labels of the target, which replace those of a metric. */
+const OF_PROMETHEUS = ["namespace", "pod", "container", "endpoint", "service", "job", "instance", "concord_cluster"];
+const RULES = new URL("../../charts/concord-operator/files/rules.yaml", import.meta.url);
+
+/** What alerts and dashboard ask for has to be there, or they stay silent for ever. */
+async function metricNames(): Promise<ReadonlySet<string>> {
+  const ofMembers = metricDescriptions().map(({ name }) => name);
+  const ofOperator = (await new OperatorMetrics().registry.getMetricsAsJSON()).map(({ name }) => name);
+  return new Set([...ofMembers, ...ofOperator]);
+}
+
+const used = (text: string): string[] =>
+  [...new Set(text.match(/\b(?:concord|etcd)_[a-z_]+/g) ?? [])]
+    .map((name) => name.replace(/_bucket$/, ""))
+    .filter((name) => name !== "concord_cluster");
+
+describe("monitoring", () => {
+  it.each([
+    ["alerts", () => readFileSync(RULES, "utf8").replace(/^ +(summary|description):.*$/gm, "")],
+    ["dashboard", () => JSON.stringify(buildDashboard())],
+  ])("dashboards-queries-valid, metrics-names-stable: %s ask for metrics that exist", async (_, text) => {
+    const names = await metricNames();
+    const asked = used(text());
+    expect(asked.length).toBeGreaterThan(5);
+    expect(asked.filter((name) => !names.has(name))).toEqual([]);
+  });
+
+  it("no metric has a label that Prometheus writes itself, but for the namespace of the operator's", () => {
+    const ofOperator = new OperatorMetrics().registry.getMetricsAsArray() as { labelNames?: string[] }[];
+    const labels = new Set(ofOperator.flatMap(({ labelNames = [] }) => labelNames));
+    expect([...labels].filter((label) => OF_PROMETHEUS.includes(label))).toEqual(["namespace"]);
+    const ofMembers = new Set(metricDescriptions().flatMap((metric) => metric.labels));
+    expect(ofMembers).toContain("door");
+    expect([...ofMembers].filter((label) => OF_PROMETHEUS.includes(label))).toEqual([]);
+  });
+
+  it("prometheus-rules-unit: every alert has its unit test", () => {
+    const { groups } = load(readFileSync(RULES, "utf8")) as { groups: { rules: { alert: string }[] }[] };
+    const tests = readFileSync(new URL("rules.test.yaml", import.meta.url), "utf8");
+    const alerts = groups.flatMap(({ rules }) => rules.map(({ alert }) => alert));
+    expect(alerts.filter((alert) => !tests.includes(alert))).toEqual([]);
+  });
+});

@@ -1,0 +1,148 @@
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { isBuiltin } from "node:module";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
+import { runInNewContext } from "node:vm";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { IS_DEEP } from "../support/depth.ts";
+import { expectedOutput, fencedExamples, FILES, ROOT, textOf } from "./documents.ts";
+import { NODE_CHECK, OUTSIDE } from "../../tools/build/bundle.ts";
+
+test("who installs the package installs what the build leaves out, and types", () => {
+  const { dependencies, optionalDependencies } = JSON.parse(textOf("package.json")) as Record<string, object>;
+  expect(Object.keys(dependencies!)).toEqual(["classic-level", "typebox"]);
+  // An install succeeds on platforms for which these have no build.
+  expect(Object.keys(optionalDependencies!)).toEqual(["@duckdb/node-api", "node-unix-socket"]);
+  expect(Object.keys({ ...dependencies, ...optionalDependencies })).toEqual(expect.arrayContaining([...OUTSIDE]));
+});
+
+/** Packages that use these, if they are there. */
+const OPTIONAL = ["bufferutil", "supports-color", "utf-8-validate"];
+
+test("the executable asks for no package that is not installed with it", () => {
+  const directory = join(ROOT, "dist/program");
+  const code = readdirSync(directory).map((name) => readFileSync(join(directory, name), "utf8"));
+  // A call right after a backtick is text: ajv has templates for the code that it can export.
+  const asked = code.flatMap((text) =>
+    [...text.matchAll(/(?:(?<!`)(?:require|import)\(|^import .* from )"([^"./][^"]*)"/gm)].map(([, name = ""]) => name),
+  );
+  const outside = new Set(asked.filter((name) => !isBuiltin(name) && !OPTIONAL.includes(name)));
+  expect([...outside].toSorted()).toEqual(OUTSIDE.toSorted());
+});
+
+test("the library names the Node.js that it needs", () => {
+  const load = (version: string): unknown =>
+    runInNewContext(NODE_CHECK, { process: { version: `v${version}`, versions: { node: version } }, Error });
+  expect(() => load("20.19.0")).toThrow("Concord needs Node.js 24 or newer, this is v20.19.0");
+  expect(() => load("24.0.0")).not.toThrow();
+});
+
+/** What a program of somebody else does with it. */
+const PROGRAM = `
+import { Concord } from "concord-kv";
+import { connect, ConcordError } from "concord-kv/client";
+const store = await Concord.open({ dataDir: "data" });
+await store.put("greeting", "hello");
+console.log(store.get("greeting").text(), typeof connect, typeof ConcordError);
+await store.close();
+`;
+
+/** Compiles only if the types are complete without this repository's development dependencies. */
+const TYPED_PROGRAM = `
+import { Concord } from "concord-kv";
+import type { JsonView } from "concord-kv/client";
+import type { Connector } from "concord-kv/connector";
+import { History, type Message } from "concord-kv/history";
+const ports: JsonView<number> = (await Concord.open({ memory: true })).json<number>("ports/");
+// @ts-expect-error A connector needs more than a name.
+const connector: Connector = { name: "sms" };
+const history = await History.open({ memory: true });
+const message: Message | undefined = await history.get("ann", "m1");
+const position: number | undefined = message?.position;
+// @ts-expect-error A text is a string.
+await history.append("ann", { text: position ?? 0 });
+`;
+const HISTORY_EXAMPLE = fencedExamples("README.md").find(({ code }) => code.includes("concord-kv/history"))!;
+
+describe.runIf(IS_DEEP)("outside the checkout", () => {
+  let directory: string;
+  const run = (folder: string, command: string, ...argv: readonly string[]): string =>
+    execFileSync(command, argv, {
+      cwd: join(directory, folder),
+      encoding: "utf8",
+      env: { ...process.env, NODE_ENV: "", CONCORD_TEST_DEPTH: "", npm_config_cache: join(directory, "cache") },
+    });
+
+  beforeAll(() => {
+    directory = mkdtempSync(join(tmpdir(), "concord-package-"));
+    // The files as they are now, in a repository of their own.
+    for (const path of FILES) {
+      mkdirSync(dirname(join(directory, "repository", path)), { recursive: true });
+      cpSync(join(ROOT, path), join(directory, "repository", path));
+    }
+    const git = (...argv: readonly string[]): string =>
+      run("repository", "git", "-c", "user.name=test", "-c", "user.email=test@localhost", ...argv);
+    git("init", "--quiet");
+    git("add", "--all");
+    git("commit", "--quiet", "--message=all");
+  });
+
+  afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+  /** The hub reads its console and its .proto files from the package. */
+  async function expectHubWorks(folder: string): Promise<void> {
+    const argv = ["hub", "--listen=127.0.0.1:0", "--listen-grpc=127.0.0.1:0", "--log-level=error"];
+    const hub = spawn("node_modules/.bin/concord", argv, {
+      cwd: join(directory, folder),
+      stdio: ["ignore", "pipe", "inherit"],
+    });
+    const exited = once(hub, "exit");
+    try {
+      const [line = ""] = (await Promise.race([once(createInterface(hub.stdout), "line"), exited])) as string[];
+      const url = /ready at (.+)/.exec(line)![1]!;
+      expect((await fetch(`${url}/console/`)).status).toBe(200);
+      const send = ["hub", "send", "sandbox", "ann", "Hello", "--wait", `--url=${url}`];
+      expect(run(folder, "node_modules/.bin/concord", ...send)).toMatch(/sandbox:ann: (sent|read)/);
+    } finally {
+      hub.kill();
+      await exited;
+    }
+  }
+
+  async function expectWorks(folder: string): Promise<void> {
+    const { version } = JSON.parse(textOf("package.json")) as { version: string };
+    writeFileSync(join(directory, folder, "program.mjs"), PROGRAM);
+    expect(run(folder, process.execPath, "program.mjs")).toBe("hello function function\n");
+    expect(run(folder, "node_modules/.bin/concord", "--version")).toContain(version);
+    expect(run(folder, "node_modules/.bin/concord", "operator", "--help")).toContain("--leader-election");
+    expect(run(folder, "node_modules/.bin/concord", "cert", "ca")).toContain("ca.crt");
+    expect(run(folder, "node_modules/.bin/concord", "hub", "--help")).toContain("--flush-after");
+    writeFileSync(join(directory, folder, "history.mjs"), HISTORY_EXAMPLE.code);
+    expect(run(folder, process.execPath, "history.mjs").trim().split("\n")).toEqual(expectedOutput(HISTORY_EXAMPLE));
+    writeFileSync(join(directory, folder, "typed.mts"), TYPED_PROGRAM);
+    const types = ["--types", "node", "--typeRoots", join(ROOT, "node_modules/@types")];
+    const tsc = [join(ROOT, "node_modules/typescript-7/bin/tsc"), "--noEmit", "--strict", "--module", "nodenext"];
+    expect(run(folder, process.execPath, ...tsc, ...types, "typed.mts")).toBe("");
+    const installed = readdirSync(join(directory, folder, "node_modules")).filter((name) => !name.startsWith("."));
+    expect(installed.length).toBeLessThan(20);
+    await expectHubWorks(folder);
+  }
+
+  test("the package works from the address of a repository, and from an archive", async () => {
+    const install = ["install", "--no-audit", "--no-fund"];
+    mkdirSync(join(directory, "from-git"));
+    writeFileSync(join(directory, "from-git", "package.json"), "{}");
+    run("from-git", "npm", ...install, `git+file://${join(directory, "repository")}`);
+    await expectWorks("from-git");
+
+    run("repository", "npm", "ci", "--no-audit", "--no-fund");
+    const archive = run("repository", "npm", "pack", "--silent", "--ignore-scripts").trim();
+    mkdirSync(join(directory, "from-archive"));
+    writeFileSync(join(directory, "from-archive", "package.json"), "{}");
+    run("from-archive", "npm", ...install, join(directory, "repository", archive));
+    await expectWorks("from-archive");
+  });
+});

@@ -1,0 +1,147 @@
+# Unit tests of the alerts: `promtool test rules test/repository/rules.test.yaml`.
+rule_files:
+  - ../../charts/concord-operator/files/rules.yaml
+evaluation_interval: 1m
+tests:
+  - name: a cluster of three that is well
+    interval: 1m
+    input_series:
+      - { series: 'concord_raft_has_leader{namespace="a",concord_cluster="c",pod="1"}', values: 1x60 }
+      - { series: 'concord_raft_has_leader{namespace="a",concord_cluster="c",pod="2"}', values: 1x60 }
+      - { series: 'concord_raft_has_leader{namespace="a",concord_cluster="c",pod="3"}', values: 1x60 }
+      - { series: 'concord_cluster_voters{namespace="a",concord_cluster="c",pod="1"}', values: 3x60 }
+      - { series: 'concord_alarms_active{namespace="a",concord_cluster="c",pod="1"}', values: 0x60 }
+      - { series: 'concord_store_bytes{namespace="a",concord_cluster="c",pod="1"}', values: 10x60 }
+      - { series: 'concord_store_quota_bytes{namespace="a",concord_cluster="c",pod="1"}', values: 100x60 }
+      - { series: 'concord_operator_cluster_condition{namespace="a",name="c",condition="Stalled"}', values: 0x60 }
+      - { series: 'concord_operator_backup_due_timestamp_seconds{namespace="a",name="hourly"}', values: 0x60 }
+      - {
+          series: 'concord_operator_certificate_expiry_timestamp_seconds{namespace="a",name="c-tls"}',
+          values: 7776000x60,
+        }
+    alert_rule_test: &quiet
+      - { eval_time: 59m, alertname: ConcordNoLeader }
+      - { eval_time: 59m, alertname: ConcordMemberMissing }
+      - { eval_time: 59m, alertname: ConcordStoreFillsUp }
+      - { eval_time: 59m, alertname: ConcordNoSpace }
+      - { eval_time: 59m, alertname: ConcordClusterStalled }
+      - { eval_time: 59m, alertname: ConcordBackupMissing }
+      - { eval_time: 59m, alertname: ConcordCertificateEnds }
+  - name: the same after the loss of a member, then of the quorum
+    interval: 1m
+    input_series:
+      - { series: 'concord_raft_has_leader{namespace="a",concord_cluster="c",pod="1"}', values: 1x30 0x30 }
+      - { series: 'concord_raft_has_leader{namespace="a",concord_cluster="c",pod="2"}', values: 1x30 0x30 }
+      - { series: 'concord_cluster_voters{namespace="a",concord_cluster="c",pod="1"}', values: 3x60 }
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: ConcordMemberMissing
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: a, concord_cluster: c }
+            exp_annotations:
+              summary: a/c lacks 1 of its voters
+              description: Fewer members may fail than the size is meant for. The status of the ConcordCluster says which and why.
+      - { eval_time: 30m, alertname: ConcordNoLeader }
+      - eval_time: 35m
+        alertname: ConcordNoLeader
+        exp_alerts:
+          - exp_labels: { severity: critical, namespace: a, concord_cluster: c }
+            exp_annotations:
+              summary: a/c has no leader
+              description: No member knows a leader, so nothing can be written. Look at the members that are not ready.
+  - name: a store that fills up, a leader that changes, a disk that is slow
+    interval: 1m
+    input_series:
+      - { series: 'concord_store_bytes{namespace="a",concord_cluster="c",pod="1"}', values: 90x60 }
+      - { series: 'concord_store_quota_bytes{namespace="a",concord_cluster="c",pod="1"}', values: 100x60 }
+      - { series: 'concord_alarms_active{namespace="a",concord_cluster="c",pod="1"}', values: 0x30 1x30 }
+      - { series: 'etcd_server_leader_changes_seen_total{namespace="a",concord_cluster="c",pod="1"}', values: 0+1x60 }
+      - {
+          series: 'etcd_disk_wal_fsync_duration_seconds_bucket{namespace="a",concord_cluster="c",pod="1",le="0.5"}',
+          values: 0x60,
+        }
+      - {
+          series: 'etcd_disk_wal_fsync_duration_seconds_bucket{namespace="a",concord_cluster="c",pod="1",le="1"}',
+          values: 0+60x60,
+        }
+      - {
+          series: 'etcd_disk_wal_fsync_duration_seconds_bucket{namespace="a",concord_cluster="c",pod="1",le="+Inf"}',
+          values: 0+60x60,
+        }
+    promql_expr_test:
+      - expr: count(ALERTS{alertstate="firing"}) by (alertname)
+        eval_time: 40m
+        exp_samples:
+          - { labels: '{alertname="ConcordStoreFillsUp"}', value: 1 }
+          - { labels: '{alertname="ConcordNoSpace"}', value: 1 }
+          - { labels: '{alertname="ConcordLeaderChangesOften"}', value: 1 }
+          - { labels: '{alertname="ConcordDiskSlow"}', value: 1 }
+  - name: backup-age-alert-fires - backups that fail, a cluster that is stuck, certificates that nobody renewed
+    interval: 1m
+    input_series:
+      - { series: 'concord_operator_backup_due_timestamp_seconds{namespace="a",name="hourly"}', values: 60x120 }
+      - { series: 'concord_operator_cluster_condition{namespace="a",name="c",condition="Stalled"}', values: 1x120 }
+      - {
+          series: 'concord_operator_cluster_condition{namespace="a",name="c",condition="ContinuousBackup"}',
+          values: 0x120,
+        }
+      - { series: 'concord_config_rejected{namespace="a",concord_cluster="c",pod="1"}', values: 1x120 }
+      - {
+          series: 'concord_operator_certificate_expiry_timestamp_seconds{namespace="a",name="c-tls"}',
+          values: 86400x120,
+        }
+    promql_expr_test:
+      - expr: count(ALERTS{alertstate="firing"}) by (alertname)
+        eval_time: 100m
+        exp_samples:
+          - { labels: '{alertname="ConcordBackupMissing"}', value: 1 }
+          - { labels: '{alertname="ConcordClusterStalled"}', value: 1 }
+          - { labels: '{alertname="ConcordCertificateEnds"}', value: 1 }
+          - { labels: '{alertname="ConcordContinuousBackupBehind"}', value: 1 }
+          - { labels: '{alertname="ConcordConfigurationRejected"}', value: 1 }
+    alert_rule_test:
+      - { eval_time: 50m, alertname: ConcordBackupMissing }
+  - name: the operator's metrics, scraped by a Prometheus that puts its own namespace over theirs
+    interval: 1m
+    input_series:
+      - {
+          series: 'concord_operator_certificate_expiry_timestamp_seconds{namespace="op",exported_namespace="a",name="c-tls"}',
+          values: 86400x120,
+        }
+      - {
+          series: 'concord_operator_certificate_expiry_timestamp_seconds{namespace="op",exported_namespace="b",name="c-tls"}',
+          values: 7776000x120,
+        }
+    alert_rule_test:
+      - eval_time: 100m
+        alertname: ConcordCertificateEnds
+        exp_alerts:
+          - exp_labels: { severity: critical, namespace: op, exported_namespace: a, name: c-tls }
+            exp_annotations:
+              summary: Certificates in a/c-tls end in 22h 20m 0s
+              description: The operator renews them long before. Look at its log.
+  - name: an operator that moves to another node, one that is away, and one that stands by in vain
+    interval: 1m
+    input_series:
+      - {
+          series: 'controller_runtime_max_concurrent_reconciles{namespace="well",pod="1",controller="concordcluster"}',
+          values: 4x30 _x90,
+        }
+      - {
+          series: 'controller_runtime_max_concurrent_reconciles{namespace="well",pod="2",controller="concordcluster"}',
+          values: _x32 4x90,
+        }
+      - {
+          series: 'controller_runtime_max_concurrent_reconciles{namespace="op",pod="1",controller="concordcluster"}',
+          values: 4x30 stale _x90,
+        }
+      - { series: 'leader_election_master_status{namespace="op",pod="2",name="concord-operator"}', values: 0x120 }
+    alert_rule_test:
+      - { eval_time: 33m, alertname: ConcordOperatorAway }
+      - eval_time: 60m
+        alertname: ConcordOperatorAway
+        exp_alerts:
+          - exp_labels: { severity: critical, namespace: op }
+            exp_annotations:
+              summary: The Concord operator in op is away
+              description: Clusters go on serving, but nobody replaces members, renews certificates or makes backups. Look at its pod.

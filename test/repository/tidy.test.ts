@@ -1,0 +1,211 @@
+import { execFileSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { join, posix } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { MUTANTS as ACCESS_MUTANTS } from "../model/access/mutants.ts";
+import { MUTANTS as QUERY_MUTANTS } from "../model/query/mutants.ts";
+import { MUTANTS } from "../simulation/mutants.ts";
+import { DOCUMENTS, fencedExamples } from "./documents.ts";
+import { importedPath, mayImport, ROOMS } from "../../tools/lint/import-table.ts";
+import { STARTED_FILE } from "../../tools/build/bundle.ts";
+
+/** The rules of this repository that no compiler knows. Each failure lists the offenders. */
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const FOLDERS = ["node", "operator", "hub", "charts", "crds", "docs", "test", "tools", ".ci"];
+const listed = (...flags: string[]): string[] =>
+  execFileSync("git", ["ls-files", ...flags], { cwd: ROOT })
+    .toString()
+    .split("\n")
+    .filter((path) => path !== "" && existsSync(join(ROOT, path)));
+/** Untracked files count only in the project's folders, because people keep their data and scripts beside those. */
+const FILES = [...listed("--cached"), ...listed("--others", "--exclude-standard", "--", ...FOLDERS)];
+const TEXTS = new Map<string, string>();
+
+function text(path: string): string {
+  const known = TEXTS.get(path) ?? readFileSync(join(ROOT, path), "utf8");
+  TEXTS.set(path, known);
+  return known;
+}
+
+const isTest = (path: string): boolean => path.endsWith(".test.ts") || path.startsWith("test/");
+const CODE = FILES.filter((path) => /\.(tsx?|js)$/.test(path));
+const SOURCES = CODE.filter((path) => !isTest(path) && !path.startsWith("tools/"));
+
+/** What a file imports, at once or when it is needed: repository paths as they are, packages by name. */
+function imports(path: string): { readonly to: string; readonly typeOnly: boolean; readonly later: boolean }[] {
+  const from = (to: string): string => importedPath(path, to);
+  const found = text(path).matchAll(/^(?:import|export)\s+(type\s+)?([^"';]*?from\s+)?"([^"]+)"/gm);
+  // A worker thread or a child process is started by the URL of its source.
+  const later = [/\bimport\("([^"]+)"\)/g, STARTED_FILE].flatMap((each) => [...text(path).matchAll(each)]);
+  return [
+    ...[...found].map(([, type, names = "", to = ""]) => ({
+      to: from(to),
+      typeOnly: type !== undefined || /^\{\s*type [^,}]*(,\s*type [^,}]*)*,?\s*\}/.test(names),
+      later: false,
+    })),
+    ...later.map(([, to = ""]) => ({ to: from(to), typeOnly: false, later: true })),
+  ];
+}
+
+test("the top level is the architecture, and nothing else", () => {
+  const top = new Set(FILES.map((path) => path.split("/")[0]));
+  const files = [
+    "package.json",
+    "package-lock.json",
+    "tsconfig.json",
+    "Dockerfile",
+    "README.md",
+    "LICENSE",
+    "CHANGELOG.md",
+  ];
+  const tools = [".gitignore", ".dockerignore", ".prettierignore"];
+  expect([...top].sort()).toEqual([...FOLDERS, ...files, ...tools].sort());
+});
+
+test("imports go where the import table lets them", () => {
+  const wrong = SOURCES.filter((path) => !path.endsWith(".js")).flatMap((path) =>
+    imports(path)
+      .filter(({ to }) => !mayImport(path, to))
+      .map(({ to }) => `${path} imports ${to}`),
+  );
+  expect(wrong).toEqual([]);
+});
+
+test("the import table refuses what goes up, and packages that a room does not name", () => {
+  expect(mayImport("node/raft/core.ts", "node/machine/machine.ts")).toBe(false);
+  expect(mayImport("node/runtime/replica/replica.ts", "node/runtime/member/member.ts")).toBe(false);
+  expect(mayImport("node/runtime/replica/replica.ts", "node/storage/wal/open.ts")).toBe(false);
+  expect(mayImport("node/runtime/replica/replica.ts", "node/storage/log-store.ts")).toBe(true);
+  expect(mayImport("operator/execute/apply.ts", "node/runtime/node.ts")).toBe(false);
+  expect(mayImport("node/client/connect.ts", "express")).toBe(false);
+  expect(mayImport("node/main.ts", "hub/main.ts")).toBe(false);
+  expect(mayImport("hub/history/engine.ts", "hub/api/server.ts")).toBe(false);
+  expect(mayImport("hub/journal/journal.ts", "hub/history/schema.ts")).toBe(false);
+  expect(mayImport("hub/api/server.ts", "node/runtime/node.ts")).toBe(false);
+});
+
+test("every room of the import table has files", () => {
+  expect(ROOMS.filter(({ folder }) => !SOURCES.some((path) => path.startsWith(folder)))).toEqual([]);
+});
+
+test("no file imports itself by way of others", () => {
+  // Types are gone at run time: files that only name each other's types cannot meet half made.
+  const graph = new Map(
+    SOURCES.map((path) => [path, imports(path).flatMap(({ to, typeOnly }) => (typeOnly ? [] : [to]))]),
+  );
+  const done = new Set<string>();
+  const cycles: string[] = [];
+  const visit = (path: string, trail: readonly string[]): void => {
+    if (trail.includes(path)) cycles.push([...trail.slice(trail.indexOf(path)), path].join(" → "));
+    if (done.has(path) || trail.includes(path)) return;
+    for (const next of graph.get(path) ?? []) visit(next, [...trail, path]);
+    done.add(path);
+  };
+  for (const path of graph.keys()) visit(path, []);
+  expect(cycles).toEqual([]);
+});
+
+test("the libraries of tracing are loaded by nobody who did not switch it on", () => {
+  const tracing = [
+    "node/observability/span-sender.ts",
+    "node/observability/tracing.ts",
+    "operator/runtime/tracing.ts",
+    "hub/api/observability/tracing.ts",
+  ];
+  const wrong = SOURCES.filter((path) =>
+    imports(path).some(
+      ({ to, typeOnly, later }) =>
+        !tracing.includes(path) && (to.startsWith("@opentelemetry/") || (tracing.includes(to) && !typeOnly && !later)),
+    ),
+  );
+  expect(wrong).toEqual([]);
+});
+
+test("express is loaded by what serves web pages or metrics, once it does", () => {
+  // The hub's API is loaded only by `concord hub`, which always serves it.
+  const wrong = SOURCES.filter((path) => !path.startsWith("hub/api/")).filter((path) =>
+    imports(path).some(
+      ({ to, typeOnly, later }) =>
+        to === "express" && !typeOnly && (!later || !/^(operator|node\/cli\/console)\//.test(path)),
+    ),
+  );
+  expect(wrong).toEqual([]);
+});
+
+test("every source file is used", () => {
+  const roots = [
+    "node/index.ts",
+    "node/main.ts",
+    "node/client/index.ts",
+    "node/cli/concord.js",
+    "node/console/main.tsx",
+    "operator/main.ts",
+    "hub/main.ts",
+    "hub/console/main.tsx",
+    "hub/history/index.ts",
+  ];
+  const used = new Set(CODE.flatMap((path) => imports(path).map(({ to }) => to)));
+  expect(SOURCES.filter((path) => !used.has(path) && !roots.includes(path))).toEqual([]);
+});
+
+test("every mutant of the simulator and the models finds the place that it breaks", () => {
+  const mutants = [...MUTANTS, ...QUERY_MUTANTS, ...Object.values(ACCESS_MUTANTS).flat()];
+  const places = mutants.map(({ name, file, find }) => [name, text(file).split(find).length - 1]);
+  expect(places.filter(([, count]) => count !== 1)).toEqual([]);
+});
+
+test("files have names in kebab-case", () => {
+  const named = CODE.filter((path) => !/^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9]+)+$/.test(posix.basename(path)));
+  expect(named).toEqual([]);
+});
+
+test("no source file is longer than 450 lines", () => {
+  expect(SOURCES.filter((path) => text(path).split("\n").length > 450)).toEqual([]);
+});
+
+test("nothing stands in for something that is missing, or silences a check without a reason", () => {
+  const banned = [
+    /\b(?:TO[D]O|FIX[M]E|X[X]X|HA[C]K)\b/,
+    /@ts-(?:ignore|nocheck)/,
+    // A type assertion, but not "the same as any other".
+    /\bas an[y]\b(?! (?!as\b)[a-z])/,
+    /eslint-disable(?!.*--)/,
+    /\b(?:it|test|describe)\.only\b/,
+  ];
+  const found = CODE.filter((path) => path !== "test/repository/tidy.test.ts").flatMap((path) =>
+    text(path)
+      .split("\n")
+      .flatMap((line, at) => (banned.some((each) => each.test(line)) ? [`${path}:${at + 1} ${line.trim()}`] : [])),
+  );
+  expect(found).toEqual([]);
+});
+
+/** Packages that no source file imports, and why they are here. */
+const TOOLS: Readonly<Record<string, string>> = {
+  "@types/express": "types of express",
+  "@types/node": "types of Node.js",
+  "@types/ws": "types of ws",
+  "@types/yauzl": "types of yauzl",
+  "@vitest/coverage-v8": "measures the coverage of the history",
+  node: "runs the scripts on Node.js 24 whatever is installed",
+  typescript: "for ESLint, and what reads TypeScript in tests",
+  "typescript-7": "builds and checks, in a fifth of the time",
+  eslint: "lints",
+  prettier: "formats",
+  rolldown: "puts the executable into few files",
+  "swagger-ui-dist": "the build takes its files over",
+};
+
+test("every dependency is used", () => {
+  const { dependencies, devDependencies, optionalDependencies } = JSON.parse(text("package.json")) as Record<
+    string,
+    object
+  >;
+  const code = [...CODE.map(text), ...DOCUMENTS.flatMap(fencedExamples).map((example) => example.code)];
+  const imported = code.flatMap((each) => each.match(/"[^"\n]+"/g) ?? []).map((each) => each.slice(1, -1));
+  const unused = Object.keys({ ...dependencies, ...devDependencies, ...optionalDependencies }).filter(
+    (name) => !(name in TOOLS) && !imported.some((each) => each === name || each.startsWith(`${name}/`)),
+  );
+  expect(unused).toEqual([]);
+});

@@ -1,0 +1,72 @@
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { gzipSync } from "node:zlib";
+import { build, type Plugin } from "vite";
+import { licenceTexts } from "./bundle.ts";
+
+// `npm run build:console`: the store's and the hub's console, each as one flat folder with a compressed copy of each file.
+
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+export const CONSOLE_FILES = join(ROOT, "dist/console");
+
+/** The browsers that have `light-dark()`, which all colours use. */
+const BROWSERS = ["chrome123", "edge123", "firefox124", "safari17.5"];
+
+const licences: Plugin = {
+  name: "licences",
+  generateBundle(_options, bundle) {
+    const modules = Object.values(bundle).flatMap((each) => (each.type === "chunk" ? each.moduleIds : []));
+    const source = ["The console is part of Concord, under the Apache License 2.0.", ...licenceTexts(modules)];
+    this.emitFile({ type: "asset", fileName: "licences.txt", source: `${source.join("\n\n")}\n` });
+  },
+};
+
+export async function buildConsole(): Promise<void> {
+  await buildPages("hub/console", join(ROOT, "dist/hub-console"));
+  await buildPages("node/console", CONSOLE_FILES);
+}
+
+async function buildPages(source: string, outDir: string): Promise<void> {
+  await build({
+    configFile: false,
+    root: join(ROOT, source),
+    // Relative addresses work behind any path prefix.
+    base: "./",
+    // Tests build it too, and are to get the same files.
+    mode: "production",
+    logLevel: "warn",
+    plugins: [licences],
+    oxc: { jsx: { development: false } },
+    build: {
+      outDir,
+      emptyOutDir: true,
+      assetsDir: "",
+      target: BROWSERS,
+      modulePreload: { polyfill: false },
+      reportCompressedSize: false,
+      rolldownOptions: {
+        output: {
+          // Each group takes its modules and their imports from those that are left. Few files compress better than
+          // many.
+          codeSplitting: {
+            groups: [
+              { name: "frame", tags: ["$initial"] },
+              { name: "overview", test: /pages[\\/]overview/ },
+              { name: "shared", minShareCount: 2 },
+              { name: "small-pages", test: /pages[\\/](?!keys|access)/ },
+            ],
+          },
+          chunkFileNames: ({ facadeModuleId }) =>
+            `${/pages\/(\w+)\/page/.exec(facadeModuleId ?? "")?.[1] ?? "[name]"}-[hash].js`,
+        },
+      },
+    },
+  });
+  for (const name of readdirSync(outDir)) {
+    const path = join(outDir, name);
+    writeFileSync(`${path}.gz`, gzipSync(readFileSync(path), { level: 9 }));
+  }
+}
+
+if (import.meta.main) await buildConsole();

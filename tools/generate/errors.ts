@@ -1,0 +1,213 @@
+import { adviceFor } from "../../node/contract/advice.ts";
+import { ERROR_TABLE, type ErrorCode, exitStatus } from "../../node/contract/errors.ts";
+import { code, item, section, sentence } from "./markdown.ts";
+
+/** The codes in the order of the reference, with what the message of the table does not tell; empty where it tells all. */
+const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<ErrorCode, string>>>])[] = [
+  [
+    "The cluster cannot answer now",
+    {
+      CONCORD_NO_LEADER: "A majority of the members has to run and to reach each other.",
+      CONCORD_NOT_LEADER: "Another member leads now.",
+      CONCORD_LEADER_CHANGED: "The write did not happen.",
+      CONCORD_UNHEALTHY: "",
+      CONCORD_UNREACHABLE: "There is no connection, or it ended before a read was answered.",
+      CONCORD_TIMEOUT: "A read, or a write that was certainly not carried out.",
+      CONCORD_STOPPED: "Ask another member.",
+      CONCORD_FOUNDING: "",
+      CONCORD_WAITING: "",
+      CONCORD_LEARNER_UNSUPPORTED: "Ask a member that has a vote.",
+    },
+  ],
+  [
+    "The outcome of a write is unknown",
+    {
+      CONCORD_OUTCOME_UNKNOWN:
+        "The write may have been applied, or may still be: " + "[repeat it safely](writes.md#repeat-a-write-safely).",
+      CONCORD_WRITE_ACKNOWLEDGED: "A late attempt at a write whose answer the client has already, or no longer wants.",
+    },
+  ],
+  [
+    "A limit was reached",
+    {
+      CONCORD_NO_SPACE: "The store has used its quota: [what to do](troubleshooting.md#the-store-is-full).",
+      CONCORD_TOO_MANY_REQUESTS:
+        "The member has as many requests, watches or sessions as it takes. Retry after a pause.",
+      CONCORD_REQUEST_TOO_LARGE: "A request, key, value or answer is longer than the [limits](limits.md) allow.",
+      CONCORD_TOO_MANY_OPERATIONS: "Divide the transaction.",
+      CONCORD_TOO_MANY_LEASES: "",
+      CONCORD_IDEMPOTENCY_FULL: "Known keys are still answered.",
+      CONCORD_URI_TOO_LONG: "",
+      CONCORD_HEADERS_TOO_LARGE: "",
+      CONCORD_REQUEST_TOO_SLOW: "",
+    },
+  ],
+  [
+    "Keys, revisions and conditions",
+    {
+      CONCORD_KEY_NOT_FOUND: "",
+      CONCORD_CONDITION_FAILED: "The key has another revision than expected, or exists although it should not.",
+      CONCORD_VALUE_INVALID: "Raised by a [typed view](typed-json.md#invalid-values). Replace or delete the key.",
+      CONCORD_COMPACTED: "That part of the history was discarded. Read the current keys, and watch from there.",
+      CONCORD_FUTURE_REVISION: "",
+      CONCORD_KEY_EMPTY: "",
+      CONCORD_DUPLICATE_KEY: "A transaction may write each key only once.",
+      CONCORD_IDEMPOTENCY_CONFLICT: "Every write needs a key of its own.",
+      CONCORD_VALUE_PROVIDED: "A put that keeps the old value must not have one.",
+      CONCORD_LEASE_PROVIDED: "A put that keeps the old lease must not have one.",
+      CONCORD_INVALID_SORT_OPTION: "",
+      CONCORD_TTL_TOO_LARGE: "",
+    },
+  ],
+  [
+    "Leases, locks and elections",
+    {
+      CONCORD_LEASE_NOT_FOUND: "It has expired, was revoked, or never existed.",
+      CONCORD_LEASE_EXISTS: "",
+      CONCORD_LEASE_TTL_TOO_LARGE: "",
+      CONCORD_LOCK_HELD: "",
+      CONCORD_ELECTION_HELD: "",
+      CONCORD_ELECTION_NO_LEADER: "",
+      CONCORD_ELECTION_NOT_LEADER: "The caller does not lead this election any more.",
+      CONCORD_ELECTION_KEY_MISSING: "",
+    },
+  ],
+  [
+    "Invalid requests",
+    {
+      CONCORD_INVALID_ARGUMENT: "The message names the argument and what was expected.",
+      CONCORD_USAGE: "",
+      CONCORD_FILE_FAILED: "This is about a file of a command, not the data of a member.",
+      CONCORD_NOT_FOUND: "",
+      CONCORD_METHOD_NOT_ALLOWED: "",
+      CONCORD_UNSUPPORTED_MEDIA_TYPE: "",
+      CONCORD_UPGRADE_REQUIRED: "",
+      CONCORD_UNIMPLEMENTED: "",
+      CONCORD_CANCELLED: "The client has cancelled it.",
+    },
+  ],
+  [
+    "Permission",
+    {
+      CONCORD_UNAUTHENTICATED: "",
+      CONCORD_CREDENTIALS_MISSING:
+        "Auth is on, and the request has neither a token nor a certificate. REST has it in `type`, with the `code` `CONCORD_UNAUTHENTICATED`.",
+      CONCORD_TOKEN_INVALID: "It is unknown, expired or revoked, or its user is disabled.",
+      CONCORD_LOGIN_FAILED: "",
+      CONCORD_TOO_MANY_LOGINS: "See [Wrong passwords](users.md#wrong-passwords).",
+      CONCORD_PERMISSION_DENIED:
+        "The user lacks [a right](users.md#rights), the request needs " +
+        "[an administrator](security.md#what-needs-an-administrator), or it comes from " +
+        "[a web page](security.md#web-pages) that is not allowed.",
+      CONCORD_AUTH_NOT_ENABLED: "",
+    },
+  ],
+  [
+    "Changes of users, roles and tokens",
+    {
+      CONCORD_USER_NOT_FOUND: "",
+      CONCORD_USER_EXISTS: "",
+      CONCORD_ROLE_NOT_FOUND: "",
+      CONCORD_ROLE_EXISTS: "",
+      CONCORD_ROLE_NAME_EMPTY: "",
+      CONCORD_ROLE_NOT_GRANTED: "",
+      CONCORD_PERMISSION_NOT_GIVEN: "",
+      CONCORD_PERMISSION_NOT_GRANTED: "",
+      CONCORD_TENANT_NOT_FOUND: "",
+      CONCORD_TENANT_EXISTS: "",
+      CONCORD_TENANT_CONFLICT: "See [Tenants](tenants.md#add-a-tenant).",
+      CONCORD_TENANT_FULL: "See [Tenants](tenants.md#limits).",
+      CONCORD_ISSUER_NOT_FOUND: "",
+      CONCORD_ISSUER_UNREACHABLE: "See [JWTs](jwt.md#keep-its-keys-fresh).",
+      CONCORD_SUBJECT_TAKEN: "The subject of a JWT proves one user.",
+      CONCORD_TOKEN_NOT_FOUND: "",
+      CONCORD_ROOT_USER_MISSING: "",
+      CONCORD_ROOT_ROLE_MISSING: "",
+      CONCORD_ACCESS_CHANGED: "",
+      CONCORD_ROOT_REQUIRED: "The change would lock root out.",
+      CONCORD_ACCESS_FULL: "See [Limits](limits.md#users-and-logins).",
+      CONCORD_MEMBERS_TOO_OLD: "See [Raise the machine version](upgrading.md#raise-the-machine-version).",
+    },
+  ],
+  [
+    "Changes of members",
+    {
+      CONCORD_CHANGE_IN_PROGRESS: "Members change one at a time.",
+      CONCORD_WOULD_LOSE_QUORUM: "",
+      CONCORD_MEMBER_NOT_FOUND: "",
+      CONCORD_MEMBER_EXISTS: "",
+      CONCORD_PEER_URL_EXISTS: "",
+      CONCORD_MEMBER_URLS_INVALID: "",
+      CONCORD_PEER_UNREACHABLE: "",
+      CONCORD_PEER_NOT_EMPTY: "",
+      CONCORD_MEMBER_NOT_LEARNER: "",
+      CONCORD_LEARNER_NOT_READY: "",
+      CONCORD_TRANSFER_FAILED: "",
+      CONCORD_BAD_LEADER_TRANSFEREE: "The member that should lead has no vote, or is not a member.",
+      CONCORD_ALREADY_FOUNDED: "",
+      CONCORD_CLUSTER_MISMATCH:
+        "The member belongs to another cluster. See [Clients after a restore](backups.md#clients-after-a-restore).",
+      CONCORD_DOWNGRADE_VERSION_FORMAT: "",
+      CONCORD_DOWNGRADE_TARGET_INVALID: "There is no version of the data to go back to.",
+    },
+  ],
+  [
+    "A member does not run",
+    {
+      CONCORD_CONFIGURATION_INVALID: "The message names the setting, and the line of the file.",
+      CONCORD_DATA_DIR_LOCKED: "",
+      CONCORD_DATA_NEWER: "Start the version that wrote it, or a newer one.",
+      CONCORD_MEMBER_LOST_DATA: "",
+      CONCORD_MEMBER_REMOVED: "",
+      CONCORD_RESTORE_UNFINISHED: "",
+      CONCORD_STORAGE_FAILED: "",
+      CONCORD_STORAGE_DAMAGED: "See [Damaged data](troubleshooting.md#damaged-data).",
+      CONCORD_INTERNAL: "A bug in Concord. The log of the member has the details.",
+    },
+  ],
+];
+
+/** Names of google.rpc.Code, by number. */
+const GRPC_CODES = [
+  "OK",
+  "CANCELLED",
+  "UNKNOWN",
+  "INVALID_ARGUMENT",
+  "DEADLINE_EXCEEDED",
+  "NOT_FOUND",
+  "ALREADY_EXISTS",
+  "PERMISSION_DENIED",
+  "RESOURCE_EXHAUSTED",
+  "FAILED_PRECONDITION",
+  "ABORTED",
+  "OUT_OF_RANGE",
+  "UNIMPLEMENTED",
+  "INTERNAL",
+  "UNAVAILABLE",
+  "DATA_LOSS",
+  "UNAUTHENTICATED",
+];
+
+/** Every error code. @throws Error for one that is in no group. */
+export function errorCodes(): string {
+  const known = GROUPS.flatMap(([, codes]) => Object.keys(codes));
+  const missing = Object.keys(ERROR_TABLE).filter((each) => !known.includes(each));
+  if (missing.length > 0) throw new Error(`Errors in no group: ${missing.join(", ")}`);
+  return GROUPS.map(([title, codes]) =>
+    section(
+      2,
+      title,
+      Object.entries(codes)
+        .map(([each, more]) => errorItem(each as ErrorCode, more))
+        .join(""),
+    ),
+  ).join("\n");
+}
+
+function errorItem(each: ErrorCode, more: string): string {
+  const { message, http, grpc, retryable } = ERROR_TABLE[each];
+  const advice = adviceFor(each);
+  const meaning = [`"${message}".`, more, advice === undefined ? "" : sentence(advice)].filter((part) => part !== "");
+  const facts = `HTTP ${http}, gRPC ${grpc} (${GRPC_CODES[grpc]}), exit status ${exitStatus(each)}`;
+  return item([`${code(each)}: ${meaning.join(" ")}`, `${facts}${retryable ? "; **retry**" : ""}.`]);
+}

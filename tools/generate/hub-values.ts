@@ -1,0 +1,178 @@
+import { type TSchema, Type } from "typebox";
+import { EndpointRequest } from "../../hub/delivery/schema.ts";
+import { chartSchema, closed, COMMON, MONITORING, objects, strings } from "./values.ts";
+
+const CLOSED = { additionalProperties: false };
+const DNS_NAME = "[a-z0-9]([-a-z0-9.]*[a-z0-9])?";
+const ENTRY_NAME = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$";
+
+const matching = (pattern: string, description: string) => Type.String({ pattern: `^(${pattern})?$`, description });
+const objectName = (description: string) => matching(DNS_NAME, description);
+const url = (description: string) => matching("https?://[^?#@ ]+", description);
+const count = (minimum: number) => Type.Integer({ minimum, maximum: 1024 });
+const byName = (pattern: string, entry: TSchema, description: string) =>
+  Type.Object({}, { propertyNames: { pattern }, additionalProperties: entry, description });
+
+const SecretKeyRef = Type.Object(
+  { name: Type.String({ pattern: `^${DNS_NAME}$` }), key: Type.String({ pattern: "^[-._a-zA-Z0-9]+$" }) },
+  CLOSED,
+);
+/** A list of types gives a shorter error than a union does. */
+const Text = {
+  type: ["string", "object"],
+  properties: { secretKeyRef: SecretKeyRef },
+  required: ["secretKeyRef"],
+  ...CLOSED,
+};
+
+/** The hub validates the settings, because a loaded connector can have any. */
+const Account = Type.Object(
+  { type: Type.String({ minLength: 1 }), headers: Type.Optional(byName(".", Text, "Added to every request.")) },
+  {
+    // Helm would round a long id that is written as a number.
+    patternProperties: { "Id$|[Tt]oken$|[Ss]ecret$": Text },
+    additionalProperties: { properties: { secretKeyRef: SecretKeyRef } },
+  },
+);
+const Endpoint = Type.Object({ ...EndpointRequest.properties, url: Text, secret: Text }, CLOSED);
+
+/** No pattern matches `data/`, where the hub keeps its journal and people's keys. */
+const Permission = Type.Object(
+  {
+    prefix: Type.Optional(Type.String({ pattern: "^(person|account)/" })),
+    key: Type.Optional(Type.String({ pattern: "^(person/.|account/.|admin$)" })),
+    access: Type.Array(Type.Enum(["Read", "Write", "Delete"]), { minItems: 1, uniqueItems: true }),
+  },
+  { ...CLOSED, minProperties: 2, maxProperties: 2, description: "A prefix or a key, and the access to it." },
+);
+const User = Type.Object(
+  {
+    permissions: Type.Array(Permission, { minItems: 1 }),
+    serviceAccounts: Type.Optional(Type.Array(Type.String())),
+    token: Type.Optional(Type.Object({})),
+  },
+  CLOSED,
+);
+
+const Values = closed(
+  {
+    ...COMMON,
+    replicaCount: count(0),
+    autoscaling: closed(
+      {
+        enabled: Type.Boolean(),
+        minReplicas: count(1),
+        maxReplicas: count(1),
+        targetCPUUtilizationPercentage: count(1),
+      },
+      "A HorizontalPodAutoscaler, which replaces replicaCount.",
+    ),
+    updateStrategy: Type.Enum(["RollingUpdate", "Recreate"]),
+    podDisruptionBudget: closed({ create: Type.Boolean() }, "Lets a drain evict one hub at a time."),
+    history: closed(
+      {
+        s3: closed(
+          {
+            bucket: matching("[A-Za-z0-9._-]+", "The name alone, without s3://."),
+            prefix: Type.String(),
+            region: Type.String(),
+            endpoint: url("A service other than Amazon S3."),
+            credentialsSecret: objectName("A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."),
+            caSecret: objectName("A Secret with ca.crt."),
+          },
+          "A bucket, which several hubs need.",
+        ),
+        volume: closed(
+          {
+            size: Type.String({ pattern: "^[0-9.]+[MGT]i?$" }),
+            storageClassName: objectName("Default: the default class."),
+            existingClaim: objectName("A PersistentVolumeClaim to use instead of a new one."),
+          },
+          "The volume of a single hub without a bucket.",
+        ),
+      },
+      "The location of the Parquet files and attachments.",
+    ),
+    encryption: closed({ existingSecret: objectName("A Secret with encryption.key.") }, "The key file."),
+    store: closed(
+      {
+        existingCluster: objectName("A ConcordCluster in this namespace."),
+        existingSecret: objectName("A Secret with endpoints, token and ca.crt."),
+        prefix: Type.String({ pattern: "^[A-Za-z0-9._/-]+/$", description: "The prefix of the hub's keys." }),
+        spec: Type.Object({}, { description: "The spec of the ConcordCluster that the chart creates." }),
+      },
+      "The Concord cluster.",
+    ),
+    kafka: closed(
+      {
+        brokers: Type.Array(Type.String({ pattern: "^[^/, ]+:[0-9]+$" })),
+        topic: matching("[A-Za-z0-9._-]+", "Default: derived from the id of the history."),
+        tls: closed(
+          {
+            enabled: Type.Boolean(),
+            caSecret: objectName("A Secret with ca.crt."),
+            clientSecret: objectName("A Secret with tls.crt and tls.key."),
+          },
+          "TLS to the brokers.",
+        ),
+        sasl: closed(
+          {
+            mechanism: Type.Enum(["", "plain", "scram-sha-256", "scram-sha-512"]),
+            user: Type.String(),
+            passwordSecret: objectName("A Secret with the key password."),
+          },
+          "Authentication at the brokers.",
+        ),
+      },
+      "Keeps the journal in Apache Kafka.",
+    ),
+    users: byName("^[a-z0-9]([-a-z0-9]{0,26}[a-z0-9])?$", User, "A ConcordUser for each application."),
+    accounts: byName(ENTRY_NAME, Account, "The accounts of the hub's configuration file."),
+    endpoints: byName(ENTRY_NAME, Endpoint, "The endpoints of the hub's configuration file."),
+    allowAddresses: Type.Array(Type.String({ pattern: "^[^, ]+$" })),
+    publicUrl: url("The URL at which channels reach the hub."),
+    tls: closed(
+      { enabled: Type.Boolean(), existingSecret: objectName("A Secret with tls.crt and tls.key.") },
+      "TLS of the APIs.",
+    ),
+    service: closed(
+      { type: Type.Enum(["ClusterIP", "NodePort", "LoadBalancer"]), annotations: strings("Added to it.") },
+      "The Service.",
+    ),
+    grpc: closed({ enabled: Type.Boolean() }, "The gRPC API on port 8481."),
+    ingress: closed(
+      {
+        create: Type.Boolean(),
+        className: objectName("Default: the default class."),
+        host: objectName("The host name alone, without https://."),
+        tlsSecret: objectName("A Secret with the certificate for the host."),
+        annotations: strings("Added to it."),
+        paths: Type.Array(Type.String({ pattern: "^/" }), { minItems: 1 }),
+      },
+      "The Ingress.",
+    ),
+    networkPolicy: closed(
+      { create: Type.Boolean(), from: objects("networking.k8s.io/v1 NetworkPolicyPeer") },
+      "Limits who can connect to the hubs.",
+    ),
+    monitoring: closed(
+      {
+        serviceMonitor: closed(
+          {
+            create: Type.Boolean(),
+            labels: strings("Added to it."),
+            interval: Type.String({ pattern: "^[0-9]+(s|m)$" }),
+            tlsConfig: Type.Object({}),
+          },
+          "A ServiceMonitor that scrapes the hubs.",
+        ),
+        ...MONITORING,
+      },
+      "serviceMonitor and rules need the CRDs of the Prometheus operator.",
+    ),
+    logging: closed({ level: Type.Enum(["debug", "info", "warn", "error"]) }, "Logs are JSON lines."),
+  },
+  "Values of the chart concord-hub",
+);
+
+export const hubValuesSchema = (): Record<string, unknown> => chartSchema("concord-hub", Values);

@@ -1,0 +1,129 @@
+import { readdirSync, readFileSync } from "node:fs";
+import { loadAll } from "js-yaml";
+import { VERSION } from "../../node/package.ts";
+import { buildCrds } from "../../operator/api/v1alpha1/crd.ts";
+import { deploymentSpec, fromField, IMAGE, NAME } from "./manifest.ts";
+import { CLUSTER_RULES, LEASE_RULES, POLICY_RULES } from "./rbac.ts";
+
+type Json = Record<string, unknown>;
+
+const ROOT = new URL("../../", import.meta.url);
+const REPOSITORY = "https://github.com/concord-kv/concord";
+const CHANNEL = "candidate";
+
+/** What the bundle is, for the Operator Lifecycle Manager; also the labels of its image. */
+export const ANNOTATIONS = {
+  "operators.operatorframework.io.bundle.mediatype.v1": "registry+v1",
+  "operators.operatorframework.io.bundle.manifests.v1": "manifests/",
+  "operators.operatorframework.io.bundle.metadata.v1": "metadata/",
+  "operators.operatorframework.io.bundle.package.v1": NAME,
+  "operators.operatorframework.io.bundle.channels.v1": CHANNEL,
+  "operators.operatorframework.io.bundle.channel.default.v1": CHANNEL,
+};
+
+export function bundleDockerfile(): string {
+  const labels = Object.entries(ANNOTATIONS).map(([name, value]) => `LABEL ${name}=${value}\n`);
+  return ["FROM scratch\n", ...labels, "COPY manifests /manifests/\n", "COPY metadata /metadata/\n"].join("");
+}
+
+const DESCRIPTION = `Concord is a strongly consistent key-value and coordination store that etcd's clients can talk to. This operator founds
+Concord clusters, gives them certificates, scales them both ways, replaces members that lost their data, rolls out changes one
+member at a time, and makes backups and new clusters from them.
+
+A cluster of three members:
+
+    apiVersion: concord.io/v1alpha1
+    kind: ConcordCluster
+    metadata:
+      name: demo
+    spec: {}
+`;
+
+/** The ClusterServiceVersion: the operator as the Operator Lifecycle Manager installs it. */
+export function buildServiceVersion(): Json {
+  return {
+    apiVersion: "operators.coreos.com/v1alpha1",
+    kind: "ClusterServiceVersion",
+    metadata: {
+      name: `${NAME}.v${VERSION}`,
+      annotations: {
+        "alm-examples": JSON.stringify(examples(), null, 2),
+        capabilities: "Deep Insights",
+        categories: "Database",
+        containerImage: IMAGE,
+        description: "Runs Concord, a strongly consistent key-value and coordination store",
+        repository: REPOSITORY,
+        support: REPOSITORY,
+      },
+    },
+    spec: {
+      displayName: "Concord",
+      version: VERSION,
+      description: DESCRIPTION,
+      keywords: ["key-value", "etcd", "raft", "coordination", "database"],
+      maturity: "alpha",
+      minKubeVersion: "1.30.0",
+      provider: { name: "Concord", url: REPOSITORY },
+      links: [{ name: "Documentation", url: `${REPOSITORY}/blob/main/docs/kubernetes.md` }],
+      icon: [
+        { base64data: readFileSync(new URL("charts/icon.svg", ROOT)).toString("base64"), mediatype: "image/svg+xml" },
+      ],
+      customresourcedefinitions: { owned: buildCrds().map(ownedKind) },
+      installModes: ["OwnNamespace", "SingleNamespace", "MultiNamespace", "AllNamespaces"].map((type) => ({
+        type,
+        supported: true,
+      })),
+      install: {
+        strategy: "deployment",
+        spec: {
+          // Not cluster-wide ones: the manager gives these in the namespaces that its OperatorGroup names, which may be all.
+          permissions: [{ serviceAccountName: NAME, rules: [...CLUSTER_RULES, ...LEASE_RULES] }],
+          // A bundle cannot carry the policy behind spec.deletionProtection, so the operator makes it.
+          clusterPermissions: [{ serviceAccountName: NAME, rules: POLICY_RULES }],
+          deployments: [{ name: NAME, spec: deploymentSpec([WATCHED, PROTECTING]) }],
+        },
+      },
+      relatedImages: [{ name: "concord", image: IMAGE }],
+    },
+  };
+}
+
+/** Empty when the OperatorGroup is for all namespaces, which is what the operator takes it for. */
+const WATCHED = fromField("CONCORD_OPERATOR_WATCH_NAMESPACES", "metadata.annotations['olm.targetNamespaces']");
+
+const PROTECTING = { name: "CONCORD_OPERATOR_APPLY_DELETION_PROTECTION", value: "true" };
+
+interface Definition {
+  readonly metadata: { readonly name: string };
+  readonly spec: {
+    readonly names: { readonly kind: string };
+    readonly versions: readonly {
+      readonly name: string;
+      readonly schema: { readonly openAPIV3Schema: { readonly description: string } };
+    }[];
+  };
+}
+
+function ownedKind(crd: Json): Json {
+  const { metadata, spec } = crd as unknown as Definition;
+  const [version] = spec.versions;
+  const { kind } = spec.names;
+  return {
+    name: metadata.name,
+    kind,
+    version: version?.name,
+    displayName: kind.replace(/(?<=[a-z])(?=[A-Z])/g, " "),
+    description: version?.schema.openAPIV3Schema.description,
+  };
+}
+
+/** The shortest example of each kind, which consoles begin a new object with. */
+function examples(): readonly Json[] {
+  const folder = new URL("operator/examples/", ROOT);
+  const all = readdirSync(folder)
+    .toSorted()
+    .flatMap((file) => loadAll(readFileSync(new URL(file, folder), "utf8")) as Json[])
+    .toSorted((a, b) => JSON.stringify(a).length - JSON.stringify(b).length);
+  const kinds = buildCrds().map((crd) => (crd as unknown as Definition).spec.names.kind);
+  return kinds.flatMap((kind) => all.filter((example) => example["kind"] === kind).slice(0, 1));
+}

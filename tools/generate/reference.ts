@@ -1,0 +1,261 @@
+import { Command, type Option } from "commander";
+import { addClientOptions } from "../../node/cli/context.ts";
+import { COMMAND_TOPICS } from "../../node/cli/help.ts";
+import { buildProgram, processIo } from "../../node/cli/program.ts";
+import {
+  flagName,
+  isReloadable,
+  SETTING_GROUPS,
+  settingSchema,
+  type SettingName,
+  type SettingSchema,
+} from "../../node/config/schema.ts";
+import { FLAGS_WITHOUT_EFFECT, REFUSED_FLAGS } from "../../node/config/etcd-flags.ts";
+import { PROCESS_COMMANDS } from "../../node/main.ts";
+import { type MetricDescription, NodeMetrics } from "../../node/observability/metrics.ts";
+import { HUB_COMMANDS } from "../../hub/cli/hub.ts";
+import { environmentName, operatorCommand } from "../../operator/options.ts";
+import { reportCommand } from "../../operator/report/main.ts";
+import { channelReferences } from "./channels.ts";
+import { LIMIT_GROUPS, type LimitReference } from "./limits.ts";
+import { code, item, paragraph, section, sentence } from "./markdown.ts";
+
+/** Every setting of a member, in the groups of `concord node --help`. */
+export function nodeSettings(): string {
+  return SETTING_GROUPS.map(({ title, properties }) => {
+    const names = Object.keys(properties) as SettingName[];
+    return section(3, title, names.map(settingItem).join(""));
+  })
+    .concat(etcdFlags())
+    .join("\n");
+}
+
+function settingItem(name: SettingName): string {
+  const schema = settingSchema(name);
+  const facts = [defaultOf(schema), rangeOf(schema), isReloadable(name) ? "reloadable" : ""];
+  return item([
+    `${code(`--${flagName(name)} <${schema.placeholder}>`)}: ${sentence(schema.description, schema.enum)}`,
+    joined(facts),
+  ]);
+}
+
+/** Facts about one thing as a sentence; empty ones are left out. */
+function joined(facts: readonly string[]): string {
+  const known = facts.filter((fact) => fact !== "").join("; ");
+  return known === "" ? "" : `${known.charAt(0).toUpperCase()}${known.slice(1)}.`;
+}
+
+/** Where the default follows from something else, the description says so; switches are off. */
+function defaultOf({ default: value, placeholder }: SettingSchema): string {
+  const text = Array.isArray(value) ? value.join(",") : String(value);
+  if (text === "" || text === "false") return "";
+  const readable = placeholder === "size" && typeof value === "number" && value > 0 ? ` (${bytesText(value)})` : "";
+  return `default ${code(text)}${readable}`;
+}
+
+function rangeOf({ type, placeholder, minimum = 0, maximum, maxItems }: SettingSchema): string {
+  if (type === "array") return `at most ${maxItems ?? 8}`;
+  if (type !== "integer" || maximum === undefined || maximum === Number.MAX_SAFE_INTEGER) return "";
+  const shown = (value: number): string => (placeholder === "size" ? bytesText(value) : String(value));
+  return minimum === 0 ? `at most ${shown(maximum)}` : `from ${shown(minimum)} to ${shown(maximum)}`;
+}
+
+/** `1572864` -> `1.5 MiB` */
+function bytesText(bytes: number): string {
+  const power = Math.min(3, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return `${bytes / 1024 ** power} ${["bytes", "KiB", "MiB", "GiB"][power]}`;
+}
+
+/** Flags of etcd that are no settings. */
+function etcdFlags(): string {
+  const list = (flags: readonly string[]): string => flags.map((flag) => code(`--${flag}`)).join(", ");
+  return section(
+    3,
+    "Other flags of etcd",
+    [
+      paragraph(`Accepted without effect, with a warning in the log: ${list(FLAGS_WITHOUT_EFFECT)}.`),
+      paragraph(
+        "Refused if they ask for something, because a member that ignored them would admit other clients or found " +
+          `another cluster: ${list(Object.keys(REFUSED_FLAGS))}.`,
+      ),
+    ].join("\n"),
+  );
+}
+
+/** Every flag of the operator. */
+export function operatorSettings(): string {
+  return operatorCommand()
+    .options.map((option) => {
+      const description = option.description.replace(` (env: ${environmentName(option.name())})`, "");
+      return flagItem(option, description);
+    })
+    .join("");
+}
+
+/** Every flag of the hub's server. */
+export function hubSettings(): string {
+  const options = allCommands().find(({ path }) => path === "hub")?.command.options ?? [];
+  return options.map((option) => flagItem(option, option.description)).join("");
+}
+
+function flagItem(option: Option, description: string, depth = 0): string {
+  const { flags, defaultValue, defaultValueDescription, argChoices } = option;
+  const isAbsent = defaultValue === undefined || defaultValue === false;
+  const given = defaultValueDescription ?? (isAbsent ? "" : String(defaultValue));
+  const facts = [
+    option.mandatory ? "required" : "",
+    argChoices === undefined ? "" : `one of ${argChoices.map(code).join(", ")}`,
+    given === "" ? "" : `default ${code(given)}`,
+  ];
+  return item([`${code(flags)}: ${[sentence(description, argChoices), joined(facts)].join(" ").trim()}`], depth);
+}
+
+/** Programs of their own, with pages of their own. */
+const ELSEWHERE = ["node", "operator", "hub"];
+
+/** Every command of the executable with its own flags. @throws Error for a command that is in no group. */
+export function commands(): string {
+  const all = allCommands().filter(({ path }) => !ELSEWHERE.includes(path));
+  const wordOf = ({ path }: NamedCommand): string => path.split(" ")[0] ?? "";
+  const known = COMMAND_TOPICS.flatMap(([, words]) => words);
+  const missing = all.filter((each) => !known.includes(wordOf(each)));
+  if (missing.length > 0) throw new Error(`Commands in no group: ${missing.map(({ path }) => path).join(", ")}`);
+  return COMMAND_TOPICS.map(([title, words]) => {
+    const described = new Set<string>();
+    const ofGroup = words.flatMap((word) => all.filter((each) => wordOf(each) === word));
+    return section(3, title, ofGroup.map((each) => commandItem(each, described)).join(""));
+  }).join("\n");
+}
+
+/** @param described - flags of the group that were explained before, and are only named from then on */
+function commandItem({ path, command }: NamedCommand, described: Set<string>): string {
+  const shared = new Set(addClientOptions(new Command(), processIo({})).options.map(({ flags }) => flags));
+  const parameters = command.registeredArguments.map((argument) => {
+    const name = `${argument.name()}${argument.variadic ? "..." : ""}`;
+    return argument.required ? `<${name}>` : `[${name}]`;
+  });
+  // The hub's commands do not connect to a cluster, so flags of the same name have another meaning there.
+  const isShared = ({ flags }: Option): boolean => shared.has(flags) && !path.startsWith("hub ");
+  const own = path === "config check" ? [] : command.options.filter((option) => !isShared(option));
+  const keyOf = ({ flags, description }: Option): string => `${flags} ${description}`;
+  const fresh = own.filter((option) => !described.has(keyOf(option)));
+  const known = own.filter((option) => described.has(keyOf(option)));
+  for (const option of fresh) described.add(keyOf(option));
+  const more =
+    path === "config check"
+      ? "It takes every [setting](configuration.md#all-settings) as a flag."
+      : known.length > 0
+        ? `Also takes ${known.map(({ long }) => code(long ?? "")).join(", ")}, as above.`
+        : "";
+  const aliases = command.aliases().length === 0 ? "" : ` (also ${command.aliases().map(code).join(", ")})`;
+  return [
+    item([`${code(["concord", path, ...parameters].join(" "))}${aliases}: ${sentence(command.description())}`, more]),
+    ...fresh.map((option) => flagItem(option, option.description, 1)),
+  ].join("");
+}
+
+interface NamedCommand {
+  /** As it is typed behind `concord`. */
+  readonly path: string;
+  readonly command: Command;
+}
+
+const PROGRAM = await buildProgram(
+  { version: "", io: processIo({}), groups: [...PROCESS_COMMANDS, HUB_COMMANDS] },
+  () => undefined,
+);
+
+/** Every command of the executable, without those that only hold others. */
+export function allCommands(): readonly NamedCommand[] {
+  const elsewhere = new Map([
+    ["operator", operatorCommand()],
+    ["report", reportCommand()],
+  ]);
+  return leaves(PROGRAM).map(({ path, command }) => ({
+    path,
+    command: elsewhere.get(path) ?? command,
+  }));
+}
+
+/** Commands that have none below them, and `hub`, which runs the server by itself. Each follows those below it. */
+function leaves(command: Command, path: readonly string[] = []): readonly NamedCommand[] {
+  const below = command.commands.flatMap((each) => leaves(each, [...path, each.name()]));
+  return below.length === 0 || command.name() === "hub" ? [...below, { path: path.join(" "), command }] : below;
+}
+
+/** The first group that fits a metric has it. */
+const METRIC_GROUPS: readonly (readonly [title: string, fits: (metric: MetricDescription) => boolean])[] = [
+  ["Names of etcd for the same numbers", ({ help }) => help.startsWith(SAME)],
+  ["More metrics of etcd", ({ name }) => /^(etcd|grpc)_/.test(name)],
+  ["Raft", ({ name }) => /^concord_(raft|cluster)_/.test(name)],
+  ["Stored data", ({ name }) => /^concord_(store|idempotency|alarms)_/.test(name)],
+  ["Queries and indexes", ({ name }) => /^concord_(query|reads|index)_/.test(name)],
+  ["Clients", ({ name }) => /^concord_(auth|requests?|writes|watches|connections|sessions?)_/.test(name)],
+  ["Other members", ({ name }) => name.startsWith("concord_peer_")],
+  ["Disk", ({ name }) => /^concord_(log|checkpoint)_/.test(name)],
+  ["The process", () => true],
+];
+const METRIC_ORDER = ["Raft", "Stored data", "Queries and indexes", "Clients", "Other members", "Disk", "The process"];
+const SAME = "Same as ";
+
+/** Every metric of a member, as it describes itself. */
+export function metricDescriptions(): readonly MetricDescription[] {
+  const none = (): never => {
+    throw new Error("Nobody asks for values here");
+  };
+  const metrics = new NodeMetrics({ name: "reference" }, none);
+  const all = metrics.descriptions();
+  metrics.close();
+  return all;
+}
+
+/** Every metric of a member. */
+export function nodeMetrics(): string {
+  const all = metricDescriptions();
+  const groupOf = (metric: MetricDescription): string => METRIC_GROUPS.find(([, fits]) => fits(metric))?.[0] ?? "";
+  const etcd = METRIC_GROUPS.map(([title]) => title).filter((title) => !METRIC_ORDER.includes(title));
+  return [...METRIC_ORDER, ...etcd.reverse()]
+    .map((title) =>
+      section(
+        3,
+        title,
+        all
+          .filter((metric) => groupOf(metric) === title)
+          .map(metricItem)
+          .join(""),
+      ),
+    )
+    .join("\n");
+}
+
+function metricItem({ name, type, labels, help }: MetricDescription): string {
+  const facts = [type === "gauge" ? "" : type, labels.length === 0 ? "" : `by ${labels.map(code).join(", ")}`];
+  const shown = facts.filter((fact) => fact !== "").join(" ");
+  return item([`${code(name)}${shown === "" ? "" : ` (${shown})`}: ${sentence(help)}`]);
+}
+
+/** Every limit of a member. */
+export function nodeLimits(): string {
+  return LIMIT_GROUPS.map(({ title, limits }) => section(2, title, limits.map(limitItem).join(""))).join("\n");
+}
+
+function limitItem({ what, bound, beyond, metrics }: LimitReference): string {
+  const shown = typeof bound === "string" ? bound : bound.map(boundingSetting).join(", ");
+  return item([`**${what}**: ${shown}.`, beyond, `Metrics: ${metrics.map(code).join(", ")}.`]);
+}
+
+function boundingSetting(name: SettingName): string {
+  const { default: value, placeholder } = settingSchema(name);
+  // An empty text and 0 are defaults that follow from something else.
+  const shown = placeholder === "size" && typeof value === "number" ? bytesText(value) : String(value);
+  return `${code(`--${flagName(name)}`)}${value === "" || value === 0 ? "" : ` (default ${shown})`}`;
+}
+
+/** Every channel of a member. */
+export function nodeChannels(): string {
+  return channelReferences()
+    .map(({ name, event, meaning, fields }) =>
+      item([`${code(name)}: ${sentence(meaning)}`, `${code(event)} has ${fields.map(code).join(", ")}.`]),
+    )
+    .join("");
+}

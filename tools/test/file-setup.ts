@@ -1,0 +1,17 @@
+/** Runs before each test file. Files share a process, in an order that differs from run to run. */
+import fc from "fast-check";
+import { afterAll, vi } from "vitest";
+import { IS_DEEP } from "../../test/support/depth.ts";
+
+// Only the deep tests look for new counterexamples in properties that have no seed of their own.
+if (!IS_DEEP) fc.configureGlobal({ seed: 1 });
+
+const environment = { ...process.env };
+
+afterAll(() => {
+  vi.useRealTimers();
+  vi.unstubAllEnvs();
+  // Commands that ran in this process have set variables too, such as those of AWS.
+  for (const name of Object.keys(process.env)) if (!(name in environment)) Reflect.deleteProperty(process.env, name);
+  Object.assign(process.env, environment);
+});

@@ -1,0 +1,16 @@
+import { defineConfig } from "vitest/config";
+
+// The end-to-end tests share one Kubernetes cluster, so they run one after the other.
+export default defineConfig({
+  test: {
+    root: new URL("../..", import.meta.url).pathname,
+    include: ["test/e2e/**/*.test.ts"],
+    testTimeout: 600_000,
+    hookTimeout: 600_000,
+    pool: "forks",
+    globalSetup: new URL("fresh-program.ts", import.meta.url).pathname,
+    experimental: { viteModuleRunner: false },
+    fileParallelism: false,
+    reporters: ["default", new URL("../../test/e2e/support/table.ts", import.meta.url).pathname],
+  },
+});
