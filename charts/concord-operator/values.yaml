@@ -1,4 +1,4 @@
-# How to use the operator: https://github.com/concord-kv/concord/blob/main/docs/kubernetes.md
+# How to use the operator: https://github.com/concord-kv/concord/blob/main/docs/operate/kubernetes.md
 
 # Replaces the name of the chart in the names of objects.
 nameOverride: ""

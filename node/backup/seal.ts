@@ -2,7 +2,7 @@ import { type CipherKey, createCipheriv, createDecipheriv, randomBytes } from "n
 import { ConcordError } from "../contract/errors.ts";
 import { KEY_BYTES, KEY_ID_BYTES, type Seal, type SealKey } from "./seal-keys.ts";
 
-// A sealed object, as docs/backups.md describes it:
+// A sealed object, as docs/operate/backups.md describes it:
 //
 //     "CONCSEAL" | version | key id | nonce | wrapped data key, tag | chunk, tag | ... | last chunk, tag
 //

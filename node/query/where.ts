@@ -5,7 +5,7 @@ import { parseCondition } from "./where-parser.ts";
 
 export { Subject } from "./subject.ts";
 
-/** Selects rows by their content. docs/queries.md describes the language. */
+/** Selects rows by their content. docs/develop/queries.md describes the language. */
 export interface Where {
   readonly text: string;
   /** Constraints that an index may use. A path can have several, which different array elements may satisfy. */

@@ -158,7 +158,7 @@ test("no write fails or is lost on the way from 088451d to auth", { timeout: TIM
   await upgradeWithRollback(old, all, writers);
   await upgradeAndRaise(all, writers);
 
-  // The steps of docs/enabling-auth.md.
+  // The steps of docs/secure/enabling-auth.md.
   const { token } = await createUsers(a);
   await writers.endPhase("users created");
   await a.succeeds("auth observe");

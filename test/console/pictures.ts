@@ -12,7 +12,7 @@ import { Profile } from "./support/tabs.ts";
 const ROOT = join(import.meta.dirname, "../..");
 const FOLDER = join(ROOT, "coverage/console");
 const IN_MANUAL: Record<string, string> = {
-  "overview-member-down-1440-light.png": "docs/console.png",
+  "overview-member-down-1440-light.png": "docs/operate/console.png",
   "hub-sandbox-1440-light.png": "docs/hub/console.png",
 };
 

@@ -49,8 +49,8 @@ describe.runIf(IS_DEEP && hasPython())("Python, against a member with auth on", 
     ]);
   });
 
-  test("the examples of docs/python.md print what their comments say", async () => {
-    const blocks = fencedBlocks("docs/python.md", "python").map(({ code }) => code);
+  test("the examples of docs/develop/python.md print what their comments say", async () => {
+    const blocks = fencedBlocks("docs/develop/python.md", "python").map(({ code }) => code);
     const program = blocks.join("\n").replace("http://127.0.0.1:2379", url);
     const expected = [...program.matchAll(/print\(.*\) {2}# (.+)/g)].map(([, text]) => text);
     expect(expected.length).toBeGreaterThan(10);

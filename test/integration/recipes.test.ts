@@ -10,7 +10,7 @@ import { sized } from "../support/depth.ts";
 import { Prng } from "../support/prng.ts";
 import { fencedExamples, ROOT } from "../repository/documents.ts";
 
-// The queue and the cron of docs/recipes.md run in real processes, which are killed and paused in the middle of their
+// The queue and the cron of docs/develop/recipes.md run in real processes, which are killed and paused in the middle of their
 // work.
 
 const ITEMS = sized(6, 150);
@@ -23,7 +23,7 @@ const RECIPE = join(directory, "cron.mts");
 const urlOf = (path: string): string => JSON.stringify(pathToFileURL(join(ROOT, path)).href);
 writeFileSync(
   RECIPE,
-  fencedExamples("docs/recipes.md")
+  fencedExamples("docs/develop/recipes.md")
     .find(({ code }) => code.includes("function cron"))!
     .code.replace('"concord-kv/client"', urlOf("node/client/index.ts"))
     .replace('"croner"', JSON.stringify(import.meta.resolve("croner")))

@@ -39,9 +39,9 @@ test("other files are not", async () => {
 
 const hasRecentCurl = spawnSync("curl", ["--url-query", "a=b", "--version"]).status === 0;
 
-test.runIf(hasRecentCurl)("the commands of docs/rest-queries.md succeed, one after the other", async () => {
+test.runIf(hasRecentCurl)("the commands of docs/develop/rest-queries.md succeed, one after the other", async () => {
   await doors.node.raiseVersion();
-  const blocks = textOf("docs/rest-queries.md").match(/(?<=^```sh\n)[^`]*/gm) ?? [];
+  const blocks = textOf("docs/develop/rest-queries.md").match(/(?<=^```sh\n)[^`]*/gm) ?? [];
   // Without the address of `npm start`, and without the watch, which never ends.
   const commands = blocks.join("").replace(/^(API=|curl -N ).*/gm, "");
   const script = `curl() { command curl -q --silent --show-error --fail "$@"; }\n${commands}`;

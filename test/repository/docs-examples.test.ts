@@ -147,8 +147,8 @@ test.each([
   "conditional-writes",
   "diff-and-revert",
   "counters",
-])("docs/%s.md has an example that is run", (page) => {
-  expect(RUNNABLE.map(({ path }) => path)).toContain(`docs/${page}.md`);
+])("docs/develop/%s.md has an example that is run", (page) => {
+  expect(RUNNABLE.map(({ path }) => path)).toContain(`docs/develop/${page}.md`);
 });
 
 test.each(RUNNABLE.map((example, at) => [titleOf(example), example, at] as const))(
@@ -198,7 +198,7 @@ test("helm finds the same release by every document", () => {
   const lines = [...DOCUMENTS, notes].flatMap((path) => commandLines(path).map((line) => ({ path, line })));
   const releases = lines.filter(({ line }) => /^helm (install|upgrade|uninstall|rollback) /.test(line));
   expect(releases.map(({ path }) => path)).toEqual(
-    expect.arrayContaining(["README.md", "docs/kubernetes.md", "charts/concord-operator/README.md"]),
+    expect.arrayContaining(["README.md", "docs/operate/kubernetes.md", "charts/concord-operator/README.md"]),
   );
   expect(
     releases.filter(

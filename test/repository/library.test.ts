@@ -6,9 +6,9 @@ import { Concord, op, when } from "../../node/index.ts";
 import { textOf } from "./documents.ts";
 import { collectWarnings } from "../support/warnings.ts";
 
-// docs/javascript.md is written by hand. This finds what it leaves out.
+// docs/develop/javascript.md is written by hand. This finds what it leaves out.
 
-const PAGE = textOf("docs/javascript.md");
+const PAGE = textOf("docs/develop/javascript.md");
 
 /** Names in code, whatever stands beside them there. */
 const NAMED = new Set(

@@ -93,7 +93,7 @@ export const MONITORS: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** What a member does not have, by the beginnings of names: the reasons are in docs/monitoring.md, "Tools for etcd". */
+/** What a member does not have, by the beginnings of names: the reasons are in docs/operate/monitoring.md, "Tools for etcd". */
 export const LEFT_OUT: readonly string[] = [
   "go_",
   "etcd_server_go_version",

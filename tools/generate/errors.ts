@@ -23,14 +23,15 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
     "The outcome of a write is unknown",
     {
       CONCORD_OUTCOME_UNKNOWN:
-        "The write may have been applied, or may still be: " + "[repeat it safely](writes.md#repeat-a-write-safely).",
+        "The write may have been applied, or may still be: " +
+        "[repeat it safely](../develop/writes.md#repeat-a-write-safely).",
       CONCORD_WRITE_ACKNOWLEDGED: "A late attempt at a write whose answer the client has already, or no longer wants.",
     },
   ],
   [
     "A limit was reached",
     {
-      CONCORD_NO_SPACE: "The store has used its quota: [what to do](troubleshooting.md#the-store-is-full).",
+      CONCORD_NO_SPACE: "The store has used its quota: [what to do](../operate/troubleshooting.md#the-store-is-full).",
       CONCORD_TOO_MANY_REQUESTS:
         "The member has as many requests, watches or sessions as it takes. Retry after a pause.",
       CONCORD_REQUEST_TOO_LARGE: "A request, key, value or answer is longer than the [limits](limits.md) allow.",
@@ -47,7 +48,8 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
     {
       CONCORD_KEY_NOT_FOUND: "",
       CONCORD_CONDITION_FAILED: "The key has another revision than expected, or exists although it should not.",
-      CONCORD_VALUE_INVALID: "Raised by a [typed view](typed-json.md#invalid-values). Replace or delete the key.",
+      CONCORD_VALUE_INVALID:
+        "Raised by a [typed view](../develop/typed-json.md#invalid-values). Replace or delete the key.",
       CONCORD_COMPACTED: "That part of the history was discarded. Read the current keys, and watch from there.",
       CONCORD_FUTURE_REVISION: "",
       CONCORD_KEY_EMPTY: "",
@@ -94,11 +96,11 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
         "Auth is on, and the request has neither a token nor a certificate. REST has it in `type`, with the `code` `CONCORD_UNAUTHENTICATED`.",
       CONCORD_TOKEN_INVALID: "It is unknown, expired or revoked, or its user is disabled.",
       CONCORD_LOGIN_FAILED: "",
-      CONCORD_TOO_MANY_LOGINS: "See [Wrong passwords](users.md#wrong-passwords).",
+      CONCORD_TOO_MANY_LOGINS: "See [Wrong passwords](../secure/users.md#wrong-passwords).",
       CONCORD_PERMISSION_DENIED:
-        "The user lacks [a right](users.md#rights), the request needs " +
-        "[an administrator](security.md#what-needs-an-administrator), or it comes from " +
-        "[a web page](security.md#web-pages) that is not allowed.",
+        "The user lacks [a right](../secure/users.md#rights), the request needs " +
+        "[an administrator](../secure/security.md#what-needs-an-administrator), or it comes from " +
+        "[a web page](../secure/security.md#web-pages) that is not allowed.",
       CONCORD_AUTH_NOT_ENABLED: "",
     },
   ],
@@ -115,10 +117,10 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_PERMISSION_NOT_GRANTED: "",
       CONCORD_TENANT_NOT_FOUND: "",
       CONCORD_TENANT_EXISTS: "",
-      CONCORD_TENANT_CONFLICT: "See [Tenants](tenants.md#add-a-tenant).",
-      CONCORD_TENANT_FULL: "See [Tenants](tenants.md#limits).",
+      CONCORD_TENANT_CONFLICT: "See [Tenants](../secure/tenants.md#add-a-tenant).",
+      CONCORD_TENANT_FULL: "See [Tenants](../secure/tenants.md#limits).",
       CONCORD_ISSUER_NOT_FOUND: "",
-      CONCORD_ISSUER_UNREACHABLE: "See [JWTs](jwt.md#keep-its-keys-fresh).",
+      CONCORD_ISSUER_UNREACHABLE: "See [JWTs](../secure/jwt.md#keep-its-keys-fresh).",
       CONCORD_SUBJECT_TAKEN: "The subject of a JWT proves one user.",
       CONCORD_TOKEN_NOT_FOUND: "",
       CONCORD_ROOT_USER_MISSING: "",
@@ -126,7 +128,7 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_ACCESS_CHANGED: "",
       CONCORD_ROOT_REQUIRED: "The change would lock root out.",
       CONCORD_ACCESS_FULL: "See [Limits](limits.md#users-and-logins).",
-      CONCORD_MEMBERS_TOO_OLD: "See [Raise the machine version](upgrading.md#raise-the-machine-version).",
+      CONCORD_MEMBERS_TOO_OLD: "See [Raise the machine version](../operate/upgrading.md#raise-the-machine-version).",
     },
   ],
   [
@@ -146,7 +148,7 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_BAD_LEADER_TRANSFEREE: "The member that should lead has no vote, or is not a member.",
       CONCORD_ALREADY_FOUNDED: "",
       CONCORD_CLUSTER_MISMATCH:
-        "The member belongs to another cluster. See [Clients after a restore](backups.md#clients-after-a-restore).",
+        "The member belongs to another cluster. See [Clients after a restore](../operate/backups.md#clients-after-a-restore).",
       CONCORD_DOWNGRADE_VERSION_FORMAT: "",
       CONCORD_DOWNGRADE_TARGET_INVALID: "There is no version of the data to go back to.",
     },
@@ -161,7 +163,7 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_MEMBER_REMOVED: "",
       CONCORD_RESTORE_UNFINISHED: "",
       CONCORD_STORAGE_FAILED: "",
-      CONCORD_STORAGE_DAMAGED: "See [Damaged data](troubleshooting.md#damaged-data).",
+      CONCORD_STORAGE_DAMAGED: "See [Damaged data](../operate/troubleshooting.md#damaged-data).",
       CONCORD_INTERNAL: "A bug in Concord. The log of the member has the details.",
     },
   ],

@@ -44,12 +44,12 @@ const read = (path: string): string => readFileSync(new URL(`../../${path}`, imp
 
 /** The generated parts of documents, by the name that stands in them. */
 const DOCUMENTS: readonly (readonly [path: string, parts: Readonly<Record<string, () => string>>])[] = [
-  ["docs/command-line.md", { commands }],
-  ["docs/configuration.md", { settings: nodeSettings }],
-  ["docs/limits.md", { limits: nodeLimits }],
-  ["docs/monitoring.md", { metrics: nodeMetrics, channels: nodeChannels }],
-  ["docs/errors.md", { errors: errorCodes }],
-  ["docs/kubernetes.md", { settings: operatorSettings }],
+  ["docs/reference/command-line.md", { commands }],
+  ["docs/reference/configuration.md", { settings: nodeSettings }],
+  ["docs/reference/limits.md", { limits: nodeLimits }],
+  ["docs/operate/monitoring.md", { metrics: nodeMetrics, channels: nodeChannels }],
+  ["docs/reference/errors.md", { errors: errorCodes }],
+  ["docs/operate/kubernetes.md", { settings: operatorSettings }],
   ["docs/hub/running.md", { settings: hubSettings }],
   ["node/ARCHITECTURE.md", { rooms: () => mapOf("node") }],
   ["operator/ARCHITECTURE.md", { rooms: () => mapOf("operator") }],

@@ -254,7 +254,8 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
       {
         what: "JSON that is filtered, sorted or merged into",
         bound: `${JSON_BYTES_MAX / MIB} MiB, and ${TOKENS_MAX} names and values`,
-        beyond: "The row is [unread](queries.md#unread-rows). A merge is refused with `CONCORD_CONDITION_FAILED`.",
+        beyond:
+          "The row is [unread](../develop/queries.md#unread-rows). A merge is refused with `CONCORD_CONDITION_FAILED`.",
         metrics: [UNREAD],
       },
       {
@@ -296,7 +297,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
       {
         what: "Indexes",
         bound: `${INDEXES_MAX}, with a tenth of the quota as additional memory. Besides, ${TENANT_INDEXES_MAX} for each tenant and ${ALL_TENANTS_INDEXES_MAX} for all tenants, with 5 % of the quota`,
-        beyond: "An [index](indexes.md) beyond that is `invalid` or has `noSpace`, and its queries scan.",
+        beyond: "An [index](../develop/indexes.md) beyond that is `invalid` or has `noSpace`, and its queries scan.",
         metrics: ["concord_index_bytes", "concord_query_rows_looked_total"],
       },
     ],
@@ -309,7 +310,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         bound: ["quotaBackendBytes"],
         beyond:
           "By default it follows from memory and disk. Writes are refused with `CONCORD_NO_SPACE` until there is room: " +
-          "[what to do](troubleshooting.md#the-store-is-full).",
+          "[what to do](../operate/troubleshooting.md#the-store-is-full).",
         metrics: ["concord_store_bytes", "concord_store_quota_bytes", "concord_alarms_active"],
       },
       {

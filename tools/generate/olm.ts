@@ -64,7 +64,7 @@ export function buildServiceVersion(): Json {
       maturity: "alpha",
       minKubeVersion: "1.30.0",
       provider: { name: "Concord", url: REPOSITORY },
-      links: [{ name: "Documentation", url: `${REPOSITORY}/blob/main/docs/kubernetes.md` }],
+      links: [{ name: "Documentation", url: `${REPOSITORY}/blob/main/docs/operate/kubernetes.md` }],
       icon: [
         { base64data: readFileSync(new URL("charts/icon.svg", ROOT)).toString("base64"), mediatype: "image/svg+xml" },
       ],

@@ -160,7 +160,7 @@ spec:
     url: https://github.com/concord-kv/concord
   links:
     - name: Documentation
-      url: https://github.com/concord-kv/concord/blob/main/docs/kubernetes.md
+      url: https://github.com/concord-kv/concord/blob/main/docs/operate/kubernetes.md
   icon:
     - base64data: PHN2ZyB4bWxucz0iaHR0cDovL3d3dy53My5vcmcvMjAwMC9zdmciIHZpZXdCb3g9IjAgMCA2NCA2NCI+PHJlY3Qgd2lkdGg9IjY0IiBoZWlnaHQ9IjY0IiByeD0iMTQiIGZpbGw9IiMxZDM1NTciLz48Y2lyY2xlIGN4PSIzMiIgY3k9IjM0IiByPSIxNyIgZmlsbD0ibm9uZSIgc3Ryb2tlPSIjYThkYWRjIiBzdHJva2Utd2lkdGg9IjQiLz48ZyBmaWxsPSIjZjFmYWVlIj48Y2lyY2xlIGN4PSIzMiIgY3k9IjE3IiByPSI3Ii8+PGNpcmNsZSBjeD0iMTcuMyIgY3k9IjQyLjUiIHI9IjciLz48Y2lyY2xlIGN4PSI0Ni43IiBjeT0iNDIuNSIgcj0iNyIvPjwvZz48L3N2Zz4K
       mediatype: image/svg+xml

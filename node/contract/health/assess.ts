@@ -7,7 +7,8 @@ import { majorityOf, noLeaderSentence } from "./no-leader.ts";
 const UNAVAILABLE: readonly Finding["code"][] = ["unreachable", "waiting", "founding", "noLeader"];
 const SEVERITIES: readonly Finding["severity"][] = ["critical", "warning", "info"];
 /** The package has no copy of the manual. */
-const MAJORITY_LOST_URL = "https://github.com/concord-kv/concord/blob/main/docs/troubleshooting.md#majority-lost";
+const MAJORITY_LOST_URL =
+  "https://github.com/concord-kv/concord/blob/main/docs/operate/troubleshooting.md#majority-lost";
 
 /** Diagnoses a cluster, and returns its problems with advice, the most urgent first. */
 export function assess(facts: ClusterFacts): Health {

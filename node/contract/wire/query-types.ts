@@ -5,7 +5,7 @@
 import type { KeyRange, KeyValue, PutOperation } from "./types.ts";
 
 export interface Filtered {
-  /** JSON text, see docs/queries.md. An empty filter matches every row. */
+  /** JSON text, see docs/develop/queries.md. An empty filter matches every row. */
   readonly where: string;
 }
 

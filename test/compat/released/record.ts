@@ -25,7 +25,7 @@ import { ADMIN, answerOfCommand, COMMANDS, ETCD, GATEWAY, REST, SESSION } from "
 // node test/compat/released/record.ts <checkout> [name]
 //
 // Writes the folder of a release: data, backups, answers and names, all by the program in that checkout, in which it was built.
-// See "For maintainers" in docs/upgrading.md.
+// See "For maintainers" in docs/operate/upgrading.md.
 
 const checkout = resolve(process.argv[2] ?? "");
 if (!existsSync(join(checkout, "dist/program"))) throw new Error(`Nothing is built in ${checkout}: npm run build`);

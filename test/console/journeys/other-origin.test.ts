@@ -10,7 +10,7 @@ const KEY = "flags/dark-mode";
 const PAGE = '<!doctype html><output></output><script type="module" src="page.js"></script>';
 const openProfile = useBrowser();
 
-test("the page of docs/browsers.md watches a key from another origin with auth on, and resumes", async () => {
+test("the page of docs/develop/browsers.md watches a key from another origin with auth on, and resumes", async () => {
   const files = new Map([["/", PAGE]]);
   const serve = () =>
     listening(
@@ -25,7 +25,7 @@ test("the page of docs/browsers.md watches a key from another origin with auth o
   const first = await newToken();
   files.set("/token", first.token);
 
-  const [watch, main] = fencedBlocks("docs/browsers.md", "js").map(({ code }) => code);
+  const [watch, main] = fencedBlocks("docs/develop/browsers.md", "js").map(({ code }) => code);
   const member = cluster.members.urls[2]!;
   files.set("/watch.js", watch!);
   files.set("/page.js", main!.replace("http://127.0.0.1:2379", member));

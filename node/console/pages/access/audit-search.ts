@@ -2,7 +2,7 @@
 import { concernsKey, type KeyTest, type LineKeys } from "../../../client/audit-keys.ts";
 import type { AuditPage } from "../../../contract/audit.ts";
 
-/** The fields that the page uses; docs/audit.md has all. */
+/** The fields that the page uses; docs/secure/audit.md has all. */
 export interface Line extends LineKeys {
   readonly time: string;
   readonly member: string;

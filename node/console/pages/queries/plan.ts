@@ -1,4 +1,4 @@
-/** Members tell which index they used. Why they used none is worked out here, by the rules of docs/indexes.md. */
+/** Members tell which index they used. Why they used none is worked out here, by the rules of docs/develop/indexes.md. */
 import type { IndexStatus } from "../../../contract/wire/query-types.ts";
 import { shownKey, startsWith, textOf, typedKey, utf8, visible } from "../../text/bytes.ts";
 import type { Query } from "./query.ts";
