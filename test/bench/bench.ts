@@ -29,7 +29,7 @@ const { values } = parseArgs({
     /** Runs only the rows whose label matches this regular expression, such as "put 64$". */
     only: { type: "string", default: "" },
     /** The directory for the curves. The default is that of the manual. */
-    plots: { type: "string", default: fileURLToPath(new URL("../../docs/performance", import.meta.url)) },
+    plots: { type: "string", default: fileURLToPath(new URL("../../docs/operate/performance", import.meta.url)) },
     /** The directory for CPU profiles of Concord's members. */
     profile: { type: "string" },
   },

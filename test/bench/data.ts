@@ -10,7 +10,7 @@ import { DataLoads, keyOf, RARE, valueOf } from "./data-loads.ts";
 import { etcdBinary } from "./etcd-binary.ts";
 import { startEtcd } from "./subjects.ts";
 
-// `npm run bench:data`: queries, indexes and watches of one member in this process, on disk, with rows of 256 bytes of JSON.
+// `npm run bench -- data`: queries, indexes and watches of one member in this process, on disk, with rows of 256 bytes of JSON.
 
 const FIGURES = {
   lookup: { what: "look up one row by index, p50, µs", atMost: 50 },

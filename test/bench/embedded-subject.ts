@@ -4,7 +4,7 @@ import { ClassicLevel } from "classic-level";
 import type * as Library from "../../node/index.ts";
 import { forSeconds, inFlight } from "./hub-timing.ts";
 
-// One store of `npm run bench:embedded`, in a process of its own, so that no other store's garbage slows it down.
+// One store of `npm run bench -- embedded`, in a process of its own, so that no other store's garbage slows it down.
 
 export type SubjectName = "concord" | "lmdb" | "classic-level" | "concord pooled" | "lmdb pooled";
 export type Load = { readonly seconds: number } & (

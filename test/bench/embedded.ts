@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import { compareEmbedded } from "./embedded-comparison.ts";
 
-// `npm run bench:embedded`: the built library beside classic-level, and beside lmdb-js if it is installed.
+// `npm run bench -- embedded`: the built library beside classic-level, and beside lmdb-js if it is installed.
 
 const { values } = parseArgs({
   options: {

@@ -10,7 +10,7 @@ import type { Job } from "./hub-library.ts";
 import { file, followers, post } from "./hub-server.ts";
 import { type Figures, SUBJECTS, type SubjectName, type Table } from "./hub-subjects.ts";
 
-// npm run bench:hub -- [--quick] [--dir=DIRECTORY] [SECTION...]
+// npm run bench -- hub [--quick] [--dir=DIRECTORY] [SECTION...]
 // docs/hub/performance.md describes the method. This runs on Linux only, because it reads /proc.
 
 const { values: options, positionals } = parseArgs({

@@ -3,7 +3,7 @@ import type { WatchMessage } from "./watch-doors.ts";
 import { eventsOf, type WatchedEvent, WatchHistory } from "./watch-history.ts";
 import { Watcher, type WatchVerdict } from "./watcher.ts";
 
-// What the watchers of `npm run chaos:watches` must notice: doors that break each promise once.
+// What the watchers of `npm run chaos -- watches` must notice: doors that break each promise once.
 
 const TXNS = 6;
 /** Txn `n` of the only writer is revision `n + 2`. */

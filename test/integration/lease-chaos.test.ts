@@ -3,7 +3,7 @@ import { ProcessCluster } from "../chaos/cluster.ts";
 import { leasesThroughKills } from "../chaos/lease-rounds.ts";
 import { sized } from "../support/depth.ts";
 
-// A small `npm run chaos:leases`, which measures how late ends come as well.
+// A small `npm run chaos -- leases`, which measures how late ends come as well.
 
 let cluster: ProcessCluster;
 

@@ -3,7 +3,7 @@ import { ProcessCluster } from "../chaos/cluster.ts";
 import { watchThroughFaults } from "../chaos/watch-rounds.ts";
 import { sized } from "../support/depth.ts";
 
-// A small `npm run chaos:watches`.
+// A small `npm run chaos -- watches`.
 
 const EVENTS = sized(2_000, 30_000);
 const KILLS = sized(1, 4);

@@ -168,7 +168,7 @@ export const CASES: Catalogue = {
     80: { what: "A huge predicate, or one that looks like code" },
     81: {
       what: "A query over a million keys",
-      untested: "Times, and more than 250 000 keys: `npm run bench:data` measures those.",
+      untested: "Times, and more than 250 000 keys: `npm run bench -- data` measures those.",
     },
     82: { what: "Sorting the huge result of a query", untested: "The memory itself: the test counts rows." },
     83: {

@@ -6,7 +6,7 @@ import { report } from "./report.ts";
 import { measureReads } from "./rest-reads.ts";
 import { measureViewers } from "./viewers.ts";
 
-// `npm run bench:console -- [part …]`: what the console costs a browser, and what it costs a member. Exit status 1 when a figure
+// `npm run bench -- console [part …]`: what the console costs a browser, and what it costs a member. Exit status 1 when a figure
 // misses its budget.
 
 const { values, positionals } = parseArgs({

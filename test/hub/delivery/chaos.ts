@@ -6,8 +6,8 @@ import { parseArgs } from "node:util";
 import { runAtScale, STEPS } from "../scale/scale-run.ts";
 import { runChaos } from "./chaos-run.ts";
 
-// npm run chaos:hub -- [--seconds=60] [--rate=100] [--seed=N]
-// npm run chaos:hub -- --scale=kafka|concord [--only=REGEX] [--seconds=20] [--rate=20] [--seed=N]
+// npm run chaos -- hub [--seconds=60] [--rate=100] [--seed=N]
+// npm run chaos -- hub --scale=kafka|concord [--only=REGEX] [--seconds=20] [--rate=20] [--seed=N]
 // docs/hub/testing.md describes the runs and their ledger.
 
 const VIOLATIONS_SHOWN = 30;

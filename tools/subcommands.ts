@@ -1,0 +1,47 @@
+// Runs `npm run bench` and `npm run chaos`. Each subcommand is a script that parses the remaining arguments itself.
+import { setup as buildIfStale } from "./test/fresh-program.ts";
+
+type Subcommands = Readonly<Record<string, readonly [script: string, description: string]>>;
+
+/** The first subcommand of each command is its default. */
+const COMMANDS: Readonly<Record<string, Subcommands>> = {
+  bench: {
+    cluster: ["bench/bench.ts", "throughput and latency of three members, compared with etcd"],
+    embedded: ["bench/embedded.ts", "the embedded store, compared with other embedded stores"],
+    steady: ["bench/steady.ts", "latency under sustained writes"],
+    expensive: ["bench/expensive.ts", "the effect of expensive requests on other clients"],
+    million: ["bench/million.ts", "a million keys"],
+    start: ["bench/start.ts", "start and stop times"],
+    data: ["bench/data.ts", "queries and indexes"],
+    values: ["bench/values.ts", "compressed values"],
+    shipping: ["bench/shipping.ts", "continuous backup"],
+    migration: ["bench/migration.ts", "migration from etcd"],
+    cost: ["bench/cost.ts", "CPU time per operation, compared with a baseline commit"],
+    console: ["console/bench/bench.ts", "the web console"],
+    hub: ["bench/hub.ts", "the hub and its history"],
+  },
+  chaos: {
+    failover: ["chaos/failover.ts", "kills and stops members while clients write"],
+    leases: ["chaos/leases.ts", "checks leases and locks under faults"],
+    watches: ["chaos/watches.ts", "checks watches under faults"],
+    consume: ["chaos/consume.ts", "checks durable watches under faults"],
+    hub: ["hub/delivery/chaos.ts", "checks that the hub loses no message under faults"],
+  },
+};
+
+const [command = "", ...args] = process.argv.slice(2);
+const subcommands = Object.entries(COMMANDS[command] ?? {});
+const name = args[0]?.startsWith("-") === false ? args.shift() : subcommands[0]?.[0];
+const script = subcommands.find(([each]) => each === name)?.[1][0];
+
+if (script === undefined || args.includes("--help")) {
+  if (script === undefined) console.error(`Unknown subcommand "${name}".`);
+  console.error(`Usage: npm run ${command} -- [subcommand] [flags]`);
+  for (const [each, [path, description]] of subcommands)
+    console.error(`  ${each.padEnd(10)} ${description} (flags: test/${path})`);
+  process.exitCode = script === undefined ? 2 : 0;
+} else {
+  await buildIfStale();
+  process.argv.splice(2, Infinity, ...args);
+  await import(`../test/${script}`);
+}
