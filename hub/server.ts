@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { isOfThisMachine } from "../node/config/values.ts";
-import { ConcordError } from "../node/contract/errors.ts";
+import { ConcordError, invalidConfiguration } from "../node/contract/errors.ts";
 import type { Logger } from "../node/observability/log.ts";
 import { TlsSource } from "../node/security/tls.ts";
 import { openDataDirectory } from "../node/storage/data-directory.ts";
@@ -12,7 +12,6 @@ import { type KafkaFlags, kafkaOpener } from "./cli/kafka-options.ts";
 import { loadConnectors } from "./connectors/load.ts";
 import { Delivery } from "./delivery/delivery.ts";
 import { openEngine } from "./history/open.ts";
-import { misconfigured } from "./history/options.ts";
 import { openStore, type StoreSettings } from "./store.ts";
 
 const KAFKA_PARTITIONS = 256;
@@ -76,7 +75,7 @@ export async function startHub(
   const personIssuer = personIssuerOf(settings, env);
   const isShared = settings.endpoints !== undefined;
   if (isShared && settings.advertiseUrl === undefined && ["0.0.0.0", "::"].includes(settings.listen.host))
-    throw misconfigured(
+    throw invalidConfiguration(
       "The hub listens on all addresses, so other hubs need to know which to use. Set --advertise-url",
     );
   const openKafka = kafkaOpener(settings, logger);
@@ -196,12 +195,13 @@ function openTls(settings: HubSettings, logger: Logger): TlsSource | undefined {
   if (certFile === undefined && keyFile === undefined) {
     const open = openAddress(settings);
     if (allowPlainHttp === true || open === undefined) return undefined;
-    throw misconfigured(
+    throw invalidConfiguration(
       `Other machines can reach ${open.host}, so the hub needs TLS. Set --cert-file and --key-file, or ` +
         "--allow-plain-http if a proxy in front of the hub encrypts the connections",
     );
   }
-  if (certFile === undefined || keyFile === undefined) throw misconfigured("TLS needs both --cert-file and --key-file");
+  if (certFile === undefined || keyFile === undefined)
+    throw invalidConfiguration("TLS needs both --cert-file and --key-file");
   const files = { certificateFile: certFile, privateKeyFile: keyFile };
   const source = new TlsSource(files, { logger, protocol: { minVersion: "TLSv1.3" } });
   source.open();
@@ -213,5 +213,5 @@ function personIssuerOf(settings: HubSettings, env: NodeJS.ProcessEnv): PersonIs
   if (url !== undefined && audience !== undefined) return { url, audience, env };
   if (url === undefined && audience === undefined) return undefined;
   // Without an audience, a token that the provider issued for any other application would open a history.
-  throw misconfigured("An OpenID provider needs both --person-issuer and --person-audience");
+  throw invalidConfiguration("An OpenID provider needs both --person-issuer and --person-audience");
 }

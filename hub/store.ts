@@ -9,7 +9,7 @@ import { prefixRange } from "../node/client/store/prefix-range.ts";
 import type { KeyValueStore } from "../node/client/store/store.ts";
 import { SOCKET_PATH_BYTES_MAX } from "../node/config/values.ts";
 import { Caller as Me } from "../node/contract/access.ts";
-import { ConcordError } from "../node/contract/errors.ts";
+import { ConcordError, invalidConfiguration } from "../node/contract/errors.ts";
 import { StoreStatus } from "../node/contract/rest.ts";
 import { Concord } from "../node/index.ts";
 import type { Logger } from "../node/observability/log.ts";
@@ -19,7 +19,6 @@ import { VERBS } from "./api/access/caller.ts";
 import { Members, type StoreAddress } from "./api/access/members.ts";
 import { rightsOf } from "./api/access/users.ts";
 import { STORE_SETTINGS } from "./history/open.ts";
-import { misconfigured } from "./history/options.ts";
 
 /** The flags that choose the hub's store: a cluster with `endpoints`, and otherwise one in the data directory. */
 export interface StoreSettings {
@@ -57,7 +56,8 @@ export async function openStore(
 ): Promise<HubStore> {
   const { dataDir, storeUrl, endpoints = [] } = settings;
   if (endpoints.length > 0) {
-    if (storeUrl !== undefined) throw misconfigured("--store-url is for an embedded store. Remove it or --endpoints");
+    if (storeUrl !== undefined)
+      throw invalidConfiguration("--store-url is for an embedded store. Remove it or --endpoints");
     return openCluster({ ...settings, endpoints }, logger, parts);
   }
   const storeDir = join(dataDir, "store");
@@ -79,7 +79,7 @@ export async function openCluster(
 ): Promise<HubStore & { readonly store: Client }> {
   const { endpoints, tokenFile, storeCacert: ca, storeCert: cert, storeKey: key } = settings;
   if ((cert === undefined) !== (key === undefined))
-    throw misconfigured("A client certificate needs both --store-cert and --store-key");
+    throw invalidConfiguration("A client certificate needs both --store-cert and --store-key");
   const address = { endpoints, tls: reloadingTls({ ca, cert, key }) };
   const token = tokenFile === undefined ? undefined : readTokenFile(tokenFile);
   const members = parts.adopt(new Members(address), (each) => each.close());
@@ -117,7 +117,7 @@ function reloadingTls(files: Parameters<typeof clientTlsFromFiles>[0]): ClientTl
 function checkAccess(me: Me, { auth, prefix }: StoreSettings): void {
   if (me.auth !== "on") {
     if (auth === "off") return;
-    throw misconfigured(
+    throw invalidConfiguration(
       `The cluster's auth is "${me.auth}", so anyone who reaches it can create a token for the hub. ` +
         "Turn auth on (docs/secure/enabling-auth.md), or start the hub with --auth=off",
     );
@@ -126,7 +126,7 @@ function checkAccess(me: Me, { auth, prefix }: StoreSettings): void {
   const missing = VERBS.filter((verb) => !rightsOf(me).covers(verb, prefixRange(Buffer.from(data))));
   if (missing.length === 0) return;
   const role = shellWord(me.roles[0] ?? "ROLE");
-  throw misconfigured(
+  throw invalidConfiguration(
     `The cluster's user "${me.user}" lacks the permission to ${missing.join(", ")} the prefix "${data}". ` +
       `Check --prefix, or run: concord role grant-permission ${role} read,write,delete ${shellWord(data)} --prefix`,
   );
@@ -136,9 +136,9 @@ function checkAccess(me: Me, { auth, prefix }: StoreSettings): void {
 function explained(cause: unknown, { tokenFile }: StoreSettings): unknown {
   if (!ConcordError.is(cause)) return cause;
   if (cause.code === "CONCORD_CREDENTIALS_MISSING")
-    return misconfigured("The cluster requires a user. Set --token-file, or --store-cert and --store-key");
+    return invalidConfiguration("The cluster requires a user. Set --token-file, or --store-cert and --store-key");
   if (cause.code === "CONCORD_TOKEN_INVALID")
-    return misconfigured(
+    return invalidConfiguration(
       `The cluster rejects the token in "${tokenFile}". Create another with "concord token create", or check --endpoints`,
     );
   const errors = cause.cause instanceof AggregateError ? (cause.cause.errors as Error[]) : [cause];

@@ -1,5 +1,5 @@
 import { type TSchema, Type } from "typebox";
-import { badRequest } from "../../node/api/http/exchange.ts";
+import { invalidArgument } from "../../node/contract/errors.ts";
 import type { Appended } from "../history/backend.ts";
 import { LIMITS } from "../history/limits.ts";
 import { Message } from "../history/schema.ts";
@@ -45,7 +45,7 @@ export function namesIn(requests: readonly unknown[], field: string): string[] {
 function batchOf(body: unknown): unknown[] | undefined {
   if (typeof body !== "object" || body === null || !("messages" in body)) return undefined;
   if (Array.isArray(body.messages) && Object.keys(body).length === 1) return body.messages as unknown[];
-  throw badRequest('A batch must be {"messages": […]}, with a list and no other field');
+  throw invalidArgument('A batch must be {"messages": […]}, with a list and no other field');
 }
 
 /** As in the store's API, a key that a header cannot carry is sent as `:base64:` (RFC 9651). */

@@ -1,4 +1,4 @@
-import { badRequest } from "../../node/api/http/exchange.ts";
+import { invalidArgument } from "../../node/contract/errors.ts";
 import type { Demand } from "./access/access.ts";
 import type { Exchange } from "./exchange.ts";
 import type { Events } from "./followers.ts";
@@ -52,7 +52,8 @@ export function checkHeaders(
 ): void {
   if (method === "GET") return;
   const condition = CONDITIONS.find((name) => given[name.toLowerCase()] !== undefined);
-  if (condition !== undefined) throw badRequest(`${method} ${path} does not support ${condition}. Remove the header`);
+  if (condition !== undefined)
+    throw invalidArgument(`${method} ${path} does not support ${condition}. Remove the header`);
   // Many clients add a key to every write, so this is not an error.
   if (given["idempotency-key"] !== undefined && !("Idempotency-Key" in headers))
     exchange.setHeader("Warning", '299 - "The Idempotency-Key header was ignored: a retry runs this request again"');
@@ -63,5 +64,5 @@ async function readBody({ method, path, body }: Route, exchange: Exchange): Prom
   const json = (await exchange.json()) ?? {};
   // HTTP libraries send `{}` or `null` when their caller passes no body.
   if (body !== undefined || JSON.stringify(json) === "{}") return json;
-  throw badRequest(`${method} ${path} takes no body. Put parameters in the query`);
+  throw invalidArgument(`${method} ${path} takes no body. Put parameters in the query`);
 }

@@ -2,8 +2,8 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { Request, Response } from "express";
-import { badRequest, printable } from "../../node/api/http/exchange.ts";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { printable } from "../../node/api/http/exchange.ts";
+import { invalidArgument, ConcordError } from "../../node/contract/errors.ts";
 import { LIMITS } from "../history/limits.ts";
 import type { FileInfo } from "../history/schema.ts";
 import { decodeUtf8, readJson } from "./json.ts";
@@ -72,7 +72,7 @@ export class Exchange {
   /** Returns a header that may be given only once. */
   header(name: string): string | undefined {
     const [value, second] = this.request.headersDistinct[name.toLowerCase()] ?? [];
-    if (second !== undefined) throw badRequest(`The request has ${name} twice. Give it once`);
+    if (second !== undefined) throw invalidArgument(`The request has ${name} twice. Give it once`);
     return value === undefined ? undefined : decodeUtf8(Buffer.from(value, "latin1"), name);
   }
 

@@ -2,8 +2,7 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import type { Request } from "express";
 import { type WebSocket, WebSocketServer } from "ws";
-import { badRequest } from "../../node/api/http/exchange.ts";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { invalidArgument, ConcordError } from "../../node/contract/errors.ts";
 import { ignore } from "../history/mutex.ts";
 import type { HistoryEvent } from "../history/schema.ts";
 import type { Access, Admission } from "./access/access.ts";
@@ -32,7 +31,7 @@ export class Followers {
     this.#timer = setInterval(() => this.#all.forEach((follower) => follower.tick(this.#access)), tickMs).unref();
     // Both events are emitted within `handleUpgrade`.
     this.#webSockets.on("wsClientError", ({ message }) => {
-      throw badRequest(`The WebSocket handshake is invalid: ${message}`);
+      throw invalidArgument(`The WebSocket handshake is invalid: ${message}`);
     });
     this.#webSockets.on("headers", (headers, request) => {
       headers.push(`X-Request-Id: ${(request as Request).res?.get("X-Request-Id") ?? ""}`);

@@ -1,5 +1,6 @@
 import { JsonNumber, JsonObject, type JsonValue, parseJson } from "../../node/api/gateway/json.ts";
-import { badRequest, printable } from "../../node/api/http/exchange.ts";
+import { printable } from "../../node/api/http/exchange.ts";
+import { invalidArgument } from "../../node/contract/errors.ts";
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true });
 /** A double has at most this many significant decimal digits. */
@@ -9,7 +10,7 @@ export function decodeUtf8(bytes: Uint8Array, what: string): string {
   try {
     return UTF8.decode(bytes);
   } catch {
-    throw badRequest(`${what} is not valid UTF-8. Convert it to UTF-8`);
+    throw invalidArgument(`${what} is not valid UTF-8. Convert it to UTF-8`);
   }
 }
 
@@ -24,7 +25,7 @@ function plainValue(value: JsonValue): unknown {
   if (!(value instanceof JsonObject)) return value.map(plainValue);
   const fields = new Map<string, unknown>();
   for (const [name, member] of value.members) {
-    if (fields.has(name)) throw badRequest(`The body has the field "${printable(name)}" twice. Give it once`);
+    if (fields.has(name)) throw invalidArgument(`The body has the field "${printable(name)}" twice. Give it once`);
     fields.set(name, plainValue(member));
   }
   return Object.fromEntries(fields);
@@ -38,7 +39,7 @@ function exactNumber(text: string): number {
   // Other languages print a fraction with more digits than needed, such as 0.10000000000000001 for 0.1.
   const isFraction = Number.isFinite(number) && !Number.isInteger(number) && digits.length <= DOUBLE_DIGITS;
   if (isFraction && digits === significantDigits(number.toPrecision(digits.length))) return number;
-  throw badRequest(`The number ${printable(text)} would be rounded to ${number}. Send it as a string`);
+  throw invalidArgument(`The number ${printable(text)} would be rounded to ${number}. Send it as a string`);
 }
 
 function significantDigits(text: string): string {

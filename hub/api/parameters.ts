@@ -1,6 +1,6 @@
 import type { TSchema } from "typebox";
-import { badRequest, printable } from "../../node/api/http/exchange.ts";
-import type { ConcordError } from "../../node/contract/errors.ts";
+import { printable } from "../../node/api/http/exchange.ts";
+import { invalidArgument, type ConcordError } from "../../node/contract/errors.ts";
 
 /** Stands in the path for a name that is given in the query, where proxies and `fetch` leave it alone. */
 const NAME_IN_QUERY = "-";
@@ -28,11 +28,11 @@ export function readParameters(url: string, path: Record<string, string>, schema
     if (Object.hasOwn(known, name)) query[name] = convert(name, value, known[name]);
     else if (Object.hasOwn(path, name)) {
       if (path[name] !== NAME_IN_QUERY)
-        throw badRequest(`${name} is in both the path and the query. Put - in the path`);
+        throw invalidArgument(`${name} is in both the path and the query. Put - in the path`);
       names[name] = value;
     } else if (name !== "token") {
       const expected = Object.keys(known).join(", ") || "none";
-      throw badRequest(`Unknown query parameter "${printable(name)}", expected ${expected}`);
+      throw invalidArgument(`Unknown query parameter "${printable(name)}", expected ${expected}`);
     }
   }
   return { names, query, token: given.get("token") };
@@ -44,7 +44,7 @@ function readQuery(url: string): Map<string, string> {
   if (!url.includes("?")) return given;
   for (const [, key = "", value = ""] of url.replace(/^[^?]*\??/, "").matchAll(/(?=[^&])([^&=]*)=?([^&]*)/g)) {
     const name = decode(key);
-    if (given.has(name)) throw badRequest(`The query has "${printable(name)}" twice. Give it once`);
+    if (given.has(name)) throw invalidArgument(`The query has "${printable(name)}" twice. Give it once`);
     given.set(name, decode(value));
   }
   return given;
@@ -59,16 +59,17 @@ function decode(text: string): string {
 }
 
 export const invalidEncoding = (): ConcordError =>
-  badRequest("The URL is not percent-encoded UTF-8. Write é as %C3%A9, and % as %25");
+  invalidArgument("The URL is not percent-encoded UTF-8. Write é as %C3%A9, and % as %25");
 
 function convert(name: string, text: string, schema: { type?: unknown } | undefined): unknown {
   if (schema?.type === "integer") return readInteger(name, text);
   if (schema?.type !== "boolean") return text;
-  if (text !== "true" && text !== "false") throw badRequest(`${name} is "${printable(text)}", expected true or false`);
+  if (text !== "true" && text !== "false")
+    throw invalidArgument(`${name} is "${printable(text)}", expected true or false`);
   return text === "true";
 }
 
 export function readInteger(name: string, text: string): number {
   if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
-  throw badRequest(`${name} is "${printable(text)}", expected an integer from 0 to ${Number.MAX_SAFE_INTEGER}`);
+  throw invalidArgument(`${name} is "${printable(text)}", expected an integer from 0 to ${Number.MAX_SAFE_INTEGER}`);
 }

@@ -2,9 +2,9 @@ import { createServer, IncomingMessage, type ServerOptions, ServerResponse } fro
 import { createServer as createSecureServer } from "node:https";
 import type { Socket } from "node:net";
 import express, { type Express, type NextFunction, type Request, type Response } from "express";
-import { badRequest, printable } from "../../node/api/http/exchange.ts";
+import { printable } from "../../node/api/http/exchange.ts";
 import { refusalText } from "../../node/api/http/problem.ts";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { invalidArgument, ConcordError } from "../../node/contract/errors.ts";
 import { isPeerRequest } from "../cluster/peers.ts";
 import { ignore } from "../history/mutex.ts";
 import { CONSOLE_ROUTES } from "./console.ts";
@@ -131,7 +131,9 @@ const hasResponse = (socket: Socket): boolean => "_httpMessage" in socket && soc
 
 function unreadable(code: string): ConcordError {
   if (code === "HPE_HEADER_OVERFLOW") return new ConcordError("CONCORD_HEADERS_TOO_LARGE");
-  return code === "HPE_INVALID_URL" ? invalidEncoding() : badRequest(`The request is not valid HTTP/1.1 (${code})`);
+  return code === "HPE_INVALID_URL"
+    ? invalidEncoding()
+    : invalidArgument(`The request is not valid HTTP/1.1 (${code})`);
 }
 
 /** Takes each request to its route, and turns every failure into a problem. */

@@ -1,7 +1,8 @@
 import type { Command, Option } from "commander";
 import type { CommandIo } from "../../node/cli/context.ts";
+import { usageError } from "../../node/contract/errors.ts";
 import { variable } from "../../node/text/file-text.ts";
-import { LIST, option, type Parser, repeatable, TEXT, usage } from "./options.ts";
+import { LIST, option, type Parser, repeatable, TEXT } from "./options.ts";
 
 const ENDPOINTS: Parser = {
   expected: "addresses such as https://concord-0:2379, separated by commas",
@@ -27,6 +28,7 @@ export function separateClusterFlags(command: Command, { env }: CommandIo): void
       command.setOptionValue("tokenFile", undefined);
   } else if (command.getOptionValue("endpoints") === undefined) {
     const stray = clusterOptions().find((each) => command.getOptionValueSource(each.attributeName()) === "cli");
-    if (stray !== undefined) throw usage(`--${stray.name()} is for a cluster. Add --endpoints, or remove the flag`);
+    if (stray !== undefined)
+      throw usageError(`--${stray.name()} is for a cluster. Add --endpoints, or remove the flag`);
   }
 }

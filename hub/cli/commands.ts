@@ -5,13 +5,13 @@ import { type Command, Option } from "commander";
 import { filePlace } from "../../node/backup/file-place.ts";
 import { print } from "../../node/cli/output.ts";
 import type { StreamingIo } from "../../node/cli/program.ts";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { ConcordError, usageError } from "../../node/contract/errors.ts";
 import type { History } from "../history/history.ts";
 import { DATE_ORDERS } from "../history/transfer/formats/whatsapp-time.ts";
 import type { ImportOptions } from "../history/transfer/import.ts";
 import { clientCommand, type ClientFlags, connectOptions } from "./client.ts";
 import { formatReport, formatResult, oneLine } from "./format.ts";
-import { option, TEXT, usage } from "./options.ts";
+import { option, TEXT } from "./options.ts";
 
 /** The commands that query, move and erase histories. */
 export function registerCommands(hub: Command, io: StreamingIo): void {
@@ -71,7 +71,7 @@ async function connect(flags: ClientFlags): Promise<History> {
 async function exportTo(person: string, path: string, flags: ClientFlags, io: StreamingIo): Promise<void> {
   // The finished file is renamed to this path, which would replace a device or a pipe.
   if (existsSync(path) && !statSync(path).isFile())
-    throw usage(`"${path}" is not a regular file. Name the ZIP file to write`);
+    throw usageError(`"${path}" is not a regular file. Name the ZIP file to write`);
   await using history = await connect(flags);
   // Closing fails the download, and the partial file with decrypted messages is then removed.
   const interrupted = io.interrupted();

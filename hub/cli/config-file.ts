@@ -1,7 +1,7 @@
 import { dirname, resolve } from "node:path";
 import { FAILSAFE_SCHEMA, loadAll, mergeTag, nullCoreTag, YAMLException } from "js-yaml";
 import { suggestion } from "../../node/text/suggestion.ts";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { invalidConfiguration } from "../../node/contract/errors.ts";
 import type { HubConfig } from "../server.ts";
 import { readSecret, readText } from "./options.ts";
 
@@ -16,17 +16,16 @@ const SECRET_DEPTH = 2;
 const isMap = (value: unknown): value is Fields => typeof value === "object" && value !== null && !Array.isArray(value);
 const mapValues = (fields: Fields, map: (value: unknown, name: string) => unknown): Fields =>
   Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, map(value, name)]));
-const invalid = (message: string): ConcordError => new ConcordError("CONCORD_CONFIGURATION_INVALID", message);
 
 /** Reads `--config-file`, and the secrets that it names. Its errors quote no value. */
 export function readConfigFile(path: string | undefined): HubConfig {
   if (path === undefined) return {};
   const subject = `The configuration file "${path}"`;
   const content = parse(subject, readText(subject, path)) ?? {};
-  if (!isMap(content)) throw invalid(`${subject} is not a map. Start it with "accounts:" or "endpoints:"`);
+  if (!isMap(content)) throw invalidConfiguration(`${subject} is not a map. Start it with "accounts:" or "endpoints:"`);
   const unknown = Object.keys(content).find((name) => !SECTIONS.includes(name));
   if (unknown !== undefined)
-    throw invalid(
+    throw invalidConfiguration(
       `${subject} has the section "${unknown}", expected accounts or endpoints${suggestion(unknown, SECTIONS)}`,
     );
 
@@ -34,18 +33,23 @@ export function readConfigFile(path: string | undefined): HubConfig {
     if (!isMap(value) || depth > SECRET_DEPTH) return value;
     if (depth === 0 || Object.keys(value).join() !== "file")
       return mapValues(value, (inner, name) => withSecrets(inner, `${what}.${name}`, depth + 1));
-    if (typeof value["file"] !== "string") throw invalid(`${subject} has no path in ${what}. Write {file: <path>}`);
+    if (typeof value["file"] !== "string")
+      throw invalidConfiguration(`${subject} has no path in ${what}. Write {file: <path>}`);
     return readSecret(`${what} in "${path}"`, resolve(dirname(path), value["file"]));
   };
   const section = (name: string): Fields => {
     const entries = content[name] ?? {};
-    if (!isMap(entries)) throw invalid(`${subject} has "${name}" that is not a map. Write each entry as "<name>:"`);
+    if (!isMap(entries))
+      throw invalidConfiguration(`${subject} has "${name}" that is not a map. Write each entry as "<name>:"`);
     return mapValues(entries, (entry, key) => {
       const what = `${name}.${key}`;
-      if (!isMap(entry)) throw invalid(`${subject} has no settings in ${what}. Indent them below the name`);
+      if (!isMap(entry))
+        throw invalidConfiguration(`${subject} has no settings in ${what}. Indent them below the name`);
       // Nobody could learn a secret that the hub creates at its start.
       if (name === "endpoints" && (entry["secret"] ?? null) === null)
-        throw invalid(`${subject} has no secret in ${what}. Create one with: echo "whsec_$(openssl rand -base64 32)"`);
+        throw invalidConfiguration(
+          `${subject} has no secret in ${what}. Create one with: echo "whsec_$(openssl rand -base64 32)"`,
+        );
       return withSecrets(entry, what, 0);
     });
   };
@@ -61,8 +65,11 @@ function parse(subject: string, text: string): unknown {
     // A secret that starts with * or ! is read as an alias or a tag, which the reason would quote.
     const reason = error.reason.replace(/ ?[:"!].*/s, "");
     const line = error.mark === undefined ? "" : ` in line ${error.mark.line + 1}`;
-    throw invalid(`${subject} is not valid YAML${line}: ${reason}. Check the indentation, and put values in quotes`);
+    throw invalidConfiguration(
+      `${subject} is not valid YAML${line}: ${reason}. Check the indentation, and put values in quotes`,
+    );
   }
-  if (documents.length > 1) throw invalid(`${subject} has ${documents.length} documents. Merge them into one`);
+  if (documents.length > 1)
+    throw invalidConfiguration(`${subject} has ${documents.length} documents. Merge them into one`);
   return documents[0];
 }

@@ -1,13 +1,13 @@
 import type { Command } from "commander";
 import { examples } from "../../node/cli/output.ts";
 import type { CommandGroup, Registration } from "../../node/cli/program.ts";
-import type { ErrorCode } from "../../node/contract/errors.ts";
+import { type ErrorCode, usageError } from "../../node/contract/errors.ts";
 import { HUB_DESCRIPTION } from "../../node/main.ts";
 import { separateClusterFlags } from "./cluster-options.ts";
 import { registerCommands } from "./commands.ts";
 import { registerMessages } from "./messages.ts";
 import { registerMigrate } from "./migrate.ts";
-import { applyVariables, usage, warnOfUnknownVariables } from "./options.ts";
+import { applyVariables, warnOfUnknownVariables } from "./options.ts";
 import { registerRegistries } from "./registries.ts";
 import { addServerOptions, serve, type ServerFlags } from "./serve.ts";
 
@@ -33,7 +33,7 @@ const registerHub: Registration = (program, io, setStatus) => {
     .action(async (flags: ServerFlags) => {
       if (hub.args.length > 0) {
         const names = hub.commands.map((each) => each.name()).join(", ");
-        throw usage(`"${hub.args[0]}" is not a command of the hub, expected ${names}`);
+        throw usageError(`"${hub.args[0]}" is not a command of the hub, expected ${names}`);
       }
       warnOfUnknownVariables(hub, io);
       setStatus(await serve(flags, io));
@@ -46,7 +46,7 @@ function passOnFlags(hub: Command, command: Command): void {
     const name = each.attributeName();
     if (hub.getOptionValueSource(name) !== "cli") continue;
     if (!command.options.some(({ long }) => long === each.long))
-      throw usage(`--${each.name()} is a flag of the server, not of "${command.name()}"`);
+      throw usageError(`--${each.name()} is a flag of the server, not of "${command.name()}"`);
     if (command.getOptionValueSource(name) !== "cli")
       command.setOptionValueWithSource(name, hub.getOptionValue(name), "cli");
   }

@@ -1,10 +1,10 @@
 import { createSecureContext } from "node:tls";
 import type { Option } from "commander";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { ConcordError, usageError } from "../../node/contract/errors.ts";
 import type { Logger } from "../../node/observability/log.ts";
 import type { KafkaAccess } from "../journal/kafka-client.ts";
 import type { KafkaJournal } from "../journal/kafka-journal.ts";
-import { integer, option, type Parser, readSecret, repeatable, switchOption, TEXT, usage } from "./options.ts";
+import { integer, option, type Parser, readSecret, repeatable, switchOption, TEXT } from "./options.ts";
 
 const MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"] as const;
 
@@ -58,7 +58,7 @@ export function kafkaOpener(flags: KafkaFlags, logger: Logger): KafkaOpener | un
   const { kafka: brokers, kafkaTopic, kafkaReplicas: replicas } = flags;
   if (brokers === undefined) {
     const stray = kafkaOptions().find((each) => Boolean(flags[each.attributeName() as keyof KafkaFlags]));
-    if (stray !== undefined) throw usage(`${stray.long} has no effect without --kafka. Add --kafka, or remove it`);
+    if (stray !== undefined) throw usageError(`${stray.long} has no effect without --kafka. Add --kafka, or remove it`);
     return undefined;
   }
   const [tls, sasl] = [tlsOf(flags), saslOf(flags)];
@@ -72,9 +72,9 @@ export function kafkaOpener(flags: KafkaFlags, logger: Logger): KafkaOpener | un
 
 function tlsOf({ kafkaTls, kafkaCacert, kafkaCert, kafkaKey }: KafkaFlags): KafkaAccess["tls"] {
   if ((kafkaCert === undefined) !== (kafkaKey === undefined))
-    throw usage("--kafka-cert and --kafka-key belong together. Pass both");
+    throw usageError("--kafka-cert and --kafka-key belong together. Pass both");
   if ((kafkaCacert ?? kafkaCert) === undefined) return kafkaTls === true ? {} : undefined;
-  if (kafkaTls === false) throw usage("--kafka-tls=false contradicts --kafka-cacert and --kafka-cert. Remove one");
+  if (kafkaTls === false) throw usageError("--kafka-tls=false contradicts --kafka-cacert and --kafka-cert. Remove one");
   const pem = (flag: string, path: string | undefined): string | undefined => {
     const text = path === undefined ? undefined : readSecret(flag, path);
     if (text?.includes("-----BEGIN ") !== false) return text;
@@ -93,6 +93,6 @@ function tlsOf({ kafkaTls, kafkaCacert, kafkaCert, kafkaKey }: KafkaFlags): Kafk
 function saslOf({ kafkaSasl: mechanism, kafkaUser: username, kafkaPasswordFile }: KafkaFlags): KafkaAccess["sasl"] {
   if ((mechanism ?? username ?? kafkaPasswordFile) === undefined) return undefined;
   if (mechanism === undefined || username === undefined || kafkaPasswordFile === undefined)
-    throw usage("--kafka-sasl, --kafka-user and --kafka-password-file belong together. Pass all three");
+    throw usageError("--kafka-sasl, --kafka-user and --kafka-password-file belong together. Pass all three");
   return { mechanism, username, password: readSecret("--kafka-password-file", kafkaPasswordFile) };
 }

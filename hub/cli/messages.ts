@@ -5,13 +5,13 @@ import type { Command } from "commander";
 import { examples, print } from "../../node/cli/output.ts";
 import type { StreamingIo } from "../../node/cli/program.ts";
 import { idempotencyHeader } from "../../node/client/rest-call.ts";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { ConcordError, usageError } from "../../node/contract/errors.ts";
 import type { AccountInfo } from "../delivery/schema.ts";
 import type { RemoteBackend } from "../history/remote.ts";
 import type { FileReference, HistoryEvent, Message } from "../history/schema.ts";
 import { clientCommand, type ClientFlags, withHub } from "./client.ts";
 import { formatEvent, formatOutcome, oneLine } from "./format.ts";
-import { integer, option, repeatable, switchOption, TEXT, usage } from "./options.ts";
+import { integer, option, repeatable, switchOption, TEXT } from "./options.ts";
 
 interface SendFlags extends ClientFlags {
   readonly file?: readonly string[];
@@ -79,7 +79,8 @@ async function send(
 ): Promise<Message> {
   const paths = given.filter((file) => !isLink(file));
   const missing = paths.find((path) => statSync(path, { throwIfNoEntry: false })?.isFile() !== true);
-  if (missing !== undefined) throw usage(`"${missing}" is not a file. Give --file a path, or an http or https URL`);
+  if (missing !== undefined)
+    throw usageError(`"${missing}" is not a file. Give --file a path, or an http or https URL`);
   const person = paths.length === 0 ? "" : (flags.person ?? (await personOf(hub, request.account, request.to)));
   const choices = choice?.map((each) => ({ id: each.replace(/=.*/s, ""), text: each.replace(/^.*?=/s, "") }));
   const headers = idempotencyHeader(Buffer.from(idempotencyKey));
@@ -119,7 +120,7 @@ async function personOf(hub: RemoteBackend, account: string, to: string): Promis
   try {
     return `${connector?.hasOwnAddresses === true ? account : type}:${connector?.address?.(to) ?? to}`;
   } catch (cause) {
-    throw usage(`The message cannot be sent: ${(cause as Error).message}`);
+    throw usageError(`The message cannot be sent: ${(cause as Error).message}`);
   }
 }
 
@@ -150,7 +151,7 @@ async function* eventsOf(
 
 /** This stream cannot be resumed. It fails when it breaks, because reconnecting would hide a gap. */
 async function* allEvents(hub: RemoteBackend, { after }: TailFlags, io: StreamingIo): AsyncGenerator<HistoryEvent> {
-  if (after !== undefined) throw usage("--after counts the changes of one person. Name the person");
+  if (after !== undefined) throw usageError("--after counts the changes of one person. Name the person");
   const signal = io.interrupted();
   try {
     const events = await hub.followAll(signal);

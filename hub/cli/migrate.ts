@@ -3,12 +3,13 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import type { CommandIo, OutputFormat } from "../../node/cli/context.ts";
 import { addOutputOption, print } from "../../node/cli/output.ts";
+import { usageError } from "../../node/contract/errors.ts";
 import { jsonLogger } from "../../node/observability/log.ts";
 import { shellWord } from "../../node/text/shell.ts";
 import type { MoveOptions, MoveReport } from "../history/moving/data-directory.ts";
 import type { StoreSettings } from "../store.ts";
 import { clusterOptions } from "./cluster-options.ts";
-import { DATA_DIR_DEFAULT, option, TEXT, usage } from "./options.ts";
+import { DATA_DIR_DEFAULT, option, TEXT } from "./options.ts";
 
 type Flags = Omit<StoreSettings, "auth"> & Pick<MoveOptions, "history" | "fromHistory"> & { output: OutputFormat };
 
@@ -24,7 +25,7 @@ export function registerMigrate(hub: Command, io: CommandIo): void {
   for (const each of options) command.addOption(each);
   addOutputOption(command).action(async (flags: Flags) => {
     const { endpoints } = flags;
-    if (endpoints === undefined) throw usage("The migration needs a cluster. Give its members with --endpoints");
+    if (endpoints === undefined) throw usageError("The migration needs a cluster. Give its members with --endpoints");
     const { openCluster } = await import("../store.ts");
     const { moveDataDirectory } = await import("../history/moving/data-directory.ts");
     await using parts = new AsyncDisposableStack();

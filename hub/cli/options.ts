@@ -54,8 +54,6 @@ export function switchOption(flags: string, description: string): Option {
   return option(flags, description, { expected: "true or false", parse: readBoolean }).preset("true");
 }
 
-export const usage = (message: string): ConcordError => new ConcordError("CONCORD_USAGE", message);
-
 /** @param subject - starts the message of an error */
 export function readText(subject: string, path: string): string {
   let bytes: Uint8Array;

@@ -1,11 +1,12 @@
 import type { Command } from "commander";
 import { examples, print } from "../../node/cli/output.ts";
 import type { StreamingIo } from "../../node/cli/program.ts";
+import { usageError } from "../../node/contract/errors.ts";
 import type { AccountInfo, EndpointInfo } from "../delivery/schema.ts";
 import type { Page } from "../history/schema.ts";
 import { clientCommand, type ClientFlags, withHub } from "./client.ts";
 import { formatSaved, formatTable, oneLine } from "./format.ts";
-import { readSecret, repeatable, TEXT, usage } from "./options.ts";
+import { readSecret, repeatable, TEXT } from "./options.ts";
 
 interface AddFlags extends ClientFlags {
   readonly set?: readonly string[];
@@ -38,7 +39,7 @@ export function registerRegistries(hub: Command, io: StreamingIo): void {
     const pathOf = (name: string): string => {
       // A URL parser would remove these from the path.
       if (/^\.{0,2}$/.test(name))
-        throw usage(`"${name}" is not the name of an ${kind}. Start it with a letter or digit`);
+        throw usageError(`"${name}" is not the name of an ${kind}. Start it with a letter or digit`);
       return `/v1/${kind}s/${encodeURIComponent(name)}`;
     };
     clientCommand(parent, `add <name> <${argument}>`, `add an ${kind}, or replace its settings`)
@@ -79,7 +80,7 @@ function settingsOf(kind: string, { set = [], setFile = [] }: AddFlags): object 
     const at = given.indexOf("=");
     // The argument may be a secret, so the error does not quote it.
     if (at < 1)
-      throw usage(`An argument of ${flag} has no name. Write it as name=${flag === "--set" ? "value" : "path"}`);
+      throw usageError(`An argument of ${flag} has no name. Write it as name=${flag === "--set" ? "value" : "path"}`);
     return [given.slice(0, at).trim(), given.slice(at + 1)];
   };
   const pairs = [

@@ -1,5 +1,5 @@
 import mime from "mime";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { invalidArgument } from "../../node/contract/errors.ts";
 import type { MessageFile } from "../history/schema.ts";
 import type { Draft } from "./connector.ts";
 
@@ -26,15 +26,13 @@ export const present = <Given extends object>(given: Given) =>
     [Name in keyof Given]?: Exclude<Given[Name], undefined>;
   };
 
-export const invalid = (message: string): ConcordError => new ConcordError("CONCORD_INVALID_ARGUMENT", message);
-
 /** Counts Unicode code points, so that an emoji such as 😀 is one character. */
 export const characters = (text: string): number => text.replace(/[\u{10000}-\u{10ffff}]/gu, " ").length;
 
 /** Throws, for example, "text has 5000 characters, but Telegram allows at most 4096. Shorten or split it". */
 export function checkLimit(channel: string, what: string, size: number, limit: number, unit = "characters"): void {
   if (size > limit)
-    throw invalid(`${what} has ${size} ${unit}, but ${channel} allows at most ${limit}. Shorten or split it`);
+    throw invalidArgument(`${what} has ${size} ${unit}, but ${channel} allows at most ${limit}. Shorten or split it`);
 }
 
 export const UNKNOWN_TYPE = "application/octet-stream";

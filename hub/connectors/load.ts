@@ -1,8 +1,8 @@
 import { statSync } from "node:fs";
 import { pathToFileURL } from "node:url";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { ConcordError, invalidArgument } from "../../node/contract/errors.ts";
 import type { Connector } from "./connector.ts";
-import { fieldsOf, invalid, numberOf, textOf } from "./content.ts";
+import { fieldsOf, numberOf, textOf } from "./content.ts";
 import { BUILT_IN } from "./index.ts";
 
 const STEPS = ["send", "poll", "typing", "download", "check"];
@@ -16,7 +16,7 @@ export async function loadConnectors(paths: readonly string[]): Promise<Connecto
   for (const path of paths) {
     for (const connector of [await defaultExport(path)].flat()) {
       const problem = problemOf(connector, connectors);
-      if (problem !== undefined) throw invalid(`The connector in ${path} ${problem}`);
+      if (problem !== undefined) throw invalidArgument(`The connector in ${path} ${problem}`);
       connectors.push(connector as Connector);
     }
   }

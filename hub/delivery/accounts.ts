@@ -1,9 +1,9 @@
 import { createHmac } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { TSchema } from "typebox";
+import { invalidArgument } from "../../node/contract/errors.ts";
 import { gathered } from "../cluster/hubs.ts";
 import type { Account, Connector, Limits, Retry } from "../connectors/connector.ts";
-import { invalid } from "../history/input.ts";
 import { OTHER_HUBS_MS } from "./context.ts";
 import { type Managed, Registry, type Scope } from "./registry.ts";
 import { type AccountInfo, AccountRequest } from "./schema.ts";
@@ -89,10 +89,10 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
     const { connector, schema } = this.#types.get(type) ?? {};
     if (connector === undefined || schema === undefined) {
       if (managed && old?.given.type === type) return old;
-      throw invalid(`type must be one of ${[...this.#types.keys()].join(", ")}. Load others with --connectors`);
+      throw invalidArgument(`type must be one of ${[...this.#types.keys()].join(", ")}. Load others with --connectors`);
     }
     if (connector.hasOwnAddresses === true && name !== type && (name === "account" || this.#types.has(name)))
-      throw invalid(`The people of "${name}" would share their histories with others. Choose another name`);
+      throw invalidArgument(`The people of "${name}" would share their histories with others. Choose another name`);
 
     const request = rules.normalized(schema, body, old?.given);
     const originOf = (settings: Settings): unknown => rules.originOf(rules.withDefaults(schema, settings));
@@ -105,7 +105,9 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
     for (const field of rules.URL_FIELDS)
       if (typeof settings[field] === "string") this.#options.http.checkUrl(field, settings[field]);
     if (/[?#]/.test(String(settings["apiUrl"])))
-      throw invalid("apiUrl has a query or fragment, but paths are appended to it. Remove that part, or use headers");
+      throw invalidArgument(
+        "apiUrl has a query or fragment, but paths are appended to it. Remove that part, or use headers",
+      );
     checkHeaders(given.headers ?? {});
     const { renewed } = before ?? {};
     const isSame = (field: string): boolean => isDeepStrictEqual(given[field], before?.given[field]);
@@ -185,8 +187,8 @@ function schemaOf({ settings }: Connector): TSchema {
 function checkHeaders(headers: Readonly<Record<string, string>>): void {
   for (const [name, value] of Object.entries(headers)) {
     if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name) || !/^[\t -~]*$/.test(value.trim()))
-      throw invalid('headers has an invalid name or value, expected printable ASCII like {"X-Api-Key": "…"}');
-    if (RESERVED_HEADERS.test(name)) throw invalid(`headers has ${name}, which the hub sets itself. Remove it`);
+      throw invalidArgument('headers has an invalid name or value, expected printable ASCII like {"X-Api-Key": "…"}');
+    if (RESERVED_HEADERS.test(name)) throw invalidArgument(`headers has ${name}, which the hub sets itself. Remove it`);
   }
 }
 

@@ -1,6 +1,6 @@
 import { lookup } from "node:dns";
 import { BlockList, isIP, type LookupFunction } from "node:net";
-import { invalid } from "../history/input.ts";
+import { invalidArgument } from "../../node/contract/errors.ts";
 
 export interface AddressOptions {
   /** Private addresses, CIDR ranges and host names that the hub may call. */
@@ -20,7 +20,9 @@ function listOf(ranges: readonly string[]): BlockList {
     const [, network = "", bits] = /^([^/]+)(?:\/(\d+))?$/.exec(range) ?? [];
     const maxBits = isIP(network) === 4 ? 32 : 128;
     if (isIP(network) === 0 || Number(bits) > maxBits)
-      throw invalid(`--allow-addresses has "${range}", expected an address, a range like 10.0.0.0/8, or a host name`);
+      throw invalidArgument(
+        `--allow-addresses has "${range}", expected an address, a range like 10.0.0.0/8, or a host name`,
+      );
     list.addSubnet(network, Number(bits ?? maxBits), familyOf(network));
   }
   return list;

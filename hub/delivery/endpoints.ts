@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
-import { checked, invalid } from "../history/input.ts";
+import { invalidArgument } from "../../node/contract/errors.ts";
+import { checked } from "../history/input.ts";
 import type { HttpClient } from "./http-client.ts";
 import { type Managed, Registry, type Scope } from "./registry.ts";
 import { type EndpointInfo, EndpointRequest } from "./schema.ts";
@@ -71,7 +72,7 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
     const { secret = kept ?? `whsec_${randomBytes(32).toString("base64")}` } = request;
     const key = Buffer.from(secret.slice("whsec_".length), "base64");
     if (secret !== `whsec_${key.toString("base64")}` || key.length < 24 || key.length > 64)
-      throw invalid('secret is not "whsec_" and 24 to 64 bytes in base64. Leave it out to have one created');
+      throw invalidArgument('secret is not "whsec_" and 24 to 64 bytes in base64. Leave it out to have one created');
     const createdMs = old?.isDisabled === false ? old.createdMs : Date.now();
     return { url, ...(types.length > 0 && { types: [...new Set(types)] }), secret, createdMs, isDisabled: false };
   }

@@ -2,11 +2,11 @@ import { randomUUID } from "node:crypto";
 import { unescape } from "node:querystring";
 import type { Readable } from "node:stream";
 import type { Agent, Dispatcher } from "undici";
+import { invalidArgument } from "../../node/contract/errors.ts";
 import { VERSION } from "../../node/package.ts";
 import type { Claim } from "../cluster/ownership.ts";
 import type { Exchange, HttpRequest, HttpResponse } from "../connectors/connector.ts";
 import type { Download } from "../history/backend.ts";
-import { invalid } from "../history/input.ts";
 import { ignore } from "../history/mutex.ts";
 import { AddressGuard, type AddressOptions, PrivateAddressError } from "./addresses.ts";
 
@@ -73,8 +73,9 @@ export class HttpClient {
   /** Rejects a URL that no request could use. The error does not quote it. */
   checkUrl(what: string, text: string): void {
     const url = httpUrl(text);
-    if (url === undefined) throw invalid(`${what} is not an http or https URL, expected one like https://example.com/`);
-    if (!this.#guard.allows(url.hostname)) throw invalid(`${what}: ${url.hostname} ${PRIVATE_ADVICE}`);
+    if (url === undefined)
+      throw invalidArgument(`${what} is not an http or https URL, expected one like https://example.com/`);
+    if (!this.#guard.allows(url.hostname)) throw invalidArgument(`${what}: ${url.hostname} ${PRIVATE_ADVICE}`);
   }
 
   /** Aborts the requests that are still running. */

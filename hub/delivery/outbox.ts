@@ -1,7 +1,7 @@
-import { ConcordError } from "../../node/contract/errors.ts";
+import { ConcordError, invalidArgument } from "../../node/contract/errors.ts";
 import { isNotFound } from "../history/attachments.ts";
 import type { Appended } from "../history/backend.ts";
-import { checked, checkedBatch, checkedFields, checkedName, invalid } from "../history/input.ts";
+import { checked, checkedBatch, checkedFields, checkedName } from "../history/input.ts";
 import type { MessageInput } from "../history/messages.ts";
 import { ignore } from "../history/mutex.ts";
 import type { Person } from "../history/person.ts";
@@ -169,7 +169,7 @@ async function lastReceived(person: Person, conversation: string): Promise<Messa
 function recipientOf({ accounts }: Context, what: string, request: TypingRequest): Recipient {
   const account = accounts.require(request.account);
   if (typeof request.to === "number" && !Number.isSafeInteger(request.to))
-    throw invalid(`${what}.to is too large for a JSON number, and may have been rounded. Pass it as a string`);
+    throw invalidArgument(`${what}.to is too large for a JSON number, and may have been rounded. Pass it as a string`);
   const typed = String(request.to);
   const address = rejecting(`${what}.to`, () => account.connector.address?.(typed) ?? typed);
   checkedName(`${what}.to`, address);
@@ -183,13 +183,13 @@ function checkedRequest(context: Context, what: string, given: unknown): Checked
   const { text = "", files, choices, location, template, reaction, replyTo, native } = fields;
   const hasContent = text !== "" || [files, location, template].some((field) => field !== undefined);
   if (reaction !== undefined && (hasContent || choices !== undefined || replyTo === undefined))
-    throw invalid(`${what}.reaction needs replyTo and no other content`);
+    throw invalidArgument(`${what}.reaction needs replyTo and no other content`);
   if (!hasContent && reaction === undefined && native === undefined)
-    throw invalid(`${what} is empty, expected text, files, location, template, reaction or native`);
+    throw invalidArgument(`${what} is empty, expected text, files, location, template, reaction or native`);
   if (native !== undefined && (typeof native !== "object" || Array.isArray(native)))
-    throw invalid(`${what}.native must be an object`);
+    throw invalidArgument(`${what}.native must be an object`);
   if (choices !== undefined && new Set(choices.map(({ id }) => id)).size < choices.length)
-    throw invalid(`${what}.choices has the same id twice. Give each choice its own id`);
+    throw invalidArgument(`${what}.choices has the same id twice. Give each choice its own id`);
   const channel = { conversation: account, account, direction: "out", status: "accepted" } as const;
   const input = { ...channel, ...fields, ...(bulk === true && { bulk }) };
   return { what, input, ttlSeconds, ...recipientOf(context, what, { account, to }) };
@@ -258,7 +258,7 @@ function rejecting<Result>(what: string, check: () => Result): Result {
   try {
     return check();
   } catch (cause) {
-    throw invalid(`${what} cannot be sent: ${cause instanceof Error ? cause.message : String(cause)}`);
+    throw invalidArgument(`${what} cannot be sent: ${cause instanceof Error ? cause.message : String(cause)}`);
   }
 }
 

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
-import { ConcordError } from "../../node/contract/errors.ts";
-import { checked, invalid } from "../history/input.ts";
+import { ConcordError, invalidArgument } from "../../node/contract/errors.ts";
+import { checked } from "../history/input.ts";
 import { mapInParallel, Mutex } from "../history/mutex.ts";
 import { type Page, PageOptions } from "../history/schema.ts";
 import { type StorageOptions, type Stored, Table } from "./table.ts";
@@ -154,7 +154,7 @@ export abstract class Registry<Row extends Managed, Entry, Info> {
   /** Names are part of URLs, people's names, permissions and metrics, so they contain nothing that needs escaping. */
   #checkedRow(name: string, body: unknown, old: Row | undefined, managed: boolean): Row {
     if (!/^[a-z\d][\w.-]{0,63}$/i.test(name))
-      throw invalid(
+      throw invalidArgument(
         `The name of the ${this.#kind} is invalid. Use up to 64 of the characters a-z, A-Z, 0-9, ".", "_" and "-", ` +
           "and start with a letter or digit",
       );
@@ -163,7 +163,9 @@ export abstract class Registry<Row extends Managed, Entry, Info> {
 
   #unmanaged(name: string, row: Row | undefined): Row | undefined {
     if (row?.managed !== true) return row;
-    throw invalid(`The ${this.#kind} "${name}" comes from --config-file. Change it there, and send SIGHUP to the hub`);
+    throw invalidArgument(
+      `The ${this.#kind} "${name}" comes from --config-file. Change it there, and send SIGHUP to the hub`,
+    );
   }
 
   #missing(name: string): never {

@@ -1,7 +1,8 @@
 import { unescape } from "node:querystring";
 import type { TSchema } from "typebox";
 import { fits } from "../../node/api/http/schema-check.ts";
-import { checked, invalid } from "../history/input.ts";
+import { invalidArgument } from "../../node/contract/errors.ts";
+import { checked } from "../history/input.ts";
 
 // Pure functions on the settings of accounts and endpoints.
 
@@ -44,14 +45,14 @@ export function originOf({ apiUrl, url }: Settings): string | undefined {
 /** Undoes what pasting, YAML and command lines do to values. `old` supplies a password that `shown` has hidden. */
 export function normalized(schema: TSchema, body: unknown, old: Settings = {}): Settings {
   if (typeof body !== "object" || body === null || Array.isArray(body))
-    throw invalid("The settings are not an object, expected a JSON object");
+    throw invalidArgument("The settings are not an object, expected a JSON object");
   const fields = fieldsOf(schema);
   return mapSettings(body as Settings, (value, name) => {
     const { type, anyOf = [], readOnly } = fields[name] ?? {};
-    if (readOnly === true) throw invalid(`${name} is set by the hub. Remove it`);
+    if (readOnly === true) throw invalidArgument(`${name} is set by the hub. Remove it`);
     if (typeof value === "number" && (type === "string" || anyOf.some((one) => one.type === "string"))) {
       if (Number.isSafeInteger(value)) return String(value);
-      throw invalid(`${name} is a number that cannot be read exactly. Put it in quotes`);
+      throw invalidArgument(`${name} is a number that cannot be read exactly. Put it in quotes`);
     }
     if (typeof value !== "string") return value ?? undefined;
     const text = value.trim();
@@ -73,7 +74,7 @@ export function checkAccount(schema: TSchema, settings: Settings, hasMoved: bool
   // A misspelled setting is the likely cause of a missing one, so it is reported first.
   const unknown = Object.keys(settings).find((name) => !Object.hasOwn(fields, name));
   if (unknown !== undefined)
-    throw invalid(
+    throw invalidArgument(
       `account.${unknown.slice(0, 100)} is an unknown field. The fields are ${Object.keys(fields).join(", ")}`,
     );
   for (const [name, field] of Object.entries(fields)) {
@@ -81,9 +82,10 @@ export function checkAccount(schema: TSchema, settings: Settings, hasMoved: bool
     const help = field.description?.replace(/\.$/, "") ?? "See the connector's settings";
     const why =
       hasMoved && field.writeOnly === true ? ", because a secret is kept only for the same type and host" : "";
-    if (value === undefined && required.includes(name)) throw invalid(`account.${name} is missing${why}. ${help}`);
+    if (value === undefined && required.includes(name))
+      throw invalidArgument(`account.${name} is missing${why}. ${help}`);
     if (value !== undefined && (field.pattern ?? field.anyOf) !== undefined && !fits(field, value))
-      throw invalid(`account.${name} has the wrong format. ${help}`);
+      throw invalidArgument(`account.${name} has the wrong format. ${help}`);
   }
   checked("account", schema, settings);
 }
@@ -128,7 +130,7 @@ function withPassword(name: string, text: string, old: unknown): string {
   const [url, before] = [URL.parse(text), URL.parse(String(old))];
   if (url === null || (url.username !== HIDDEN && url.password !== HIDDEN)) return text;
   if (before?.origin !== url.origin)
-    throw invalid(`${name} has ${HIDDEN} in place of its password. Enter the password`);
+    throw invalidArgument(`${name} has ${HIDDEN} in place of its password. Enter the password`);
   const part = url.password === HIDDEN ? "password" : "username";
   url[part] = before[part];
   return text.endsWith("/") ? url.href : url.href.replace(/\/$/, "");

@@ -3,10 +3,10 @@ import { opened } from "../../node/backup/packing.ts";
 import { type Folder, isMissing } from "../../node/backup/place.ts";
 import type { SealKey } from "../../node/backup/seal-keys.ts";
 import { Opener, Sealer } from "../../node/backup/seal.ts";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { ConcordError, invalidArgument } from "../../node/contract/errors.ts";
 import type { UploadOptions } from "./backend.ts";
 import { decrypt, encrypt } from "./cipher.ts";
-import { invalid, tooLarge } from "./input.ts";
+import { tooLarge } from "./input.ts";
 import type { PersonKey } from "./keys.ts";
 import { LIMITS } from "./limits.ts";
 import { readBytes, writeBytes } from "./parquet/files.ts";
@@ -45,7 +45,7 @@ export class Attachments {
       const sealer = new Sealer(sealKeyOf(key));
       yield sealer.header;
       for await (const chunk of content) {
-        if (!(chunk instanceof Uint8Array)) throw invalid("The content has a chunk that is not a Uint8Array");
+        if (!(chunk instanceof Uint8Array)) throw invalidArgument("The content has a chunk that is not a Uint8Array");
         info.bytes += chunk.length;
         if (info.bytes > LIMITS.fileBytes) throw tooLarge(`The file has more than ${LIMITS.fileBytes} bytes. Split it`);
         yield* sealer.push(chunk);

@@ -2,9 +2,9 @@ import { mkdir } from "node:fs/promises";
 import { resolve } from "node:path";
 import { type Folder, isMissing, placeError } from "../../node/backup/place.ts";
 import { folderOf } from "../../node/backup/places.ts";
+import { invalidArgument } from "../../node/contract/errors.ts";
 import { Concord } from "../../node/index.ts";
 import { ID_FILE } from "./identity.ts";
-import { invalid } from "./input.ts";
 import { mapInParallel } from "./mutex.ts";
 import { attachmentsFolder, messagesFolder } from "./parquet/layout.ts";
 import type { People } from "./people.ts";
@@ -18,13 +18,15 @@ import type { BackupReport } from "./schema.ts";
 export async function backUp(people: People, given: string): Promise<BackupReport> {
   const { store, folder, keys, env } = people.services;
   if (!(store instanceof Concord))
-    throw invalid(
+    throw invalidArgument(
       "The store runs in another process. Save a snapshot of it, then copy the files: see docs/hub/backups.md",
     );
   const isBucket = given.startsWith("s3://");
   const target = await folderOf(isBucket ? given : resolve(given), env);
   if (target.name.startsWith(folder.name) || (await target.list()).length > 0)
-    throw invalid(`The backup needs an empty folder outside the history, but "${given}" is none. Choose a new name`);
+    throw invalidArgument(
+      `The backup needs an empty folder outside the history, but "${given}" is none. Choose a new name`,
+    );
   if (!isBucket)
     await mkdir(target.name, { recursive: true, mode: 0o700 }).catch((cause: unknown) => {
       throw placeError(`Cannot create "${target.name}"`, cause);

@@ -1,4 +1,5 @@
 import { createHmac, type KeyObject } from "node:crypto";
+import { invalidArgument } from "../../node/contract/errors.ts";
 import type { Hubs } from "../cluster/hubs.ts";
 import type { Claim } from "../cluster/ownership.ts";
 import { type AllEvents, allEventsOf } from "./all-events.ts";
@@ -19,7 +20,7 @@ import { FileTransfers } from "./file-transfers.ts";
 import { Flusher } from "./flusher.ts";
 import { Followers } from "./followers.ts";
 import { Groups } from "./groups.ts";
-import { checked, checkedMessages, checkedName, checkedPatch, checkedUpload, invalid } from "./input.ts";
+import { checked, checkedMessages, checkedName, checkedPatch, checkedUpload } from "./input.ts";
 import type { PersonKey } from "./keys.ts";
 import { ignore } from "./mutex.ts";
 import { defineOperations, type Operations } from "./operations.ts";
@@ -69,7 +70,9 @@ export class Engine implements Backend {
     const { idempotencyKey, onConflict } = checked("options", schema.AppendOptions, options);
     if (idempotencyKey !== undefined) checkedName("idempotencyKey", idempotencyKey);
     if (messages.some(({ copyTo }) => copyTo?.includes(name)))
-      throw invalid("copyTo names the person whose history gets the message anyway. List only the other members");
+      throw invalidArgument(
+        "copyTo names the person whose history gets the message anyway. List only the other members",
+      );
     return this.#owner.append(this.pseudonymOf(name), { name, messages, idempotencyKey, onConflict });
   }
 

@@ -1,6 +1,6 @@
+import { invalidArgument } from "../../node/contract/errors.ts";
 import type { Logger } from "../../node/observability/log.ts";
 import type { AppendOptions, Backend, Download, Following, FollowOptions, UploadOptions } from "./backend.ts";
-import { invalid } from "./input.ts";
 import type { OpenOptions } from "./options.ts";
 import { type ConnectOptions, RemoteBackend } from "./remote.ts";
 import type * as schema from "./schema.ts";
@@ -230,5 +230,7 @@ function chunksOf(content: unknown): AsyncIterable<Uint8Array> {
   if (content instanceof Uint8Array) return ReadableStream.from([content]);
   if (content instanceof Blob) return content.stream() as AsyncIterable<Uint8Array>;
   if (Symbol.asyncIterator in Object(content)) return content as AsyncIterable<Uint8Array>;
-  throw invalid("The content must be a Buffer, a Blob or a stream. To upload a file, pass createReadStream(path)");
+  throw invalidArgument(
+    "The content must be a Buffer, a Blob or a stream. To upload a file, pass createReadStream(path)",
+  );
 }

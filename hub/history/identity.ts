@@ -6,10 +6,9 @@ import { type Folder, isMissing } from "../../node/backup/place.ts";
 import { parseKeys, type SealKeys } from "../../node/backup/seal-keys.ts";
 import { op } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { ConcordError, invalidConfiguration } from "../../node/contract/errors.ts";
 import type { Compare, PutOperation } from "../../node/contract/wire/types.ts";
 import { decrypt, encrypt } from "./cipher.ts";
-import { misconfigured } from "./options.ts";
 import { readBytes, writeBytes } from "./parquet/files.ts";
 
 // Checks that a store, a folder and a key file belong together. With a wrong one, people would silently look empty.
@@ -81,13 +80,13 @@ export async function openIdentity(parts: IdentityParts): Promise<{ identity: Id
   const stored = await readIdentity(parts.store, parts.prefix);
   const folderId = await folderIdOf(folder);
   if (folderId !== undefined && folderId !== stored?.id)
-    throw misconfigured(
+    throw invalidConfiguration(
       `The folder "${folder.name}" belongs to another store. Restore that store, or choose an empty folder` +
         (isShared ? '. To move a single hub to this cluster, run "concord hub migrate"' : ""),
     );
   const sharing = isShared && stored !== undefined ? SHARING : undefined;
   if (folderId === undefined && stored?.hasFolder === true)
-    throw misconfigured(
+    throw invalidConfiguration(
       `The folder "${folder.name}" lacks ${ID_FILE}, so it is not this store's history. ${sharing ?? "Check its path, or restore it"}`,
     );
 
@@ -118,7 +117,7 @@ function rootOf({ keyId, root }: Identity, keys: SealKeys, path: string, advice 
   const key = keys.find(({ id }) => id === keyId);
   const plain = key && decrypt(key.wrapping, "root", Buffer.from(root, "base64"));
   if (plain !== undefined) return plain;
-  throw misconfigured(`The key file "${path}" lacks the key ${keyId}, which encrypts this history. ${advice}`);
+  throw invalidConfiguration(`The key file "${path}" lacks the key ${keyId}, which encrypts this history. ${advice}`);
 }
 
 async function readKeyFile(
@@ -129,7 +128,7 @@ async function readKeyFile(
   const bytes = await readFile(path).catch(async (cause: unknown) => {
     const { code = "unknown error" } = cause as NodeJS.ErrnoException;
     if (code !== "ENOENT" || !mayCreate)
-      throw misconfigured(`The key file "${path}" cannot be read (${code}). ${advice}`);
+      throw invalidConfiguration(`The key file "${path}" cannot be read (${code}). ${advice}`);
     const created = Buffer.from(`${randomBytes(32).toString("base64")}\n`);
     await filePlace(path).write(ReadableStream.from([created]));
     return created;

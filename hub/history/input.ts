@@ -1,6 +1,6 @@
 import type { Static, TObject, TSchema } from "typebox";
 import { firstMismatch, fits } from "../../node/api/http/schema-check.ts";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { ConcordError, invalidArgument } from "../../node/contract/errors.ts";
 import { LIMITS } from "./limits.ts";
 import { type FileReference, type Message, MessagePatch, NewMessage, UploadOptions } from "./schema.ts";
 
@@ -8,17 +8,16 @@ import { type FileReference, type Message, MessagePatch, NewMessage, UploadOptio
 
 export type CheckedMessage = Static<typeof NewMessage>;
 
-export const invalid = (message: string): ConcordError => new ConcordError("CONCORD_INVALID_ARGUMENT", message);
 export const tooLarge = (message: string): ConcordError => new ConcordError("CONCORD_REQUEST_TOO_LARGE", message);
 
 /** Checks the name of a person, conversation or role, or an id. */
 export function checkedName(what: string, name: unknown): string {
   if (typeof name !== "string" || name === "")
-    throw invalid(`${what} is ${name === "" ? "empty" : typeof name}, expected a non-empty string`);
+    throw invalidArgument(`${what} is ${name === "" ? "empty" : typeof name}, expected a non-empty string`);
   if (name.length > LIMITS.nameBytes / 3 && Buffer.byteLength(name) > LIMITS.nameBytes)
-    throw invalid(`${what} has ${Buffer.byteLength(name)} bytes, expected at most ${LIMITS.nameBytes}`);
+    throw invalidArgument(`${what} has ${Buffer.byteLength(name)} bytes, expected at most ${LIMITS.nameBytes}`);
   if (/[\p{Cc}\p{Cs}]/u.test(name))
-    throw invalid(`${what} contains a control character or half a surrogate pair, expected printable text`);
+    throw invalidArgument(`${what} contains a control character or half a surrogate pair, expected printable text`);
   return name;
 }
 
@@ -33,9 +32,11 @@ export function checkedBatch<Checked>(
   messages: unknown,
   check: (what: string, message: unknown) => Checked,
 ): Checked[] {
-  if (!Array.isArray(messages)) throw invalid("messages is not a list, expected a list of messages");
+  if (!Array.isArray(messages)) throw invalidArgument("messages is not a list, expected a list of messages");
   if (messages.length > LIMITS.batchMessages)
-    throw invalid(`The batch has ${messages.length} messages, expected at most ${LIMITS.batchMessages}. Split it`);
+    throw invalidArgument(
+      `The batch has ${messages.length} messages, expected at most ${LIMITS.batchMessages}. Split it`,
+    );
   const copier = new JsonCopier();
   return Array.from(messages, (message, at) => {
     const what = messages.length === 1 ? "message" : `messages[${at}]`;
@@ -45,10 +46,11 @@ export function checkedBatch<Checked>(
 
 export function checkedPatch(given: unknown): MessagePatch {
   const patch = checked("patch", MessagePatch, given);
-  if (patch.offset !== undefined && patch.delta === undefined) throw invalid("patch.offset needs a delta");
-  if (patch.text !== undefined && patch.delta !== undefined) throw invalid("patch has text and delta, expected one");
+  if (patch.offset !== undefined && patch.delta === undefined) throw invalidArgument("patch.offset needs a delta");
+  if (patch.text !== undefined && patch.delta !== undefined)
+    throw invalidArgument("patch has text and delta, expected one");
   if (Object.keys(patch).length === 0)
-    throw invalid("patch is empty, expected text, content, metadata, status or delta");
+    throw invalidArgument("patch is empty, expected text, content, metadata, status or delta");
   return patch;
 }
 
@@ -58,7 +60,7 @@ export function checkedUpload(given: unknown): Static<typeof UploadOptions> {
   const options = checked("options", UploadOptions, given);
   checkedName("name", options.name);
   if (options.type !== undefined && !MEDIA_TYPE.test(options.type))
-    throw invalid('type is not a media type, expected one like "image/png"');
+    throw invalidArgument('type is not a media type, expected one like "image/png"');
   return options;
 }
 
@@ -97,7 +99,7 @@ function checkedMessage(what: string, given: unknown): CheckedMessage {
   if (message.time !== undefined) message.time = utcTime(`${what}.time`, message.time);
   const { text, content, files, metadata, status = "complete" } = message;
   if (status === "complete" && [text, content, files, metadata].every((field) => field === undefined))
-    throw invalid(`${what} is empty, expected text, content, files or metadata`);
+    throw invalidArgument(`${what} is empty, expected text, content, files or metadata`);
   return message;
 }
 
@@ -115,9 +117,9 @@ function withoutEmptyFields(schema: TObject, message: unknown): unknown {
 }
 
 function checkFile(what: string, { id, url }: FileReference): void {
-  if ((id === undefined) === (url === undefined)) throw invalid(`${what} needs either an id or a url`);
+  if ((id === undefined) === (url === undefined)) throw invalidArgument(`${what} needs either an id or a url`);
   if (url !== undefined && !(/^https?:\/\//i.test(url) && URL.canParse(url)))
-    throw invalid(`${what}.url is not an http or https URL. Upload the file and pass its id`);
+    throw invalidArgument(`${what}.url is not an http or https URL. Upload the file and pass its id`);
 }
 
 const RFC_3339 = /^(\d{4}-\d\d-\d\d)[T ](?:[01]\d|2[0-3]):\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)$/i;
@@ -128,7 +130,7 @@ function utcTime(what: string, text: string): string {
   const year = time.getUTCFullYear();
   // `Date` turns February 30 into a day in March.
   if (day === undefined || !(year >= 1 && year <= 9999) || !new Date(day).toISOString().startsWith(day))
-    throw invalid(`${what} is not a valid time with a time zone, expected one like "2027-01-05T09:00:00Z"`);
+    throw invalidArgument(`${what} is not a valid time with a time zone, expected one like "2027-01-05T09:00:00Z"`);
   return time.toISOString();
 }
 
@@ -141,15 +143,15 @@ function matching<Schema extends TSchema>(what: string, schema: Schema, value: u
   const advice = steps.length > 1 ? "" : `. The fields are ${fields}`;
   switch (mismatch?.keyword) {
     case "boolean":
-      throw invalid(`${place.slice(0, 200)} is an unknown field${advice}`);
+      throw invalidArgument(`${place.slice(0, 200)} is an unknown field${advice}`);
     case "enum":
-      throw invalid(`${place} must be one of ${mismatch.params.allowedValues.join(", ")}`);
+      throw invalidArgument(`${place} must be one of ${mismatch.params.allowedValues.join(", ")}`);
     case "type":
-      throw invalid(
+      throw invalidArgument(
         `${place} must be of type ${[mismatch.params.type].flat().join(" or ")}${place === what ? advice : ""}`,
       );
     default:
-      throw invalid(`${place} ${mismatch?.message ?? "is invalid"}`);
+      throw invalidArgument(`${place} ${mismatch?.message ?? "is invalid"}`);
   }
 }
 
@@ -168,14 +170,15 @@ class JsonCopier {
     if (this.#bytes > LIMITS.requestBytes)
       throw tooLarge(`The request has more than ${LIMITS.requestBytes} bytes. Split it`);
     if (typeof value === "string" && /\p{Cs}/u.test(value))
-      throw this.#invalid("contains half a surrogate pair. Cut text between characters, or use toWellFormed()");
+      throw this.#invalidArgument("contains half a surrogate pair. Cut text between characters, or use toWellFormed()");
     if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value))
       return value;
-    if (this.#path.length > LIMITS.jsonDepth) throw this.#invalid(`is nested more than ${LIMITS.jsonDepth} levels`);
+    if (this.#path.length > LIMITS.jsonDepth)
+      throw this.#invalidArgument(`is nested more than ${LIMITS.jsonDepth} levels`);
     if (Array.isArray(value)) return [...(value as unknown[])].map((item, at) => this.#part(at, item));
     if (value instanceof URL || (value instanceof Date && !Number.isNaN(value.getTime()))) return value.toJSON();
     const kind = typeof value === "number" ? value : Object.prototype.toString.call(value).slice("[object ".length, -1);
-    if (kind !== "Object") throw this.#invalid(`is ${kind}, which JSON cannot represent. Convert it first`);
+    if (kind !== "Object") throw this.#invalidArgument(`is ${kind}, which JSON cannot represent. Convert it first`);
     const { toJSON } = value as { readonly toJSON?: unknown };
     if (typeof toJSON === "function") return this.#part("toJSON()", toJSON.call(value));
     const fields = Object.entries(value as object).filter(([, field]) => field !== undefined);
@@ -189,8 +192,8 @@ class JsonCopier {
     return copy;
   }
 
-  #invalid(problem: string): ConcordError {
+  #invalidArgument(problem: string): ConcordError {
     const place = this.#path.map((step) => (typeof step === "number" ? `[${step}]` : `.${step}`)).join("");
-    return invalid(`${place.slice(1, 200)} ${problem}`);
+    return invalidArgument(`${place.slice(1, 200)} ${problem}`);
   }
 }

@@ -1,6 +1,6 @@
 import type { Folder } from "../../node/backup/place.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { invalidConfiguration } from "../../node/contract/errors.ts";
 import type { Logger } from "../../node/observability/log.ts";
 import type { Journal } from "../journal/journal.ts";
 
@@ -88,22 +88,22 @@ const RULES: Readonly<Record<keyof OpenOptions, Rule>> = {
   wrapFolder: having("a function", "call"),
 };
 
-export const misconfigured = (message: string): ConcordError =>
-  new ConcordError("CONCORD_CONFIGURATION_INVALID", message);
-
 /** Checks all options, and returns the settings with their defaults. */
 export function settingsOf(options: OpenOptions): Settings {
   if (typeof options !== "object" || (options as unknown) === null)
-    throw misconfigured('History.open needs an object, such as { dataDir: "./chats" }');
+    throw invalidConfiguration('History.open needs an object, such as { dataDir: "./chats" }');
   for (const [name, value] of Object.entries(options)) {
-    if (!Object.hasOwn(RULES, name)) throw misconfigured(`History.open has no option "${name}". Check its spelling`);
+    if (!Object.hasOwn(RULES, name))
+      throw invalidConfiguration(`History.open has no option "${name}". Check its spelling`);
     const [expected, passes] = RULES[name as keyof OpenOptions];
-    if (value !== undefined && !passes(value)) throw misconfigured(`The option ${name} must be ${expected}`);
+    if (value !== undefined && !passes(value)) throw invalidConfiguration(`The option ${name} must be ${expected}`);
   }
   const { dataDir, memory = false, store, history, encryptionKeyFile } = options;
-  if (memory && dataDir !== undefined) throw misconfigured("Pass either dataDir or memory, not both");
+  if (memory && dataDir !== undefined) throw invalidConfiguration("Pass either dataDir or memory, not both");
   if (!memory && dataDir === undefined && [store, history, encryptionKeyFile].includes(undefined))
-    throw misconfigured("History.open needs dataDir, or memory: true, or store with history and encryptionKeyFile");
+    throw invalidConfiguration(
+      "History.open needs dataDir, or memory: true, or store with history and encryptionKeyFile",
+    );
   return {
     encryption: options.encryption ?? true,
     partitions: options.partitions ?? 16,

@@ -1,4 +1,4 @@
-import { invalid } from "./input.ts";
+import { invalidArgument } from "../../node/contract/errors.ts";
 import type { Keys } from "./keys.ts";
 import { LIMITS } from "./limits.ts";
 import { mapInParallel } from "./mutex.ts";
@@ -73,4 +73,5 @@ function positionOf(cursor: string | undefined): number {
   return Number(cursor ?? Infinity);
 }
 
-const unknownCursor = (): Error => invalid("The cursor is not one of this list. Pass the cursor of the previous page");
+const unknownCursor = (): Error =>
+  invalidArgument("The cursor is not one of this list. Pass the cursor of the previous page");

@@ -6,8 +6,7 @@ import { bearerHeader, type TokenSource, tokenSourceOf } from "../../node/client
 import { PatientTimeout } from "../../node/client/patient-timeout.ts";
 import { problemError } from "../../node/client/refusals.ts";
 import { optionsOf, wholeNumber } from "../../node/client/store/checks.ts";
-import { ConcordError } from "../../node/contract/errors.ts";
-import { invalid } from "./input.ts";
+import { ConcordError, invalidArgument } from "../../node/contract/errors.ts";
 
 export interface ConnectOptions {
   /** The hub's address, such as `http://127.0.0.1:8480`. A path is kept, for a hub behind a proxy. */
@@ -71,11 +70,13 @@ export class RemoteConnection {
       !/^https?:$/.test(parsed.protocol) ||
       parsed.username + parsed.password + parsed.search !== ""
     )
-      throw invalid("url is not a hub's address, expected one like http://127.0.0.1:8480 without a user or query");
+      throw invalidArgument(
+        "url is not a hub's address, expected one like http://127.0.0.1:8480 without a user or query",
+      );
     if (parsed.protocol === "http:" && hasTls(tls))
-      throw invalid("tls is given, but url starts with http://. Use https://");
+      throw invalidArgument("tls is given, but url starts with http://. Use https://");
     if (token !== undefined && tokenFile !== undefined)
-      throw invalid("Both token and tokenFile are given, expected one");
+      throw invalidArgument("Both token and tokenFile are given, expected one");
     this.#url = parsed;
     this.#tokens = tokenSourceOf(
       token === undefined ? (tokenFile === undefined ? undefined : { tokenFile }) : { token },
@@ -218,7 +219,7 @@ export class RemoteConnection {
         timeout.clear();
         for await (const chunk of content) {
           if (hasEnded) return;
-          if (!(chunk instanceof Uint8Array)) throw invalid("The content has a chunk that is not a Uint8Array");
+          if (!(chunk instanceof Uint8Array)) throw invalidArgument("The content has a chunk that is not a Uint8Array");
           timeout = watch(this.#timeoutMs);
           await new Promise((written) => request.write(chunk, written));
           timeout.clear();

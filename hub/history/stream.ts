@@ -1,5 +1,5 @@
+import { invalidArgument } from "../../node/contract/errors.ts";
 import type { Backend } from "./backend.ts";
-import { invalid } from "./input.ts";
 import { ignore } from "./mutex.ts";
 import type { Message, NewMessage } from "./schema.ts";
 
@@ -14,12 +14,12 @@ export async function streamMessage(
   chunks: AsyncIterable<string> | Iterable<string>,
 ): Promise<Message> {
   if (!(Symbol.asyncIterator in Object(chunks) || Symbol.iterator in Object(chunks)))
-    throw invalid("chunks is not iterable. Pass a stream of text, and await it first if it is a promise");
+    throw invalidArgument("chunks is not iterable. Pass a stream of text, and await it first if it is a promise");
   const { messages, added } = await backend.append(person, [{ ...start, status: "open" }]);
   const [message] = messages as [Message];
   // The id belongs to an earlier answer. Adding to it would mix two answers.
   if (added === 0 && (message.status !== "open" || message.changed !== message.position))
-    throw invalid(`The id "${message.id}" belongs to an answer that was already streamed. Use a new id`);
+    throw invalidArgument(`The id "${message.id}" belongs to an answer that was already streamed. Use a new id`);
 
   const { id } = message;
   const state = { offset: Buffer.byteLength(message.text ?? ""), text: "", failure: undefined as Error | undefined };
@@ -41,14 +41,14 @@ export async function streamMessage(
   try {
     for await (const chunk of chunks) {
       if (typeof chunk !== "string")
-        throw invalid("A chunk is not a string. Pass a stream of text, such as textStream");
+        throw invalidArgument("A chunk is not a string. Pass a stream of text, such as textStream");
       if (state.failure !== undefined) break;
       state.text += chunk;
       if (sendable() !== "") writing ??= write();
     }
     await writing;
     if (state.failure !== undefined) throw state.failure;
-    if (state.text !== "") throw invalid("The text ends in half a surrogate pair");
+    if (state.text !== "") throw invalidArgument("The text ends in half a surrogate pair");
     return await backend.update(person, id, { status: "complete" });
   } catch (error) {
     await writing;

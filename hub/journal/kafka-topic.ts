@@ -8,7 +8,7 @@ import {
   ProtocolError,
   protocolErrors,
 } from "@platformatic/kafka";
-import { ConcordError } from "../../node/contract/errors.ts";
+import { ConcordError, invalidConfiguration } from "../../node/contract/errors.ts";
 import type { Logger } from "../../node/observability/log.ts";
 import { BROKER_MS, causesOf, type KafkaClient, kafkaCodeOf, type Metadata, reasonOf } from "./kafka-client.ts";
 
@@ -54,7 +54,6 @@ const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
 const CLOSED = /closed|EPIPE|ECONNRESET/;
 const IF_CLOSED = "Check that it is Kafka 3.5 or newer, and whether it needs --kafka-tls, --kafka-sasl or --kafka-cert";
 
-const invalid = (message: string): ConcordError => new ConcordError("CONCORD_CONFIGURATION_INVALID", message);
 const addressOf = ({ host, port }: Broker): string => `${host}:${port}`;
 
 /** Returns the metadata of the first broker that responds. Only a timeout is tried again, so that mistakes show quickly. */
@@ -69,7 +68,7 @@ function reach(client: KafkaClient, brokers: readonly Broker[], otherwise: strin
       if (step === undefined && text.includes("timed out")) throw cause;
       const reasons = brokers.map((broker, index) => `${addressOf(broker)} (${reasonOf(failures[index])})`);
       const message = `Cannot connect to Kafka at ${reasons.join(", ")}. ${step ?? (CLOSED.test(text) ? IF_CLOSED : otherwise)}`;
-      throw step === undefined ? new ConcordError("CONCORD_UNREACHABLE", message) : invalid(message);
+      throw step === undefined ? new ConcordError("CONCORD_UNREACHABLE", message) : invalidConfiguration(message);
     }
   });
 }
@@ -85,7 +84,7 @@ export async function prepareTopic(
   const describe = (): Promise<Metadata> =>
     reach(client, brokers, "The brokers advertise these addresses. Check their advertised.listeners");
   const lacking = (permissions: string): ConcordError =>
-    invalid(`The Kafka user lacks ${permissions} on the topic ${name}. Grant it with kafka-acls.sh`);
+    invalidConfiguration(`The Kafka user lacks ${permissions} on the topic ${name}. Grant it with kafka-acls.sh`);
 
   /** Another hub may make the same change at the same time, which `done` is Kafka's error for. */
   async function change(what: string, done: string, send: () => Promise<unknown>): Promise<never> {
@@ -96,7 +95,8 @@ export async function prepareTopic(
       const code = kafkaCodeOf(error);
       if (code === undefined || protocolErrors[code]?.canRetry === true) throw error;
       const step = `Have an administrator ${what} it, with ${partitions} partitions and the settings in docs/hub/kafka.md`;
-      if (code !== done) throw invalid(`Cannot ${what} the Kafka topic ${name} (${reasonOf(error)}). ${step}`);
+      if (code !== done)
+        throw invalidConfiguration(`Cannot ${what} the Kafka topic ${name} (${reasonOf(error)}). ${step}`);
     }
     isChanged = true;
     // The next attempt finds the change, once it has reached the brokers.
@@ -131,7 +131,7 @@ export async function prepareTopic(
 
     const copies = Math.min(...topic.partitions.map(({ replicaNodes }) => replicaNodes.length));
     if (copies < (replicas ?? 0))
-      throw invalid(
+      throw invalidConfiguration(
         `The Kafka topic ${name} has ${copies} of ${replicas} replicas. Add some, or lower --kafka-replicas`,
       );
     await checkSettings(connection, name, copies);
@@ -157,7 +157,7 @@ async function checkSettings(connection: Connection, topic: string, replicas: nu
     ({ name, value, accepts }) => accepts?.(actual.get(name) ?? value) === false,
   );
   if (wrong.length > 0)
-    throw invalid(
+    throw invalidConfiguration(
       `The Kafka topic ${topic} has ${wrong.map(({ name }) => `${name}=${actual.get(name)}`).join(" and ")}, ` +
         "so it could lose or reject messages. Run kafka-configs.sh --alter " +
         `--topic ${topic} --add-config ${wrong.map(({ name, value }) => `${name}=${value}`).join()}`,

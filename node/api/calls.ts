@@ -1,4 +1,4 @@
-import { ConcordError } from "../contract/errors.ts";
+import { ConcordError, invalidArgument } from "../contract/errors.ts";
 import { CONTEST_NAME_BYTES_MAX, KEY_BYTES_MAX, LOCK_WAIT_MAX_MS } from "../contract/rest-limits.ts";
 import { type ContestRequest, isContestRequest } from "../contract/wire/contests.ts";
 import { isDataRequest } from "../contract/wire/query-requests.ts";
@@ -61,7 +61,7 @@ export async function carryOut(request: SessionRequest, options: CallSettings, c
   const { level = "strong" } = options;
   const { services, principal } = context;
   if (options.valueBytesMax !== undefined && !CUT_READS.includes(request.type))
-    throw badRequest(`A ${request.type} takes no valueBytesMax`);
+    throw invalidArgument(`A ${request.type} takes no valueBytesMax`);
   switch (request.type) {
     case "range":
       checkKeys(request);
@@ -143,7 +143,7 @@ async function leaseCall(
   const options = { idempotencyKey, sessionWrite, timeoutMs, signal, memory };
   switch (request.type) {
     case "leaseGrant":
-      if (request.ttlSeconds === 0) throw badRequest("ttlSeconds is 0, expected at least 1");
+      if (request.ttlSeconds === 0) throw invalidArgument("ttlSeconds is 0, expected at least 1");
       return lease.grant(principal, request.id, request.ttlSeconds, options);
     case "leaseRevoke":
       return lease.revoke(principal, request.id, options);
@@ -173,7 +173,9 @@ async function contestCall(
   const name = contestName(request);
   const options = { timeoutMs, signal };
   if ((idempotencyKey ?? sessionWrite) !== undefined && request.type !== "proclaim")
-    throw badRequest(`A ${request.type} takes no idempotency key; with a lease the request can be sent again as it is`);
+    throw invalidArgument(
+      `A ${request.type} takes no idempotency key; with a lease the request can be sent again as it is`,
+    );
   switch (request.type) {
     case "lock": {
       const labeled = { ...contention(request, name), holder: request.holder };
@@ -217,27 +219,29 @@ function contestName({ type, name }: ContestRequest): Uint8Array {
   if (name === "") throw new ConcordError("CONCORD_KEY_EMPTY", `The name of the ${what} is empty`);
   const bytes = Buffer.from(name, "utf8");
   if (bytes.length <= CONTEST_NAME_BYTES_MAX) return bytes;
-  throw badRequest(`The name of the ${what} has ${bytes.length} bytes, at most ${CONTEST_NAME_BYTES_MAX} are allowed`);
+  throw invalidArgument(
+    `The name of the ${what} has ${bytes.length} bytes, at most ${CONTEST_NAME_BYTES_MAX} are allowed`,
+  );
 }
 
 function contention(
   { lease, ttlSeconds, waitMs, keepPlace }: Contention,
   name: Uint8Array,
 ): Omit<ServiceContention, "value"> {
-  if ((lease === 0n) === (ttlSeconds === 0)) throw badRequest("Expected either a lease or ttlSeconds");
-  if (waitMs > LOCK_WAIT_MAX_MS) throw badRequest(`waitMs is ${waitMs}, expected 0 to ${LOCK_WAIT_MAX_MS}`);
+  if ((lease === 0n) === (ttlSeconds === 0)) throw invalidArgument("Expected either a lease or ttlSeconds");
+  if (waitMs > LOCK_WAIT_MAX_MS) throw invalidArgument(`waitMs is ${waitMs}, expected 0 to ${LOCK_WAIT_MAX_MS}`);
   return { name, lease: lease === 0n ? { ttlSeconds } : { id: lease }, waitMs, keepPlace };
 }
 
 function holder({ lease }: { readonly lease: bigint }): bigint {
   if (lease !== 0n) return lease;
-  throw badRequest("Expected the lease of the holder");
+  throw invalidArgument("Expected the lease of the holder");
 }
 
 function tokenOf({ fencingToken }: { readonly fencingToken: number }): number {
   // A create revision of 0 would match a key that does not exist.
   if (fencingToken > 0) return fencingToken;
-  throw badRequest("Expected the fencing token of the leader");
+  throw invalidArgument("Expected the fencing token of the leader");
 }
 
 /** Returns this member's status for clients. */
@@ -260,7 +264,7 @@ export async function storeStatus({
 function checkKeys(operation: Operation): void {
   switch (operation.type) {
     case "put":
-      if (operation.ttlMs === 0) throw badRequest("ttlMs is 0, expected at least 1");
+      if (operation.ttlMs === 0) throw invalidArgument("ttlMs is 0, expected at least 1");
       checkLength("key", operation.key, KEY_BYTES_MAX);
       return;
     case "touch":
@@ -287,7 +291,8 @@ export function checkRange({ key, rangeEnd }: KeyRange): void {
 
 /** @param name - the field's name, for the error message */
 function checkLength(name: string, bytes: Uint8Array, bytesMax: number): void {
-  if (bytes.length > bytesMax) throw badRequest(`${name} has ${bytes.length} bytes, at most ${bytesMax} are allowed`);
+  if (bytes.length > bytesMax)
+    throw invalidArgument(`${name} has ${bytes.length} bytes, at most ${bytesMax} are allowed`);
 }
 
 function operationReply(reply: Reply): OperationReply {
@@ -321,8 +326,4 @@ function bytesOf(reply: SessionReply | Reply): number {
   const row = (sum: number, { key, value }: KeyValue): number => sum + key.length + value.length;
   if (reply.type === "range" || reply.type === "history" || reply.type === "query") return reply.rows.reduce(row, 0);
   return reply.type === "txn" ? reply.replies.reduce((sum, each) => sum + bytesOf(each), 0) : 0;
-}
-
-function badRequest(message: string): ConcordError {
-  return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
 }

@@ -2,7 +2,7 @@ import { createPrivateKey, type KeyObject, randomBytes, webcrypto, X509Certifica
 import { isIP } from "node:net";
 import type * as x509 from "@peculiar/x509";
 import { CERTIFICATE_USAGES, type CertificateUsage, issued, readPair } from "./certificate.ts";
-import { ConcordError } from "../contract/errors.ts";
+import { invalidArgument } from "../contract/errors.ts";
 import { pemBlock } from "./pem.ts";
 import { x509Library } from "./x509-library.ts";
 
@@ -93,14 +93,14 @@ export async function createAuthority(options: AuthorityOptions): Promise<KeyPai
  */
 export async function issueCertificate(authority: KeyPair, options: CertificateOptions): Promise<KeyPair> {
   checkOptions(options);
-  if (options.usages.length === 0) throw invalid("A certificate needs at least one usage");
+  if (options.usages.length === 0) throw invalidArgument("A certificate needs at least one usage");
   const names = alternativeNames(options);
   const { certificate: signing, privateKey } = readAuthority(authority);
   const library = x509Library();
   const issuer = new library.X509Certificate(signing.raw);
   const dates = validity(options);
   if (issuer.notAfter.getTime() <= dates.notBefore.getTime())
-    throw invalid(`The certificate authority ended at ${issuer.notAfter.toISOString()}`);
+    throw invalidArgument(`The certificate authority ended at ${issuer.notAfter.toISOString()}`);
   const keys = await generateKeys();
   const issuerKeyId = options.withoutIssuerKeyId === true ? undefined : keyIdOf(issuer);
   const certificate = await library.X509CertificateGenerator.create(
@@ -121,7 +121,7 @@ export async function issueCertificate(authority: KeyPair, options: CertificateO
     provider(),
   );
   if (!issued(signing, new X509Certificate(Buffer.from(certificate.rawData))))
-    throw invalid("The certificate authority signs nothing that OpenSSL would accept as its own");
+    throw invalidArgument("The certificate authority signs nothing that OpenSSL would accept as its own");
   return { certificate: pem(certificate.toString("pem")), privateKey: await exportKey(keys.privateKey) };
 }
 
@@ -170,7 +170,8 @@ function readAuthority({ certificate, privateKey }: KeyPair): {
   ];
   const pair = readPair(first, key);
   const signing = pair.chain[0] as X509Certificate;
-  if (!signing.ca) throw invalid(`The certificate of "${signing.subject}" is not that of an authority that may sign`);
+  if (!signing.ca)
+    throw invalidArgument(`The certificate of "${signing.subject}" is not that of an authority that may sign`);
   return { certificate: signing, privateKey: pair.privateKey.export({ type: "pkcs8", format: "pem" }).toString() };
 }
 
@@ -186,20 +187,22 @@ function keyIdOf(certificate: x509.X509Certificate): string | undefined {
 function checkOptions(options: AuthorityOptions): void {
   const { commonName, days } = options;
   if (commonName === "" || commonName.length > COMMON_NAME_MAX)
-    throw invalid(
+    throw invalidArgument(
       `The common name "${commonName}" has ${commonName.length} characters, wanted 1 to ${COMMON_NAME_MAX}`,
     );
-  if (!(days > 0 && days <= 36_500)) throw invalid(`A validity of ${days} days, wanted more than 0 and at most 36500`);
+  if (!(days > 0 && days <= 36_500))
+    throw invalidArgument(`A validity of ${days} days, wanted more than 0 and at most 36500`);
 }
 
 function alternativeNames(options: Partial<CertificateOptions>): x509.JsonGeneralName[] {
   const { dnsNames = [], ipAddresses = [], uris = [] } = options;
   for (const name of dnsNames)
-    if (!DNS_NAME.test(name) || name.length > 253) throw invalid(`"${name}" is not a DNS name`);
+    if (!DNS_NAME.test(name) || name.length > 253) throw invalidArgument(`"${name}" is not a DNS name`);
   for (const address of ipAddresses)
-    if (isIP(address) === 0 || address.includes("%")) throw invalid(`"${address}" is not an IP address`);
+    if (isIP(address) === 0 || address.includes("%")) throw invalidArgument(`"${address}" is not an IP address`);
   for (const uri of uris)
-    if (!/^[A-Za-z][A-Za-z0-9+.-]*:[\x21-\x7e]+$/.test(uri)) throw invalid(`"${uri}" is not an absolute URI in ASCII`);
+    if (!/^[A-Za-z][A-Za-z0-9+.-]*:[\x21-\x7e]+$/.test(uri))
+      throw invalidArgument(`"${uri}" is not an absolute URI in ASCII`);
   return [
     ...dnsNames.map((value) => ({ type: "dns" as const, value })),
     ...ipAddresses.map((value) => ({ type: "ip" as const, value: plainAddress(value) })),
@@ -268,7 +271,7 @@ function signatureOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }:
   if (curve !== undefined) return { name: "ECDSA", ...curve };
   if (type === "rsa") return { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" };
   if (type === "ed25519") return { name: "Ed25519" };
-  throw invalid(
+  throw invalidArgument(
     "The key of the certificate authority is neither RSA nor Ed25519 nor on one of the curves P-256, P-384 and P-521",
   );
 }
@@ -280,8 +283,4 @@ function provider(): Parameters<typeof x509.X509CertificateGenerator.create>[1] 
 
 function pem(text: string): string {
   return text.endsWith("\n") ? text : `${text}\n`;
-}
-
-function invalid(message: string): ConcordError {
-  return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
 }

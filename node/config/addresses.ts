@@ -1,4 +1,4 @@
-import { ConcordError } from "../contract/errors.ts";
+import { invalidConfiguration } from "../contract/errors.ts";
 import type { Settings } from "./schema.ts";
 import { BadValue, isOfThisMachine, listenAddress, parseSetting } from "./values.ts";
 
@@ -16,9 +16,9 @@ export function parseInitialCluster(text: string): readonly InitialMember[] {
     const name = pair.slice(0, Math.max(separator, 0)).trim();
     const peerUrl = peerUrlOf(pair.slice(separator + 1));
     if (name === "" || peerUrl === "") {
-      throw invalid(`--initial-cluster contains "${pair}", expected name=url like a=https://host:2380`);
+      throw invalidConfiguration(`--initial-cluster contains "${pair}", expected name=url like a=https://host:2380`);
     }
-    if (seen.has(peerUrl)) throw invalid(`--initial-cluster contains ${peerUrl} twice`);
+    if (seen.has(peerUrl)) throw invalidConfiguration(`--initial-cluster contains ${peerUrl} twice`);
     seen.add(peerUrl);
     byName.set(name, [...(byName.get(name) ?? []), peerUrl]);
   }
@@ -90,7 +90,7 @@ export function advertisedToPeers(
   if (listed !== undefined) return [...listed.peerUrls];
   const host = ownAddress();
   if (host === undefined) {
-    throw invalid(
+    throw invalidConfiguration(
       `--initial-advertise-peer-urls is not given, expected an address that others can reach: the node listens on ${every}`,
     );
   }
@@ -108,8 +108,4 @@ export function plainAddresses(settings: Settings, side: "client" | "peer"): str
   return addresses
     .filter((address) => !address.secure && !isOfThisMachine(address))
     .map(({ each }) => `--${flag} contains ${each}: there nothing is encrypted, and nobody is asked for a certificate`);
-}
-
-function invalid(sentence: string): ConcordError {
-  return new ConcordError("CONCORD_CONFIGURATION_INVALID", sentence);
 }

@@ -1,4 +1,4 @@
-import { ConcordError } from "../contract/errors.ts";
+import { ConcordError, invalidConfiguration } from "../contract/errors.ts";
 import { durationMs } from "../text/units.ts";
 import { otlpEndpoint } from "../observability/otlp-endpoint.ts";
 import {
@@ -127,7 +127,7 @@ function withOrigins(error: ConcordError, given: ReadonlyMap<SettingName, string
     if (message.startsWith(`${flag} is "`)) message = `${label}${message.slice(flag.length)}`;
     else if (new RegExp(`${flag}(?![a-z-])`).test(message)) origins.push(`${flag} comes from ${label}`);
   }
-  return invalid(origins.length === 0 ? message : `${message} (${origins.join(", ")})`);
+  return invalidConfiguration(origins.length === 0 ? message : `${message} (${origins.join(", ")})`);
 }
 
 function deriveAll(settings: Settings, circumstances: Circumstances): Configuration {
@@ -150,15 +150,19 @@ function deriveAll(settings: Settings, circumstances: Circumstances): Configurat
   const clientTls = tlsSettings(settings, "client", dataDir);
   const peerTls = tlsSettings(settings, "peer", dataDir);
   if (settings.electionTimeout < settings.heartbeatInterval * HEARTBEATS_PER_ELECTION_MIN) {
-    throw invalid(
+    throw invalidConfiguration(
       `--election-timeout is ${settings.electionTimeout} ms, expected at least ${HEARTBEATS_PER_ELECTION_MIN} times --heartbeat-interval (${settings.heartbeatInterval} ms)`,
     );
   }
-  if (settings.listenClientUrls.length === 0) throw invalid("--listen-client-urls is empty, expected at least one URL");
-  if (settings.listenPeerUrls.length === 0) throw invalid("--listen-peer-urls is empty, expected at least one URL");
+  if (settings.listenClientUrls.length === 0)
+    throw invalidConfiguration("--listen-client-urls is empty, expected at least one URL");
+  if (settings.listenPeerUrls.length === 0)
+    throw invalidConfiguration("--listen-peer-urls is empty, expected at least one URL");
   const secureMetrics = settings.listenMetricsUrls.find((each) => listenAddress(each).secure);
   if (secureMetrics !== undefined && clientTls === undefined) {
-    throw invalid(`--listen-metrics-urls contains ${secureMetrics}, expected http, or --cert-file and --key-file`);
+    throw invalidConfiguration(
+      `--listen-metrics-urls contains ${secureMetrics}, expected http, or --cert-file and --key-file`,
+    );
   }
   const resolved = {
     ...kept,
@@ -226,13 +230,15 @@ function sessionFrameBytes({ maxSessionFrameBytes: given, maxRequestBytes }: Set
   const least = maxRequestBytes + SESSION_FRAME_OVERHEAD_BYTES;
   if (given === 0) return least;
   if (given >= least) return given;
-  throw invalid(`--max-session-frame-bytes is ${given}, expected at least --max-request-bytes and 512 KiB, ${least}`);
+  throw invalidConfiguration(
+    `--max-session-frame-bytes is ${given}, expected at least --max-request-bytes and 512 KiB, ${least}`,
+  );
 }
 
 function idempotencyTtlMs(text: string): number {
   const ttlMs = durationMs(text);
   if (ttlMs === undefined || ttlMs < IDEMPOTENCY_TTL_MIN_MS || ttlMs > IDEMPOTENCY_TTL_MAX_MS)
-    throw invalid(`--idempotency-ttl is "${text}", expected a duration from 1m to 8760h`);
+    throw invalidConfiguration(`--idempotency-ttl is "${text}", expected a duration from 1m to 8760h`);
   return ttlMs;
 }
 
@@ -248,7 +254,7 @@ function initialMembers(
   const { name, initialAdvertisePeerUrls } = settings;
   if (settings.startMode === "wait") {
     if (startedLikeEtcd(given)) {
-      throw invalid(
+      throw invalidConfiguration(
         "--start-mode is wait, expected no --initial-cluster flags with it: an operator founds the cluster",
       );
     }
@@ -257,9 +263,9 @@ function initialMembers(
   if (settings.initialCluster === "") return [{ name, peerUrls: initialAdvertisePeerUrls }];
   const members = parseInitialCluster(settings.initialCluster);
   const own = members.find((member) => member.name === name);
-  if (own === undefined) throw invalid(`--initial-cluster does not contain this member's name "${name}"`);
+  if (own === undefined) throw invalidConfiguration(`--initial-cluster does not contain this member's name "${name}"`);
   if (sameAddresses(own.peerUrls) !== sameAddresses(initialAdvertisePeerUrls)) {
-    throw invalid(
+    throw invalidConfiguration(
       `--initial-cluster has ${own.peerUrls.join(",")} for "${name}", expected the value of --initial-advertise-peer-urls: ${initialAdvertisePeerUrls.join(",")}`,
     );
   }
@@ -270,7 +276,7 @@ function autoCompaction(settings: Settings, likeEtcd: boolean, warnings: string[
   const { autoCompactionMode: mode, autoCompactionRetention: retention } = settings;
   if (retention === "") {
     if (mode === "revision") {
-      throw invalid("--auto-compaction-retention is not given, expected a number of revisions");
+      throw invalidConfiguration("--auto-compaction-retention is not given, expected a number of revisions");
     }
     if (!likeEtcd) return { mode: "periodic", retentionMs: RETENTION_DEFAULT_MS };
     warnings.push(
@@ -283,11 +289,13 @@ function autoCompaction(settings: Settings, likeEtcd: boolean, warnings: string[
   if (count === 0) return { mode: "off" };
   if (mode === "revision") {
     if (count !== undefined) return { mode: "revision", revisions: count };
-    throw invalid(`--auto-compaction-retention is "${retention}", expected a number of revisions`);
+    throw invalidConfiguration(`--auto-compaction-retention is "${retention}", expected a number of revisions`);
   }
   const retentionMs = count === undefined ? durationMs(retention) : count * 3_600_000;
   if (retentionMs === undefined) {
-    throw invalid(`--auto-compaction-retention is "${retention}", expected a duration like 30m or a number of hours`);
+    throw invalidConfiguration(
+      `--auto-compaction-retention is "${retention}", expected a duration like 30m or a number of hours`,
+    );
   }
   return retentionMs === 0 ? { mode: "off" } : { mode: "periodic", retentionMs };
 }
@@ -295,7 +303,7 @@ function autoCompaction(settings: Settings, likeEtcd: boolean, warnings: string[
 function progressInterval(text: string): number {
   const interval = durationMs(text);
   if (interval !== undefined && interval >= 100) return interval;
-  throw invalid(`--watch-progress-notify-interval is "${text}", expected a duration of at least 100ms`);
+  throw invalidConfiguration(`--watch-progress-notify-interval is "${text}", expected a duration of at least 100ms`);
 }
 
 function slowRequest(text: string): number {
@@ -308,7 +316,7 @@ function shutdown(delay: string, timeout: string): Configuration["shutdown"] {
   const timeoutMs = durationMs(timeout);
   if (timeoutMs !== undefined && timeoutMs >= delayMs + STOP_MAX_MS)
     return { delayMs, graceMs: timeoutMs - delayMs - STOP_MAX_MS };
-  throw invalid(
+  throw invalidConfiguration(
     `--shutdown-timeout is "${timeout}", expected a duration of at least 5s more than --shutdown-delay-duration (${delay})`,
   );
 }
@@ -316,7 +324,7 @@ function shutdown(delay: string, timeout: string): Configuration["shutdown"] {
 function durationOrZero(flag: string, text: string, example: string): number {
   const ms = text === "0" ? 0 : durationMs(text);
   if (ms !== undefined) return ms;
-  throw invalid(`--${flag} is "${text}", expected a duration like ${example}, or 0`);
+  throw invalidConfiguration(`--${flag} is "${text}", expected a duration like ${example}, or 0`);
 }
 
 function tracesTo(text: string, label: string | undefined): string {
@@ -324,11 +332,7 @@ function tracesTo(text: string, label: string | undefined): string {
   if (endpoint !== undefined) return endpoint;
   // A platform may set this variable for all its programs. Whether it can be used depends on the protocol.
   if (label === "OTEL_EXPORTER_OTLP_ENDPOINT") return text;
-  throw invalid(`--otlp-endpoint is "${text}", expected an http or https URL like http://localhost:4318`);
-}
-
-function invalid(sentence: string): ConcordError {
-  return new ConcordError("CONCORD_CONFIGURATION_INVALID", sentence);
+  throw invalidConfiguration(`--otlp-endpoint is "${text}", expected an http or https URL like http://localhost:4318`);
 }
 
 function deepFreeze<T extends object>(value: T): T {

@@ -10,7 +10,7 @@ import {
   SCALAR_STYLE,
   YAMLException,
 } from "js-yaml";
-import { ConcordError } from "../contract/errors.ts";
+import { invalidConfiguration } from "../contract/errors.ts";
 import { decodeText } from "../text/file-text.ts";
 import { EXPERIMENTAL, type Given, OTHER_ETCD_FLAGS } from "./etcd-flags.ts";
 import { flagName, SETTING_NAMES, settingSchema, type SettingName } from "./schema.ts";
@@ -45,7 +45,7 @@ export function readSettingsFile(path: string, readFile: ReadFile = readFileSync
   try {
     bytes = readFile(path);
   } catch (cause) {
-    throw invalid(`Cannot read the configuration file "${path}"`, cause);
+    throw invalidConfiguration(`Cannot read the configuration file "${path}"`, cause);
   }
   const file = { path, hash: createHash("sha256").update(bytes).digest("hex") };
   const settings = new Map<SettingName, Given>();
@@ -60,7 +60,7 @@ export function readSettingsFile(path: string, readFile: ReadFile = readFileSync
       const other = OTHER_ETCD_FLAGS.includes(flag) ? flag : withoutPrefix(flag);
       if (!isNothing(value)) others.set(other, { value, label: `"${key}" ${place}` });
     } else if (!OTHER_SECTIONS.includes(flag)) {
-      throw invalid(`"${key}" ${place} is not a setting${suggestion(flag, [...byFlag.keys()])}`);
+      throw invalidConfiguration(`"${key}" ${place} is not a setting${suggestion(flag, [...byFlag.keys()])}`);
     }
   }
   return { ...file, settings, others };
@@ -90,14 +90,18 @@ function entriesOf(path: string, bytes: Uint8Array): readonly Entry[] {
   } catch (cause) {
     if (!(cause instanceof YAMLException)) throw cause;
     const where = cause.mark === undefined ? "" : ` in line ${cause.mark.line + 1}`;
-    throw invalid(`The configuration file "${path}" is neither YAML nor JSON: ${cause.reason}${where}`, cause);
+    throw invalidConfiguration(
+      `The configuration file "${path}" is neither YAML nor JSON: ${cause.reason}${where}`,
+      cause,
+    );
   }
   const [content] = documents;
-  if (documents.length > 1) throw invalid(`The configuration file "${path}" holds ${documents.length} documents`);
+  if (documents.length > 1)
+    throw invalidConfiguration(`The configuration file "${path}" holds ${documents.length} documents`);
   if (content === undefined || content === null) return [];
-  if (!isMap(content)) throw invalid(`The configuration file "${path}" must be a map of settings`);
+  if (!isMap(content)) throw invalidConfiguration(`The configuration file "${path}" must be a map of settings`);
   if (hasTooManyValues(content))
-    throw invalid(
+    throw invalidConfiguration(
       `The configuration file "${path}" expands to more than ${VALUES_MAX} values. Remove aliases that refer to aliases`,
     );
   const marks = marksOf(text, events);
@@ -106,7 +110,7 @@ function entriesOf(path: string, bytes: Uint8Array): readonly Entry[] {
     const line = lineAt(position);
     if (!SECTIONS.includes(key)) return [{ key, flag: key, value, plain, line }];
     if (isNothing(value)) return [];
-    if (!isMap(value)) throw invalid(`"${key}" in line ${line} of ${path} must be a map of settings`);
+    if (!isMap(value)) throw invalidConfiguration(`"${key}" in line ${line} of ${path} must be a map of settings`);
     return Object.entries(value)
       .filter(([, each]) => !isNothing(each))
       .map(([inner, each]) => {
@@ -190,7 +194,3 @@ const withoutPrefix = (flag: string): string =>
 const isNothing = (value: unknown): boolean => value === null || value === "";
 const isMap = (value: unknown): value is Record<string, unknown> =>
   typeof value === "object" && value !== null && !Array.isArray(value);
-
-function invalid(sentence: string, cause?: unknown): ConcordError {
-  return new ConcordError("CONCORD_CONFIGURATION_INVALID", sentence, { cause });
-}

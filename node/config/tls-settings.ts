@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { getCiphers } from "node:tls";
-import { ConcordError } from "../contract/errors.ts";
+import { invalidConfiguration } from "../contract/errors.ts";
 import type { Settings } from "./schema.ts";
 import { listenAddress } from "./values.ts";
 
@@ -78,9 +78,13 @@ export function tlsSettings(settings: Settings, side: TlsSide, dataDir: string):
   const withTls = flags.cert !== "" || isAuto;
   requireSchemes(flags, withTls, isAuto ? `${prefix}auto-tls` : `${prefix}cert-file`);
   if (flags.asks && ca === "")
-    throw invalid(`--${prefix}trusted-ca-file is not given, expected one with --${prefix}client-cert-auth`);
+    throw invalidConfiguration(
+      `--${prefix}trusted-ca-file is not given, expected one with --${prefix}client-cert-auth`,
+    );
   if (flags.commonNames.length > 0 && flags.hostnames.length > 0)
-    throw invalid("--peer-cert-allowed-cn and --peer-cert-allowed-hostname are given, expected one of them");
+    throw invalidConfiguration(
+      "--peer-cert-allowed-cn and --peer-cert-allowed-hostname are given, expected one of them",
+    );
   const names = [...flags.commonNames, ...flags.hostnames];
   // Without a CA no certificate is required, so these restrictions would have no effect.
   for (const [flag, given] of [
@@ -88,10 +92,11 @@ export function tlsSettings(settings: Settings, side: TlsSide, dataDir: string):
     [flags.allowedFlag, names.length > 0],
   ] as const)
     if (given && (ca === "" || isAuto))
-      throw invalid(`--${flag} is given, expected --${prefix}trusted-ca-file with it`);
+      throw invalidConfiguration(`--${flag} is given, expected --${prefix}trusted-ca-file with it`);
   const protocol = protocolOf(settings);
   if (!withTls) {
-    if (ca !== "") throw invalid(`--${prefix}trusted-ca-file is given, expected --${prefix}cert-file with it`);
+    if (ca !== "")
+      throw invalidConfiguration(`--${prefix}trusted-ca-file is given, expected --${prefix}cert-file with it`);
     return undefined;
   }
   const own = join(dataDir, "fixtures", side);
@@ -118,15 +123,19 @@ function requireSchemes({ listen, prefix }: ReturnType<typeof flagsOf>, withTls:
   const secure = listen.find(({ url }) => listenAddress(url).secure);
   const { flag, url } = secure ?? listen[0] ?? { flag: "", url: "" };
   if (withTls && secure === undefined)
-    throw invalid(`--${flag} contains ${url}, expected https because --${because} is given`);
+    throw invalidConfiguration(`--${flag} contains ${url}, expected https because --${because} is given`);
   if (!withTls && secure !== undefined)
-    throw invalid(`--${flag} contains ${url}, expected http, or --${prefix}cert-file and --${prefix}key-file`);
+    throw invalidConfiguration(
+      `--${flag} contains ${url}, expected http, or --${prefix}cert-file and --${prefix}key-file`,
+    );
 }
 
 function requirePair(certificate: string, key: string, prefix: string): void {
   if ((certificate === "") === (key === "")) return;
   const [missing, present] = certificate === "" ? ["cert", "key"] : ["key", "cert"];
-  throw invalid(`--${prefix}${missing}-file is not given, expected one together with --${prefix}${present}-file`);
+  throw invalidConfiguration(
+    `--${prefix}${missing}-file is not given, expected one together with --${prefix}${present}-file`,
+  );
 }
 
 function protocolOf({
@@ -137,14 +146,18 @@ function protocolOf({
   const minVersion = tlsMinVersion === "TLS1.3" ? "TLSv1.3" : "TLSv1.2";
   const maxVersion = tlsMaxVersion === "" ? undefined : tlsMaxVersion === "TLS1.3" ? "TLSv1.3" : "TLSv1.2";
   if (maxVersion !== undefined && maxVersion < minVersion)
-    throw invalid(`--tls-min-version is ${tlsMinVersion}, expected at most --tls-max-version (${tlsMaxVersion})`);
+    throw invalidConfiguration(
+      `--tls-min-version is ${tlsMinVersion}, expected at most --tls-max-version (${tlsMaxVersion})`,
+    );
   if (cipherSuites.length === 0) return { minVersion, maxVersion, ciphers: undefined };
   if (minVersion === "TLSv1.3")
-    throw invalid("--cipher-suites is given, expected none with --tls-min-version=TLS1.3, whose suites are fixed");
+    throw invalidConfiguration(
+      "--cipher-suites is given, expected none with --tls-min-version=TLS1.3, whose suites are fixed",
+    );
   const suites = cipherSuites.map(opensslCipher).filter((name) => name !== undefined);
   if (suites.length > 0) return { minVersion, maxVersion, ciphers: suites.join(":") };
   if (maxVersion === "TLSv1.2")
-    throw invalid("--cipher-suites names suites of TLS 1.3 alone, which --tls-max-version does not allow");
+    throw invalidConfiguration("--cipher-suites names suites of TLS 1.3 alone, which --tls-max-version does not allow");
   return { minVersion: "TLSv1.3", maxVersion, ciphers: undefined };
 }
 
@@ -163,13 +176,9 @@ function opensslCipher(name: string): string | undefined {
     .replace(/^CHACHA20_POLY1305.*/, "CHACHA20_POLY1305");
   const openssl = `${exchange === "RSA" ? "" : `${exchange}_`}${plain}`.replaceAll("_", "-");
   if (exchange !== "" && known.includes(openssl.toLowerCase())) return openssl;
-  throw invalid(
+  throw invalidConfiguration(
     `--cipher-suites contains "${name}", expected suites that OpenSSL has, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256`,
   );
 }
 
 const given = (path: string): string | undefined => (path === "" ? undefined : path);
-
-function invalid(sentence: string): ConcordError {
-  return new ConcordError("CONCORD_CONFIGURATION_INVALID", sentence);
-}

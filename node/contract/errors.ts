@@ -234,3 +234,10 @@ export class ConcordError extends Error {
     return typeof value === "object" && value !== null && (value as Record<symbol, unknown>)[BRAND] === true;
   }
 }
+
+export const invalidArgument = (message: string): ConcordError => new ConcordError("CONCORD_INVALID_ARGUMENT", message);
+
+export const invalidConfiguration = (message: string, cause?: unknown): ConcordError =>
+  new ConcordError("CONCORD_CONFIGURATION_INVALID", message, { cause });
+
+export const usageError = (message: string): ConcordError => new ConcordError("CONCORD_USAGE", message);

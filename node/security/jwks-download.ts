@@ -1,8 +1,7 @@
 /** Downloads the public keys of an issuer, for the command line and for members that refresh them. */
 import { get as httpGet, type IncomingMessage } from "node:http";
 import { Agent, get as httpsGet } from "node:https";
-import { ConcordError } from "../contract/errors.ts";
-import type { IssuerRequest } from "../contract/issuers.ts";
+import { ConcordError, invalidArgument } from "../contract/errors.ts";
 import { variable } from "../text/file-text.ts";
 import { parseJson } from "../text/json-text.ts";
 import { matchesNoProxy } from "../text/no-proxy.ts";
@@ -27,7 +26,7 @@ export interface DownloadOptions {
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` */
 export function keysIn(document: unknown, source: string): readonly unknown[] {
   if (isObject(document) && Array.isArray(document["keys"])) return document["keys"];
-  throw invalid(`${source} is no JSON Web Key Set, expected {"keys": [{"kty": …}]}`);
+  throw invalidArgument(`${source} is no JSON Web Key Set, expected {"keys": [{"kty": …}]}`);
 }
 
 /** Returns the first URL that a download requests. @throws ConcordError `CONCORD_INVALID_ARGUMENT` */
@@ -47,8 +46,9 @@ async function discover(address: URL, url: string, options: DownloadOptions): Pr
   const found = await download(address, options);
   const { issuer, jwks_uri: keysUrl } = isObject(found) ? found : {};
   if (typeof issuer !== "string" || typeof keysUrl !== "string")
-    throw invalid(`${address.href} lacks issuer or jwks_uri. Give the address of the keys with --keys-url`);
-  if (issuer !== url) throw invalid(`The provider calls itself ${quoted(issuer)}, and --url must be exactly the same`);
+    throw invalidArgument(`${address.href} lacks issuer or jwks_uri. Give the address of the keys with --keys-url`);
+  if (issuer !== url)
+    throw invalidArgument(`The provider calls itself ${quoted(issuer)}, and --url must be exactly the same`);
   // A remote provider must not make a member request its own loopback ports.
   return secureUrl(keysUrl, LOOPBACK.test(address.hostname));
 }
@@ -57,7 +57,7 @@ function secureUrl(address: string, allowsLoopback: boolean): URL {
   const url = URL.parse(address);
   if (url?.protocol === "https:") return url;
   if (url?.protocol === "http:" && allowsLoopback && LOOPBACK.test(url.hostname)) return url;
-  throw invalid(
+  throw invalidArgument(
     `Keys are fetched only over https://, not from ${quoted(address)}. Give them with --keys-url or --keys-file`,
   );
 }
@@ -133,8 +133,4 @@ async function textOf(response: IncomingMessage): Promise<string> {
 function reasonOf(error: unknown): string {
   const { message, code } = error as NodeJS.ErrnoException;
   return message === "" ? String(code) : message.replaceAll(/\/\/[^/\s]*@/g, "//");
-}
-
-function invalid(message: string): ConcordError {
-  return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
 }

@@ -2,7 +2,7 @@ import { constants, createHash, type X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import type { TlsStatus } from "../contract/admin.ts";
 import { certificateInfo, isSignedBy, readPair } from "../certificates/certificate.ts";
-import { ConcordError } from "../contract/errors.ts";
+import { invalidConfiguration } from "../contract/errors.ts";
 import { type PemSource, pemOf, readCertificates } from "../certificates/pem.ts";
 import { certificateIdentity, type CertificateIdentity } from "./identity.ts";
 import { readRevocations, type Revocations } from "./revocations.ts";
@@ -70,14 +70,14 @@ export function load(contents: Contents, files: TlsFiles, protocol: TlsProtocol 
   const pairOf = (certificate: PemSource | undefined, key: PemSource | undefined) =>
     certificate && key && readPair(certificate, key);
   const server = pairOf(source("certificateFile"), source("privateKeyFile"));
-  if (server === undefined) throw invalid("TLS needs a certificate and its key");
+  if (server === undefined) throw invalidConfiguration("TLS needs a certificate and its key");
   const own = server.chain[0] as X509Certificate;
   const trusted = source("trustedCaFile");
   const authorities = trusted === undefined ? [] : readCertificates(trusted);
   const client = pairOf(source("clientCertificateFile"), source("clientPrivateKeyFile")) ?? server;
   const revocations = source("revocationsFile");
   const found = certificateIdentity(own);
-  if (!found.ok) throw invalid(`"${files.certificateFile}" cannot be used: ${found.reason}`);
+  if (!found.ok) throw invalidConfiguration(`"${files.certificateFile}" cannot be used: ${found.reason}`);
   const materialOf = ({ chain, privateKey }: typeof server): SecureContextOptions => ({
     cert: pemOf(chain),
     key: privateKey.export({ type: "pkcs8", format: "pem" }),
@@ -98,7 +98,7 @@ export function load(contents: Contents, files: TlsFiles, protocol: TlsProtocol 
     context = createSecureContext(material);
     if (client !== server) createSecureContext(clientMaterial);
   } catch (cause) {
-    throw invalid(`"${files.certificateFile}" and the files beside it are not accepted by OpenSSL`, cause);
+    throw invalidConfiguration(`"${files.certificateFile}" and the files beside it are not accepted by OpenSSL`, cause);
   }
   const { fingerprint, notAfter, subject } = certificateInfo(own);
   return {
@@ -114,8 +114,4 @@ export function digestOf(contents: Contents): string {
   const hash = createHash("sha256");
   for (const bytes of Object.values(contents)) hash.update(`${bytes.length} `).update(bytes);
   return hash.digest("hex");
-}
-
-export function invalid(message: string, cause?: unknown): ConcordError {
-  return new ConcordError("CONCORD_CONFIGURATION_INVALID", message, cause === undefined ? {} : { cause });
 }

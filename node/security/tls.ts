@@ -4,12 +4,12 @@ import { readFileSync, statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import type { SecureContext, SecureContextOptions, Server } from "node:tls";
 import type { TlsStatus } from "../contract/admin.ts";
-import { ConcordError } from "../contract/errors.ts";
+import { ConcordError, invalidConfiguration } from "../contract/errors.ts";
 import { looksLikePem } from "../certificates/pem.ts";
 import { WatchedFiles } from "../config/watched-files.ts";
 import type { CertificateVerdict, PeerCredentials } from "../transport/credentials.ts";
 import type { CertificateIdentity } from "./identity.ts";
-import { type Contents, digestOf, invalid, load, type Loaded, type TlsFiles, type TlsProtocol } from "./material.ts";
+import { type Contents, digestOf, load, type Loaded, type TlsFiles, type TlsProtocol } from "./material.ts";
 import { type AllowedNames, judgeNames, judgePeer, revokedReason } from "./verdict.ts";
 
 export type { TlsFiles } from "./material.ts";
@@ -208,7 +208,9 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
   #switchTo(loaded: Loaded): void {
     const now = Date.now();
     if (loaded.notAfter.getTime() <= now && this.#present().notAfter.getTime() > now)
-      throw invalid(`The certificate in "${this.#files.certificateFile}" ended at ${loaded.notAfter.toISOString()}`);
+      throw invalidConfiguration(
+        `The certificate in "${this.#files.certificateFile}" ended at ${loaded.notAfter.toISOString()}`,
+      );
     this.#loaded = loaded;
     this.#options.logger.info("TLS files were reloaded", {
       certificateFile: this.#files.certificateFile,
@@ -244,11 +246,14 @@ function entries(files: TlsFiles): readonly (readonly [string, string])[] {
 
 function readNow(path: string): Buffer {
   // Key material must not appear in an error message.
-  if (looksLikePem(path)) throw invalid("A TLS setting holds the text of a PEM file, expected its path");
+  if (looksLikePem(path)) throw invalidConfiguration("A TLS setting holds the text of a PEM file, expected its path");
   try {
     return readFileSync(path);
   } catch (cause) {
-    throw invalid(`"${path}" cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`, cause);
+    throw invalidConfiguration(
+      `"${path}" cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`,
+      cause,
+    );
   }
 }
 

@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import { ConcordError } from "../contract/errors.ts";
+import { ConcordError, invalidArgument } from "../contract/errors.ts";
 import type { SessionWrite } from "../contract/wire/types.ts";
 import { ByteWriter, CodecError } from "../codec/bytes.ts";
 import { writeCommand } from "../codec/command.ts";
@@ -95,14 +95,15 @@ function nameOf(
   sessionWrite: SessionWrite | undefined,
 ): Pick<Idempotency, "key" | "inSession"> | undefined {
   if (sessionWrite === undefined) return idempotencyKey === undefined ? undefined : { key: keyDigest(idempotencyKey) };
-  if (idempotencyKey !== undefined) throw invalid("The write has an idempotency key and a write session, expected one");
+  if (idempotencyKey !== undefined)
+    throw invalidArgument("The write has an idempotency key and a write session, expected one");
   const { session, sequence, acknowledgedBelow } = sessionWrite;
   if (session.length !== SESSION_ID_BYTES)
-    throw invalid(`The id of the write session has ${session.length} bytes, expected ${SESSION_ID_BYTES}`);
-  if (sequence < 1) throw invalid("The number of the write is 0, expected 1 or more");
+    throw invalidArgument(`The id of the write session has ${session.length} bytes, expected ${SESSION_ID_BYTES}`);
+  if (sequence < 1) throw invalidArgument("The number of the write is 0, expected 1 or more");
   const ahead = sequence - acknowledgedBelow;
   if (ahead < 0 || ahead >= SESSION_WINDOW)
-    throw invalid(
+    throw invalidArgument(
       `The write has number ${sequence} and acknowledges those below ${acknowledgedBelow}, expected 0 to ${SESSION_WINDOW - 1} between`,
     );
   return { key: digest(KEY_DIGEST_BYTES, session), inSession: { sequence, acknowledgedBelow } };
@@ -111,12 +112,8 @@ function nameOf(
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a key that is empty or too long. */
 export function keyDigest(key: Uint8Array): Uint8Array {
   if (key.length < 1 || key.length > IDEMPOTENCY_KEY_BYTES_MAX)
-    throw invalid(`The idempotency key has ${key.length} bytes, expected 1 to ${IDEMPOTENCY_KEY_BYTES_MAX}`);
+    throw invalidArgument(`The idempotency key has ${key.length} bytes, expected 1 to ${IDEMPOTENCY_KEY_BYTES_MAX}`);
   return digest(KEY_DIGEST_BYTES, key);
-}
-
-function invalid(message: string): ConcordError {
-  return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
 }
 
 /** Without a token, this matches what older releases compute, so their members recognise a retry during an upgrade. */

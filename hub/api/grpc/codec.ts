@@ -1,7 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import protobuf, { type Field, type Reader, type Type } from "protobufjs";
-import { ConcordError } from "../../../node/contract/errors.ts";
-import { invalid } from "../../history/input.ts";
+import { ConcordError, invalidArgument } from "../../../node/contract/errors.ts";
 import { LIMITS } from "../../history/limits.ts";
 import { LENGTH_DELIMITED, Output } from "./output.ts";
 
@@ -44,21 +43,24 @@ export function decode(type: Type, bytes: Uint8Array): Json {
     return readMessage(type, bytes, 0) as Json;
   } catch (error) {
     if (ConcordError.is(error)) throw error;
-    throw invalid(`The request is not a valid ${type.name}. Generate the client from this hub's hub.proto`);
+    throw invalidArgument(`The request is not a valid ${type.name}. Generate the client from this hub's hub.proto`);
   }
 }
 
 function readMessage(type: Type, bytes: Uint8Array, depth: number): unknown {
-  if (depth > DEPTH_MAX) throw invalid(`The request is nested more than ${LIMITS.jsonDepth} levels. Flatten it`);
+  if (depth > DEPTH_MAX)
+    throw invalidArgument(`The request is nested more than ${LIMITS.jsonDepth} levels. Flatten it`);
   const json: Json = {};
   for (const reader = protobuf.Reader.create(bytes); reader.pos < reader.len;) {
     const tag = reader.uint32();
     const field = type.fieldsById[tag >>> 3];
     if (field === undefined || tag !== tagOf(field))
-      throw invalid(`${type.name} has an unknown field ${tag >>> 3}. Generate the client from this hub's hub.proto`);
+      throw invalidArgument(
+        `${type.name} has an unknown field ${tag >>> 3}. Generate the client from this hub's hub.proto`,
+      );
     const value = field.map ? readMessage(entryOf(field), reader.bytes(), depth) : readValue(field, reader, depth);
     if (field.map || field.repeated) ((json[field.name] ??= []) as unknown[]).push(value);
-    else if (field.name in json) throw invalid(`${type.name} has the field ${field.name} twice. Give it once`);
+    else if (field.name in json) throw invalidArgument(`${type.name} has the field ${field.name} twice. Give it once`);
     // Some libraries write the empty string of a field without presence, which still means that it is absent.
     else if (value !== "" || field.partOf !== null || field.name === "value") json[field.name] = value;
   }
@@ -75,7 +77,7 @@ function readValue(field: Field, reader: Reader, depth: number): unknown {
   if (scalar.startsWith("uint")) return protobuf.util.LongBits.from(reader.uint64()).toNumber(true);
   if (scalar !== "string") return reader[scalar]();
   const bytes = reader.bytes() as Buffer;
-  if (!isUtf8(bytes)) throw invalid(`${field.name} is not valid UTF-8. Convert it to UTF-8`);
+  if (!isUtf8(bytes)) throw invalidArgument(`${field.name} is not valid UTF-8. Convert it to UTF-8`);
   return bytes.toString();
 }
 
@@ -83,7 +85,8 @@ function toRest({ name }: Type, json: Json): unknown {
   if (name === "Struct") return json["fields"] ?? {};
   if (name === "ListValue") return json["values"] ?? [];
   if (name === "Value") {
-    if (Object.keys(json).length !== 1) throw invalid("A google.protobuf.Value needs exactly one kind. Set one");
+    if (Object.keys(json).length !== 1)
+      throw invalidArgument("A google.protobuf.Value needs exactly one kind. Set one");
     return "nullValue" in json ? null : Object.values(json)[0];
   }
   if (!("settings" in json || "remove" in json)) return json;
@@ -91,7 +94,7 @@ function toRest({ name }: Type, json: Json): unknown {
   const more = { ...settings, ...Object.fromEntries(remove.map((field) => [field, null])) };
   const twice = Object.keys(more).find((field) => Object.hasOwn(fields, field));
   if (twice === undefined) return { ...fields, ...more };
-  throw invalid(`${twice} is both a field and in ${remove.length > 0 ? "remove" : "settings"}. Give it once`);
+  throw invalidArgument(`${twice} is both a field and in ${remove.length > 0 ? "remove" : "settings"}. Give it once`);
 }
 
 export function encode(type: Type, json: unknown): Buffer {

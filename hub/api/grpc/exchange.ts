@@ -1,5 +1,6 @@
+import { invalidArgument } from "../../../node/contract/errors.ts";
 import type { Following } from "../../history/backend.ts";
-import { invalid, tooLarge } from "../../history/input.ts";
+import { tooLarge } from "../../history/input.ts";
 import { LIMITS } from "../../history/limits.ts";
 import { ignore } from "../../history/mutex.ts";
 import type { FileInfo } from "../../history/schema.ts";
@@ -78,9 +79,9 @@ class GrpcExchange implements CommonExchange {
     // The permission depends on the request, but a client without a valid token must not make the hub buffer one.
     await access.authenticate(headers["authorization"], demandOf(method, {}, remoteAddress));
     const first = await this.#read();
-    if (first === undefined) throw invalid("The call has no request message. Send one");
+    if (first === undefined) throw invalidArgument("The call has no request message. Send one");
     if (stream.method.requestStream !== true && (await this.#read()) !== undefined)
-      throw invalid("The call has more than one request message. Send one");
+      throw invalidArgument("The call has more than one request message. Send one");
     const route = routeOf(stream.method.name, first);
     this.observation.route = { ...this.observation.route, id: route.id };
     const { names, query, body } = split(route, first);
@@ -121,12 +122,14 @@ class GrpcExchange implements CommonExchange {
     for (let message: Json | undefined = this.#first; message !== undefined; message = await this.#read()) {
       const { data = Buffer.alloc(0), ...fields } = message as { data?: Buffer };
       const [changed] = Object.entries(fields).find(([name, value]) => value !== this.#first[name]) ?? [];
-      if (changed !== undefined) throw invalid(`${changed} changed during the upload. Set it in the first message`);
+      if (changed !== undefined)
+        throw invalidArgument(`${changed} changed during the upload. Set it in the first message`);
       if (Math.max((bytes += data.length), expected ?? 0) > bytesMax)
         throw tooLarge(`The file is larger than ${bytesMax / 2 ** 20} MiB. Split it`);
       yield data;
     }
-    if (bytes !== (expected ?? bytes)) throw invalid(`The upload has ${bytes} bytes, not ${expected}. Send it again`);
+    if (bytes !== (expected ?? bytes))
+      throw invalidArgument(`The upload has ${bytes} bytes, not ${expected}. Send it again`);
   }
 
   send(body: string | Uint8Array, type: string): void {
@@ -192,13 +195,13 @@ class GrpcExchange implements CommonExchange {
 function split(route: ProtectedRoute, request: Json): { names: Record<string, string>; query: Json; body: Json } {
   const inPath = [...route.path.matchAll(/\{(\w+)\}/g)].map(([, name = ""]) => name);
   const missing = inPath.find((name) => typeof request[name] !== "string" || request[name] === "");
-  if (missing !== undefined) throw invalid(`${missing} is empty. Set it in the request`);
+  if (missing !== undefined) throw invalidArgument(`${missing} is empty. Set it in the request`);
   const [names, query, body]: [Record<string, string>, Json, [string, unknown][]] = [{}, {}, []];
   for (const [name, value] of Object.entries(request)) {
     if (inPath.includes(name)) names[name] = value as string;
     else if (Object.hasOwn(route.query?.properties ?? {}, name)) query[name] = value;
     // Only `Follow` without a person can have a field that its route lacks.
-    else if (route.body === undefined) throw invalid(`${name} needs a person. Set person, or remove ${name}`);
+    else if (route.body === undefined) throw invalidArgument(`${name} needs a person. Set person, or remove ${name}`);
     else body.push([name, value]);
   }
   return { names, query, body: Object.fromEntries(body) };

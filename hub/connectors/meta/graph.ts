@@ -1,5 +1,6 @@
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { Type } from "typebox";
+import { invalidArgument } from "../../../node/contract/errors.ts";
 import type { MessageFile } from "../../history/schema.ts";
 import type {
   ChannelEvent,
@@ -12,7 +13,7 @@ import type {
   Rejected,
   Retry,
 } from "../connector.ts";
-import { checkLimit, describeFile, fieldsOf, invalid } from "../content.ts";
+import { checkLimit, describeFile, fieldsOf } from "../content.ts";
 import { type ErrorTable, INVALID_TOKEN, problemOf } from "./errors.ts";
 import { listAt, textAt, valueAt } from "./fields.ts";
 
@@ -79,21 +80,22 @@ const isEmoji = (text: string): boolean =>
 
 /** Checks the rules of all three channels. */
 export function checkDraft(channel: string, { thread, reaction, native }: Draft): void {
-  if (thread !== undefined) throw invalid(`${channel} has no threads. Remove thread`);
+  if (thread !== undefined) throw invalidArgument(`${channel} has no threads. Remove thread`);
   if (reaction && !isEmoji(reaction))
-    throw invalid(`A reaction on ${channel} is exactly one emoji. Pass one, or an empty string to remove it`);
+    throw invalidArgument(`A reaction on ${channel} is exactly one emoji. Pass one, or an empty string to remove it`);
   // The message would be stored in one person's history and reach another.
   if (["to", "recipient"].some((name) => name in fieldsOf(native)))
-    throw invalid("native cannot change the recipient. Name the person in to");
+    throw invalidArgument("native cannot change the recipient. Name the person in to");
 }
 
 /** The size of a linked file is known only if the caller gives it. */
 export function checkFile(channel: string, file: MessageFile, kind: string, limit: number): void {
   const what = `The ${kind} ${JSON.stringify(describeFile(file).name)}`;
-  if (file.bytes === 0) throw invalid(`${what} is empty, which ${channel} rejects. Upload it again with its content`);
+  if (file.bytes === 0)
+    throw invalidArgument(`${what} is empty, which ${channel} rejects. Upload it again with its content`);
   checkLimit(`${channel} (${limit / MEGABYTE} MB)`, what, file.bytes ?? 0, limit, "bytes");
   if (file.id === undefined && !/^https?:$/.test(URL.parse(file.url ?? "")?.protocol ?? ""))
-    throw invalid(`${what} has no HTTP or HTTPS URL, so ${channel} cannot fetch it. Upload it instead`);
+    throw invalidArgument(`${what} has no HTTP or HTTPS URL, so ${channel} cannot fetch it. Upload it instead`);
 }
 
 /** Returns the channel's id of the attachment. */

@@ -1,6 +1,7 @@
+import { invalidArgument } from "../../../node/contract/errors.ts";
 import type { MessageFile } from "../../history/schema.ts";
 import type { Draft } from "../connector.ts";
-import { characters, checkLimit, describeFile, type Fields, fieldsOf, invalid, locationText } from "../content.ts";
+import { characters, checkLimit, describeFile, type Fields, fieldsOf, locationText } from "../content.ts";
 import { checkDraft, checkFile, MEGABYTE, visibleText } from "./graph.ts";
 import type { Platform } from "./messenger-events.ts";
 
@@ -25,7 +26,7 @@ function filePart(file: MessageFile, platform: Platform): Part {
   const described = describeFile(file);
   const [type] = Object.entries(FORMATS[platform]).find(([, formats]) => formats.test(described.type)) ?? [];
   if (type === undefined)
-    throw invalid(
+    throw invalidArgument(
       `${platform} does not accept ${JSON.stringify(described.name)}, which is ${described.type}. ` +
         "Send JPEG, PNG, GIF, AAC, M4A, WAV, MP4, OGG video, AVI, MOV, WebM or PDF, and give the file's type",
     );
@@ -39,7 +40,7 @@ function quickRepliesOf(choices: NonNullable<Draft["choices"]>, platform: Platfo
     checkLimit(platform, `choices[${index}].text`, characters(text), 20);
     checkLimit(platform, `choices[${index}].id`, characters(id), 1000);
     if (text.trim() === "")
-      throw invalid(`${platform} rejects choices[${index}], whose text is blank. Give it a label`);
+      throw invalidArgument(`${platform} rejects choices[${index}], whose text is blank. Give it a label`);
     return { content_type: "text", title: text, payload: id };
   });
 }
@@ -48,7 +49,7 @@ function quickRepliesOf(choices: NonNullable<Draft["choices"]>, platform: Platfo
 export function messengerParts(draft: Draft, platform: Platform): Part[] {
   checkDraft(platform, draft);
   const { files = [], choices = [], location } = draft;
-  if (draft.template) throw invalid(`${platform} has no approved templates. Send text, or a layout in native`);
+  if (draft.template) throw invalidArgument(`${platform} has no approved templates. Send text, or a layout in native`);
   const text = [visibleText(draft), location && locationText(location)].filter(Boolean).join("\n");
   const what = location ? "The text with the location's link" : "text";
   if (platform === "Instagram") checkLimit(platform, what, Buffer.byteLength(text), 1000, "bytes");
@@ -56,9 +57,9 @@ export function messengerParts(draft: Draft, platform: Platform): Part[] {
 
   const parts = [...files.map((file) => filePart(file, platform)), ...(text ? [{ message: { text } }] : [])];
   if (parts.length === 0 && draft.reaction === undefined && !("message" in fieldsOf(draft.native)))
-    throw invalid(`The message has no text or file, which ${platform} requires. Add one, or native.message`);
+    throw invalidArgument(`The message has no text or file, which ${platform} requires. Add one, or native.message`);
   if (choices.length === 0) return parts.length > 0 ? parts : [{}];
-  if (platform === "Instagram" && !text) throw invalid("Instagram shows choices only below a text. Add text");
+  if (platform === "Instagram" && !text) throw invalidArgument("Instagram shows choices only below a text. Add text");
   // Quick replies disappear with the next message, so they belong to the last part.
   const last = parts.pop();
   return [...parts, { ...last, message: { ...last?.message, quick_replies: quickRepliesOf(choices, platform) } }];

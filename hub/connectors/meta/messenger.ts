@@ -1,7 +1,8 @@
 import { Type } from "typebox";
+import { invalidArgument } from "../../../node/contract/errors.ts";
 import { CLOSED } from "../../history/schema.ts";
 import type { Connector, Exchange, Outgoing, Rejected, Retry, Sent } from "../connector.ts";
-import { describeFile, type Fields, fieldsOf, invalid, merged, present } from "../content.ts";
+import { describeFile, type Fields, fieldsOf, merged, present } from "../content.ts";
 import { MESSENGER_ERRORS, problemOf } from "./errors.ts";
 import { textAt } from "./fields.ts";
 import {
@@ -86,7 +87,9 @@ function sendApi<Settings extends GraphSettings>(platform: Platform, idOf: (sett
     idOf,
     address(given) {
       if (/^\d+$/.test(given.trim())) return given.trim();
-      throw invalid(`An address on ${platform} consists of digits. Use the address of a message from the person`);
+      throw invalidArgument(
+        `An address on ${platform} consists of digits. Use the address of a message from the person`,
+      );
     },
     validate: (draft) => void messengerParts(draft, platform),
     send: (message, { settings }) => send(message, { platform, id: idOf(settings), settings }),

@@ -1,4 +1,4 @@
-import { invalid } from "../content.ts";
+import { invalidArgument } from "../../../node/contract/errors.ts";
 
 /** A business-scoped user id, which stands for a person who hides their number. */
 export const isUserId = (address: string): boolean => /^[A-Z]{2}\.(ENT\.)?[A-Za-z\d]{1,128}$/.test(address);
@@ -27,7 +27,7 @@ const toAscii = (given: string): string =>
     .trim();
 
 const noAddress = (cause: string) =>
-  invalid(`The WhatsApp address ${cause}. Use a number with its country code, such as +1 555 555 0101`);
+  invalidArgument(`The WhatsApp address ${cause}. Use a number with its country code, such as +1 555 555 0101`);
 
 /** Returns the digits of a phone number, or the id of a user or group. It never guesses a missing or surplus digit. */
 export function whatsappAddress(given: string): string {

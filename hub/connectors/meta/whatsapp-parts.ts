@@ -1,6 +1,7 @@
+import { invalidArgument } from "../../../node/contract/errors.ts";
 import type { MessageFile } from "../../history/schema.ts";
 import type { Draft } from "../connector.ts";
-import { characters, checkLimit, describeFile, type Fields, fieldsOf, invalid, present } from "../content.ts";
+import { characters, checkLimit, describeFile, type Fields, fieldsOf, present } from "../content.ts";
 import { checkDraft, checkFile, MEGABYTE, visibleText } from "./graph.ts";
 
 /** One request of a message. `media` refers to its file, once that is uploaded. */
@@ -33,7 +34,7 @@ function filePart(file: MessageFile, caption?: string): Part {
 }
 
 function choicesPart(text: string | undefined, choices: NonNullable<Draft["choices"]>): Part {
-  if (text === undefined) throw invalid("WhatsApp shows choices only below a text. Add text");
+  if (text === undefined) throw invalidArgument("WhatsApp shows choices only below a text. Add text");
   check("The text above choices", text, CAPTION_CHARACTERS);
   checkLimit("WhatsApp", "The message", choices.length, LIST.most, "choices");
   const limits = choices.length <= BUTTONS.most ? BUTTONS : LIST;
@@ -41,14 +42,16 @@ function choicesPart(text: string | undefined, choices: NonNullable<Draft["choic
     check(`choices[${index}].text`, title, limits.label);
     check(`choices[${index}].id`, id, limits.id);
     if (id !== id.trim() || title.trim() === "")
-      throw invalid(`WhatsApp rejects choices[${index}], whose text is blank or whose id has outer spaces. Change it`);
+      throw invalidArgument(
+        `WhatsApp rejects choices[${index}], whose text is blank or whose id has outer spaces. Change it`,
+      );
     return { id, title };
   });
   const body = { text };
   if (limits === LIST)
     return plain("interactive", { type: "list", body, action: { button: "Options", sections: [{ rows }] } });
   if (new Set(rows.map(({ title }) => title)).size < rows.length)
-    throw invalid("WhatsApp rejects buttons with the same text. Give each choice its own");
+    throw invalidArgument("WhatsApp rejects buttons with the same text. Give each choice its own");
   const buttons = rows.map((reply) => ({ type: "reply", reply }));
   return plain("interactive", { type: "button", body, action: { buttons } });
 }
@@ -56,13 +59,13 @@ function choicesPart(text: string | undefined, choices: NonNullable<Draft["choic
 function templatePart(draft: Draft, { name, language, values = [] }: NonNullable<Draft["template"]>): Part {
   const [file, ...others] = draft.files ?? [];
   if (visibleText(draft) ?? draft.location ?? draft.choices?.[0] ?? others[0])
-    throw invalid("A WhatsApp template can have only one file, for its header. Send other content separately");
+    throw invalidArgument("A WhatsApp template can have only one file, for its header. Send other content separately");
   if (file && mediaOf(file).kind === "audio")
-    throw invalid("The header of a WhatsApp template cannot be audio. Use an image, a video or a document");
+    throw invalidArgument("The header of a WhatsApp template cannot be audio. Use an image, a video or a document");
   const header = file && filePart(file);
   const parameters = Object.entries(values).map(([key, text]) => {
     if (/^\s*$|[\n\t]| {5}/.test(text))
-      throw invalid(
+      throw invalidArgument(
         `WhatsApp rejects the template value ${JSON.stringify(key)}. Use one line of text without tabs, and with at most 4 spaces in a row`,
       );
     check("A template value", text, 32_768);
@@ -101,6 +104,6 @@ export function whatsappParts(draft: Draft): Part[] {
   else if (text !== caption) parts.push(plain("text", { body: text }));
   if (parts.length > 0) return parts;
   if (!("type" in fieldsOf(draft.native)))
-    throw invalid("The message has nothing that WhatsApp can show. Add text, a file, or native with a type");
+    throw invalidArgument("The message has nothing that WhatsApp can show. Add text, a file, or native with a type");
   return [{ content: () => ({}) }];
 }

@@ -1,5 +1,6 @@
+import { invalidArgument } from "../../../node/contract/errors.ts";
 import type { Draft } from "../connector.ts";
-import { characters, checkLimit, fieldsOf, invalid, textOf } from "../content.ts";
+import { characters, checkLimit, fieldsOf, textOf } from "../content.ts";
 import type { Bot } from "./api.ts";
 
 export const MB = 1024 * 1024;
@@ -24,7 +25,7 @@ const withoutMarkup = (text: string): string =>
 export function address(given: string): string {
   const chat = given.trim().toLowerCase();
   if (/^(-?[1-9]\d{0,18}|@[a-z]\w{2,31})$/.test(chat)) return chat;
-  throw invalid(
+  throw invalidArgument(
     "it is not a Telegram chat. Use the `address` of a received message, such as 4711, or @name for a channel. " +
       "A bot cannot write to a phone number",
   );
@@ -33,31 +34,37 @@ export function address(given: string): string {
 export function validate(draft: Draft, { settings }: Bot): void {
   const { files = [], choices = [], reaction, thread } = draft;
   const native = fieldsOf(draft.native);
-  if (draft.template !== undefined) throw invalid("Telegram has no templates. Send `text` instead");
-  if ("chat_id" in native) throw invalid("native.chat_id would send the message to another person. Use `to`");
+  if (draft.template !== undefined) throw invalidArgument("Telegram has no templates. Send `text` instead");
+  if ("chat_id" in native) throw invalidArgument("native.chat_id would send the message to another person. Use `to`");
   if (thread !== undefined && !/^[1-9]\d{0,9}$/.test(thread))
-    throw invalid("thread is not the number of a Telegram topic. Use the `thread` of a received message");
+    throw invalidArgument("thread is not the number of a Telegram topic. Use the `thread` of a received message");
   if (reaction !== undefined) {
     if (reaction === "" || REACTIONS.has(emojiOf(reaction))) return;
-    throw invalid(`reaction is not one of Telegram's ${REACTIONS.size} emoji. Use one of ${[...REACTIONS].join(" ")}`);
+    throw invalidArgument(
+      `reaction is not one of Telegram's ${REACTIONS.size} emoji. Use one of ${[...REACTIONS].join(" ")}`,
+    );
   }
   const text = textOf(native["text"]) ?? draft.text ?? "";
   checkLimit("Telegram", "text", characters(native["parse_mode"] ? withoutMarkup(text) : text), 4096);
   if (isBlank(text) && files.length === 0 && draft.location === undefined)
-    throw invalid(
+    throw invalidArgument(
       "text is empty or invisible, but Telegram needs at least 1 character. Add text, a file or a location",
     );
   checkLimit("Telegram", "choices", choices.length, 100, "items");
   for (const [at, { id, text: label }] of choices.entries()) {
     checkLimit("Telegram", `choices[${at}].id`, Buffer.byteLength(id), 64, "bytes");
-    if (isBlank(label)) throw invalid(`choices[${at}].text is invisible. Give the button a label`);
+    if (isBlank(label)) throw invalidArgument(`choices[${at}].text is invisible. Give the button a label`);
   }
   for (const [at, { url, bytes }] of files.entries()) {
     const limit = url !== undefined ? 20 : settings.localServer ? 2000 : 50;
     if (url !== undefined && !/^https?:$/.test(URL.parse(url)?.protocol ?? ""))
-      throw invalid(`files[${at}].url is not an HTTP or HTTPS URL, so Telegram cannot fetch it. Upload the file`);
-    if (bytes === 0) throw invalid(`files[${at}] is empty, but Telegram needs at least 1 byte. Leave it out`);
+      throw invalidArgument(
+        `files[${at}].url is not an HTTP or HTTPS URL, so Telegram cannot fetch it. Upload the file`,
+      );
+    if (bytes === 0) throw invalidArgument(`files[${at}] is empty, but Telegram needs at least 1 byte. Leave it out`);
     if (bytes !== undefined && bytes > limit * MB)
-      throw invalid(`files[${at}] has ${bytes} bytes, but Telegram allows at most ${limit} MB. Send a link as text`);
+      throw invalidArgument(
+        `files[${at}] has ${bytes} bytes, but Telegram allows at most ${limit} MB. Send a link as text`,
+      );
   }
 }

@@ -5,11 +5,10 @@ import type { Folder } from "../../../node/backup/place.ts";
 import { folderOf } from "../../../node/backup/places.ts";
 import type { Client } from "../../../node/client/client.ts";
 import { op, when } from "../../../node/client/store/operations.ts";
-import { ConcordError } from "../../../node/contract/errors.ts";
+import { ConcordError, invalidConfiguration } from "../../../node/contract/errors.ts";
 import { Concord } from "../../../node/index.ts";
 import { folderIdOf, ID_FILE, type Identity, readIdentity } from "../identity.ts";
 import { STORE_SETTINGS } from "../open.ts";
-import { misconfigured } from "../options.ts";
 import { writeBytes } from "../parquet/files.ts";
 import { copyFiles, copyRows, digestOfRows } from "./copy.ts";
 import { movedFile, readMove, recordMove } from "./moved.ts";
@@ -42,11 +41,11 @@ export async function moveDataDirectory(options: MoveOptions): Promise<MoveRepor
   const identityKey = `${prefix}identity`;
   await using source = await openStopped(dataDir);
   const row = await source.read(identityKey);
-  if (row === undefined) throw misconfigured(`"${dataDir}" has no history below "${prefix}". Check --prefix`);
+  if (row === undefined) throw invalidConfiguration(`"${dataDir}" has no history below "${prefix}". Check --prefix`);
   const { id } = row.json() as Identity;
   const targetId = (await readIdentity(cluster, prefix))?.id;
   if (targetId !== undefined && targetId !== id)
-    throw misconfigured(`The cluster has another history below "${prefix}". ${emptyTarget(prefix)}`);
+    throw invalidConfiguration(`The cluster has another history below "${prefix}". ${emptyTarget(prefix)}`);
 
   const open = (name: string): Promise<Folder> => folderOf(name.startsWith("s3://") ? name : resolve(name), env);
   const own = await open(options.fromHistory ?? join(dataDir, "history"));
@@ -55,9 +54,11 @@ export async function moveDataDirectory(options: MoveOptions): Promise<MoveRepor
   const from = options.fromHistory === undefined && (await folderIdOf(own)) === undefined ? to : own;
   const staysInPlace = from.name === to.name;
   if ((await folderIdOf(from)) !== id)
-    throw misconfigured(`The files of this history are not in "${own.name}". Give their folder with --from-history`);
+    throw invalidConfiguration(
+      `The files of this history are not in "${own.name}". Give their folder with --from-history`,
+    );
   if (!staysInPlace && (from.name.startsWith("s3://") || to.name.startsWith(from.name)))
-    throw misconfigured(
+    throw invalidConfiguration(
       `"${from.name}" cannot be copied to "${to.name}". Keep it in place with --history=${from.name}`,
     );
 
@@ -67,15 +68,15 @@ export async function moveDataDirectory(options: MoveOptions): Promise<MoveRepor
     (await digestOfRows(cluster, prefix, identityKey)) === (await digestOfRows(source, prefix, identityKey));
   if (earlier === undefined) {
     if (!staysInPlace && (await to.list()).length > 0)
-      throw misconfigured(
+      throw invalidConfiguration(
         `"${to.name}" is not empty. Choose an empty one, or set --from-history to it if it is in use`,
       );
     // A cluster that was restored from a snapshot of the stopped hub has exactly its rows.
     if ((await cluster.count({ prefix })) > 0 && !(await isCopy()))
-      throw misconfigured(`The cluster's keys below "${prefix}" differ from the hub's. ${emptyTarget(prefix)}`);
+      throw invalidConfiguration(`The cluster's keys below "${prefix}" differ from the hub's. ${emptyTarget(prefix)}`);
     await recordMove(dataDir, move);
   } else if (!isDeepStrictEqual(earlier, move))
-    throw misconfigured(
+    throw invalidConfiguration(
       `"${dataDir}" was moved to the cluster ${earlier.clusterId} and "${earlier.history}". ` +
         `Use that target, or stop all its hubs for good and delete "${movedFile(dataDir)}"`,
     );
@@ -84,19 +85,22 @@ export async function moveDataDirectory(options: MoveOptions): Promise<MoveRepor
   if (targetId === undefined) {
     report.rows = await copyRows(source, cluster, prefix, identityKey);
     if (!(await isCopy()))
-      throw misconfigured(`Another process changed the cluster's keys below "${prefix}". ${emptyTarget(prefix)}`);
+      throw invalidConfiguration(
+        `Another process changed the cluster's keys below "${prefix}". ${emptyTarget(prefix)}`,
+      );
   }
   const folderId = await folderIdOf(to);
   if (folderId === undefined) {
     Object.assign(report, await copyFiles(from, to, earlier !== undefined));
     await writeBytes(to, ID_FILE, Buffer.from(id));
-  } else if (folderId !== id) throw misconfigured(`"${to.name}" has another history. Empty it, and try again`);
+  } else if (folderId !== id) throw invalidConfiguration(`"${to.name}" has another history. Empty it, and try again`);
   if (targetId === undefined) {
     const { succeeded } = await cluster.txn({
       if: [when.missing(identityKey)],
       then: [op.put(identityKey, row.value)],
     });
-    if (!succeeded) throw misconfigured(`A hub started on the cluster during the migration. ${emptyTarget(prefix)}`);
+    if (!succeeded)
+      throw invalidConfiguration(`A hub started on the cluster during the migration. ${emptyTarget(prefix)}`);
   }
   return report;
 }
@@ -106,7 +110,8 @@ const emptyTarget = (prefix: string): string =>
 
 async function openStopped(dataDir: string): Promise<Concord> {
   const storeDir = join(dataDir, "store");
-  if (!existsSync(storeDir)) throw misconfigured(`"${dataDir}" is not the directory of a single hub. Check --data-dir`);
+  if (!existsSync(storeDir))
+    throw invalidConfiguration(`"${dataDir}" is not the directory of a single hub. Check --data-dir`);
   return Concord.open({ ...STORE_SETTINGS, dataDir: storeDir }).catch((cause: unknown) => {
     if (!ConcordError.is(cause) || cause.code !== "CONCORD_DATA_DIR_LOCKED") throw cause;
     throw new ConcordError("CONCORD_USAGE", `${cause.message}. Stop the hub, and try again`);

@@ -1,9 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { invalidConfiguration } from "../../../node/contract/errors.ts";
 import { LEASE_SECONDS, registeredHubs } from "../../cluster/registration.ts";
 import { ConcordJournal } from "../../journal/concord-journal.ts";
 import type { Journal } from "../../journal/journal.ts";
 import { FORMAT, type Identity, type IdentityStore, readIdentity, saveIdentity, writeAsStarter } from "../identity.ts";
-import { misconfigured, type OpenOptions } from "../options.ts";
+import type { OpenOptions } from "../options.ts";
 import { isJournalEmpty } from "../positions.ts";
 import { copyRecords, type Partitioned } from "./records.ts";
 
@@ -41,7 +42,7 @@ export async function openJournal(
   const opened = journalAt(current, partitions, kafka ?? parts.journal);
   if (isMoving) {
     if (isAbandoned && kafka?.id === kafkaId)
-      throw misconfigured("--abandon-journal names the topic that --kafka opens. Remove one of them");
+      throw invalidConfiguration("--abandon-journal names the topic that --kafka opens. Remove one of them");
     const old = isAbandoned ? undefined : journalAt(generation, identity.partitions, parts.journal);
     const records = await copyRecords(old, opened, (puts) => writeAsStarter(parts, puts));
     await saveIdentity(parts, { ...identity, format: FORMAT, partitions, generation: current, kafka: kafka?.id });
@@ -53,12 +54,12 @@ export async function openJournal(
         ? "Start the hub with its --kafka flags"
         : `--kafka leads to ${kafka.id}, which is another cluster, another topic, or a topic that was created again. ` +
           "Check --kafka and --kafka-topic";
-    throw misconfigured(
+    throw invalidConfiguration(
       `The journal of this history is in Kafka (${kafkaId}). ${cause}. To leave that topic, see docs/hub/scaling.md`,
     );
   } else if (identity.partitions !== partitions) {
     if (!(await isJournalEmpty(opened, identity.partitions)))
-      throw misconfigured(
+      throw invalidConfiguration(
         `The journal has changes in ${identity.partitions} partitions, not ${partitions}. Start and stop once with ${identity.partitions}`,
       );
     await saveIdentity(parts, { ...identity, partitions });
@@ -77,7 +78,9 @@ export async function checkSameJournal(
 ): Promise<void> {
   const identity = await readIdentity(store, prefix);
   if (identity?.partitions !== partitions || prefixOf(prefix, identity.generation ?? 0) !== journalPrefix)
-    throw misconfigured("The journal or its partitions have changed. Restart this hub with the settings of the others");
+    throw invalidConfiguration(
+      "The journal or its partitions have changed. Restart this hub with the settings of the others",
+    );
 }
 
 const prefixOf = (prefix: string, generation: number): string =>
@@ -89,7 +92,9 @@ async function waitUntilAlone({ store, prefix }: JournalParts, difference: strin
     const { length } = await registeredHubs(store, prefix);
     if (length === 0) return;
     if (leftMs <= 0)
-      throw misconfigured(`Other hubs (${length}) run ${difference}. Stop them all first, or use their settings`);
+      throw invalidConfiguration(
+        `Other hubs (${length}) run ${difference}. Stop them all first, or use their settings`,
+      );
     await sleep(POLL_MS);
   }
 }

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { ReadableStream } from "node:stream/web";
 import { filePlace } from "../../../node/backup/file-place.ts";
-import { misconfigured } from "../options.ts";
+import { invalidConfiguration } from "../../../node/contract/errors.ts";
 
 // After a migration, both copies have the waiting messages. This file keeps the old one from sending them too.
 
@@ -23,7 +23,7 @@ export const readMove = async (dataDir: string): Promise<Move | undefined> =>
 
 export function checkNotMoved(dataDir: string): void {
   if (!existsSync(movedFile(dataDir))) return;
-  throw misconfigured(
+  throw invalidConfiguration(
     `"${dataDir}" was migrated to a cluster. Start the hub with --endpoints, or repeat an interrupted migration. ` +
       `To go back to this copy, stop the cluster's hubs for good and delete "${movedFile(dataDir)}"`,
   );

@@ -1,5 +1,5 @@
 import type { AssemblyOptions } from "../../assembly.ts";
-import { ConcordError } from "../../contract/errors.ts";
+import { invalidConfiguration } from "../../contract/errors.ts";
 import type { AutoCompaction } from "../../config/configuration.ts";
 import { listenAddress } from "../../config/values.ts";
 import type { IdempotencyLimits } from "../../service/idempotency.ts";
@@ -122,21 +122,22 @@ export interface CheckedOptions extends Omit<AssemblyOptions, "logger" | "onFata
 export function checkOptions(options: OpenOptions, list: FoundingList): CheckedOptions {
   const { cluster, memory, dataDir } = options;
   const { name, members, readyTimeoutMs } = list;
-  if (name === "") throw invalid('name is "", expected a name');
-  if (options.auth === "on" && memory === true) throw invalid('auth is "on", expected a dataDir for the token of root');
+  if (name === "") throw invalidConfiguration('name is "", expected a name');
+  if (options.auth === "on" && memory === true)
+    throw invalidConfiguration('auth is "on", expected a dataDir for the token of root');
   const heartbeatMs = options.heartbeatMs ?? 50;
   const electionTimeoutMs = options.electionTimeoutMs ?? 300;
   if (!(heartbeatMs >= 10 && electionTimeoutMs >= 3 * heartbeatMs))
-    throw invalid(
+    throw invalidConfiguration(
       `heartbeatMs is ${heartbeatMs} and electionTimeoutMs ${electionTimeoutMs}, expected at least 10 and three times as much`,
     );
   const peerUrls = members.find((member) => member.name === name)?.peerUrls ?? [];
   if (cluster !== undefined && peerUrls.length === 0)
-    throw invalid(`cluster.members has no "${name}" with peer URLs, the name of this member`);
+    throw invalidConfiguration(`cluster.members has no "${name}" with peer URLs, the name of this member`);
   const listenPeerUrls = cluster?.listenPeerUrls ?? peerUrls;
   for (const url of [...listenPeerUrls, ...members.flatMap((member) => member.peerUrls)]) {
     if (listenAddress(url).secure && cluster?.tls === undefined)
-      throw invalid(`${url} is https, expected cluster.tls with it`);
+      throw invalidConfiguration(`${url} is https, expected cluster.tls with it`);
   }
   const quotaBytes = options.quotaBytes ?? QUOTA_BYTES;
   return {
@@ -161,8 +162,4 @@ export function checkOptions(options: OpenOptions, list: FoundingList): CheckedO
     pooledBuffers: options.pooledBuffers ?? false,
     readyTimeoutMs,
   };
-}
-
-function invalid(message: string): ConcordError {
-  return new ConcordError("CONCORD_CONFIGURATION_INVALID", message);
 }

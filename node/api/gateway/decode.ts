@@ -1,4 +1,4 @@
-import { badRequest } from "../http/exchange.ts";
+import { invalidArgument } from "../../contract/errors.ts";
 import { noWhereInEtcd } from "../http/query/where.ts";
 import { JsonNumber, JsonObject, shown, type JsonValue } from "./json.ts";
 import type { Field, FieldType, MessageSchema } from "./schema.ts";
@@ -36,7 +36,7 @@ function readMembers(schema: MessageSchema, object: JsonObject, path: string, re
       if (name === schema.wrapper && value instanceof JsonObject) readMembers(schema, value, at, reading);
       continue;
     }
-    if (given.has(field)) throw badRequest(`${at} is given twice`);
+    if (given.has(field)) throw invalidArgument(`${at} is given twice`);
     given.add(field);
     if (value === null) continue;
     if (field.inOneof) refuseSecond(schema, message, at);
@@ -48,7 +48,8 @@ function readMembers(schema: MessageSchema, object: JsonObject, path: string, re
 /** Only one field of a oneof may be set. */
 function refuseSecond(schema: MessageSchema, message: Message, at: string): void {
   const first = schema.fields.find(({ inOneof, name }) => inOneof && Object.hasOwn(message, name));
-  if (first !== undefined) throw badRequest(`${at} is given together with ${first.name}, of which only one may be`);
+  if (first !== undefined)
+    throw invalidArgument(`${at} is given together with ${first.name}, of which only one may be`);
 }
 
 function readItems(type: FieldType, value: JsonValue, path: string): unknown[] {
@@ -139,5 +140,5 @@ function readBytes(value: JsonValue, path: string): Buffer {
 function refused(path: string, expected: string, value: JsonValue): Error {
   // A password of digits that lacks its quotes, or a login that was encoded twice, must not end up in the client's log.
   const isSecret = /password/i.test(path) || (typeof value === "string" && value.includes('"password"'));
-  return badRequest(`${path} is ${isSecret ? "of another type" : shown(value)}, expected ${expected}`);
+  return invalidArgument(`${path} is ${isSecret ? "of another type" : shown(value)}, expected ${expected}`);
 }

@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from "node:http";
-import { ConcordError } from "../../contract/errors.ts";
+import { invalidArgument, ConcordError } from "../../contract/errors.ts";
 import type { Logger } from "../../observability/log.ts";
 import type { Eventually } from "../../runtime/eventually.ts";
 import { grpcStatus } from "../etcd/status.ts";
@@ -7,7 +7,7 @@ import { TIMER_MS_MAX } from "../grpc/call.ts";
 import { parseTimeout } from "../grpc/headers.ts";
 import type { CallFacts, Method, MethodCodec, StreamMethod, UnaryMethod } from "../grpc/method.ts";
 import { DEADLINE_EXCEEDED, STATUS, type GrpcStatus } from "../grpc/status.ts";
-import { badRequest, printable, type Exchange } from "../http/exchange.ts";
+import { printable, type Exchange } from "../http/exchange.ts";
 import type { HttpResponse } from "../http/messages.ts";
 import { type OwnPages, requestFacts } from "../http/own-page.ts";
 import { admitJson } from "../http/request-body.ts";
@@ -172,7 +172,7 @@ class GatewayCall implements CallFacts {
     const value = request.headers["grpc-timeout"]?.toString();
     const timeoutMs = parseTimeout(value);
     if (timeoutMs === undefined) {
-      throw badRequest(`The header Grpc-Timeout is "${printable(value ?? "")}", expected for example 500m or 5S`);
+      throw invalidArgument(`The header Grpc-Timeout is "${printable(value ?? "")}", expected for example 500m or 5S`);
     }
     this.headers = metadataOf(request.headers);
     this.connection = requestFacts(request, "gateway");

@@ -1,6 +1,5 @@
 import { isUtf8 } from "node:buffer";
-import { ConcordError } from "../../contract/errors.ts";
-import { badRequest } from "../http/exchange.ts";
+import { invalidArgument, ConcordError } from "../../contract/errors.ts";
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
@@ -41,7 +40,7 @@ export class JsonSplitter {
       const byte = chunk[at] ?? 0;
       if (this.#depth === 0) {
         if (WHITE_SPACE.has(byte)) continue;
-        if (byte !== 0x7b) throw badRequest("The body is not as expected: JSON objects, one behind the other");
+        if (byte !== 0x7b) throw invalidArgument("The body is not as expected: JSON objects, one behind the other");
         from = at;
       }
       this.#step(byte);
@@ -78,6 +77,6 @@ export class JsonSplitter {
 
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for invalid UTF-8. */
 export function utf8Text(bytes: Buffer): string {
-  if (!isUtf8(bytes)) throw badRequest("The body is not valid UTF-8");
+  if (!isUtf8(bytes)) throw invalidArgument("The body is not valid UTF-8");
   return bytes.toString("utf8");
 }

@@ -1,5 +1,6 @@
+import { invalidArgument } from "../../contract/errors.ts";
 import { FIELDS_MAX, tooManyFields } from "../../contract/load-limits.ts";
-import { badRequest, printable } from "../http/exchange.ts";
+import { printable } from "../http/exchange.ts";
 
 /**
  * Lossless JSON. Numbers keep their digits, which a double would lose beyond 2^53. Object members stay a list, so that
@@ -118,7 +119,7 @@ class Reader {
     let to = from;
     do {
       to = this.#text.indexOf('"', to + 1);
-      if (to < 0) throw badRequest("The body is not valid JSON: a string does not end");
+      if (to < 0) throw invalidArgument("The body is not valid JSON: a string does not end");
     } while (this.#isEscaped(to, from));
     this.#at = to + 1;
     const literal = this.#text.slice(from, this.#at);
@@ -126,11 +127,11 @@ class Reader {
     try {
       text = JSON.parse(literal) as string;
     } catch {
-      throw badRequest(
+      throw invalidArgument(
         `The body is not valid JSON: the string at ${from} has a character or escape that it must not have`,
       );
     }
-    if (LONE_SURROGATE.test(text)) throw badRequest(`The body has half a surrogate pair in the string at ${from}`);
+    if (LONE_SURROGATE.test(text)) throw invalidArgument(`The body has half a surrogate pair in the string at ${from}`);
     return text;
   }
 
@@ -170,11 +171,11 @@ class Reader {
   #unexpected(expected: string): Error {
     const found = this.#text[this.#at];
     const what = found === undefined ? "it ends" : `"${printable(found)}" is`;
-    return badRequest(`The body is not valid JSON: ${what} at ${this.#at} where ${expected} was expected`);
+    return invalidArgument(`The body is not valid JSON: ${what} at ${this.#at} where ${expected} was expected`);
   }
 }
 
 function deeper(depth: number): number {
   if (depth < JSON_NESTING_MAX) return depth + 1;
-  throw badRequest(`The body is nested too deep, at most ${JSON_NESTING_MAX} levels are allowed`);
+  throw invalidArgument(`The body is nested too deep, at most ${JSON_NESTING_MAX} levels are allowed`);
 }

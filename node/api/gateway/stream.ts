@@ -1,7 +1,8 @@
+import { invalidArgument } from "../../contract/errors.ts";
 import { TIMER_MS_MAX } from "../grpc/call.ts";
 import type { CallFacts, MessageStream, StreamListener, StreamMethod } from "../grpc/method.ts";
 import { DEADLINE_EXCEEDED, STATUS, type GrpcStatus } from "../grpc/status.ts";
-import { badRequest, type Exchange } from "../http/exchange.ts";
+import type { Exchange } from "../http/exchange.ts";
 import { waitForReader } from "../http/stalled-answers.ts";
 import { ANSWER_HEADERS, errorBody, httpStatus, streamErrorBody } from "./answer.ts";
 import { encodeMessage } from "./encode.ts";
@@ -218,7 +219,7 @@ export class GatewayStream implements MessageStream<object> {
     this.#input = "ended";
     const { route, statusOf } = this.#options;
     if (this.#splitter.midway) {
-      this.fail(statusOf(badRequest("The body ends within a JSON object")));
+      this.fail(statusOf(invalidArgument("The body ends within a JSON object")));
       return;
     }
     // For a method with a single request, an empty body is an empty message.
@@ -226,7 +227,7 @@ export class GatewayStream implements MessageStream<object> {
     if (!route.outlivesBody) this.#listener?.ended();
     // No watch was created, so the stream would stay silent forever.
     else if (this.#responseCount === 0) {
-      this.fail(statusOf(badRequest("The body asks for no watch, expected create_request in a JSON object")));
+      this.fail(statusOf(invalidArgument("The body asks for no watch, expected create_request in a JSON object")));
     }
   }
 

@@ -14,12 +14,13 @@ import {
   TransferRequest,
   type MemberInfo,
 } from "../../contract/admin.ts";
+import { invalidArgument } from "../../contract/errors.ts";
 import type { Member } from "../../machine/commands.ts";
 import { Machine } from "../../machine/machine.ts";
 import type { NodeInfo } from "../../runtime/node-api.ts";
 import { accessSummary, REVISION_BUMP_MAX } from "../../machine/pages/restoration.ts";
 import { certificateRules } from "../../service/access/certificates.ts";
-import { badRequest, type Exchange } from "./exchange.ts";
+import type { Exchange } from "./exchange.ts";
 import {
   type BodyForm,
   BYTES,
@@ -300,7 +301,7 @@ export const ADMIN: EndpointGroup = {
 function memberId(segment: Buffer): string {
   const id = segment.toString("latin1");
   if (isHexId(id)) return id;
-  throw badRequest("The member id must be 16 hex digits");
+  throw invalidArgument("The member id must be 16 hex digits");
 }
 
 function sendAlarms(exchange: Exchange, { members, alarms: set }: NodeInfo): void {

@@ -1,10 +1,10 @@
 import { isUtf8 } from "node:buffer";
 import { Type } from "typebox";
-import { ConcordError } from "../../contract/errors.ts";
+import { invalidArgument, ConcordError } from "../../contract/errors.ts";
 import type { AcquireLock } from "../../contract/rest.ts";
 import { CONTEST_NAME_BYTES_MAX } from "../../contract/rest-limits.ts";
 import type { ContestRequest } from "../../service/contest.ts";
-import { badRequest, type Exchange } from "./exchange.ts";
+import type { Exchange } from "./exchange.ts";
 import type { PathParameter } from "./endpoint.ts";
 import { leaseId } from "./parameters.ts";
 
@@ -22,9 +22,9 @@ export function contestName(what: What, bytes: Buffer): string {
   if (bytes.length === 0) throw new ConcordError("CONCORD_KEY_EMPTY", `The name of the ${what} is empty`);
   if (bytes.length > CONTEST_NAME_BYTES_MAX) {
     const most = `at most ${CONTEST_NAME_BYTES_MAX} are allowed`;
-    throw badRequest(`The name of the ${what} has ${bytes.length} bytes, ${most}`);
+    throw invalidArgument(`The name of the ${what} has ${bytes.length} bytes, ${most}`);
   }
-  if (!isUtf8(bytes)) throw badRequest(`The name of the ${what} is not valid UTF-8`);
+  if (!isUtf8(bytes)) throw invalidArgument(`The name of the ${what} is not valid UTF-8`);
   return bytes.toString("utf8");
 }
 
@@ -33,7 +33,7 @@ export function contention(body: AcquireLock): Pick<ContestRequest, "lease" | "w
   const { leaseId: id, ttlSeconds, waitMs = 0, keepPlace = false } = body;
   if (id !== undefined && ttlSeconds === undefined) return { lease: { id: leaseId("leaseId", id) }, waitMs, keepPlace };
   if (ttlSeconds !== undefined && id === undefined) return { lease: { ttlSeconds }, waitMs, keepPlace };
-  throw badRequest("Expected either leaseId or ttlSeconds");
+  throw invalidArgument("Expected either leaseId or ttlSeconds");
 }
 
 /** Runs `work` with a signal that aborts when the client disconnects. */
@@ -50,5 +50,5 @@ export async function whileConnected<T>(exchange: Exchange, work: (signal: Abort
 
 export function refuseIdempotencyKey(exchange: Exchange, what: string): void {
   if (exchange.writeOptions().idempotencyKey === undefined) return;
-  throw badRequest(`${what} takes no Idempotency-Key; with a leaseId the request can be sent again as it is`);
+  throw invalidArgument(`${what} takes no Idempotency-Key; with a leaseId the request can be sent again as it is`);
 }

@@ -1,12 +1,11 @@
 import { rethrowWithElection } from "../../client/store/leaders.ts";
-import { ConcordError } from "../../contract/errors.ts";
+import { invalidArgument, ConcordError } from "../../contract/errors.ts";
 import { Campaign, Deleted, RowRead, Proclamation, WonElection, Written } from "../../contract/rest.ts";
 import { keyJson, rowJson } from "../../contract/rest-row.ts";
 import { leaseText } from "../../contract/text.ts";
 import { placeOf } from "../../service/contest.ts";
 import { contention, contestName, nameParameter, refuseIdempotencyKey, whileConnected } from "./contest.ts";
 import { quotedBytes } from "../../service/holder.ts";
-import { badRequest } from "./exchange.ts";
 import { json, jsonBody, endpoint, type EndpointGroup, PROBLEMS_OF_CLUSTER, PROBLEMS_OF_WRITES } from "./endpoint.ts";
 import { LEASE_PARAMETER, leaseId, wholeNumber } from "./parameters.ts";
 import { bytesOf, NO_BYTES } from "./row.ts";
@@ -116,7 +115,7 @@ function leading(
   path: { readonly name: Buffer; readonly leaseId: Buffer },
   fencingToken: number | undefined,
 ): ReturnType<typeof placeOf> {
-  if (fencingToken === undefined) throw badRequest("Expected the fencingToken of the leader");
+  if (fencingToken === undefined) throw invalidArgument("Expected the fencingToken of the leader");
   const name = Buffer.from(contestName("election", path.name), "utf8");
   return placeOf(name, leaseId("The lease id", path.leaseId.toString("latin1")), fencingToken);
 }

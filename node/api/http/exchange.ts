@@ -1,4 +1,4 @@
-import { ConcordError } from "../../contract/errors.ts";
+import { ConcordError, invalidArgument } from "../../contract/errors.ts";
 import type { SessionReply, SessionWrite } from "../../contract/wire/types.ts";
 import type { Freshness } from "../../runtime/node-api.ts";
 import type { WriteOptions } from "../../service/idempotency.ts";
@@ -60,7 +60,7 @@ export class Exchange {
         `The address has ${url.length} bytes, at most ${URL_BYTES_MAX} are allowed`,
       );
     }
-    if (!url.startsWith("/")) throw badRequest("The request target must begin with a slash");
+    if (!url.startsWith("/")) throw invalidArgument("The request target must begin with a slash");
     const bytes = rawHeaders.reduce((sum, each) => sum + each.length + 2, 0);
     if (bytes > HEADER_BYTES_MAX || rawHeaders.length > 2 * HEADERS_MAX) {
       throw new ConcordError(
@@ -176,14 +176,14 @@ export class Exchange {
       const name = percentDecode(equalsAt < 0 ? pair : pair.slice(0, equalsAt), "query").toString("latin1");
       if (!names.includes(name)) {
         const expected = names.length === 0 ? "none" : names.join(", ");
-        throw badRequest(`Unknown query parameter "${printable(name)}", expected ${expected}`);
+        throw invalidArgument(`Unknown query parameter "${printable(name)}", expected ${expected}`);
       }
-      if (found.has(name)) throw badRequest(`The query parameter "${name}" is given twice`);
+      if (found.has(name)) throw invalidArgument(`The query parameter "${name}" is given twice`);
       const text = equalsAt < 0 ? "" : pair.slice(equalsAt + 1);
       if (known[name]?.plusIsSpace !== true && text.includes("+")) {
         const advice = "Write a plus sign as %2B and a space as %20";
         if (known[name]?.rejectsPlus === true)
-          throw badRequest(`${name} is "${printable(text)}", in which "+" is ambiguous. ${advice}`);
+          throw invalidArgument(`${name} is "${printable(text)}", in which "+" is ambiguous. ${advice}`);
         this.warn(`The + in ${name} was read as a plus sign. ${advice}`);
       }
       found.set(name, percentDecode(known[name]?.plusIsSpace === true ? text.replaceAll("+", " ") : text, "query"));
@@ -286,7 +286,7 @@ export function percentDecode(text: string, where: "path" | "query"): Buffer {
     if (byte === 0x25) {
       const digits = text.slice(at + 1, at + 3);
       if (!/^[0-9A-Fa-f]{2}$/.test(digits))
-        throw badRequest(`The ${where} contains "%${printable(digits)}", expected two hex digits after %`);
+        throw invalidArgument(`The ${where} contains "%${printable(digits)}", expected two hex digits after %`);
       byte = Number.parseInt(digits, 16);
       at += 2;
     }
@@ -294,10 +294,6 @@ export function percentDecode(text: string, where: "path" | "query"): Buffer {
     length += 1;
   }
   return bytes.subarray(0, length);
-}
-
-export function badRequest(message: string): ConcordError {
-  return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
 }
 
 function unsupported(message: string): ConcordError {

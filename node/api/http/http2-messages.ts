@@ -1,11 +1,12 @@
 import { METHODS, validateHeaderValue } from "node:http";
 import type { Socket } from "node:net";
 import { Writable } from "node:stream";
+import { invalidArgument } from "../../contract/errors.ts";
 import { REASON } from "../http2/frames.ts";
 import { encodeHeaders } from "../http2/header-block.ts";
 import type { HeaderText } from "../http2/headers.ts";
 import type { Stream } from "../http2/stream.ts";
-import { badRequest, printable } from "./exchange.ts";
+import { printable } from "./exchange.ts";
 import type { HttpResponse, RelayedResponse, ResponseHeaders } from "./messages.ts";
 import { RelayedRequest } from "./relayed-request.ts";
 
@@ -59,13 +60,16 @@ export class Http2Request extends RelayedRequest {
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT`
  */
 export function checkSyntax({ method = "", url = "", headers }: Http2Request): void {
-  if (!METHODS.includes(method)) throw badRequest(`"${printable(method)}" is not an HTTP method; use one such as GET`);
+  if (!METHODS.includes(method))
+    throw invalidArgument(`"${printable(method)}" is not an HTTP method; use one such as GET`);
   if (!TARGET.test(url))
-    throw badRequest(`The path "${printable(url)}" contains a space or a byte that is not ASCII; percent-encode it`);
-  if (headers.host === undefined) throw badRequest("The request names no host; send :authority");
+    throw invalidArgument(
+      `The path "${printable(url)}" contains a space or a byte that is not ASCII; percent-encode it`,
+    );
+  if (headers.host === undefined) throw invalidArgument("The request names no host; send :authority");
   for (const [name, value] of Object.entries(headers)) {
     if (!HEADER_VALUE.test(String(value)))
-      throw badRequest(`The header ${printable(name)} contains a control character; remove it`);
+      throw invalidArgument(`The header ${printable(name)} contains a control character; remove it`);
   }
 }
 

@@ -2,8 +2,9 @@
  * Handles bodies and headers that an endpoint has no use for. A request is rejected if ignoring them would change other
  * data than its sender meant. Otherwise it succeeds with a `Warning` header, because existing programs send them.
  */
+import { invalidArgument } from "../../contract/errors.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { badRequest, type Exchange, printable } from "./exchange.ts";
+import { type Exchange, printable } from "./exchange.ts";
 
 const INSPECTED_BYTES_MAX = 64 * 1024;
 /** HTTP libraries send these when their caller passes no body. */
@@ -47,10 +48,10 @@ export function checkUnusedHeaders(endpoint: Endpoint, exchange: Exchange): void
     // Some clients send `If-Match: *` with every write to mean that it is unconditional.
     if (!isWrite || isHolding || (name === "If-Match" && value === "*"))
       exchange.warn(`The ${name} header was ignored`);
-    else throw badRequest(`${nameOf(endpoint)} cannot check ${name}: ${printable(value)}. ${adviceFor(endpoint)}`);
+    else throw invalidArgument(`${nameOf(endpoint)} cannot check ${name}: ${printable(value)}. ${adviceFor(endpoint)}`);
   }
   if (isWrite && headers["content-range"] !== undefined && !coversBody(headers["content-range"]))
-    throw badRequest(
+    throw invalidArgument(
       `Content-Range is "${printable(headers["content-range"])}", but partial writes are not supported. Send the complete value`,
     );
   if (isWrite && headers["idempotency-key"] !== undefined && !endpoint.headers.includes("Idempotency-Key"))
@@ -66,7 +67,7 @@ export async function checkUnusedBody(endpoint: Endpoint, exchange: Exchange, ur
     if (BLANK_BODY.test(text)) return;
     const added = fieldsOf(text).flatMap(([name, value]) => (String(url[name]) === value ? [] : name));
     if (method === "PATCH" && added.length > 0)
-      throw badRequest(
+      throw invalidArgument(
         "PATCH only sets the TTL of a key and cannot apply a body. To change fields and the TTL, send a merge patch to " +
           "POST /api/v1/merge/{key}?ttlSeconds=…",
       );
@@ -75,11 +76,11 @@ export async function checkUnusedBody(endpoint: Endpoint, exchange: Exchange, ur
       FILTERS.find((name) => name in query && text.includes(name)) ??
       added.find((name) => method !== "GET" && Object.hasOwn(query, name));
     if (parameter !== undefined)
-      throw badRequest(`The body contains "${parameter}", expected it in the address: ?${parameter}=…`);
+      throw invalidArgument(`The body contains "${parameter}", expected it in the address: ?${parameter}=…`);
     const selectsKeys = method !== "GET" && "where" in query;
     const field = added.find((name) => /^dry_?run$/i.test(name) || (selectsKeys && SELECTING_FIELD.test(name)));
     if (field !== undefined)
-      throw badRequest(
+      throw invalidArgument(
         `${nameOf(endpoint)} takes no body and would ignore "${printable(field)}". ${adviceFor(endpoint)}`,
       );
   }

@@ -1,3 +1,4 @@
+import { invalidArgument } from "../../contract/errors.ts";
 import {
   ChangeLookup,
   ChangeOrigins,
@@ -21,7 +22,7 @@ import {
   PROBLEMS_OF_READS,
   READ_HEADERS,
 } from "./endpoint.ts";
-import { badRequest, type Exchange } from "./exchange.ts";
+import type { Exchange } from "./exchange.ts";
 import { bytes, flag, LEASE_QUERY, leaseId, READ_QUERY, readMode, text, wholeNumber } from "./parameters.ts";
 import { keyOf, NO_BYTES } from "./row.ts";
 
@@ -91,7 +92,7 @@ const queues = endpoint({
   async handle(exchange, { query }, context) {
     const { prefix = NO_BYTES, keysOnly = false, limit = LIST_LIMIT_DEFAULT, cursor = "" } = query;
     const from = Buffer.from(cursor, "base64url");
-    if (from.toString("base64url") !== cursor) throw badRequest("The cursor is not one of a page of queues");
+    if (from.toString("base64url") !== cursor) throw invalidArgument("The cursor is not one of a page of queues");
     const { inspection } = exchange.services;
     const { revision, reply, freshness } = await inspection.queues(
       exchange.principal(),

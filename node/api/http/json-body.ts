@@ -1,11 +1,12 @@
 import { isUtf8 } from "node:buffer";
 import type { Static, TSchema } from "typebox";
+import { invalidArgument } from "../../contract/errors.ts";
 import { FIELDS_MAX, tooManyFields } from "../../contract/load-limits.ts";
 import { parseJson } from "../../text/json-text.ts";
 import { shown } from "../../client/store/checks.ts";
 import { decodeText } from "../../text/file-text.ts";
 import { measureJson } from "../json-size.ts";
-import { badRequest, printable } from "./exchange.ts";
+import { printable } from "./exchange.ts";
 import { conflictingField } from "./repeated-field.ts";
 import { firstMismatch, fits, type Mismatch } from "./schema-check.ts";
 
@@ -32,7 +33,7 @@ export function readSecretJson<T extends TSchema>(schema: T, body: Buffer): Stat
     try {
       return JSON.parse(text);
     } catch {
-      throw badRequest("The body is not JSON");
+      throw invalidArgument("The body is not JSON");
     }
   });
   return checked(schema, parsed, (value) => (typeof value === "object" ? shown(value) : `a ${typeof value}`));
@@ -43,18 +44,20 @@ function parse(body: Buffer, parseText: (text: string) => unknown): unknown {
   // Validating or walking the value is recursive, so the depth is checked first.
   const { values, names, depth } = measureJson(body, FIELDS_MAX);
   if (depth > JSON_NESTING_MAX)
-    throw badRequest(`The body is nested too deep, at most ${JSON_NESTING_MAX} levels are allowed`);
+    throw invalidArgument(`The body is nested too deep, at most ${JSON_NESTING_MAX} levels are allowed`);
   if (values > FIELDS_MAX) throw tooManyFields(FIELDS_MAX);
   const parsed = parseText(text);
   const conflict = conflictingField(text, parsed, names);
   if (conflict === undefined) return parsed;
-  throw badRequest(`The body has ${printable(conflict)} twice, with different values; give it once`);
+  throw invalidArgument(`The body has ${printable(conflict)} twice, with different values; give it once`);
 }
 
 function checked<T extends TSchema>(schema: T, parsed: unknown, show: typeof shown): Static<T> {
   if (fits(schema, parsed)) return parsed;
   const first = firstMismatch(schema, parsed);
-  throw badRequest(`The body is not as expected${first === undefined ? "" : `: ${sentenceOf(first, parsed, show)}`}`);
+  throw invalidArgument(
+    `The body is not as expected${first === undefined ? "" : `: ${sentenceOf(first, parsed, show)}`}`,
+  );
 }
 
 /** Requires UTF-8 without a byte order mark (RFC 8259), so that intermediaries parse the same content. */
@@ -62,7 +65,7 @@ function utf8Of(body: Buffer): string {
   if (isUtf8(body) && !body.includes(0) && body[0] !== UTF8_MARK[0]) return body.toString("utf8");
   // This throws an error that names the encoding, or the line of the first invalid byte.
   decodeText(body, "The body", "CONCORD_INVALID_ARGUMENT");
-  throw badRequest(
+  throw invalidArgument(
     body.includes(0)
       ? "The body is UTF-16, expected UTF-8"
       : "The body begins with a byte order mark, expected UTF-8 without one",

@@ -1,4 +1,4 @@
-import { ConcordError } from "../../contract/errors.ts";
+import { invalidArgument, ConcordError } from "../../contract/errors.ts";
 import { RowRead, Touched } from "../../contract/rest.ts";
 import { CONTENT_TYPE_MAX } from "../../contract/rest-limits.ts";
 import { DeletedPage, RowWritten } from "../../contract/rest-query.ts";
@@ -6,7 +6,7 @@ import { rowJson } from "../../contract/rest-row.ts";
 import type { Draft } from "../../contract/wire/types.ts";
 import type { Compare, KeyRange, KeyValue, Operation, PutOperation, Reply } from "../../machine/commands.ts";
 import { rangeOf } from "../../machine/operations.ts";
-import { badRequest, printable, type Exchange } from "./exchange.ts";
+import { printable, type Exchange } from "./exchange.ts";
 import {
   BYTES,
   json,
@@ -70,7 +70,7 @@ const get = endpoint({
   async handle(exchange, { path, query }) {
     const isRaw = exchange.request.headers.accept === OCTET_STREAM;
     if (isRaw && query.valueBytesMax !== undefined)
-      throw badRequest("valueBytesMax needs an answer in JSON: a raw value could not tell that it is cut");
+      throw invalidArgument("valueBytesMax needs an answer in JSON: a raw value could not tell that it is cut");
     const read = query.where === undefined ? plainRow : fittingRow;
     const { revision, row } = await read(exchange, pathKey(path.key), query);
     const headers = { etag: `"${row.modRevision}"`, "concord-revision": String(revision) };
@@ -148,7 +148,7 @@ const touch = endpoint({
   async handle(exchange, { path, query }) {
     const key = pathKey(path.key);
     if (query.ttlSeconds === undefined)
-      throw badRequest(
+      throw invalidArgument(
         "PATCH sets the TTL of a key and needs ?ttlSeconds=… (0 means no expiry). To change fields of the value, use " +
           "POST /api/v1/merge/{key}",
       );
@@ -195,7 +195,7 @@ const removeRange = endpoint({
   async handle(exchange, { query }) {
     const { where, cursor, timeoutMs } = query;
     if (where === undefined && (cursor ?? timeoutMs) !== undefined)
-      throw badRequest("cursor and timeoutMs are for a delete with where; send the where with every page");
+      throw invalidArgument("cursor and timeoutMs are for a delete with where; send the where with every page");
     const range = queriedRange(query);
     const page = await (where === undefined ? deleteAll(exchange, range) : deleteWhere(exchange, range, where, query));
     exchange.send(page, { "concord-revision": String(page.revision) });
@@ -248,7 +248,7 @@ function contentTypeOf(exchange: Exchange, named: string | undefined): string | 
   const isGeneric = header === OCTET_STREAM || header === "application/x-www-form-urlencoded";
   const type = named ?? (isGeneric ? undefined : header);
   if (type === undefined || (type.length <= CONTENT_TYPE_MAX && /^[\x20-\x7e]+$/.test(type))) return type;
-  throw badRequest(
+  throw invalidArgument(
     `Content-Type is "${printable(type)}", expected 1 to ${CONTENT_TYPE_MAX} printable ASCII characters`,
   );
 }
@@ -278,10 +278,10 @@ async function write(
 function condition(exchange: Exchange, key: Buffer): Compare | undefined {
   const { "if-match": ifMatch, "if-none-match": ifNoneMatch } = exchange.request.headers;
   if (ifMatch !== undefined && ifNoneMatch !== undefined)
-    throw badRequest("If-Match and If-None-Match exclude each other");
+    throw invalidArgument("If-Match and If-None-Match exclude each other");
   const shared = { key, rangeEnd: NO_BYTES } as const;
   if (ifNoneMatch !== undefined) {
-    if (ifNoneMatch !== "*") throw badRequest(`If-None-Match is "${printable(ifNoneMatch)}", expected *`);
+    if (ifNoneMatch !== "*") throw invalidArgument(`If-None-Match is "${printable(ifNoneMatch)}", expected *`);
     return { ...shared, target: "create", result: "equal", operand: 0 };
   }
   if (ifMatch === undefined) return undefined;
@@ -289,7 +289,7 @@ function condition(exchange: Exchange, key: Buffer): Compare | undefined {
   const match = /^"(\d{1,16})"$/.exec(ifMatch);
   const revision = Number(match?.[1] ?? NaN);
   if (!Number.isSafeInteger(revision) || revision < 1) {
-    throw badRequest(`If-Match is ${printable(ifMatch)}, expected a mod revision in quotes, or *`);
+    throw invalidArgument(`If-Match is ${printable(ifMatch)}, expected a mod revision in quotes, or *`);
   }
   return { ...shared, target: "mod", result: "equal", operand: revision };
 }

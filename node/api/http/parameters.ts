@@ -1,8 +1,9 @@
 import { Type } from "typebox";
+import { invalidArgument } from "../../contract/errors.ts";
 import { LeaseId } from "../../contract/rest.ts";
 import { KEY_BYTES_MAX, LEASE_ID_PATTERN, SECONDS_MAX } from "../../contract/rest-limits.ts";
 import type { ReadLevel, ReadOptions } from "../../runtime/node-api.ts";
-import { badRequest, printable } from "./exchange.ts";
+import { printable } from "./exchange.ts";
 import type { PathParameter, QueryParameter, QueryValues } from "./endpoint.ts";
 
 /** An integer parameter with inclusive bounds. */
@@ -17,7 +18,7 @@ export function wholeNumber(
       const text = bytes.toString("latin1");
       const number = /^\d{1,16}$/.test(text) ? Number(text) : NaN;
       if (number >= minimum && number <= maximum) return number;
-      throw badRequest(`${name} is "${printable(text)}", expected a whole number from ${minimum} to ${maximum}`);
+      throw invalidArgument(`${name} is "${printable(text)}", expected a whole number from ${minimum} to ${maximum}`);
     },
   };
 }
@@ -31,7 +32,7 @@ export function seconds(description: string, { minimum }: { readonly minimum: 0 
       const text = bytes.toString("latin1");
       const number = /^\d{1,13}(\.\d{1,3})?$/.test(text) ? Number(text) : NaN;
       if (number >= minimum && number <= SECONDS_MAX) return msOf(number);
-      throw badRequest(`${name} is "${printable(text)}", expected seconds from ${minimum} to ${SECONDS_MAX}`);
+      throw invalidArgument(`${name} is "${printable(text)}", expected seconds from ${minimum} to ${SECONDS_MAX}`);
     },
   };
 }
@@ -48,7 +49,7 @@ export function flag(description: string): QueryParameter<boolean> {
     read(name, bytes) {
       const text = bytes.toString("latin1");
       if (text === "true" || text === "false") return text === "true";
-      throw badRequest(`${name} is "${printable(text)}", expected true or false`);
+      throw invalidArgument(`${name} is "${printable(text)}", expected true or false`);
     },
   };
 }
@@ -63,7 +64,7 @@ export function choice<const T extends string>(description: string, choices: rea
       if (chosen !== undefined) return chosen;
       const last = choices.at(-1) ?? "";
       const expected = [choices.slice(0, -1).join(", "), last].filter((each) => each !== "").join(" or ");
-      throw badRequest(`${name} is "${printable(text)}", expected ${expected}`);
+      throw invalidArgument(`${name} is "${printable(text)}", expected ${expected}`);
     },
   };
 }
@@ -86,7 +87,7 @@ export function hexId(description: string): QueryParameter<string> {
     read(name, value) {
       const id = value.toString("latin1");
       if (isHexId(id)) return id;
-      throw badRequest(`${name} is "${printable(id)}", expected 16 hex digits`);
+      throw invalidArgument(`${name} is "${printable(id)}", expected 16 hex digits`);
     },
   };
 }
@@ -98,7 +99,7 @@ export function bytes(description: string, bytesMin: 0 | 1, bytesMax: number): Q
     schema: Type.String({ minLength: bytesMin, maxLength: bytesMax }),
     read(name, value) {
       if (value.length >= bytesMin && value.length <= bytesMax) return value;
-      throw badRequest(`${name} has ${value.length} bytes, expected ${bytesMin} to ${bytesMax}`);
+      throw invalidArgument(`${name} has ${value.length} bytes, expected ${bytesMin} to ${bytesMax}`);
     },
   };
 }
@@ -168,5 +169,5 @@ const LEASE_ID = new RegExp(LEASE_ID_PATTERN);
 export function leaseId(name: string, text: string): bigint {
   const id = LEASE_ID.test(text) ? BigInt.asIntN(64, BigInt(`0x${text}`)) : 0n;
   if (id !== 0n) return id;
-  throw badRequest(`${name} is "${printable(text)}", expected 16 lowercase hex digits that are not all zero`);
+  throw invalidArgument(`${name} is "${printable(text)}", expected 16 lowercase hex digits that are not all zero`);
 }

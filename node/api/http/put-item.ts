@@ -1,7 +1,7 @@
+import { invalidArgument } from "../../contract/errors.ts";
 import type { PutItem, TouchItem, TxnOperation } from "../../contract/rest.ts";
 import type { PutOperation, TouchOperation } from "../../machine/commands.ts";
 import { putOf } from "../../machine/operations.ts";
-import { badRequest } from "./exchange.ts";
 import { leaseId, msOf } from "./parameters.ts";
 import { bytesOf, keyOf, NO_BYTES } from "./row.ts";
 
@@ -12,7 +12,7 @@ export function putItem(
 ): PutOperation {
   const { previous = false, keepValue = false, keepLease = false } = item;
   const value = bytesOf(where, "value", item) ?? (keepValue ? NO_BYTES : undefined);
-  if (value === undefined) throw badRequest(`${where}: expected value or valueText`);
+  if (value === undefined) throw invalidArgument(`${where}: expected value or valueText`);
   return putOf({
     key: keyOf(where, item),
     value,

@@ -1,7 +1,7 @@
+import { invalidArgument } from "../../contract/errors.ts";
 import { KEY_BYTES_MAX } from "../../contract/rest-limits.ts";
 import { prefixRange } from "../../client/store/prefix-range.ts";
 import type { KeyRange } from "../../machine/commands.ts";
-import { badRequest } from "./exchange.ts";
 import type { QueryValues } from "./endpoint.ts";
 import { bytes } from "./parameters.ts";
 import { checkKeyLength, NO_BYTES } from "./row.ts";
@@ -16,10 +16,10 @@ export const RANGE_QUERY = {
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` unless exactly one of `key` and `prefix` is given. */
 export function queriedRange({ key, rangeEnd, prefix }: QueryValues<typeof RANGE_QUERY>): KeyRange {
   if (prefix === undefined) {
-    if (key === undefined) throw badRequest("Expected a key or a prefix; prefix= is every key");
+    if (key === undefined) throw invalidArgument("Expected a key or a prefix; prefix= is every key");
     if (rangeEnd === undefined) checkKeyLength("the query", "key", key);
     return { key, rangeEnd: rangeEnd ?? NO_BYTES };
   }
-  if (key !== undefined || rangeEnd !== undefined) throw badRequest("prefix excludes key and rangeEnd");
+  if (key !== undefined || rangeEnd !== undefined) throw invalidArgument("prefix excludes key and rangeEnd");
   return prefixRange(prefix);
 }

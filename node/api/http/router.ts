@@ -1,4 +1,5 @@
-import { badRequest, percentDecode, printable, type Exchange, type QuerySyntax } from "./exchange.ts";
+import { invalidArgument } from "../../contract/errors.ts";
+import { percentDecode, printable, type Exchange, type QuerySyntax } from "./exchange.ts";
 import type { DoorContext, Endpoint, EndpointGroup, Query } from "./endpoint.ts";
 import { checkUnusedBody, checkUnusedHeaders, type UrlParameters } from "./ignored-input.ts";
 
@@ -82,7 +83,7 @@ function readPath(segments: Route["segments"], given: UrlParameters): Readonly<R
     const text = segments[name] as string;
     const inQuery = given[name];
     if (inQuery !== undefined && text !== "-")
-      throw badRequest(
+      throw invalidArgument(
         `The ${name} is in both the path ("${printable(text)}") and the query. To send it in the query, write "-" in the path`,
       );
     values[name] = inQuery ?? percentDecode(text, "path");

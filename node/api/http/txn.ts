@@ -1,4 +1,4 @@
-import { ConcordError } from "../../contract/errors.ts";
+import { invalidArgument, ConcordError } from "../../contract/errors.ts";
 import {
   TxnRequest,
   TxnAnswer,
@@ -11,7 +11,6 @@ import { LIST_LIMIT_DEFAULT } from "../../contract/rest-limits.ts";
 import { rowJson } from "../../contract/rest-row.ts";
 import type { Compare, Operation, Reply, TxnOperation as MachineTxn } from "../../machine/commands.ts";
 import { rangeOf } from "../../machine/operations.ts";
-import { badRequest } from "./exchange.ts";
 import {
   json,
   jsonBody,
@@ -89,7 +88,7 @@ function operationOf(where: string, operation: TxnOperation): Operation {
   if (remove !== undefined) {
     return { type: "delete", ...keyRangeOf(`${where}/delete`, remove), previous: remove.previous === true };
   }
-  if (get === undefined) throw badRequest(`${where}: expected put, get, delete, touch, add or txn`);
+  if (get === undefined) throw invalidArgument(`${where}: expected put, get, delete, touch, add or txn`);
   const { revision = 0, limit = LIST_LIMIT_DEFAULT, sortBy = "key", sortOrder = "none" } = get;
   const { keysOnly = false, countOnly = false, minModRevision = 0, maxModRevision = 0 } = get;
   const { minCreateRevision = 0, maxCreateRevision = 0 } = get;
@@ -111,7 +110,7 @@ function operationOf(where: string, operation: TxnOperation): Operation {
 function addOperation(where: string, add: TxnAdd): Operation {
   const delta = BigInt(add.delta);
   if (BigInt.asIntN(64, delta) === delta) return { type: "add", key: keyOf(where, add), delta };
-  throw badRequest(`${where}: delta is ${delta}, expected a signed integer of 64 bits`);
+  throw invalidArgument(`${where}: delta is ${delta}, expected a signed integer of 64 bits`);
 }
 
 const OPERANDS = ["version", "createRevision", "modRevision", "lease", "exists", "count"] as const;
@@ -122,9 +121,10 @@ function compareOf(where: string, compare: TxnCompare): Compare {
   const { target, result = "equal" } = compare;
   const value = bytesOf(where, "value", compare);
   for (const name of OPERANDS) {
-    if (name !== target && compare[name] !== undefined) throw badRequest(`${where}: ${name} belongs to another target`);
+    if (name !== target && compare[name] !== undefined)
+      throw invalidArgument(`${where}: ${name} belongs to another target`);
   }
-  if (value !== undefined && target !== "value") throw badRequest(`${where}: value belongs to another target`);
+  if (value !== undefined && target !== "value") throw invalidArgument(`${where}: value belongs to another target`);
   const shared = { ...keyRangeOf(where, compare), result };
   switch (target) {
     case "value":
@@ -138,7 +138,7 @@ function compareOf(where: string, compare: TxnCompare): Compare {
       return { ...shared, target, operand: compare.count ?? missing(where, target) };
     case "exists": {
       const exists = compare.exists ?? missing(where, target);
-      if (result !== "equal") throw badRequest(`${where}: exists can only be compared by equal`);
+      if (result !== "equal") throw invalidArgument(`${where}: exists can only be compared by equal`);
       return { ...shared, target: "create", result: exists ? "greater" : "equal", operand: 0 };
     }
     default:
@@ -147,7 +147,7 @@ function compareOf(where: string, compare: TxnCompare): Compare {
 }
 
 function missing(where: string, name: string): never {
-  throw badRequest(`${where}: expected ${name} to compare with`);
+  throw invalidArgument(`${where}: expected ${name} to compare with`);
 }
 
 /** @param operation - needed because a reply does not say whether values were requested */

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { Command } from "commander";
 import type { CertificateUsage } from "../../certificates/certificate.ts";
-import { ConcordError } from "../../contract/errors.ts";
+import { usageError } from "../../contract/errors.ts";
 import { durationMs } from "../../text/units.ts";
 import { type CertificateRole, memberUri, roleUri } from "../../security/identity.ts";
 import {
@@ -105,7 +105,7 @@ export function registerCert(program: Command, io: CommandIo): void {
     leaf(`${role} <name>`, description).action(async (name: string, options: CertOptions) => {
       const uri = (uid: string | undefined): string => {
         if (uid !== undefined) return roleUri(uid, role);
-        throw usage("The authority names no cluster, expected --cluster-uid with the value that the members have");
+        throw usageError("The authority names no cluster, expected --cluster-uid with the value that the members have");
       };
       printClient(io, options, await issue(name, options, { hosts: [], usages: ["clientAuth"], uri }));
     });
@@ -142,7 +142,7 @@ interface Issued extends SavedPair {
 
 async function issue(name: string, options: CertOptions, { hosts, usages, uri }: Wanted): Promise<Issued> {
   if (!NAME.test(name))
-    throw usage(
+    throw usageError(
       `"${name}" is no name for a certificate, expected up to 64 letters, digits, dots, dashes and underscores`,
     );
   const authority = readAuthorityFiles(options);
@@ -174,14 +174,10 @@ const lines = (...each: readonly string[]): string => each.map((line) => `${line
 function daysOf({ days }: CertOptions): number {
   const value = /^\d{1,5}$/.test(days) ? Number(days) : Math.ceil((durationMs(days) ?? 0) / DAY_MS);
   if (value >= 1 && value <= 36_500) return value;
-  throw usage(`--days is "${days}", expected a number of days from 1 to 36500, or a duration such as 90d`);
+  throw usageError(`--days is "${days}", expected a number of days from 1 to 36500, or a duration such as 90d`);
 }
 
 function checkedUid(uid: string): string {
   if (/^[A-Za-z0-9-]{1,64}$/.test(uid)) return uid;
-  throw usage(`--cluster-uid is "${uid}", expected 1 to 64 letters, digits and dashes`);
-}
-
-function usage(message: string): ConcordError {
-  return new ConcordError("CONCORD_USAGE", message);
+  throw usageError(`--cluster-uid is "${uid}", expected 1 to 64 letters, digits and dashes`);
 }

@@ -1,4 +1,4 @@
-import { ConcordError } from "../../contract/errors.ts";
+import { ConcordError, invalidArgument } from "../../contract/errors.ts";
 import type { DeleteOperation, OperationReply, PutOperation } from "../../contract/wire/types.ts";
 import { ask, type StoreBackend } from "./backend.ts";
 import { type Names, unexpected, wholeNumber } from "./checks.ts";
@@ -34,7 +34,9 @@ export async function conditionalWrite(
   const { key } = operation;
   const expected = expectedRevision(options);
   if (operation.type === "delete" && operation.rangeEnd.length > 0)
-    throw invalid("ifRevision and ifAbsent apply to one key, not to a prefix or range. Use where or a txn instead");
+    throw invalidArgument(
+      "ifRevision and ifAbsent apply to one key, not to a prefix or range. Use where or a txn instead",
+    );
   const compares = [when.modRevision(key, expected)];
   const txn = { type: "txn", compares, success: [operation], failure: [getOf({ key }, { keysOnly: true })] } as const;
   const { revision, reply } = await ask(backend, "txn", txn, writeOptions(options));
@@ -46,7 +48,7 @@ export async function conditionalWrite(
 function expectedRevision({ ifRevision, ifAbsent = false, where }: ConditionOptions & WhereOption): number {
   if (typeof ifAbsent !== "boolean") throw unexpected("ifAbsent", ifAbsent, "true or false");
   if (where !== undefined || (ifAbsent && ifRevision !== undefined))
-    throw invalid("ifRevision, ifAbsent and where cannot be combined. Pass only one of them");
+    throw invalidArgument("ifRevision, ifAbsent and where cannot be combined. Pass only one of them");
   return ifRevision === undefined ? 0 : wholeNumber("ifRevision", ifRevision);
 }
 
@@ -59,8 +61,4 @@ function conditionFailed(key: string, expected: number, modRevision: number): Co
         : `is at revision ${modRevision}, not ${expected}. Read it again, then retry`;
   const details = { key, modRevision };
   return new ConcordError("CONCORD_CONDITION_FAILED", `${JSON.stringify(key)} ${state}`, { details });
-}
-
-function invalid(message: string): ConcordError {
-  return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
 }

@@ -1,4 +1,4 @@
-import { ConcordError } from "../../contract/errors.ts";
+import { invalidArgument } from "../../contract/errors.ts";
 import { unexpected } from "./checks.ts";
 
 /** More than members accept. It ends the walk through an object that contains itself. */
@@ -26,7 +26,7 @@ export function exactJson(name: string, whole: unknown, { safeNumbersOnly = fals
     if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value))
       return JSON.stringify(value);
     if (typeof value !== "object") throw unexpected(place, value, EXPECTED);
-    if (depth >= DEPTH_MAX) throw refused(`${name} contains itself, or is nested deeper than ${DEPTH_MAX}`);
+    if (depth >= DEPTH_MAX) throw invalidArgument(`${name} contains itself, or is nested deeper than ${DEPTH_MAX}`);
     // Unlike `map`, `from` visits the holes of an array.
     if (Array.isArray(value))
       return `[${Array.from(value, (each, at) => write(each, `${place}[${at}]`, depth + 1)).join(",")}]`;
@@ -48,19 +48,17 @@ function membersOf(value: object, place: string): readonly (readonly [string, un
   if (!isPlain(value)) {
     const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
     const what = type === "Object" ? "an object with a prototype of its own" : `an instance of ${type}`;
-    throw refused(`${place} is ${what}, expected ${EXPECTED}`);
+    throw invalidArgument(`${place} is ${what}, expected ${EXPECTED}`);
   }
   const members = Object.entries(value);
   if (members.length === Reflect.ownKeys(value).length) return members;
-  throw refused(`${place} has a member that is a symbol or not enumerable, expected only members that JSON can hold`);
+  throw invalidArgument(
+    `${place} has a member that is a symbol or not enumerable, expected only members that JSON can hold`,
+  );
 }
 
 /** Those of another realm too, which has its own `Object.prototype`. */
 function isPlain(value: object): boolean {
   const prototype = Reflect.getPrototypeOf(value);
   return prototype === null || (Reflect.getPrototypeOf(prototype) === null && Object.keys(prototype).length === 0);
-}
-
-function refused(message: string): ConcordError {
-  return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
 }

@@ -1,4 +1,4 @@
-import { ConcordError } from "../../contract/errors.ts";
+import { ConcordError, invalidArgument } from "../../contract/errors.ts";
 import {
   FOLDER_LIMIT_DEFAULT,
   FOLDER_RANGES_MAX,
@@ -33,13 +33,9 @@ export function folderPage(rows: Rows, request: FolderRequest, ranges: readonly 
 
 function check({ prefix, separator, cursor, limit }: FolderRequest): void {
   if (separator.length === 0 || separator.length > SEPARATOR_BYTES_MAX)
-    throw invalid(`separator has ${separator.length} bytes, expected 1 to ${SEPARATOR_BYTES_MAX}`);
+    throw invalidArgument(`separator has ${separator.length} bytes, expected 1 to ${SEPARATOR_BYTES_MAX}`);
   if (limit > LIST_LIMIT_MAX)
-    throw invalid(`limit is ${limit}, but a page of a folder has at most ${LIST_LIMIT_MAX} entries`);
+    throw invalidArgument(`limit is ${limit}, but a page of a folder has at most ${LIST_LIMIT_MAX} entries`);
   if (cursor.length > 0 && compareBytes(cursor.subarray(0, prefix.length), prefix) !== 0)
-    throw invalid("The cursor belongs to another prefix");
-}
-
-function invalid(message: string): ConcordError {
-  return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
+    throw invalidArgument("The cursor belongs to another prefix");
 }

@@ -1,4 +1,4 @@
-import { ConcordError } from "../../contract/errors.ts";
+import { ConcordError, invalidArgument } from "../../contract/errors.ts";
 import type { DiffRequest, PagedRequest, QueryRequest } from "../../contract/wire/query-types.ts";
 import { rangeContains } from "../../machine/key-range.ts";
 import type { Machine } from "../../machine/machine.ts";
@@ -40,9 +40,9 @@ export function parseQuery(request: QueryRequest, machine: Machine): Query {
   const sortBy = placeOf(request.sortBy);
   const isPaged = sortBy === "key" && !countOnly;
   if (!isPaged && cursor.length > 0)
-    throw invalid("cursor is only for pages in the order of keys: a count or another order has one answer");
+    throw invalidArgument("cursor is only for pages in the order of keys: a count or another order has one answer");
   if (!isPaged && !countOnly && limit > SORTED_ROWS_MAX)
-    throw invalid(
+    throw invalidArgument(
       `limit is ${limit}, but a sort returns at most ${SORTED_ROWS_MAX} rows; read more in the order of keys`,
     );
   const span = remainingSpan(request, isPaged && descending, machine);
@@ -61,7 +61,7 @@ function placeOf(sortBy: string): Place {
   if (sortBy === "" || sortBy.startsWith("/")) return parsePointer(sortBy, "sortBy");
   const field = SORTED_FIELDS.get(sortBy);
   if (field !== undefined) return field;
-  throw invalid(
+  throw invalidArgument(
     `sortBy is not known, expected a path such as "/port", or one of ${[...SORTED_FIELDS.keys()].join(", ")}`,
   );
 }
@@ -74,15 +74,11 @@ function remainingSpan(request: PagedRequest, descending: boolean, machine: Mach
   if (cursor.length === 0) return span;
   // Permissions were checked for the range, so a cursor must not lead out of it.
   if (!rangeContains(request, cursor))
-    throw invalid("cursor lies outside the range; send the cursor of the page before, with the same range");
+    throw invalidArgument("cursor lies outside the range; send the cursor of the page before, with the same range");
   return spanAfter(span, cursor);
 }
 
 function requireWhole(name: string, value: number, least: number): void {
   if (!Number.isSafeInteger(value) || value < least)
-    throw invalid(`${name} is ${value}, expected a whole number of at least ${least}`);
-}
-
-function invalid(message: string): ConcordError {
-  return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
+    throw invalidArgument(`${name} is ${value}, expected a whole number of at least ${least}`);
 }

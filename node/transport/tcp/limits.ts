@@ -1,5 +1,5 @@
 import { HANDSHAKE_BYTES_MAX } from "../../codec/handshake.ts";
-import { ConcordError } from "../../contract/errors.ts";
+import { invalidConfiguration } from "../../contract/errors.ts";
 
 /** Bounds the resources that a peer, or an unauthenticated client on the peer port, can consume. */
 export interface TransportLimits {
@@ -39,16 +39,14 @@ export function transportLimits(given: Partial<TransportLimits> = {}): Transport
   const limits = { ...TRANSPORT_LIMITS, ...given };
   for (const [name, value] of Object.entries<number>(limits))
     if (!Number.isSafeInteger(value) || value < 1)
-      throw invalid(`Limit ${name} is ${value}, wanted a positive integer`);
+      throw invalidConfiguration(`Limit ${name} is ${value}, wanted a positive integer`);
   if (limits.frameBytesMax < HANDSHAKE_BYTES_MAX || limits.frameBytesMax > 1 << 30)
-    throw invalid(`Limit frameBytesMax is ${limits.frameBytesMax}, wanted ${HANDSHAKE_BYTES_MAX} to ${1 << 30}`);
+    throw invalidConfiguration(
+      `Limit frameBytesMax is ${limits.frameBytesMax}, wanted ${HANDSHAKE_BYTES_MAX} to ${1 << 30}`,
+    );
   if (limits.idleTimeoutMs < 2 * limits.pingIntervalMs)
-    throw invalid(`Limit idleTimeoutMs is ${limits.idleTimeoutMs}, wanted at least twice pingIntervalMs`);
+    throw invalidConfiguration(`Limit idleTimeoutMs is ${limits.idleTimeoutMs}, wanted at least twice pingIntervalMs`);
   if (limits.reconnectMaxMs < limits.reconnectMinMs)
-    throw invalid(`Limit reconnectMaxMs is ${limits.reconnectMaxMs}, wanted at least reconnectMinMs`);
+    throw invalidConfiguration(`Limit reconnectMaxMs is ${limits.reconnectMaxMs}, wanted at least reconnectMinMs`);
   return limits;
-}
-
-function invalid(message: string): ConcordError {
-  return new ConcordError("CONCORD_CONFIGURATION_INVALID", message);
 }

@@ -1,6 +1,6 @@
 import { permittedKeys } from "../../../client/permitted-keys.ts";
 import { AuthRequest, AuthStatus, CanAnswer, ObservationsAnswer } from "../../../contract/access.ts";
-import { ConcordError } from "../../../contract/errors.ts";
+import { invalidArgument, ConcordError } from "../../../contract/errors.ts";
 import {
   type AccessObject,
   CAPABILITIES,
@@ -18,7 +18,6 @@ import { existing, putting } from "../../../service/access/changes.ts";
 import type { Plan } from "../../../service/access/service.ts";
 import type { Principal } from "../../../service/principal.ts";
 import { endpoint, type EndpointGroup, json, jsonBody, PROBLEMS_OF_CLUSTER, type QueryValues } from "../endpoint.ts";
-import { badRequest } from "../exchange.ts";
 import { choice } from "../parameters.ts";
 import { queriedRange, RANGE_QUERY } from "../range-query.ts";
 import { CHANGE_TIMEOUT, nameQuery, PROBLEMS_OF_CHANGES, timeText } from "./objects.ts";
@@ -101,7 +100,7 @@ const can = endpoint({
   answers: [json("The decision", CanAnswer)],
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_USER_NOT_FOUND"],
   async handle(exchange, { query: { user, action, ...keys } }) {
-    if (user === undefined || action === undefined) throw badRequest("Expected a user and an action");
+    if (user === undefined || action === undefined) throw invalidArgument("Expected a user and an action");
     const allowing = rolesAllowing(action, keys);
     const decide = (access: AccessView): CanAnswer => {
       const { disabled } = existing(access, "user", user);
@@ -149,11 +148,11 @@ function rolesAllowing(
 ): (rights: Rights) => readonly RoleRights[] {
   if (action === "read" || action === "write" || action === "delete") {
     const range = queriedRange(keys);
-    if (!reaches(range, range.key)) throw badRequest("The range ends before it begins");
+    if (!reaches(range, range.key)) throw invalidArgument("The range ends before it begins");
     const overlaps = (other: KeyRange): boolean => reaches(range, other.key) && reaches(other, range.key);
     return (rights) => (rights.covers(action, range) ? rights.roles.filter((role) => role[action].some(overlaps)) : []);
   }
-  if (Object.keys(keys).length > 0) throw badRequest(`The capability ${action} concerns no keys`);
+  if (Object.keys(keys).length > 0) throw invalidArgument(`The capability ${action} concerns no keys`);
   return ({ roles }) => roles.filter(({ capabilities }) => capabilities.includes(action));
 }
 

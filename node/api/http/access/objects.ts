@@ -1,14 +1,14 @@
 /** Shared helpers for the user, role and token routes: names, pagination, conditions and changes. */
 import { isUtf8 } from "node:buffer";
 import { Type } from "typebox";
-import { ConcordError } from "../../../contract/errors.ts";
+import { invalidArgument, ConcordError } from "../../../contract/errors.ts";
 import { LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from "../../../contract/rest-limits.ts";
 import type { AccessChange, AccessObject, Stored } from "../../../machine/access/objects.ts";
 import { ACCESS_LIMITS } from "../../../machine/access/shape.ts";
 import type { AccessView } from "../../../machine/access/table.ts";
 import type { AccessOptions, Plan } from "../../../service/access/service.ts";
 import { type PathParameter, PROBLEMS_OF_CLUSTER, type QueryParameter, type QueryValues } from "../endpoint.ts";
-import { badRequest, type Exchange, printable } from "../exchange.ts";
+import { type Exchange, printable } from "../exchange.ts";
 import { wholeNumber } from "../parameters.ts";
 
 /** The first change also waits for the machine version to be raised. */
@@ -34,14 +34,14 @@ export const NAME_PARAMETER: PathParameter = {
 
 export function nameOf(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString("utf8");
-  throw badRequest("The name is not UTF-8");
+  throw invalidArgument("The name is not UTF-8");
 }
 
 export function nameQuery(description: string): QueryParameter<string> {
   const read = (parameter: string, bytes: Buffer): string => {
     const name = nameOf(bytes);
     if (name !== "" && name.length <= ACCESS_LIMITS.textLength) return name;
-    throw badRequest(`${parameter} has ${name.length} characters, expected 1 to ${ACCESS_LIMITS.textLength}`);
+    throw invalidArgument(`${parameter} has ${name.length} characters, expected 1 to ${ACCESS_LIMITS.textLength}`);
   };
   return { description, schema: Name, read };
 }
@@ -95,9 +95,9 @@ function firstByName<T extends Stored>(objects: readonly T[], count: number): T[
 export function checkConditions({ request }: Exchange, kind: AccessObject["kind"], object: Stored | undefined): void {
   const { "if-match": ifMatch, "if-none-match": ifNoneMatch } = request.headers;
   if (ifNoneMatch !== undefined && ifNoneMatch !== "*")
-    throw badRequest(`If-None-Match is ${printable(ifNoneMatch)}, expected *`);
+    throw invalidArgument(`If-None-Match is ${printable(ifNoneMatch)}, expected *`);
   if (ifMatch !== undefined && !/^("\d+"|\*)$/.test(ifMatch))
-    throw badRequest(`If-Match is ${printable(ifMatch)}, expected an epoch in quotes, or *`);
+    throw invalidArgument(`If-Match is ${printable(ifMatch)}, expected an epoch in quotes, or *`);
   const failed = (why: string): ConcordError => new ConcordError("CONCORD_CONDITION_FAILED", `The ${kind} ${why}`);
   if (ifNoneMatch !== undefined && object !== undefined) throw failed("exists already");
   if (ifMatch === undefined) return;

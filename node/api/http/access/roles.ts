@@ -1,6 +1,7 @@
 import { permittedKeys } from "../../../client/permitted-keys.ts";
 import { prefixRange } from "../../../client/store/prefix-range.ts";
 import { type Permission as PermissionJson, RoleInfo, RolePage, RoleRequest } from "../../../contract/access.ts";
+import { invalidArgument } from "../../../contract/errors.ts";
 import {
   CAPABILITIES,
   type Permission,
@@ -12,7 +13,6 @@ import {
 import { ALL_KEYS } from "../../../machine/access/rights.ts";
 import { deleting, existing, putting } from "../../../service/access/changes.ts";
 import { type Endpoint, endpoint, json, jsonBody, PROBLEMS_OF_CLUSTER } from "../endpoint.ts";
-import { badRequest } from "../exchange.ts";
 import { bytesOf, NO_BYTES } from "../row.ts";
 import {
   asStored,
@@ -124,8 +124,8 @@ function permissionOf(where: string, given: PermissionJson): Permission {
   const verbs = VERBS.filter((verb) => given.verbs.includes(verb));
   const key = bytesOf(where, "key", given);
   const rangeEnd = bytesOf(where, "rangeEnd", given);
-  if (key === undefined) throw badRequest(`${where}: expected key or keyText`);
+  if (key === undefined) throw invalidArgument(`${where}: expected key or keyText`);
   if (given.prefix !== true) return { verbs, key, rangeEnd: rangeEnd ?? NO_BYTES };
-  if (rangeEnd !== undefined) throw badRequest(`${where}: prefix and rangeEnd exclude each other`);
+  if (rangeEnd !== undefined) throw invalidArgument(`${where}: prefix and rangeEnd exclude each other`);
   return { verbs, ...prefixRange(key) };
 }

@@ -1,7 +1,7 @@
 /** The token routes exist twice: for administrators with all tokens, and for each user with its own. */
 import { Type } from "typebox";
 import { CreatedToken, RotateRequest, TokenInfo, TokenPage, TokenRequest } from "../../../contract/access.ts";
-import { ConcordError } from "../../../contract/errors.ts";
+import { invalidArgument, ConcordError } from "../../../contract/errors.ts";
 import type { StoredOf, Token, User } from "../../../machine/access/objects.ts";
 import type { AccessView } from "../../../machine/access/table.ts";
 import { digestOf } from "../../../security/api-token.ts";
@@ -9,7 +9,7 @@ import { deleting, existing, newToken, putting } from "../../../service/access/c
 import { denied } from "../../../service/access/denials.ts";
 import type { AccessOptions } from "../../../service/access/service.ts";
 import { type Endpoint, endpoint, json, jsonBody, PROBLEMS_OF_CLUSTER, secretBody } from "../endpoint.ts";
-import { badRequest, printable } from "../exchange.ts";
+import { printable } from "../exchange.ts";
 import {
   asStored,
   changed,
@@ -100,7 +100,7 @@ const create = (scope: Scope): Endpoint =>
         exchange,
         (access, self) => {
           const owner = scope.owner(self, user) ?? self?.name;
-          if (owner === undefined) throw badRequest("Name the user of the token: the request itself proves none");
+          if (owner === undefined) throw invalidArgument("Name the user of the token: the request itself proves none");
           const granted = new Set(existing(access, "user", owner).roles);
           const missing = roles?.find((role) => !granted.has(role));
           if (missing !== undefined)
@@ -216,7 +216,8 @@ function issue(
   const fresh = newToken(user, { roles, description });
   const text = given ?? fresh.text;
   const digest = digestOf(text);
-  if (digest === undefined) throw badRequest("Expected an API token as a cluster has issued it: cnc_<id>_<secret>");
+  if (digest === undefined)
+    throw invalidArgument("Expected an API token as a cluster has issued it: cnc_<id>_<secret>");
   if (access.get("token", digest.id) !== undefined)
     throw new ConcordError("CONCORD_CONDITION_FAILED", "A token with this id exists already");
   const lasting = { ...fresh.token, name: digest.id, hash: digest.hash };

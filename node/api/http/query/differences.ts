@@ -1,10 +1,10 @@
+import { invalidArgument } from "../../../contract/errors.ts";
 import { LIST_LIMIT_DEFAULT } from "../../../contract/rest-limits.ts";
 import { type Difference, DiffPage, RevertedPage } from "../../../contract/rest-query.ts";
 import { rowJson } from "../../../contract/rest-row.ts";
 import type { RowDifference } from "../../../contract/wire/query-types.ts";
 import { whileConnected } from "../contest.ts";
 import { endpoint, json, PROBLEMS_OF_READS, PROBLEMS_OF_WRITES, READ_HEADERS } from "../endpoint.ts";
-import { badRequest } from "../exchange.ts";
 import { READ_QUERY, readMode, wholeNumber } from "../parameters.ts";
 import { queriedRange, RANGE_QUERY } from "../range-query.ts";
 import { NO_BYTES } from "../row.ts";
@@ -32,7 +32,7 @@ export const diff = endpoint({
   problems: PROBLEMS_OF_READS,
   async handle(exchange, { query }) {
     const { from: fromRevision, to: toRevision = 0, where = "", limit = LIST_LIMIT_DEFAULT, timeoutMs } = query;
-    if (fromRevision === undefined) throw badRequest("Expected from, the revision to compare with");
+    if (fromRevision === undefined) throw invalidArgument("Expected from, the revision to compare with");
     const range = queriedRange(query);
     const first = { type: "diff", ...range, where, cursor: NO_BYTES, fromRevision, toRevision, limit } as const;
     const position = positionOf(first, query.cursor, toRevision);
@@ -74,7 +74,7 @@ export const revert = endpoint({
   problems: [...PROBLEMS_OF_READS, ...PROBLEMS_OF_WRITES],
   async handle(exchange, { query }) {
     const { revision: past, until = 0, where = "", timeoutMs } = query;
-    if (past === undefined) throw badRequest("Expected revision, the one to bring back");
+    if (past === undefined) throw invalidArgument("Expected revision, the one to bring back");
     refuseConditionHeaders(exchange);
     const first = { type: "revert", ...queriedRange(query), where, cursor: NO_BYTES, revision: past, until } as const;
     const position = positionOf(first, query.cursor, until);

@@ -1,10 +1,11 @@
+import { invalidArgument } from "../../../contract/errors.ts";
 import { folderCursorBytes, folderCursorText } from "../../../contract/folder-cursor.ts";
 import { KEY_BYTES_MAX, SEPARATOR_BYTES_MAX } from "../../../contract/rest-limits.ts";
 import type { FolderPage } from "../../../contract/rest-query.ts";
 import { asText, rowJson } from "../../../contract/rest-row.ts";
 import type { FolderEntry } from "../../../contract/wire/query-types.ts";
 import type { QueryValues } from "../endpoint.ts";
-import { badRequest, type Exchange } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 import { bytes, READ_QUERY, readMode } from "../parameters.ts";
 import { NO_BYTES } from "../row.ts";
 import { PAGES_QUERY } from "./pages.ts";
@@ -24,9 +25,9 @@ const NAMES = ["prefix", "limit", ...Object.keys({ ...FOLDER_QUERY, ...PAGES_QUE
 
 export async function folderPage(exchange: Exchange, query: FolderQuery): Promise<FolderPage> {
   const { prefix = NO_BYTES, separator, startAt = NO_BYTES, limit = 0, timeoutMs } = query;
-  if (separator === undefined) throw badRequest("startAt is for a folder: expected a separator too");
+  if (separator === undefined) throw invalidArgument("startAt is for a folder: expected a separator too");
   const stray = Object.keys(query).find((name) => !NAMES.includes(name));
-  if (stray !== undefined) throw badRequest(`separator and ${stray} exclude each other`);
+  if (stray !== undefined) throw invalidArgument(`separator and ${stray} exclude each other`);
   const cursor = folderCursorBytes(query.cursor);
   const request = { type: "folder", prefix, separator, startAt, cursor, limit } as const;
   const { level, options } = readMode(query);

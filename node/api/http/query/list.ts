@@ -1,5 +1,5 @@
 import { Type } from "typebox";
-import { ConcordError } from "../../../contract/errors.ts";
+import { invalidArgument, ConcordError } from "../../../contract/errors.ts";
 import type { RowPage } from "../../../contract/rest.ts";
 import { decodeCursor, encodeCursor } from "../../../contract/rest-cursor.ts";
 import { FOLDER_LIMIT_DEFAULT, LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from "../../../contract/rest-limits.ts";
@@ -9,7 +9,7 @@ import type { KeyRange, KeyValue } from "../../../machine/commands.ts";
 import { rangeOf } from "../../../machine/operations.ts";
 import { whileConnected } from "../contest.ts";
 import { endpoint, json, PROBLEMS_OF_READS, type QueryParameter, type QueryValues, READ_HEADERS } from "../endpoint.ts";
-import { badRequest, type Exchange, printable } from "../exchange.ts";
+import { type Exchange, printable } from "../exchange.ts";
 import { choice, CUT_QUERY, flag, READ_QUERY, readMode, REVISION_QUERY, wholeNumber } from "../parameters.ts";
 import { queriedRange, RANGE_QUERY } from "../range-query.ts";
 import { NO_BYTES } from "../row.ts";
@@ -33,7 +33,7 @@ const SORT_BY: QueryParameter<string> = {
     if (text === "" || text.startsWith("/")) return text;
     const target = Object.entries(SORT_TARGETS).find(([known]) => known === text)?.[1];
     if (target !== undefined) return target;
-    throw badRequest(`${name} is "${printable(text)}", expected ${SORT_NAMES}, or a path such as /port`);
+    throw invalidArgument(`${name} is "${printable(text)}", expected ${SORT_NAMES}, or a path such as /port`);
   },
 };
 
@@ -113,12 +113,12 @@ export async function fittingRow(
 async function plainPage(exchange: Exchange, range: KeyRange, query: ListQuery): Promise<RowPage> {
   const { prefix = Buffer.of(), limit = LIST_LIMIT_DEFAULT, keysOnly = false, timeoutMs } = query;
   if (limit < 1 || limit > LIST_LIMIT_MAX)
-    throw badRequest(`limit is "${limit}", expected a whole number from 1 to ${LIST_LIMIT_MAX}`);
+    throw invalidArgument(`limit is "${limit}", expected a whole number from 1 to ${LIST_LIMIT_MAX}`);
   if (query.cursor !== undefined && query.revision !== undefined)
-    throw badRequest("cursor and revision exclude each other");
+    throw invalidArgument("cursor and revision exclude each other");
   const after = query.cursor === undefined ? undefined : decodeCursor("list", query.cursor);
   if (after !== undefined && !prefix.equals(after.lastKey.subarray(0, prefix.length)))
-    throw badRequest("The cursor belongs to another prefix");
+    throw invalidArgument("The cursor belongs to another prefix");
   const request = rangeOf({
     ...range,
     ...(after === undefined ? {} : { key: Buffer.concat([after.lastKey, ZERO_BYTE]) }),

@@ -1,7 +1,7 @@
+import { invalidArgument } from "../../../contract/errors.ts";
 import { decodeCursor, encodeCursor, type Position, type RequestWithPages } from "../../../contract/rest-cursor.ts";
 import type { PagedReply } from "../../../contract/wire/query-types.ts";
 import { TIMEOUT_MAX_MS } from "../../ws/session.ts";
-import { badRequest } from "../exchange.ts";
 import { text, wholeNumber } from "../parameters.ts";
 import { NO_BYTES } from "../row.ts";
 
@@ -24,7 +24,9 @@ export function positionOf(first: RequestWithPages, cursor: string | undefined, 
   if (cursor === undefined) return { revision, lastKey: NO_BYTES };
   const position = decodeCursor(first, cursor);
   if (revision === 0 || revision === position.revision) return position;
-  throw badRequest(`The cursor belongs to revision ${position.revision}, not to ${revision}; begin again without it`);
+  throw invalidArgument(
+    `The cursor belongs to revision ${position.revision}, not to ${revision}; begin again without it`,
+  );
 }
 
 /** Returns the fields that every page has. @param revision - the revision to pin later pages to */

@@ -1,8 +1,8 @@
 import { isUtf8 } from "node:buffer";
 import { Type } from "typebox";
-import type { ConcordError } from "../../../contract/errors.ts";
+import { invalidArgument, type ConcordError } from "../../../contract/errors.ts";
 import type { QueryParameter } from "../endpoint.ts";
-import { badRequest, type Exchange } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 
 /** @param effect - what the filter does at this endpoint */
 export function whereParameter(effect: string): QueryParameter<string> {
@@ -12,7 +12,7 @@ export function whereParameter(effect: string): QueryParameter<string> {
     plusIsSpace: true,
     read(name, bytes) {
       // The services treat an empty filter as every row, and a script sends one if its variable is unset.
-      if (bytes.length === 0) throw badRequest(`${name} is empty, expected a JSON object such as {"/env":"prod"}`);
+      if (bytes.length === 0) throw invalidArgument(`${name} is empty, expected a JSON object such as {"/env":"prod"}`);
       return utf8Of(name, bytes);
     },
   };
@@ -20,12 +20,12 @@ export function whereParameter(effect: string): QueryParameter<string> {
 
 export function utf8Of(name: string, bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString("utf8");
-  throw badRequest(`${name} is not valid UTF-8`);
+  throw invalidArgument(`${name} is not valid UTF-8`);
 }
 
 /** Like etcd, the gateway ignores query strings and unknown fields, but it never ignores a filter. */
 export function noWhereInEtcd(): ConcordError {
-  return badRequest("etcd's API has no where; use the REST API under /api/v1/");
+  return invalidArgument("etcd's API has no where; use the REST API under /api/v1/");
 }
 
 export function refuseWhereAtGateway({ request: { url = "" } }: Exchange): void {
@@ -35,7 +35,7 @@ export function refuseWhereAtGateway({ request: { url = "" } }: Exchange): void 
 /** For writes whose only condition is their `where`. */
 export function refuseConditionHeaders({ request: { headers } }: Exchange): void {
   if (headers["if-match"] === undefined && headers["if-none-match"] === undefined) return;
-  throw badRequest(
+  throw invalidArgument(
     'This request takes neither If-Match nor If-None-Match; test the revision in where: {"modRevision":4}',
   );
 }
