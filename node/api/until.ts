@@ -1,4 +1,4 @@
-import { STOOD_STILL_MS } from "../contract/pauses.ts";
+import { STOOD_STILL_MS } from "../contract/timing.ts";
 
 const LOOK_PERIOD_MS = 5;
 

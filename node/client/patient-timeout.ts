@@ -1,4 +1,4 @@
-import { STOOD_STILL_MS } from "../contract/pauses.ts";
+import { STOOD_STILL_MS } from "../contract/timing.ts";
 
 /**
  * `setTimeout` for deadlines. When the timer fires much too late, the whole process stood still: it was paused, or moved to

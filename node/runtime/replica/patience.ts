@@ -1,4 +1,4 @@
-import { STOOD_STILL_MS } from "../../contract/pauses.ts";
+import { STOOD_STILL_MS } from "../../contract/timing.ts";
 
 /** Equal to the default request timeout. */
 const PATIENCE_MS = 5_000;
