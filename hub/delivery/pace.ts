@@ -1,4 +1,5 @@
 import { pause } from "../../node/client/store/timers.ts";
+import { TIMER_MS_MAX } from "../../node/contract/timing.ts";
 import type { AtOwner, Hubs } from "../cluster/hubs.ts";
 import { ignore } from "../history/mutex.ts";
 
@@ -101,12 +102,9 @@ export class SharedPace {
     const { signal } = (this.#reserving = new AbortController());
     const spanMs = turns * intervalMs;
     const { waitMs, isGranted } = await this.#reserve({ spanMs }).catch(() => ({ waitMs: RETRY_MS, isGranted: false }));
-    const isDue = waitMs <= 0 || (await pause(Math.min(waitMs, TIMER_MAX_MS), signal));
+    const isDue = waitMs <= 0 || (await pause(Math.min(waitMs, TIMER_MS_MAX), signal));
     this.#turns = isDue && isGranted ? turns : 0;
     this.#expiresMs = performance.now() + spanMs - intervalMs + BATCH_MS;
     this.#reserving = undefined;
   }
 }
-
-/** Node.js runs a longer timer at once. */
-export const TIMER_MAX_MS = 2 ** 31 - 1;

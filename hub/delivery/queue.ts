@@ -1,7 +1,8 @@
+import { backoffMs, TIMER_MS_MAX } from "../../node/contract/timing.ts";
 import type { Limits, Retry } from "../connectors/connector.ts";
 import { firstIndex } from "../history/parquet/layout.ts";
 import type { Task } from "./backlog.ts";
-import { PACE_SLACK_MS, type SharedPace, TIMER_MAX_MS } from "./pace.ts";
+import { PACE_SLACK_MS, type SharedPace } from "./pace.ts";
 
 /** Delays a lane until `release` names the id, or the time has passed. */
 export interface Hold {
@@ -266,7 +267,7 @@ export class Queue {
     const dueMs = Math.max(lane.heldUntilMs, lane.retryAtMs, lane.size === 0 ? lane.restedAtMs : lane.pacedUntilMs);
     const waitMs = dueMs - performance.now();
     if (waitMs > 0 || lane.size === 0) lane.line = undefined;
-    if (waitMs > 0) lane.timer = setTimeout(() => this.#schedule(lane), Math.min(waitMs, TIMER_MAX_MS));
+    if (waitMs > 0) lane.timer = setTimeout(() => this.#schedule(lane), Math.min(waitMs, TIMER_MS_MAX));
     else if (lane.size === 0) this.#lanes.delete(lane.name);
     else {
       this.#lines[lane.normal.length === 0 ? "bulk" : lane.failures === 0 ? "fresh" : "retrying"].push(lane);
@@ -292,7 +293,7 @@ export class Queue {
       if (line === undefined || lane === undefined || task === undefined) return;
       const nowMs = performance.now();
       const waitMs = Math.max(this.#nextStartMs, this.#throttledUntilMs, this.#isPaused ? this.#probeAtMs : 0) - nowMs;
-      if (waitMs > 0) return void (this.#timer = setTimeout(() => this.#pump(), Math.min(waitMs, TIMER_MAX_MS)));
+      if (waitMs > 0) return void (this.#timer = setTimeout(() => this.#pump(), Math.min(waitMs, TIMER_MS_MAX)));
       const intervalMs = 1000 / (this.#options.perSecond?.() ?? Infinity);
       if (this.#options.sharedPace?.take(line.length, intervalMs, () => this.#pump()) === false) return;
       line.shift();
@@ -349,18 +350,18 @@ export class Queue {
 
   #failed(lane: Lane, failure: Retry, nowMs: number): void {
     const { retryMs, retryMaxMs } = this.#options;
-    const backoffMs = (failures: number): number => Math.min(retryMaxMs, retryMs * 2 ** failures);
     const { cause, afterMs } = failure;
     if (cause === "account") {
       // Calls that were in flight together are rejected together, and count once.
-      const pauseMs = nowMs < this.#throttledUntilMs ? 0 : backoffMs(this.#throttles++);
+      const pauseMs = nowMs < this.#throttledUntilMs ? 0 : backoffMs(this.#throttles++, retryMs, retryMaxMs);
       this.#throttledUntilMs = Math.max(this.#throttledUntilMs, nowMs + Math.max(pauseMs, afterMs ?? 0));
       this.#options.sharedPace?.delay(0, this.#throttledUntilMs - nowMs);
     } else {
       if (lane.failures === 0) lane.failingSinceMs = nowMs;
       lane.failedMs = nowMs;
       const hasExactPause = cause === "conversation" && afterMs !== undefined;
-      lane.retryAtMs = nowMs + Math.max(hasExactPause ? retryMs : backoffMs(lane.failures), afterMs ?? 0);
+      lane.retryAtMs =
+        nowMs + Math.max(hasExactPause ? retryMs : backoffMs(lane.failures, retryMs, retryMaxMs), afterMs ?? 0);
       lane.failures += 1;
     }
     if (cause === "conversation") return;

@@ -1,4 +1,5 @@
 import { pause } from "../../node/client/store/timers.ts";
+import { backoffMs } from "../../node/contract/timing.ts";
 import type { Logger } from "../../node/observability/log.ts";
 import type { Claim, Keeper } from "../cluster/ownership.ts";
 import type { Received, Retry } from "../connectors/connector.ts";
@@ -144,8 +145,8 @@ export class Upkeep implements Keeper {
       const isPaused = ++failures >= POLL_FAILURES_TO_PAUSE && step === "poll";
       run.problems.set(step, { state: cause === "attention" ? cause : isPaused ? "paused" : "active", problem });
       DELIVERIES.publish({ ...event, result: "retry", reason: cause, code });
-      const backoffMs = Math.min(FIRST_RETRY_MS * 2 ** (failures - 1), LONGEST_RETRY_MS[step]);
-      waitMs = afterMs > backoffMs ? Math.min(afterMs, DAY_MS) : backoffMs;
+      const retryMs = backoffMs(failures - 1, FIRST_RETRY_MS, LONGEST_RETRY_MS[step]);
+      waitMs = afterMs > retryMs ? Math.min(afterMs, DAY_MS) : retryMs;
     }
   }
 

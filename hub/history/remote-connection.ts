@@ -7,6 +7,7 @@ import { PatientTimeout } from "../../node/client/patient-timeout.ts";
 import { problemError } from "../../node/client/refusals.ts";
 import { optionsOf, wholeNumber } from "../../node/client/store/checks.ts";
 import { ConcordError, invalidArgument } from "../../node/contract/errors.ts";
+import { backoffMs, TIMER_MS_MAX, withJitter } from "../../node/contract/timing.ts";
 
 export interface ConnectOptions {
   /** The hub's address, such as `http://127.0.0.1:8480`. A path is kept, for a hub behind a proxy. */
@@ -44,13 +45,12 @@ interface Progress {
 }
 
 const TIMEOUT_MS = 60_000;
-const TIMER_MS_MAX = 2 ** 31 - 1;
 /** Some proxies do not pass on `100 Continue`. */
 const CONTINUE_MS = 5000;
 const BUSY_STATUSES = [429, 503];
 
 /** Exponential backoff with jitter, so that the clients of a restarted hub do not return together. */
-export const pauseMs = (attempt: number): number => Math.min(50 * 2 ** attempt, 4000) * (0.5 + Math.random() / 2);
+export const pauseMs = (attempt: number): number => withJitter(backoffMs(attempt, 50, 4000));
 
 /** Sends requests to a hub, and retries them where that is safe. */
 export class RemoteConnection {

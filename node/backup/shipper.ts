@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../client/admin-client.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { LogStreamDecoder } from "../codec/log-stream.ts";
+import { backoffMs } from "../contract/timing.ts";
 import type { Logger } from "../observability/log.ts";
 import type { Index } from "../raft/types.ts";
 import { type Archive, archivesIn, named, type Stored } from "./archive.ts";
@@ -137,7 +138,7 @@ export class Shipper {
       } catch (error) {
         if (isAborted(signal)) return;
         if (!ConcordError.is(error)) throw error;
-        waitMs = Math.min(RETRY_MAX_MS, RETRY_MS * 2 ** failures);
+        waitMs = backoffMs(failures, RETRY_MS, RETRY_MAX_MS);
         failures += 1;
         this.#faults.set(trouble, error.message.replaceAll(STORED_NAME, ""));
         this.#options.logger.warn(trouble, { code: error.code, reason: error.message, retryMs: waitMs });

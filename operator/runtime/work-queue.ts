@@ -1,3 +1,4 @@
+import { backoffMs } from "../../node/contract/timing.ts";
 import { Deferred } from "./deferred.ts";
 import { TokenBucket } from "./rate-limiter.ts";
 
@@ -101,8 +102,7 @@ export class WorkQueue {
     const failures = this.#failures.get(key) ?? 0;
     this.#failures.set(key, failures + 1);
     this.#options.metrics?.retried();
-    const base = this.#options.itemBaseMs ?? 5;
-    const itemMs = Math.min(base * 2 ** Math.min(failures, 40), this.#options.itemMaxMs ?? 300_000);
+    const itemMs = backoffMs(failures, this.#options.itemBaseMs ?? 5, this.#options.itemMaxMs ?? 300_000);
     const waitMs = Math.max(itemMs, this.#bucket.reserve());
     this.addAfter(key, waitMs);
     return waitMs;

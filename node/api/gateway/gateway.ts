@@ -1,9 +1,9 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { invalidArgument, ConcordError } from "../../contract/errors.ts";
+import { TIMER_MS_MAX } from "../../contract/timing.ts";
 import type { Logger } from "../../observability/log.ts";
 import type { Eventually } from "../../runtime/eventually.ts";
 import { grpcStatus } from "../etcd/status.ts";
-import { TIMER_MS_MAX } from "../grpc/call.ts";
 import { parseTimeout } from "../grpc/headers.ts";
 import type { CallFacts, Method, MethodCodec, StreamMethod, UnaryMethod } from "../grpc/method.ts";
 import { DEADLINE_EXCEEDED, STATUS, type GrpcStatus } from "../grpc/status.ts";

@@ -1,5 +1,5 @@
 import { invalidArgument } from "../../contract/errors.ts";
-import { TIMER_MS_MAX } from "../grpc/call.ts";
+import { TIMER_MS_MAX } from "../../contract/timing.ts";
 import type { CallFacts, MessageStream, StreamListener, StreamMethod } from "../grpc/method.ts";
 import { DEADLINE_EXCEEDED, STATUS, type GrpcStatus } from "../grpc/status.ts";
 import type { Exchange } from "../http/exchange.ts";

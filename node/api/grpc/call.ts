@@ -1,3 +1,4 @@
+import { TIMER_MS_MAX } from "../../contract/timing.ts";
 import { after, type Eventually } from "../../runtime/eventually.ts";
 import type { Client, Load, RequestLoad } from "../../service/load/load.ts";
 import type { ConnectionFacts } from "../../service/principal.ts";
@@ -35,8 +36,6 @@ export interface IncomingCall {
   readonly traffic: Traffic;
 }
 
-/** `setTimeout` fires immediately for longer delays. */
-export const TIMER_MS_MAX = 2 ** 31 - 1;
 /** Deflate expands its input by at most this factor. */
 const EXPANSION_MAX = 1032;
 const OK: GrpcStatus = { code: STATUS.ok, details: "" };

@@ -1,6 +1,7 @@
 import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { GetObjectCommand, type GetObjectCommandOutput } from "@aws-sdk/client-s3";
+import { backoffMs, withJitter } from "../../contract/timing.ts";
 import { placeError } from "../place.ts";
 import type { Bucket } from "./bucket.ts";
 import { BucketFailure } from "./failure.ts";
@@ -54,7 +55,7 @@ async function* resumed(bucket: Bucket, Key: string, first: GetObjectCommandOutp
       if (at >= length) return;
       if (breaks === BREAKS_MAX) throw error;
     }
-    await sleep(PAUSE_MS * 2 ** breaks * (0.5 + Math.random() / 2));
+    await sleep(withJitter(backoffMs(breaks, PAUSE_MS)));
     // Whatever took the object's place meanwhile does not continue it.
     const rest = { Range: `bytes=${at}-`, ...(ETag === undefined ? {} : { IfMatch: ETag }) };
     const next = await bucket.send(new GetObjectCommand({ Bucket: bucket.name, Key, ...rest }));

@@ -1,4 +1,5 @@
 import type { S3ClientConfig } from "@aws-sdk/client-s3";
+import { backoffMs, withJitter } from "../../contract/timing.ts";
 
 type Strategy = Extract<NonNullable<S3ClientConfig["retryStrategy"]>, { readonly recordSuccess: unknown }>;
 type Token = Awaited<ReturnType<Strategy["refreshRetryTokenForRetry"]>>;
@@ -45,7 +46,7 @@ export class Retries implements Strategy {
     const count = token.getRetryCount();
     const status = failure.error?.$metadata?.httpStatusCode;
     if (status !== undefined) this.#contact.hasAnswered = true;
-    const pauseMs = Math.min(PAUSE_MAX_MS, PAUSE_MS * 2 ** count) * (0.5 + Math.random() / 2);
+    const pauseMs = withJitter(backoffMs(count, PAUSE_MS, PAUSE_MAX_MS));
     const askedForMs = (failure.retryAfterHint?.getTime() ?? 0) - this.#now();
     const delayMs = Math.max(pauseMs, Math.min(askedForMs, PAUSE_MAX_MS));
     const limitMs = this.#contact.hasAnswered ? this.#limitMs : Math.min(this.#limitMs, FIRST_ANSWER_MS);

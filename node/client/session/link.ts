@@ -1,4 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
+import { backoffMs, withJitter } from "../../contract/timing.ts";
 import { isRefusal, provesNobody } from "../refusals.ts";
 import type { BackendOptions } from "../store/backend.ts";
 import { pause } from "../store/timers.ts";
@@ -233,10 +234,9 @@ export class SessionLink {
     return session;
   };
 
-  /** Doubles with every failure, and half of it is chance: clients that lost a member do not all come back at once. */
   #backoffMs(failures: number): number {
     const { backoffMaxMs, random } = this.#options;
-    return Math.ceil(Math.min(backoffMaxMs, BACKOFF_MS * 2 ** Math.min(failures, 20)) * (0.5 + random() / 2));
+    return Math.ceil(withJitter(backoffMs(failures, BACKOFF_MS, backoffMaxMs), random));
   }
 }
 

@@ -3,6 +3,7 @@
  * this process, whose loop ends with a value that no entry of its log can hold. What comes back is a copy that nobody changes.
  */
 import { ConcordError } from "../../contract/errors.ts";
+import { TIMER_MS_MAX } from "../../contract/timing.ts";
 import { type Budget, TXN_DEPTH_MAX, TXN_PARTS_MAX } from "../../contract/wire/operations.ts";
 import type { DataRequest } from "../../contract/wire/query-types.ts";
 import {
@@ -33,8 +34,6 @@ import { utf8Of } from "./row.ts";
 /** Text is taken as UTF-8. */
 export type Bytes = string | Uint8Array;
 
-/** A timer of Node's takes 24.8 days at most, and ends at once when it is given more. */
-const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 const LEASE_ID_MIN = -(2n ** 63n);
 const LEASE_ID_END = 2n ** 64n;
 const SHOWN_MAX = 64;
@@ -412,7 +411,7 @@ export function checkedOptions(options: BackendOptions): BackendOptions {
 /** What is left of a time may be less than nothing. */
 function timeoutOf(ms: number): number {
   if (typeof ms !== "number" || Number.isNaN(ms)) throw unexpected("timeoutMs", ms, "a number");
-  return Math.min(Math.max(0, Math.ceil(ms)), TIMEOUT_MS_MAX);
+  return Math.min(Math.max(0, Math.ceil(ms)), TIMER_MS_MAX);
 }
 
 /** @throws as `checkedRequest` */

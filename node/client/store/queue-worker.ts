@@ -1,4 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
+import { backoffMs } from "../../contract/timing.ts";
 import type { Operation } from "../../contract/wire/types.ts";
 import { type Names, optionsOf, signalOf, unexpected, wholeNumber } from "./checks.ts";
 import type { Lease } from "./lease.ts";
@@ -217,7 +218,7 @@ export class QueueWorker<T> {
     const { maxAttempts, retryDelayMs } = this.#settings;
     if (attempt >= maxAttempts) return giveUp(keys, attempt, error);
     if (retryDelayMs === 0) return [op.delete(keys.claim)];
-    const ttlMs = Math.min(retryDelayMs * 2 ** (attempt - 1), Math.max(retryDelayMs, RETRY_DELAY_MS_MAX));
+    const ttlMs = backoffMs(attempt - 1, retryDelayMs, Math.max(retryDelayMs, RETRY_DELAY_MS_MAX));
     return [op.put(keys.claim, "delayed", { ttlMs })];
   }
 

@@ -1,4 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
+import { backoffMs } from "../../contract/timing.ts";
 import type { PutOperation } from "../../contract/wire/types.ts";
 import { ask, REQUEST_OPTIONS, type StoreBackend } from "./backend.ts";
 import { type Bytes, type Names, optionsOf, signalOf, unexpected } from "./checks.ts";
@@ -81,6 +82,6 @@ async function replace(
 
 /** Random, so that writers who collided do not collide again. */
 async function backOff(attempt: number, signal: AbortSignal | undefined): Promise<void> {
-  if (!(await pause(Math.random() * Math.min(BACKOFF_MAX_MS, 2 ** attempt), signal)))
+  if (!(await pause(Math.random() * backoffMs(attempt, 1, BACKOFF_MAX_MS), signal)))
     throw new ConcordError("CONCORD_CANCELLED", undefined, { cause: signal?.reason });
 }

@@ -1,5 +1,6 @@
 import { createHmac, randomBytes } from "node:crypto";
 import { ConcordError } from "../../contract/errors.ts";
+import { backoffMs } from "../../contract/timing.ts";
 import { hashPassword, verifyPassword } from "../../security/password.ts";
 import { BoundedMap } from "./bounded-map.ts";
 import { FairQueue } from "./fair-queue.ts";
@@ -119,7 +120,7 @@ export class PasswordChecks {
     const { freeGuesses, firstPauseMs, longestPauseMs } = LOGIN_LIMITS;
     const { count, lastAt } = this.#guessesOf(origin);
     if (count < freeGuesses) return 0;
-    return Math.max(0, lastAt + Math.min(longestPauseMs, firstPauseMs * 2 ** (count - freeGuesses)) - this.#now());
+    return Math.max(0, lastAt + backoffMs(count - freeGuesses, firstPauseMs, longestPauseMs) - this.#now());
   }
 
   #requireRoom(lane: string): void {
