@@ -83,3 +83,5 @@ export function merged(request: Fields, native: unknown): Fields {
   }
   return Object.fromEntries(result);
 }
+
+export const MB = 1024 * 1024;

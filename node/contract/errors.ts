@@ -241,3 +241,6 @@ export const invalidConfiguration = (message: string, cause?: unknown): ConcordE
   new ConcordError("CONCORD_CONFIGURATION_INVALID", message, { cause });
 
 export const usageError = (message: string): ConcordError => new ConcordError("CONCORD_USAGE", message);
+
+/** The HTTP status that metrics record for a success. The error table has those of errors. */
+export const STATUS_OK = 200;

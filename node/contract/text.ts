@@ -28,3 +28,12 @@ export function quotedText(text: string): string {
 
 /** Quotes a text for a table only if it has characters that are not printable. */
 export const oneLine = (text: string): string => (/[\p{C}\p{Zl}\p{Zp}]/u.test(text) ? quotedText(text) : text);
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+
+/** Formats a duration as `5 hours` or `12 days`, for sentences that should not change every minute. */
+export function roughly(ms: number): string {
+  const [count, unit] = ms < 2 * DAY_MS ? [Math.round(ms / HOUR_MS), "hour"] : [Math.round(ms / DAY_MS), "day"];
+  return count <= 1 ? "an hour" : `${count} ${unit}s`;
+}

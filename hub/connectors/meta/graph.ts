@@ -13,7 +13,7 @@ import type {
   Rejected,
   Retry,
 } from "../connector.ts";
-import { checkLimit, describeFile, fieldsOf } from "../content.ts";
+import { checkLimit, describeFile, fieldsOf, MB } from "../content.ts";
 import { type ErrorTable, INVALID_TOKEN, problemOf } from "./errors.ts";
 import { listAt, textAt, valueAt } from "./fields.ts";
 
@@ -21,8 +21,6 @@ import { listAt, textAt, valueAt } from "./fields.ts";
 
 /** Meta names the last day of a version only later, but guarantees two years from its release. */
 const GRAPH_API = { version: "v27.0", ends: "2028-11-04" };
-
-export const MEGABYTE = 1024 * 1024;
 
 export const graphId = (description: string) => Type.String({ pattern: "^[\\w-]+$", description });
 
@@ -93,7 +91,7 @@ export function checkFile(channel: string, file: MessageFile, kind: string, limi
   const what = `The ${kind} ${JSON.stringify(describeFile(file).name)}`;
   if (file.bytes === 0)
     throw invalidArgument(`${what} is empty, which ${channel} rejects. Upload it again with its content`);
-  checkLimit(`${channel} (${limit / MEGABYTE} MB)`, what, file.bytes ?? 0, limit, "bytes");
+  checkLimit(`${channel} (${limit / MB} MB)`, what, file.bytes ?? 0, limit, "bytes");
   if (file.id === undefined && !/^https?:$/.test(URL.parse(file.url ?? "")?.protocol ?? ""))
     throw invalidArgument(`${what} has no HTTP or HTTPS URL, so ${channel} cannot fetch it. Upload it instead`);
 }

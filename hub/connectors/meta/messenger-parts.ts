@@ -1,8 +1,8 @@
 import { invalidArgument } from "../../../node/contract/errors.ts";
 import type { MessageFile } from "../../history/schema.ts";
 import type { Draft } from "../connector.ts";
-import { characters, checkLimit, describeFile, type Fields, fieldsOf, locationText } from "../content.ts";
-import { checkDraft, checkFile, MEGABYTE, visibleText } from "./graph.ts";
+import { characters, checkLimit, describeFile, type Fields, fieldsOf, locationText, MB } from "../content.ts";
+import { checkDraft, checkFile, visibleText } from "./graph.ts";
 import type { Platform } from "./messenger-events.ts";
 
 /** One request of a message. */
@@ -30,7 +30,7 @@ function filePart(file: MessageFile, platform: Platform): Part {
       `${platform} does not accept ${JSON.stringify(described.name)}, which is ${described.type}. ` +
         "Send JPEG, PNG, GIF, AAC, M4A, WAV, MP4, OGG video, AVI, MOV, WebM or PDF, and give the file's type",
     );
-  checkFile(platform, file, type, (type === "image" ? 8 : 25) * MEGABYTE);
+  checkFile(platform, file, type, (type === "image" ? 8 : 25) * MB);
   return { attachment: { type, file } };
 }
 

@@ -1,8 +1,8 @@
 import { invalidArgument } from "../../../node/contract/errors.ts";
 import type { MessageFile } from "../../history/schema.ts";
 import type { Draft } from "../connector.ts";
-import { characters, checkLimit, describeFile, type Fields, fieldsOf, present } from "../content.ts";
-import { checkDraft, checkFile, MEGABYTE, visibleText } from "./graph.ts";
+import { characters, checkLimit, describeFile, type Fields, fieldsOf, MB, present } from "../content.ts";
+import { checkDraft, checkFile, visibleText } from "./graph.ts";
 
 /** One request of a message. `media` refers to its file, once that is uploaded. */
 export interface Part {
@@ -28,7 +28,7 @@ const plain = (type: string, body: Fields): Part => ({ content: () => typed(type
 
 function filePart(file: MessageFile, caption?: string): Part {
   const { kind, megabytes } = mediaOf(file);
-  checkFile("WhatsApp", file, kind, megabytes * MEGABYTE);
+  checkFile("WhatsApp", file, kind, megabytes * MB);
   const filename = kind === "document" ? describeFile(file).name : undefined;
   return { file, content: ({ media }) => typed(kind, { ...media, ...present({ caption, filename }) }) };
 }

@@ -1,8 +1,8 @@
 import type { MessageFile } from "../../history/schema.ts";
 import type { Exchange, HttpRequest, Outgoing, Rejected, Retry, Sent } from "../connector.ts";
-import { characters, describeFile, type Fields, fieldsOf, idOf, merged, present, textOf } from "../content.ts";
+import { characters, describeFile, type Fields, fieldsOf, idOf, MB, merged, present, textOf } from "../content.ts";
 import { type Bot, call, descriptionOf, failureOf, isOk, parametersOf, resultOf } from "./api.ts";
-import { emojiOf, isBlank, MB } from "./validate.ts";
+import { emojiOf, isBlank } from "./validate.ts";
 
 /** One message on Telegram. The method for a file depends on its type. */
 type Part = { readonly fields: Fields } & ({ readonly method: string } | { readonly file: MessageFile });

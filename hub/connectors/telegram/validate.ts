@@ -1,9 +1,7 @@
 import { invalidArgument } from "../../../node/contract/errors.ts";
 import type { Draft } from "../connector.ts";
-import { characters, checkLimit, fieldsOf, textOf } from "../content.ts";
+import { characters, checkLimit, fieldsOf, MB, textOf } from "../content.ts";
 import type { Bot } from "./api.ts";
-
-export const MB = 1024 * 1024;
 
 /** The emoji of `ReactionTypeEmoji`. Telegram writes them without U+FE0F, which keyboards add to some. */
 const REACTIONS = new Set(

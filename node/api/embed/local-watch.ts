@@ -1,13 +1,10 @@
 import type { BackendWatch } from "../../client/store/backend.ts";
 import { watchWarning } from "../../client/store/unread.ts";
-import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
+import { ConcordError, ERROR_TABLE, STATUS_OK } from "../../contract/errors.ts";
 import type { Change } from "../../contract/wire/types.ts";
 import type { Watch } from "../../runtime/node-api.ts";
 import type { OpenRequest } from "../request-events.ts";
 import { wireChange } from "../wire-change.ts";
-
-/** HTTP status recorded for success. Those of errors are in the error table. */
-export const GOOD = 200;
 
 /** A watch on the member in this process. */
 export class LocalWatch implements BackendWatch {
@@ -54,7 +51,7 @@ export class LocalWatch implements BackendWatch {
   cancel(): void {
     this.#watch.cancel();
     this.#wake?.();
-    this.#end(GOOD);
+    this.#end(STATUS_OK);
   }
 
   #end(status: number): void {

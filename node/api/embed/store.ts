@@ -1,4 +1,4 @@
-import { ConcordError } from "../../contract/errors.ts";
+import { ConcordError, STATUS_OK } from "../../contract/errors.ts";
 import {
   type BackendAnswer,
   type BackendOptions,
@@ -33,7 +33,7 @@ import type { PeerStatistics } from "../../transport/tcp/statistics.ts";
 import { VERSION } from "../../package.ts";
 import { carryOut } from "../calls.ts";
 import { type Administration, administration } from "./administration.ts";
-import { GOOD, LocalWatch, refusedWatch } from "./local-watch.ts";
+import { LocalWatch, refusedWatch } from "./local-watch.ts";
 import type { EmbeddedMetrics } from "./metrics.ts";
 import { problemOf } from "../http/problem.ts";
 import { RequestEvents } from "../request-events.ts";
@@ -100,7 +100,7 @@ export class Store extends KeyValueStore {
       const result = this.#node.getLocal(bytes, wholeNumber("revision", revision ?? 0), arena);
       const reply = result.ok && result.reply.type === "range" ? result.reply : answerOf(result, "range").reply;
       const row = reply.rows[0];
-      request.end(GOOD);
+      request.end(STATUS_OK);
       return row === undefined ? undefined : new Row(row, OWNED);
     } catch (error) {
       request.end(problemOf(error).status);
@@ -214,7 +214,7 @@ class LocalBackend implements StoreBackend {
       const signal = (): AbortSignal => settings.signal ?? new AbortController().signal;
       const context = { services: this.#services, principal: OWNER, version: VERSION, signal };
       const answer = await open.run(() => carryOut(checkedRequest(request), settings, context));
-      open.end(GOOD);
+      open.end(STATUS_OK);
       return answer;
     } catch (error) {
       open.end(problemOf(error).status);

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import type { WebSocket } from "ws";
 import { PatientTimeout } from "../../client/patient-timeout.ts";
-import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
+import { ConcordError, ERROR_TABLE, STATUS_OK } from "../../contract/errors.ts";
 import { InFlight } from "../../contract/in-flight.ts";
 import { WireError } from "../../contract/wire/fields.ts";
 import { answerInSteps } from "../../contract/wire/large-answers.ts";
@@ -49,8 +49,6 @@ export interface SessionOptions {
 const CLOSE = { goingAway: 1001, protocol: 1002, notBinary: 1003, policy: 1008, internal: 1011 } as const;
 /** Maximum request timeout. */
 export const TIMEOUT_MAX_MS = 60_000;
-/** HTTP status recorded for success. Those of errors are in the error table. */
-const GOOD = 200;
 /** Maximum length of the reason in a close frame. */
 const REASON_BYTES_MAX = 123;
 
@@ -269,7 +267,7 @@ export class Session {
       this.#requests.set(id, controller);
       return controller.signal;
     };
-    let status = GOOD;
+    let status = STATUS_OK;
     try {
       const { timeoutMs } = settings;
       if (timeoutMs !== undefined && (timeoutMs < 1 || timeoutMs > TIMEOUT_MAX_MS)) {
@@ -333,7 +331,7 @@ export class Session {
   }
 
   #watchEnded(id: number, reason: WatchEnd | undefined, open: OpenRequest): void {
-    open.end(reason === "compacted" ? ERROR_TABLE.CONCORD_COMPACTED.http : GOOD);
+    open.end(reason === "compacted" ? ERROR_TABLE.CONCORD_COMPACTED.http : STATUS_OK);
     this.#watches.delete(id);
     if (reason === "slow") this.#options.onLimit("buffer");
   }

@@ -54,9 +54,3 @@ export function relative(ms: number, now: number): string {
   if (Math.abs(ms - now) < SECOND) return "just now";
   return ms < now ? `${duration(now - ms)} ago` : `in ${duration(ms - now)}`;
 }
-
-/** `5 hours`, `12 days`: for sentences, which should not change every minute. */
-export function roughly(ms: number): string {
-  const [count, unit] = ms < 2 * DAY ? [Math.round(ms / HOUR), "hour"] : [Math.round(ms / DAY), "day"];
-  return count <= 1 ? "an hour" : `${count} ${unit}s`;
-}

@@ -1,3 +1,4 @@
+import { roughly } from "../text.ts";
 import type { ClusterFacts, Finding, MemberHealth } from "./health.ts";
 import { spaceAdvice } from "./space.ts";
 
@@ -14,11 +15,6 @@ const VOTERS_MIN = 3;
 
 type Notice = Omit<Finding, "severity" | "members">;
 type Rule = (member: MemberHealth, facts: ClusterFacts) => Notice | undefined;
-
-function roughly(ms: number): string {
-  const [count, unit] = ms < 2 * DAY_MS ? [Math.ceil(ms / HOUR_MS), "hour"] : [Math.round(ms / DAY_MS), "day"];
-  return count <= 1 ? "an hour" : `${count} ${unit}s`;
-}
 
 const lag: Rule = ({ name, answers, role, lagMs = 0 }) =>
   !answers || role === "learner" || lagMs < LAG_MS

@@ -3,10 +3,9 @@ import type { ClusterEvent } from "../../../contract/cluster/events.ts";
 import type { ClusterStatus } from "../../../contract/cluster/status.ts";
 import type { FindingCode } from "../../../contract/health/health.ts";
 import { majorityOf } from "../../../contract/health/no-leader.ts";
-import { listText } from "../../../contract/text.ts";
+import { listText, roughly } from "../../../contract/text.ts";
 import { visible } from "../../text/bytes.ts";
 import { counted } from "../../text/numbers.ts";
-import { roughly } from "../../text/times.ts";
 import { type Member, membersOf } from "./members.ts";
 import { sentence, type Situation, type Step, stepsFor, type Tools } from "./steps.ts";
 
