@@ -18,8 +18,8 @@ import type { ByteArena } from "../machine/tables/byte-arena.ts";
 import type { NodeHandle } from "../observability/events.ts";
 import type { Eventually } from "./eventually.ts";
 import type { Inspector } from "./inspection/inspector.ts";
+import type { NodeActivity } from "./node-activity.ts";
 import type { OwnedIndexStatus } from "./queries/indexes.ts";
-import type { NodeActivity } from "./replica/activity.ts";
 import type { ResponseMemory } from "./response-memory.ts";
 
 export interface RequestOptions {

@@ -7,13 +7,14 @@ import type {
   QueryReply,
   QueryRequest,
 } from "../../node/contract/wire/query-types.ts";
+import type { NodeActivity } from "../../node/runtime/node-activity.ts";
 import { decodeCommand, encodeCommand } from "./command-bytes.ts";
 import { decompressValue } from "../../node/codec/value.ts";
 import type { Command, Member, Outcome, RangeOperation, TxnOperation } from "../../node/machine/commands.ts";
 import { MEMBER } from "../../node/machine/access/objects.ts";
 import { type Lease, Machine, type ReadResult } from "../../node/machine/machine.ts";
 import { ROW_EXPIRIES_MAX } from "../../node/machine/limits.ts";
-import { activityOf, type NodeActivity } from "../../node/runtime/replica/activity.ts";
+import { activityOf } from "../../node/runtime/replica/activity.ts";
 import type {
   FolderOptions,
   NodeApi,
