@@ -1,6 +1,6 @@
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
-import type { Compare, DeleteOperation, PutOperation } from "../../node/contract/wire/types.ts";
+import type { Compare, DeleteOperation, PutOperation } from "../../node/contract/operations.ts";
 
 /** A hub's right to one partition, from the moment that it gets the partition until it loses it. */
 export interface Claim {

@@ -2,7 +2,7 @@ import type { Folder } from "../../node/backup/place.ts";
 import { op, when } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
-import type { PutOperation } from "../../node/contract/wire/types.ts";
+import type { PutOperation } from "../../node/contract/operations.ts";
 import type { Ownership } from "../cluster/ownership.ts";
 import { ignore, mapInParallel } from "./mutex.ts";
 import { writeBytes } from "./parquet/files.ts";

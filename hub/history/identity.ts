@@ -7,7 +7,7 @@ import { parseKeys, type SealKeys } from "../../node/backup/seal-keys.ts";
 import { op } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError, invalidConfiguration } from "../../node/contract/errors.ts";
-import type { Compare, PutOperation } from "../../node/contract/wire/types.ts";
+import type { Compare, PutOperation } from "../../node/contract/operations.ts";
 import { decrypt, encrypt } from "./cipher.ts";
 import { readBytes, writeBytes } from "./parquet/files.ts";
 

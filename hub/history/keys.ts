@@ -2,7 +2,7 @@ import { createHmac, createSecretKey, hkdfSync, type KeyObject, randomBytes } fr
 import { op, when } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
-import type { PutOperation } from "../../node/contract/wire/types.ts";
+import type { PutOperation } from "../../node/contract/operations.ts";
 import { type Claim, writeAsOwner } from "../cluster/ownership.ts";
 import { decrypt, encrypt } from "./cipher.ts";
 import { mapInParallel } from "./mutex.ts";

@@ -1,5 +1,5 @@
 import { op } from "../../node/client/store/operations.ts";
-import type { PutOperation } from "../../node/contract/wire/types.ts";
+import type { PutOperation } from "../../node/contract/operations.ts";
 import { type Claim, writeAsOwner } from "../cluster/ownership.ts";
 import type { Services } from "./services.ts";
 

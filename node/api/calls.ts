@@ -1,4 +1,5 @@
 import { ConcordError, invalidArgument } from "../contract/errors.ts";
+import type { KeyRange, KeyValue, Operation, OperationReply } from "../contract/operations.ts";
 import { CONTEST_NAME_BYTES_MAX, KEY_BYTES_MAX, LOCK_WAIT_MAX_MS } from "../contract/rest-limits.ts";
 import { type ContestRequest, isContestRequest } from "../contract/wire/contests.ts";
 import { isDataRequest } from "../contract/wire/query-requests.ts";
@@ -6,10 +7,6 @@ import type { DataRequest } from "../contract/wire/query-types.ts";
 import type {
   Contention,
   Freshness,
-  KeyRange,
-  KeyValue,
-  Operation,
-  OperationReply,
   RequestSettings,
   SessionReply,
   SessionRequest,

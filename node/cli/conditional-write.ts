@@ -4,8 +4,8 @@ import type { Client } from "../client/connect.ts";
 import { bytesOf } from "../client/store/checks.ts";
 import { when } from "../client/store/operations.ts";
 import { ConcordError } from "../contract/errors.ts";
+import type { Compare, Operation, OperationReply } from "../contract/operations.ts";
 import { quotedText } from "../contract/text.ts";
-import type { Compare, Operation, OperationReply } from "../contract/wire/types.ts";
 import { type ClientOptions, optionalNumber, withStore } from "./context.ts";
 import type { RowFlags } from "./row-flags.ts";
 

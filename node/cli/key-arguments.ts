@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { prefixRange } from "../client/store/prefix-range.ts";
 import { ConcordError } from "../contract/errors.ts";
-import type { KeyRange } from "../contract/wire/types.ts";
+import type { KeyRange } from "../contract/operations.ts";
 
 export interface KeyFlags {
   readonly prefix?: boolean;

@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import type { Permission } from "../contract/access.ts";
-import type { KeyRange } from "../contract/wire/types.ts";
+import type { KeyRange } from "../contract/operations.ts";
 import { prefixRange } from "./store/prefix-range.ts";
 
 export type PermittedKeys = Omit<Permission, "verbs">;

@@ -1,8 +1,9 @@
 import { describe, expect, it } from "vitest";
 import fc from "fast-check";
 import { decodeCommand, encodeCommand } from "../../test/support/command-bytes.ts";
+import type { Compare, Operation } from "../contract/operations.ts";
 import { type AccessObject, CAPABILITIES, VERBS } from "../machine/access/objects.ts";
-import type { Command, Compare, Operation, Outcome, Reply } from "../machine/commands.ts";
+import type { Command, Outcome, Reply } from "../machine/commands.ts";
 import { ByteWriter, CodecError } from "./bytes.ts";
 import { decodeAddition, decodeOutcome, encodeAddition, encodeOutcome } from "./command.ts";
 import { TXN_DEPTH_MAX } from "./command-fields.ts";

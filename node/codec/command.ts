@@ -1,17 +1,16 @@
-import { unreachable } from "../machine/assert.ts";
 import type {
-  Command,
   Compare,
   CompareResult,
   DeleteOperation,
-  Member,
   Operation,
   PutOperation,
   RangeOperation,
   SortOrder,
   SortTarget,
   TxnOperation,
-} from "../machine/commands.ts";
+} from "../contract/operations.ts";
+import { unreachable } from "../machine/assert.ts";
+import type { Command, Member } from "../machine/commands.ts";
 import { PLAIN_LENGTH_BYTES } from "../machine/compressed-value.ts";
 import { readNames, writeNames } from "../machine/access/object-fields.ts";
 import { readChange, readObjects, writeChange, writeObjects } from "./access.ts";

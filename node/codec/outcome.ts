@@ -1,5 +1,6 @@
+import type { KeyValue } from "../contract/operations.ts";
 import { unreachable } from "../machine/assert.ts";
-import type { KeyValue, Outcome, RefusedReason, Reply } from "../machine/commands.ts";
+import type { Outcome, RefusedReason, Reply } from "../machine/commands.ts";
 import { PLAIN_LENGTH_BYTES } from "../machine/compressed-value.ts";
 import { ByteReader, ByteWriter, CodecError } from "./bytes.ts";
 import { readCode, readFlags, readInteger, readList, TXN_DEPTH_MAX, writeInteger } from "./command-fields.ts";

@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
+import type { KeyValue } from "./operations.ts";
 import type { KeyName, Row } from "./rest.ts";
 import { leaseOf, leaseText } from "./text.ts";
-import type { KeyValue } from "./wire/types.ts";
 
 /**
  * Converts a row to JSON. Keys and values are always base64, and also text if they are valid UTF-8. Revisions are JSON

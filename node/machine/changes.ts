@@ -1,6 +1,7 @@
+import type { KeyRange, KeyValue } from "../contract/operations.ts";
 import { invariant } from "./assert.ts";
 import { Budget } from "./budget.ts";
-import type { ChangeEvent, KeyRange, KeyValue } from "./commands.ts";
+import type { ChangeEvent } from "./commands.ts";
 import { plainLength } from "./compressed-value.ts";
 import { isOpenEnd, isSingleKey } from "./key-range.ts";
 import type { Pin } from "./tables/pins.ts";

@@ -1,5 +1,6 @@
+import type { Operation } from "../contract/operations.ts";
 import { ACCESS_VERSION } from "./access/objects.ts";
-import type { Command, Operation } from "./commands.ts";
+import type { Command } from "./commands.ts";
 
 /** The machine version that brings `add`, the compare `count` and `keepTtl`. */
 export const COUNTERS_VERSION = 2;

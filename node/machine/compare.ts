@@ -1,6 +1,6 @@
+import type { Compare, CompareResult } from "../contract/operations.ts";
 import { unreachable } from "./assert.ts";
 import type { Budget, Sliced } from "./budget.ts";
-import type { Compare, CompareResult } from "./commands.ts";
 import { isSingleKey } from "./key-range.ts";
 import { countRange, rangeVersions } from "./range.ts";
 import type { Store, View } from "./store.ts";

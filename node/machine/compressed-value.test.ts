@@ -12,7 +12,7 @@ import {
   txn,
 } from "../../test/model/machine-fixture.ts";
 import { compressedValue, COMPRESSION } from "../codec/value.ts";
-import type { Compare, CompareResult, PutOperation } from "./commands.ts";
+import type { Compare, CompareResult, PutOperation } from "../contract/operations.ts";
 import { Machine } from "./machine.ts";
 
 const long = (end: string): string => `${"value ".repeat(300)}${end}`;

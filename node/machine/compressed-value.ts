@@ -1,4 +1,4 @@
-import type { Bytes } from "./commands.ts";
+import type { Bytes } from "../contract/operations.ts";
 
 /**
  * A compressed value is its uncompressed length (u32) followed by bytes that only `Decompress` understands. The machine

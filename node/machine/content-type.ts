@@ -1,4 +1,4 @@
-import type { Bytes } from "./commands.ts";
+import type { Bytes } from "../contract/operations.ts";
 import { EMPTY } from "./key-range.ts";
 
 /** Longest content type of a value, characters. Its length takes one byte in tables and pages. */

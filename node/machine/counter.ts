@@ -1,6 +1,7 @@
 /** A counter is a row whose whole value is a signed 64-bit integer in decimal. */
+import type { Bytes } from "../contract/operations.ts";
 import { InvariantError } from "./assert.ts";
-import type { Bytes, RefusedReason } from "./commands.ts";
+import type { RefusedReason } from "./commands.ts";
 import type { Store } from "./store.ts";
 
 /** Each number has one spelling, so a counter is valid JSON, and equal counters have equal bytes. */

@@ -10,7 +10,8 @@ import {
   remove,
   txn,
 } from "../../test/model/machine-fixture.ts";
-import type { Command, Operation } from "./commands.ts";
+import type { Operation } from "../contract/operations.ts";
+import type { Command } from "./commands.ts";
 
 /** The fixture's cluster time is the index of the entry, ms. */
 const touch = (key: string, ttlMs: number): Operation => ({ type: "touch", key: bytes(key), ttlMs });

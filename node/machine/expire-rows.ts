@@ -1,5 +1,6 @@
+import type { Bytes } from "../contract/operations.ts";
 import type { Budget, Sliced } from "./budget.ts";
-import type { Bytes, Reply } from "./commands.ts";
+import type { Reply } from "./commands.ts";
 import type { Store } from "./store.ts";
 import { findKey } from "./tables/tree-node.ts";
 

@@ -1,5 +1,5 @@
+import type { Bytes, KeyRange, KeyValue } from "../contract/operations.ts";
 import { NO_USAGE, plus, type Usage } from "./access/ledger.ts";
-import type { Bytes, KeyRange, KeyValue } from "./commands.ts";
 import { compareBytes } from "./key-range.ts";
 import { type Bounds, firstRow, usageWithin } from "./live-keys.ts";
 import type { Store } from "./store.ts";

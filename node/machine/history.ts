@@ -1,5 +1,6 @@
+import type { HistoryOperation, KeyValue } from "../contract/operations.ts";
 import type { Budget, Sliced } from "./budget.ts";
-import type { HistoryOperation, HistoryReply, KeyValue } from "./commands.ts";
+import type { HistoryReply } from "./commands.ts";
 import { rowBytes } from "./reply-meter.ts";
 import type { Store, View } from "./store.ts";
 import { findKey } from "./tables/tree-node.ts";

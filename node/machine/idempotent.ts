@@ -1,6 +1,7 @@
+import type { Bytes } from "../contract/operations.ts";
 import type { Budget, Sliced } from "./budget.ts";
 import { isReadOnly } from "./command-kind.ts";
-import type { Bytes, Command, Outcome, RefusedReason } from "./commands.ts";
+import type { Command, Outcome, RefusedReason } from "./commands.ts";
 import { compareBytes } from "./key-range.ts";
 import type { Idempotency, WriteNumber } from "./machine-types.ts";
 import { factsOf, type KeyedCommand, replyAgain } from "./reply-facts.ts";

@@ -1,4 +1,4 @@
-import type { Bytes, KeyRange } from "./commands.ts";
+import type { Bytes, KeyRange } from "../contract/operations.ts";
 
 /** Compares bytes lexicographically, returning a negative number, zero or a positive number. */
 export function compareBytes(a: Bytes, b: Bytes): number {

@@ -1,6 +1,7 @@
+import type { Bytes, Compare, Operation, RangeOperation } from "../contract/operations.ts";
 import { ACCESS_LIMITS, flawOf } from "./access/shape.ts";
 import { InvariantError, unreachable } from "./assert.ts";
-import type { Bytes, Command, Compare, Operation, RangeOperation, ReadOperation, RefusedReason } from "./commands.ts";
+import type { Command, ReadOperation, RefusedReason } from "./commands.ts";
 import { plainLength } from "./compressed-value.ts";
 import { isContentType } from "./content-type.ts";
 import { isInt64 } from "./counter.ts";

@@ -1,5 +1,5 @@
+import type { Bytes } from "../contract/operations.ts";
 import { bytesOfVersion, type Usage } from "./access/ledger.ts";
-import type { Bytes } from "./commands.ts";
 import type { Store } from "./store.ts";
 import type { Span } from "./tables/slot-walk.ts";
 import { Branch, childIndex, type Leaf, type Node } from "./tables/tree-node.ts";

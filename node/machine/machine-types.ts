@@ -1,6 +1,7 @@
+import type { Bytes } from "../contract/operations.ts";
 import type { Actor } from "./access/objects.ts";
 import type { Budget, Sliced } from "./budget.ts";
-import type { Bytes, ReadReply } from "./commands.ts";
+import type { ReadReply } from "./commands.ts";
 import type { Decompress } from "./compressed-value.ts";
 import type { MachineLimits } from "./limits.ts";
 

@@ -13,7 +13,8 @@ import {
   txn,
 } from "../../test/model/machine-fixture.ts";
 import { plain } from "../../test/model/naive-machine.ts";
-import type { Command, KeyRange } from "./commands.ts";
+import type { KeyRange } from "../contract/operations.ts";
+import type { Command } from "./commands.ts";
 import { type Changes, Machine } from "./machine.ts";
 
 describe("applying", () => {

@@ -1,4 +1,4 @@
-import type { PutOperation, RangeOperation } from "./commands.ts";
+import type { PutOperation, RangeOperation } from "../contract/operations.ts";
 
 /** Builds a range operation with defaults for the omitted options. */
 export function rangeOf(

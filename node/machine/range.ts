@@ -1,5 +1,6 @@
+import type { Bytes, KeyRange, KeyValue, RangeOperation } from "../contract/operations.ts";
 import type { Budget, Sliced } from "./budget.ts";
-import type { Bytes, KeyRange, KeyValue, RangeOperation, Reply } from "./commands.ts";
+import type { Reply } from "./commands.ts";
 import { EMPTY, isOpenEnd, isSingleKey } from "./key-range.ts";
 import { COLLECTED_BYTES, rowBytes } from "./reply-meter.ts";
 import { sortSlots } from "./tables/slot-sort.ts";

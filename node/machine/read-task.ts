@@ -1,6 +1,7 @@
+import type { Operation } from "../contract/operations.ts";
 import { invariant } from "./assert.ts";
 import { Budget, type Sliced } from "./budget.ts";
-import type { Operation, ReadOperation, ReadReply, RefusedReason } from "./commands.ts";
+import type { ReadOperation, ReadReply, RefusedReason } from "./commands.ts";
 import { readHistory } from "./history.ts";
 import { isSingleKey } from "./key-range.ts";
 import type { ReadResult, ReadTask } from "./machine-types.ts";

@@ -1,16 +1,15 @@
-import { InvariantError, unreachable } from "./assert.ts";
-import type { Budget, Sliced } from "./budget.ts";
 import type {
   Bytes,
-  Command,
   DeleteOperation,
   KeyValue,
   Operation,
   PutOperation,
   RangeOperation,
-  Reply,
   TxnOperation,
-} from "./commands.ts";
+} from "../contract/operations.ts";
+import { InvariantError, unreachable } from "./assert.ts";
+import type { Budget, Sliced } from "./budget.ts";
+import type { Command, Reply } from "./commands.ts";
 import { FieldReader, FieldWriter } from "./fields.ts";
 import { EMPTY } from "./key-range.ts";
 import { rangeVersions, readRange } from "./range.ts";

@@ -1,4 +1,4 @@
-import type { Bytes, KeyValue } from "./commands.ts";
+import type { Bytes, KeyValue } from "../contract/operations.ts";
 import { contentTypeText } from "./content-type.ts";
 import { ByteArena } from "./tables/byte-arena.ts";
 import type { KeyTable } from "./tables/keys.ts";

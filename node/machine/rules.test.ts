@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { bytes, Fixture, OPTIONS, put, range, remove, txn } from "../../test/model/machine-fixture.ts";
-import type { Command, Compare, Operation, RangeOperation, RefusedReason } from "./commands.ts";
+import type { Compare, Operation, RangeOperation } from "../contract/operations.ts";
+import type { Command, RefusedReason } from "./commands.ts";
 import { checkCommand, checkLimits, LIMIT_CEILINGS } from "./limits.ts";
 
 /** c (mod 2, version 1), b (mod 5, version 2, create 3), a (mod 4), d (mod 6); values in another order. */

@@ -1,6 +1,6 @@
+import type { Bytes, KeyValue } from "../contract/operations.ts";
 import { invariant } from "./assert.ts";
 import type { Budget } from "./budget.ts";
-import type { Bytes, KeyValue } from "./commands.ts";
 import { plainLength } from "./compressed-value.ts";
 import { type FolderPage, type FolderRead, readFolder } from "./folder.ts";
 import type { Store, View } from "./store.ts";

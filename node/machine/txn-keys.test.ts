@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import fc from "fast-check";
 import { put, range, remove, txn } from "../../test/model/machine-fixture.ts";
 import { conflicts } from "../../test/model/naive-machine.ts";
-import type { Operation, TxnOperation } from "./commands.ts";
+import type { Operation, TxnOperation } from "../contract/operations.ts";
 import { hasDuplicateKey } from "./txn-keys.ts";
 
 describe("duplicate keys in a txn", () => {

@@ -1,4 +1,4 @@
-import type { Bytes, KeyRange, Operation, TxnOperation } from "./commands.ts";
+import type { Bytes, KeyRange, Operation, TxnOperation } from "../contract/operations.ts";
 import { compareBytes, isOpenEnd, isSingleKey } from "./key-range.ts";
 
 /**

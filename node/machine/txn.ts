@@ -1,17 +1,16 @@
-import { overfills } from "./access/tenant-limits.ts";
-import { unreachable } from "./assert.ts";
-import { atOnce, Budget, type Sliced } from "./budget.ts";
-import { evaluateCompare } from "./compare.ts";
 import type {
   AddOperation,
   DeleteOperation,
   KeyValue,
   Operation,
   PutOperation,
-  RefusedReason,
-  Reply,
   TxnOperation,
-} from "./commands.ts";
+} from "../contract/operations.ts";
+import { overfills } from "./access/tenant-limits.ts";
+import { unreachable } from "./assert.ts";
+import { atOnce, Budget, type Sliced } from "./budget.ts";
+import { evaluateCompare } from "./compare.ts";
+import type { RefusedReason, Reply } from "./commands.ts";
 import { contentTypeBytes } from "./content-type.ts";
 import { checkAdd, counterBytes, sumOf } from "./counter.ts";
 import { EMPTY, isSingleKey } from "./key-range.ts";

@@ -1,4 +1,4 @@
-import type { Bytes } from "./commands.ts";
+import type { Bytes } from "../contract/operations.ts";
 import { KeyTable } from "./tables/keys.ts";
 import { type Pin, Pins } from "./tables/pins.ts";
 import { Slab } from "./tables/slab.ts";

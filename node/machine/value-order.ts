@@ -1,5 +1,5 @@
+import type { Bytes, Compare } from "../contract/operations.ts";
 import type { Budget } from "./budget.ts";
-import type { Bytes, Compare } from "./commands.ts";
 import { compareBytes, EMPTY } from "./key-range.ts";
 import type { Store } from "./store.ts";
 

@@ -1,7 +1,8 @@
+import type { AddOperation, Bytes, KeyRange, Operation, PutOperation } from "../contract/operations.ts";
 import { NO_USAGE, plus, type Usage } from "./access/ledger.ts";
 import { growthBy } from "./access/tenant-limits.ts";
 import type { Budget, Sliced } from "./budget.ts";
-import type { AddOperation, Bytes, Command, KeyRange, Operation, PutOperation } from "./commands.ts";
+import type { Command } from "./commands.ts";
 import { plainLength } from "./compressed-value.ts";
 import { countWhile } from "./count-while.ts";
 import { checkAdd } from "./counter.ts";

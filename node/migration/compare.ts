@@ -1,7 +1,7 @@
 import type { Place } from "../backup/place.ts";
 import { loadSnapshotFile } from "../backup/snapshot-file.ts";
 import { decompressValue } from "../codec/value.ts";
-import type { KeyValue } from "../machine/commands.ts";
+import type { KeyValue } from "../contract/operations.ts";
 import type { ImportedRow } from "../machine/pages/imported-store.ts";
 import { compareBytes } from "../machine/key-range.ts";
 import type { Machine } from "../machine/machine.ts";

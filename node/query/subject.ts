@@ -1,4 +1,4 @@
-import type { KeyValue } from "../machine/commands.ts";
+import type { KeyValue } from "../contract/operations.ts";
 import { bufferOf, JsonDocument, TOKENS_MAX } from "./json-document.ts";
 import { type Encoded, encodeScalar, encodeText } from "./order.ts";
 import { type Found, MISSING, scanPath, UNREAD } from "./path-scanner.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { KeyValue } from "../machine/commands.ts";
+import type { KeyValue } from "../contract/operations.ts";
 import { JSON_BYTES_MAX, TOKENS_MAX } from "./json-document.ts";
 import { encodeScalar, only } from "./order.ts";
 import { VISITS_MAX } from "./path-scanner.ts";

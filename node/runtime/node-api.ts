@@ -2,6 +2,7 @@
  * The interface of a running member, as seen by the services and, through them, by every API. `ConcordNode` implements
  * it; no layer above the runtime reaches below it.
  */
+import type { KeyRange } from "../contract/operations.ts";
 import type {
   DiffReply,
   DiffRequest,
@@ -12,7 +13,7 @@ import type {
   QueryRequest,
 } from "../contract/wire/query-types.ts";
 import type { AccessObject, Actor } from "../machine/access/objects.ts";
-import type { Command, Member, Outcome, ChangeEvent, KeyRange, ReadOperation } from "../machine/commands.ts";
+import type { Command, Member, Outcome, ChangeEvent, ReadOperation } from "../machine/commands.ts";
 import type { Idempotency, Lease, Machine, ReadResult } from "../machine/machine.ts";
 import type { ByteArena } from "../machine/tables/byte-arena.ts";
 import type { NodeHandle } from "../observability/events.ts";

@@ -1,5 +1,6 @@
 import { ConcordError } from "../contract/errors.ts";
-import type { Command, Operation, ReadOperation } from "../machine/commands.ts";
+import type { Operation } from "../contract/operations.ts";
+import type { Command, ReadOperation } from "../machine/commands.ts";
 import type { Machine, ReadResult } from "../machine/machine.ts";
 import { ReplyMeter, ROW_BYTES } from "../machine/reply-meter.ts";
 import type { ByteArena } from "../machine/tables/byte-arena.ts";

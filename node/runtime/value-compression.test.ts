@@ -1,7 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { bytes, put, remove, txn } from "../../test/model/machine-fixture.ts";
 import { compressedValue, decompressValue } from "../codec/value.ts";
-import type { Command, KeyValue, PutOperation, ReadReply } from "../machine/commands.ts";
+import type { KeyValue, PutOperation } from "../contract/operations.ts";
+import type { Command, ReadReply } from "../machine/commands.ts";
 import { ValueCompression } from "./value-compression.ts";
 
 const LONG = bytes("a value that says the same again and again; ".repeat(60));

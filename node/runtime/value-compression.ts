@@ -1,7 +1,8 @@
 import { createZstdCompress, createZstdDecompress } from "node:zlib";
 import { ConcordError } from "../contract/errors.ts";
 import { compressedValue, COMPRESSION, decompressValue, DECOMPRESSION, frameOf } from "../codec/value.ts";
-import type { Command, KeyValue, Operation, PutOperation, ReadReply } from "../machine/commands.ts";
+import type { KeyValue, Operation, PutOperation } from "../contract/operations.ts";
+import type { Command, ReadReply } from "../machine/commands.ts";
 import { PLAIN_LENGTH_BYTES, plainLength } from "../machine/compressed-value.ts";
 import { FrameStream } from "./frame-stream.ts";
 import type { WatchBatch, WatchedEvent } from "./node-api.ts";

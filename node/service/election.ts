@@ -1,5 +1,5 @@
 import { ConcordError } from "../contract/errors.ts";
-import type { KeyRange, KeyValue, Operation } from "../machine/commands.ts";
+import type { KeyRange, KeyValue, Operation } from "../contract/operations.ts";
 import type { RequestOptions } from "../runtime/node-api.ts";
 import { contenders, leaders, type LeaderSeen } from "../client/store/leaders.ts";
 import { Contest, type ContestRequest, type ContestServices, type Place } from "./contest.ts";

@@ -1,18 +1,16 @@
 import { ConcordError } from "../contract/errors.ts";
-import { requestTooLarge } from "../contract/rest-limits.ts";
-import { accessesOf } from "../machine/access/accesses.ts";
 import type {
   AddOperation,
-  Command,
   DeleteOperation,
   HistoryOperation,
-  Outcome,
   PutOperation,
   RangeOperation,
-  ReadOperation,
   TouchOperation,
   TxnOperation,
-} from "../machine/commands.ts";
+} from "../contract/operations.ts";
+import { requestTooLarge } from "../contract/rest-limits.ts";
+import { accessesOf } from "../machine/access/accesses.ts";
+import type { Command, Outcome, ReadOperation } from "../machine/commands.ts";
 import { after, type Eventually } from "../runtime/eventually.ts";
 import type {
   NodeApi,

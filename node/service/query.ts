@@ -1,4 +1,5 @@
 import { prefixRange } from "../client/store/prefix-range.ts";
+import type { KeyRange } from "../contract/operations.ts";
 import { INDEX_PREFIX } from "../contract/reserved-keys.ts";
 import type {
   DiffReply,
@@ -10,7 +11,6 @@ import type {
   QueryRequest,
 } from "../contract/wire/query-types.ts";
 import { rangeOfTenant } from "../machine/access/tenants.ts";
-import type { KeyRange } from "../machine/commands.ts";
 import type { NodeApi, QueryAnswer, ReadLevel, ReadOptions, RequestOptions } from "../runtime/node-api.ts";
 import { DEFINITIONS, definitionsOf, rangeOfPrefix } from "../runtime/queries/index-definitions.ts";
 import type { Authority } from "./access/authority.ts";

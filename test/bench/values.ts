@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { connect } from "../../node/client/connect.ts";
-import type { PutOperation } from "../../node/machine/commands.ts";
+import type { PutOperation } from "../../node/contract/operations.ts";
 import { ValueCompression } from "../../node/runtime/value-compression.ts";
 import { Prng } from "../support/prng.ts";
 import { put } from "../model/machine-fixture.ts";

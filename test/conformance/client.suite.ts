@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import type { Compare, CompareResult } from "../../node/contract/wire/types.ts";
+import type { Compare, CompareResult } from "../../node/contract/operations.ts";
 import type { Feature } from "./doors/door.ts";
 import { replyAt, text, type Trial, utf8 } from "./trial.ts";
 

@@ -1,6 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import type { KeyValue, SessionReply } from "../../node/contract/wire/types.ts";
+import type { KeyValue } from "../../node/contract/operations.ts";
+import type { SessionReply } from "../../node/contract/wire/types.ts";
 import { RULES as CLIENT, type Rule } from "./client.suite.ts";
 import { CONTEST } from "./contest.suite.ts";
 import type { Door } from "./doors/door.ts";

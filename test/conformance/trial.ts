@@ -1,13 +1,9 @@
+import type { Compare, KeyRange, KeyValue, Operation, RangeOperation } from "../../node/contract/operations.ts";
 import { rangeOf as plainRange } from "../../node/machine/operations.ts";
 import { expect } from "vitest";
 import { ConcordError, type ErrorCode } from "../../node/contract/errors.ts";
 import type {
   Change,
-  Compare,
-  KeyRange,
-  KeyValue,
-  Operation,
-  RangeOperation,
   RequestSettings,
   SessionReply,
   SessionRequest,

@@ -26,11 +26,12 @@ import { FLAG, FRAME, PREFACE } from "../../node/api/http2/frames.ts";
 import { encodeHeaders } from "../../node/api/http2/header-block.ts";
 import { MessageReader, frameMessage } from "../../node/api/grpc/framing.ts";
 import { parseTimeout } from "../../node/api/grpc/headers.ts";
+import type { Operation } from "../../node/contract/operations.ts";
 import { decodeServerMessages, encodeServerMessages } from "../../node/contract/wire/answers.ts";
 import { decodeClientMessages, encodeClientMessages } from "../../node/contract/wire/requests.ts";
 import { decodeCommand, encodeCommand } from "../support/command-bytes.ts";
 import { isReadOnly } from "../../node/machine/command-kind.ts";
-import type { Command, Operation, ReadOperation } from "../../node/machine/commands.ts";
+import type { Command, ReadOperation } from "../../node/machine/commands.ts";
 import { Fixture, FOUND_NEWEST, OPTIONS, put, range, remove, txn } from "../model/machine-fixture.ts";
 import { type FuzzTarget, refusing } from "./target.ts";
 

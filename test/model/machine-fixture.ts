@@ -1,21 +1,17 @@
-import { rangeOf } from "../../node/machine/operations.ts";
-import { decompressValue } from "../../node/codec/value.ts";
 import type {
   AddOperation,
-  Command,
   Compare,
   CompareResult,
   DeleteOperation,
-  FoundCommand,
   KeyRange,
-  Member,
   Operation,
-  Outcome,
   PutOperation,
   RangeOperation,
-  ReadOperation,
   TxnOperation,
-} from "../../node/machine/commands.ts";
+} from "../../node/contract/operations.ts";
+import { rangeOf } from "../../node/machine/operations.ts";
+import { decompressValue } from "../../node/codec/value.ts";
+import type { Command, FoundCommand, Member, Outcome, ReadOperation } from "../../node/machine/commands.ts";
 import {
   type Changes,
   type FrozenState,

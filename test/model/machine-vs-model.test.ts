@@ -1,16 +1,10 @@
+import type { Compare, HistoryOperation, Operation, RangeOperation } from "../../node/contract/operations.ts";
 import { rangeOf } from "../../node/machine/operations.ts";
 import { zstdCompressSync } from "node:zlib";
 import { describe, expect, it } from "vitest";
 import fc from "fast-check";
 import { compressedValue, COMPRESSION, decompressValue } from "../../node/codec/value.ts";
-import type {
-  Command,
-  Compare,
-  HistoryOperation,
-  Operation,
-  Outcome,
-  RangeOperation,
-} from "../../node/machine/commands.ts";
+import type { Command, Outcome } from "../../node/machine/commands.ts";
 import {
   type FrozenState,
   type Idempotency,

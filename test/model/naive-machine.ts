@@ -1,15 +1,15 @@
-import type { Idempotency } from "../../node/machine/machine-types.ts";
 import type {
-  Command,
   Compare,
+  HistoryOperation,
   KeyRange,
   KeyValue,
   Operation,
-  HistoryOperation,
   PutOperation,
   RangeOperation,
   TxnOperation,
-} from "../../node/machine/commands.ts";
+} from "../../node/contract/operations.ts";
+import type { Idempotency } from "../../node/machine/machine-types.ts";
+import type { Command } from "../../node/machine/commands.ts";
 import { decompressValue } from "../../node/codec/value.ts";
 
 /** What is compared: outcomes and rows with bytes as text. */

@@ -1,6 +1,7 @@
 import { WriteSession } from "../../node/client/session/write-session.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
-import type { Command, KeyValue, Outcome, RangeOperation } from "../../node/machine/commands.ts";
+import type { KeyValue, RangeOperation } from "../../node/contract/operations.ts";
+import type { Command, Outcome } from "../../node/machine/commands.ts";
 import { type Idempotency, Machine } from "../../node/machine/machine.ts";
 import { parseWhere, Subject } from "../../node/query/where.ts";
 import type { Replica } from "../../node/runtime/replica/replica.ts";

@@ -1,4 +1,5 @@
 import { ConcordError } from "../../node/contract/errors.ts";
+import type { RangeOperation, TxnOperation } from "../../node/contract/operations.ts";
 import type {
   DiffReply,
   DiffRequest,
@@ -10,7 +11,7 @@ import type {
 import type { NodeActivity } from "../../node/runtime/node-activity.ts";
 import { decodeCommand, encodeCommand } from "./command-bytes.ts";
 import { decompressValue } from "../../node/codec/value.ts";
-import type { Command, Member, Outcome, RangeOperation, TxnOperation } from "../../node/machine/commands.ts";
+import type { Command, Member, Outcome } from "../../node/machine/commands.ts";
 import { MEMBER } from "../../node/machine/access/objects.ts";
 import { type Lease, Machine, type ReadResult } from "../../node/machine/machine.ts";
 import { ROW_EXPIRIES_MAX } from "../../node/machine/limits.ts";

@@ -1,5 +1,4 @@
 import { posix } from "node:path";
-import { fileURLToPath } from "node:url";
 import type { Rule } from "eslint";
 
 /** A folder of sources: what it is for, and where its imports may lead. Its own files are always among them. */
@@ -42,21 +41,21 @@ export const ROOMS: readonly Room[] = [
       "The replicated state machine, etcd's MVCC model in memory: `Machine.start` and `Machine.advance`. " +
       "`tables/` holds the data, `pages/` turns it into what a checkpoint stores.",
     pure: true,
-    imports: [],
+    imports: ["node/contract/operations.ts"],
     packages: [],
   },
   {
     folder: "node/codec/",
     what: "Bytes and values: log entries, commands, messages, handshakes, snapshots, checksums.",
     pure: true,
-    imports: ["node/raft/", "node/machine/"],
+    imports: ["node/raft/", "node/machine/", "node/contract/operations.ts"],
     packages: ["node:zlib"],
   },
   {
     folder: "node/contract/wire/",
     what: "The binary format of sessions.",
     pure: true,
-    imports: ["node/contract/errors.ts"],
+    imports: ["node/contract/errors.ts", "node/contract/operations.ts"],
     packages: [],
   },
   {
@@ -76,7 +75,7 @@ export const ROOMS: readonly Room[] = [
     what: "What is asked of a value: `where`, JSON paths, the order of scalars, merge patches.",
     pure: true,
     imports: [
-      "node/machine/commands.ts",
+      "node/contract/operations.ts",
       "node/contract/errors.ts",
       "node/contract/json-patch.ts",
       "node/text/json-text.ts",

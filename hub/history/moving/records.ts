@@ -1,4 +1,4 @@
-import type { PutOperation } from "../../../node/contract/wire/types.ts";
+import type { PutOperation } from "../../../node/contract/operations.ts";
 import { partitionOf } from "../../cluster/assignment.ts";
 import { FENCE, JournalWriter, recordsOf } from "../../journal/writer.ts";
 import { ignore, mapInParallel } from "../mutex.ts";

@@ -1,5 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
-import type { RangeOperation } from "../../machine/commands.ts";
+import type { RangeOperation } from "../../contract/operations.ts";
 import { ROW_BYTES } from "../../machine/reply-meter.ts";
 import type { Principal } from "../../service/principal.ts";
 import type { MessageStream } from "../grpc/method.ts";

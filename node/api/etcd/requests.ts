@@ -9,7 +9,7 @@ import type {
   SortOrder,
   SortTarget,
   TxnOperation,
-} from "../../machine/commands.ts";
+} from "../../contract/operations.ts";
 import type { WatchRequest } from "../../runtime/node-api.ts";
 import type {
   CompareRequest,

@@ -1,4 +1,5 @@
-import type { KeyValue, Member, Reply } from "../../machine/commands.ts";
+import type { KeyValue } from "../../contract/operations.ts";
+import type { Member, Reply } from "../../machine/commands.ts";
 import type { NodeHeader } from "../../runtime/node-api.ts";
 import type { KeyValueMessage, ResponseHeader } from "./messages.ts";
 

@@ -1,6 +1,7 @@
 import { ConcordError } from "../../contract/errors.ts";
+import type { Operation } from "../../contract/operations.ts";
 import { BulkDelete, BulkGet, BulkPut, BulkRows, BulkTouch, Deleted, Touched, Written } from "../../contract/rest.ts";
-import type { Operation, Reply } from "../../machine/commands.ts";
+import type { Reply } from "../../machine/commands.ts";
 import type { WriteOptions } from "../../service/idempotency.ts";
 import { rangeOf } from "../../machine/operations.ts";
 import type { Exchange } from "./exchange.ts";

@@ -1,7 +1,7 @@
+import type { KeyValue } from "../../contract/operations.ts";
 import { Compact, History, type HistoryRow, Written } from "../../contract/rest.ts";
 import { LIST_LIMIT_DEFAULT } from "../../contract/rest-limits.ts";
 import { keyJson, rowJson } from "../../contract/rest-row.ts";
-import type { KeyValue } from "../../machine/commands.ts";
 import {
   json,
   jsonBody,

@@ -1,10 +1,11 @@
 import { invalidArgument, ConcordError } from "../../contract/errors.ts";
+import type { Compare, KeyRange, KeyValue, Operation, PutOperation } from "../../contract/operations.ts";
 import { RowRead, Touched } from "../../contract/rest.ts";
 import { CONTENT_TYPE_MAX } from "../../contract/rest-limits.ts";
 import { DeletedPage, RowWritten } from "../../contract/rest-query.ts";
 import { rowJson } from "../../contract/rest-row.ts";
 import type { Draft } from "../../contract/wire/types.ts";
-import type { Compare, KeyRange, KeyValue, Operation, PutOperation, Reply } from "../../machine/commands.ts";
+import type { Reply } from "../../machine/commands.ts";
 import { rangeOf } from "../../machine/operations.ts";
 import { printable, type Exchange } from "./exchange.ts";
 import {

@@ -1,6 +1,6 @@
 import { invalidArgument } from "../../contract/errors.ts";
+import type { PutOperation, TouchOperation } from "../../contract/operations.ts";
 import type { PutItem, TouchItem, TxnOperation } from "../../contract/rest.ts";
-import type { PutOperation, TouchOperation } from "../../machine/commands.ts";
 import { putOf } from "../../machine/operations.ts";
 import { leaseId, msOf } from "./parameters.ts";
 import { bytesOf, keyOf, NO_BYTES } from "./row.ts";

@@ -1,7 +1,7 @@
 import { invalidArgument } from "../../contract/errors.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 import { KEY_BYTES_MAX } from "../../contract/rest-limits.ts";
 import { prefixRange } from "../../client/store/prefix-range.ts";
-import type { KeyRange } from "../../machine/commands.ts";
 import type { QueryValues } from "./endpoint.ts";
 import { bytes } from "./parameters.ts";
 import { checkKeyLength, NO_BYTES } from "./row.ts";

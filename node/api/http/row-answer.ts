@@ -1,7 +1,7 @@
 import { once } from "node:events";
+import type { KeyValue } from "../../contract/operations.ts";
 import type { Row } from "../../contract/rest.ts";
 import { rowJson } from "../../contract/rest-row.ts";
-import type { KeyValue } from "../../machine/commands.ts";
 import type { Exchange } from "./exchange.ts";
 import type { HttpResponse } from "./messages.ts";
 

@@ -1,6 +1,6 @@
 import { invalidArgument, ConcordError } from "../../contract/errors.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 import { KEY_BYTES_MAX } from "../../contract/rest-limits.ts";
-import type { KeyRange } from "../../machine/commands.ts";
 import { prefixRange } from "../../client/store/prefix-range.ts";
 
 export const NO_BYTES = new Uint8Array(0);

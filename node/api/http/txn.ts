@@ -1,4 +1,5 @@
 import { invalidArgument, ConcordError } from "../../contract/errors.ts";
+import type { Compare, Operation, TxnOperation as MachineTxn } from "../../contract/operations.ts";
 import {
   TxnRequest,
   TxnAnswer,
@@ -9,7 +10,7 @@ import {
 } from "../../contract/rest.ts";
 import { LIST_LIMIT_DEFAULT } from "../../contract/rest-limits.ts";
 import { rowJson } from "../../contract/rest-row.ts";
-import type { Compare, Operation, Reply, TxnOperation as MachineTxn } from "../../machine/commands.ts";
+import type { Reply } from "../../machine/commands.ts";
 import { rangeOf } from "../../machine/operations.ts";
 import {
   json,

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { AccessClient } from "../../client/access-client.ts";
 import type { AuthMode, AuthRequest, CanAnswer } from "../../contract/access.ts";
 import { ConcordError } from "../../contract/errors.ts";
-import type { KeyRange } from "../../contract/wire/types.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 import { CAPABILITIES, VERBS } from "../../machine/access/objects.ts";
 import { changeAccess, isOrdinaryUser, oneOf, withAdmin } from "../access.ts";
 import { adviceText, isClear, observed, observedText } from "../auth-observations.ts";

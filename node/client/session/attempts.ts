@@ -1,5 +1,6 @@
 import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
-import type { Operation, RequestSettings, SessionRequest } from "../../contract/wire/types.ts";
+import type { Operation } from "../../contract/operations.ts";
+import type { RequestSettings, SessionRequest } from "../../contract/wire/types.ts";
 import { isRefusal } from "../refusals.ts";
 import type { Deadline } from "./deadline.ts";
 import type { WriteSession } from "./write-session.ts";

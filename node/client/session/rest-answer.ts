@@ -1,5 +1,6 @@
 import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
 import { folderCursorBytes } from "../../contract/folder-cursor.ts";
+import type { OperationReply } from "../../contract/operations.ts";
 import { decodeCursor, type RequestWithPages } from "../../contract/rest-cursor.ts";
 import type {
   DeletedPage,
@@ -26,7 +27,7 @@ import type {
   TxnResult,
   Written,
 } from "../../contract/rest.ts";
-import type { Freshness, OperationReply, ReadLevel, SessionReply, SessionRequest } from "../../contract/wire/types.ts";
+import type { Freshness, ReadLevel, SessionReply, SessionRequest } from "../../contract/wire/types.ts";
 
 type Headers = Readonly<Record<string, string | string[] | undefined>>;
 

@@ -1,3 +1,4 @@
+import type { Compare, KeyRange, Operation, PutOperation } from "../../contract/operations.ts";
 import type { Call } from "../http-connection.ts";
 import { escapeBytes, hasNameInQuery, namedPath } from "../named-path.ts";
 import { base64, idempotencyHeader, isHeaderText, queryOf, writeSessionHeader } from "../rest-call.ts";
@@ -5,15 +6,7 @@ import { folderCursorText } from "../../contract/folder-cursor.ts";
 import { encodeCursor, type RequestWithPages } from "../../contract/rest-cursor.ts";
 import { leaseText } from "../../contract/text.ts";
 import type { TxnCompare, TxnOperation, TxnRequest } from "../../contract/rest.ts";
-import type {
-  Compare,
-  KeyRange,
-  Operation,
-  PutOperation,
-  RequestSettings,
-  SessionRequest,
-  WatchRequest,
-} from "../../contract/wire/types.ts";
+import type { RequestSettings, SessionRequest, WatchRequest } from "../../contract/wire/types.ts";
 
 type Query = Parameters<typeof queryOf>[0];
 

@@ -3,6 +3,17 @@
  * this process, whose loop ends with a value that no entry of its log can hold. What comes back is a copy that nobody changes.
  */
 import { ConcordError } from "../../contract/errors.ts";
+import type {
+  AddOperation,
+  Compare,
+  DeleteOperation,
+  KeyRange,
+  Operation,
+  PutOperation,
+  RangeOperation,
+  TouchOperation,
+  TxnOperation,
+} from "../../contract/operations.ts";
 import { TIMER_MS_MAX } from "../../contract/timing.ts";
 import { type Budget, TXN_DEPTH_MAX, TXN_PARTS_MAX } from "../../contract/wire/operations.ts";
 import type { DataRequest } from "../../contract/wire/query-types.ts";
@@ -12,18 +23,9 @@ import {
   READ_LEVELS,
   SORT_ORDERS,
   SORT_TARGETS,
-  type AddOperation,
-  type Compare,
   type Contention,
-  type DeleteOperation,
-  type KeyRange,
   type Leading,
-  type Operation,
-  type PutOperation,
-  type RangeOperation,
   type SessionRequest,
-  type TouchOperation,
-  type TxnOperation,
   type WatchRequest,
 } from "../../contract/wire/types.ts";
 import type { BackendOptions } from "./backend.ts";

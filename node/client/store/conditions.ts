@@ -1,5 +1,5 @@
 import { ConcordError, invalidArgument } from "../../contract/errors.ts";
-import type { DeleteOperation, OperationReply, PutOperation } from "../../contract/wire/types.ts";
+import type { DeleteOperation, OperationReply, PutOperation } from "../../contract/operations.ts";
 import { ask, type StoreBackend } from "./backend.ts";
 import { type Names, unexpected, wholeNumber } from "./checks.ts";
 import { getOf, when } from "./operations.ts";

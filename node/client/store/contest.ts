@@ -1,5 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
-import type { KeyRange } from "../../contract/wire/types.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 import { ask, changesOf, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
 import { type LeaderSeen, leaders, rethrowWithElection } from "./leaders.ts";
 import { checkNotRestored, grantLease, type Lease } from "./lease.ts";

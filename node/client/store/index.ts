@@ -1,4 +1,5 @@
 /** What a program has of a store, wherever the store is. */
+export type { Compare, CompareResult, Operation, OperationReply } from "../../contract/operations.ts";
 export type { RequestOptions } from "./backend.ts";
 export { type CampaignOptions, type ContestOptions, Leader, Leadership, Lock, type LockOptions } from "./contest.ts";
 export { Lease, type LeaseTime } from "./lease.ts";
@@ -34,4 +35,4 @@ export type { Watching, WatchOptions } from "./watching.ts";
 export type { Operators, Path, Scalar, Where, WhereOption, WhereTest } from "./where.ts";
 export type { Deleted, MergeOptions } from "./writes.ts";
 export type { Explanation, FolderSize, IndexState, IndexStatus, Match } from "../../contract/wire/query-types.ts";
-export type { Compare, CompareResult, Operation, OperationReply, ReadLevel } from "../../contract/wire/types.ts";
+export type { ReadLevel } from "../../contract/wire/types.ts";

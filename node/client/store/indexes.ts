@@ -1,5 +1,5 @@
+import type { PutOperation } from "../../contract/operations.ts";
 import { INDEX_PREFIX } from "../../contract/reserved-keys.ts";
-import type { PutOperation } from "../../contract/wire/types.ts";
 import { ask, type BackendOptions, type StoreBackend } from "./backend.ts";
 import { bytesOf, knownOf, type Names, objectOf, unexpected, unicodeOf } from "./checks.ts";
 import { op } from "./operations.ts";

@@ -1,6 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
+import type { KeyRange, KeyValue } from "../../contract/operations.ts";
 import { quotedText } from "../../contract/text.ts";
-import type { KeyRange, KeyValue } from "../../contract/wire/types.ts";
 import { prefixRange } from "./prefix-range.ts";
 
 /** The leader's row, and the revision of the store when it was seen. */

@@ -9,7 +9,7 @@ import type {
   SortOrder,
   SortTarget,
   TouchOperation,
-} from "../../contract/wire/types.ts";
+} from "../../contract/operations.ts";
 import {
   type Bytes,
   bytesOf,

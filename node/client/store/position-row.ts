@@ -1,6 +1,7 @@
 /** How the position of a durable watch is written: by its consumer, and by the console. */
+import type { Compare, PutOperation } from "../../contract/operations.ts";
 import type { WatchPosition } from "../../contract/watch-position.ts";
-import type { Compare, FirstPlace, PutOperation, WatchRequest } from "../../contract/wire/types.ts";
+import type { FirstPlace, WatchRequest } from "../../contract/wire/types.ts";
 import { toBase64Url } from "./base64.ts";
 import { type Bytes, textOf, unexpected } from "./checks.ts";
 import { op } from "./operations.ts";

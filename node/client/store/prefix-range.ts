@@ -1,4 +1,4 @@
-import type { KeyRange } from "../../contract/wire/types.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 
 /** A range end that means "everything from the key on"; as the key itself, the first key there can be. */
 const ZERO_BYTE = Uint8Array.of(0);

@@ -1,6 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
+import type { Operation } from "../../contract/operations.ts";
 import { backoffMs } from "../../contract/timing.ts";
-import type { Operation } from "../../contract/wire/types.ts";
 import { type Names, optionsOf, signalOf, unexpected, wholeNumber } from "./checks.ts";
 import type { Lease } from "./lease.ts";
 import { op, when } from "./operations.ts";

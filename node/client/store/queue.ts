@@ -1,4 +1,4 @@
-import type { Operation } from "../../contract/wire/types.ts";
+import type { Operation } from "../../contract/operations.ts";
 import type { RequestOptions } from "./backend.ts";
 import { type Names, optionsOf, textOf, unexpected, wholeNumber } from "./checks.ts";
 import { op, when } from "./operations.ts";

@@ -1,6 +1,7 @@
 import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
+import type { SortTarget } from "../../contract/operations.ts";
 import type { Explanation, QueryRequest } from "../../contract/wire/query-types.ts";
-import { type ReadLevel, SORT_ORDERS, SORT_TARGETS, type SortTarget } from "../../contract/wire/types.ts";
+import { type ReadLevel, SORT_ORDERS, SORT_TARGETS } from "../../contract/wire/types.ts";
 import { ask, type BackendAnswer, type StoreBackend } from "./backend.ts";
 import { flagOf, type Names, oneOf, textOf, unexpected } from "./checks.ts";
 import { getOf, keyRange, RANGE_OPTIONS, type RangeOptions, type Selection } from "./operations.ts";

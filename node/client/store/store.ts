@@ -1,5 +1,6 @@
+import type { OperationReply } from "../../contract/operations.ts";
 import type { IndexStatus } from "../../contract/wire/query-types.ts";
-import type { OperationReply, SessionReply, SessionRequest } from "../../contract/wire/types.ts";
+import type { SessionReply, SessionRequest } from "../../contract/wire/types.ts";
 import { ask, type BackendOptions, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
 import { type Bytes, bytesOf, leaseIdOf, optionsOf, signalOf } from "./checks.ts";
 import { CONDITION_OPTIONS, conditionalWrite, type ConditionOptions, hasCondition } from "./conditions.ts";

@@ -1,4 +1,4 @@
-import type { Compare, Operation } from "../../contract/wire/types.ts";
+import type { Compare, Operation } from "../../contract/operations.ts";
 import { type Names, objectOf, unexpected, unknownName } from "./checks.ts";
 import { warnOfOthers } from "./lenient.ts";
 

@@ -1,6 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
+import type { PutOperation } from "../../contract/operations.ts";
 import { backoffMs } from "../../contract/timing.ts";
-import type { PutOperation } from "../../contract/wire/types.ts";
 import { ask, REQUEST_OPTIONS, type StoreBackend } from "./backend.ts";
 import { type Bytes, type Names, optionsOf, signalOf, unexpected } from "./checks.ts";
 import { PUT_OPTIONS, putOf, type PutOptions, when } from "./operations.ts";

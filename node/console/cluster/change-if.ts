@@ -1,5 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
-import type { Compare, Operation } from "../../contract/wire/types.ts";
+import type { Compare, Operation } from "../../contract/operations.ts";
 import { store } from "./session.ts";
 
 /** A compare-and-set for `useSave`. @param otherwise - what `SaveNote` says if a condition does not hold */

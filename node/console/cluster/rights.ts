@@ -3,7 +3,7 @@ import { fromBase64 } from "../../client/store/base64.ts";
 import { keyRange, type Selection } from "../../client/store/operations.ts";
 import { prefixRange } from "../../client/store/prefix-range.ts";
 import type { Caller, Capability, Permission, RoleInfo, Verb } from "../../contract/access.ts";
-import type { KeyRange } from "../../contract/wire/types.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 import { behind, compareBytes, NO_BYTES, utf8 } from "../text/bytes.ts";
 
 export const VERBS: readonly Verb[] = ["read", "write", "delete"];

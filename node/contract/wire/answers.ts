@@ -1,10 +1,10 @@
 import { ERROR_TABLE, generalCode, isErrorCode } from "../errors.ts";
+import type { KeyValue } from "../operations.ts";
 import {
   READ_LEVELS,
   WATCH_ENDS,
   type Change,
   type Freshness,
-  type KeyValue,
   type ReadLevel,
   type ServerMessage,
   type SessionReply,

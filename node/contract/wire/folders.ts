@@ -1,7 +1,7 @@
+import type { KeyValue } from "../operations.ts";
 import type { WireReader, WireWriter } from "./fields.ts";
 import { type OtherField, readRow, writeRow } from "./operations.ts";
 import type { FolderEntry, FolderReply, FolderRequest } from "./query-types.ts";
-import type { KeyValue } from "./types.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 

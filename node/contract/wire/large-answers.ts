@@ -1,8 +1,9 @@
+import type { KeyValue } from "../operations.ts";
 import { ANSWER, writeAnswerEnd, writeReply } from "./answers.ts";
 import { WireWriter } from "./fields.ts";
 import { OPERATION_KIND, writeRow } from "./operations.ts";
 import { REQUEST_KIND } from "./requests.ts";
-import type { KeyValue, ServerMessage, SessionReply } from "./types.ts";
+import type { ServerMessage, SessionReply } from "./types.ts";
 
 /** A step ends after this many bytes or parts, whichever comes first. */
 const STEP_BYTES = 512 * 1024;

@@ -1,17 +1,5 @@
-import {
-  COMPARE_RESULTS,
-  COMPARE_TARGETS,
-  SORT_ORDERS,
-  SORT_TARGETS,
-  type Change,
-  type Compare,
-  type Draft,
-  type KeyValue,
-  type Operation,
-  type OperationReply,
-  type PutOperation,
-  type RangeOperation,
-} from "./types.ts";
+import type { Compare, KeyValue, Operation, OperationReply, PutOperation, RangeOperation } from "../operations.ts";
+import { COMPARE_RESULTS, COMPARE_TARGETS, SORT_ORDERS, SORT_TARGETS, type Change, type Draft } from "./types.ts";
 import { WireError, type WireReader, type WireWriter } from "./fields.ts";
 import { type Match, MATCHES } from "./query-types.ts";
 

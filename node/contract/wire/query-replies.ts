@@ -1,3 +1,4 @@
+import type { KeyValue } from "../operations.ts";
 import type { WireReader, WireWriter } from "./fields.ts";
 import { readFolderReply, writeFolderReply } from "./folders.ts";
 import { type OtherField, readRow, writeRow } from "./operations.ts";
@@ -11,7 +12,7 @@ import {
   type PagedReply,
   type RowDifference,
 } from "./query-types.ts";
-import type { KeyValue, SessionReply } from "./types.ts";
+import type { SessionReply } from "./types.ts";
 
 export function isDataReply(reply: SessionReply): reply is DataReply {
   return Object.hasOwn(DATA_KIND, reply.type);

@@ -2,7 +2,7 @@
  * Requests that select rows by their content, and their replies. None is an operation, so neither a txn nor the log can
  * contain a `where`. A member that does not know them rejects them, so a filter is never ignored.
  */
-import type { KeyRange, KeyValue, PutOperation } from "./types.ts";
+import type { KeyRange, KeyValue, PutOperation } from "../operations.ts";
 
 export interface Filtered {
   /** JSON text, see docs/develop/queries.md. An empty filter matches every row. */

@@ -1,133 +1,23 @@
-/**
- * Message types of the session protocol. The operations and their replies match those of the state machine
- * (node/machine/commands.ts) field for field, so a server passes them on unchanged.
- */
+/** Message types of the session protocol. */
 import type { ErrorCode } from "../errors.ts";
+import type {
+  Compare,
+  CompareResult,
+  HistoryOperation,
+  KeyRange,
+  KeyValue,
+  Operation,
+  OperationReply,
+  SortOrder,
+  SortTarget,
+} from "../operations.ts";
 import type { DataReply, DataRequest, Match } from "./query-types.ts";
 
-/** `rangeEnd` empty = only `key`; one zero byte = everything from `key` on; else [key, rangeEnd). */
-export interface KeyRange {
-  readonly key: Uint8Array;
-  readonly rangeEnd: Uint8Array;
-}
-
-export interface PutOperation {
-  readonly type: "put";
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  /** 0 = none. */
-  readonly lease: bigint;
-  readonly previous: boolean;
-  readonly ignoreValue: boolean;
-  readonly ignoreLease: boolean;
-  /** The row's TTL. Without it the row never expires. */
-  readonly ttlMs?: number;
-  /** The value's media type, in printable ASCII. */
-  readonly contentType?: string;
-  /** Keeps the row's current TTL. */
-  readonly keepTtl?: true;
-}
-
-/** Adds to a row whose whole value is a decimal integer. A missing row counts as 0. */
-export interface AddOperation {
-  readonly type: "add";
-  readonly key: Uint8Array;
-  /** Signed, 64 bits. */
-  readonly delta: bigint;
-}
-
-/** Sets a row's TTL from now. It creates no revision and no event. */
-export interface TouchOperation {
-  readonly type: "touch";
-  readonly key: Uint8Array;
-  /** 0 = never expires. */
-  readonly ttlMs: number;
-}
-
-export const SORT_TARGETS = ["key", "version", "create", "mod", "value"] as const;
-export type SortTarget = (typeof SORT_TARGETS)[number];
-export const SORT_ORDERS = ["none", "ascend", "descend"] as const;
-export type SortOrder = (typeof SORT_ORDERS)[number];
-
-export interface RangeOperation extends KeyRange {
-  readonly type: "range";
-  /** 0 = no limit. */
-  readonly limit: number;
-  /** 0 = the newest. */
-  readonly revision: number;
-  readonly sortTarget: SortTarget;
-  readonly sortOrder: SortOrder;
-  readonly keysOnly: boolean;
-  readonly countOnly: boolean;
-  /** 0 = not set, for all four. */
-  readonly minModRevision: number;
-  readonly maxModRevision: number;
-  readonly minCreateRevision: number;
-  readonly maxCreateRevision: number;
-}
-
-export interface DeleteOperation extends KeyRange {
-  readonly type: "delete";
-  readonly previous: boolean;
-}
-
-export interface TxnOperation {
-  readonly type: "txn";
-  readonly compares: readonly Compare[];
-  readonly success: readonly Operation[];
-  readonly failure: readonly Operation[];
-}
-
-export type Operation = PutOperation | RangeOperation | DeleteOperation | TouchOperation | AddOperation | TxnOperation;
-
-/** Reads a key's history since the last compaction, newest first. */
-export interface HistoryOperation {
-  readonly type: "history";
-  readonly key: Uint8Array;
-  /** First revision to include. 0 = all retained history, including the row as of the last compaction. */
-  readonly fromRevision: number;
-  /** Up to this revision; 0 = the newest. */
-  readonly toRevision: number;
-  /** 0 = no limit. */
-  readonly limit: number;
-}
-
-export const COMPARE_RESULTS = ["equal", "greater", "less", "notEqual"] as const;
-export type CompareResult = (typeof COMPARE_RESULTS)[number];
-export const COMPARE_TARGETS = ["version", "create", "mod", "value", "lease", "count"] as const;
-
-export type Compare = KeyRange & { readonly result: CompareResult } & (
-    | { readonly target: "version" | "create" | "mod" | "count"; readonly operand: number }
-    | { readonly target: "lease"; readonly operand: bigint }
-    | { readonly target: "value"; readonly operand: Uint8Array }
-  );
-
-/** A row as a reader sees it. */
-export interface KeyValue {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  readonly createRevision: number;
-  readonly modRevision: number;
-  readonly version: number;
-  /** 0 = none. */
-  readonly lease: bigint;
-  /** Remaining TTL at the time of the read. Absent if the row has no TTL or is a past version. */
-  readonly ttlMs?: number;
-  /** Absent if the put did not set one. */
-  readonly contentType?: string;
-  /** Length of the full value. Present only if `value` is truncated. */
-  readonly valueBytes?: number;
-}
-
-/** The result of an operation. */
-export type OperationReply =
-  | { readonly type: "put"; readonly previous: KeyValue | undefined }
-  | { readonly type: "range"; readonly rows: readonly KeyValue[]; readonly count: number; readonly more: boolean }
-  | { readonly type: "delete"; readonly deleted: number; readonly previous: readonly KeyValue[] }
-  /** False: there is no such row. */
-  | { readonly type: "touch"; readonly touched: boolean }
-  | { readonly type: "add"; readonly sum: bigint }
-  | { readonly type: "txn"; readonly succeeded: boolean; readonly replies: readonly OperationReply[] };
+// The position of a name in these lists is its code on the wire.
+export const SORT_TARGETS: readonly SortTarget[] = ["key", "version", "create", "mod", "value"];
+export const SORT_ORDERS: readonly SortOrder[] = ["none", "ascend", "descend"];
+export const COMPARE_RESULTS: readonly CompareResult[] = ["equal", "greater", "less", "notEqual"];
+export const COMPARE_TARGETS: readonly Compare["target"][] = ["version", "create", "mod", "value", "lease", "count"];
 
 /** A request to queue for a lock or an election, on the caller's lease or, if `lease` is 0, on a new one. */
 export interface Contention {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import fc from "fast-check";
 import { ERROR_TABLE, type ErrorCode } from "../errors.ts";
+import type { KeyValue, Operation } from "../operations.ts";
 import { decodeServerMessages, encodeServerMessages } from "./answers.ts";
 import { WireError, WireReader, WireWriter } from "./fields.ts";
 import { TXN_DEPTH_MAX } from "./operations.ts";
@@ -13,8 +14,6 @@ import {
   SORT_TARGETS,
   WATCH_ENDS,
   type ClientMessage,
-  type KeyValue,
-  type Operation,
   type ServerMessage,
 } from "./types.ts";
 

@@ -1,4 +1,4 @@
-import type { Bytes, KeyRange } from "../commands.ts";
+import type { Bytes, KeyRange } from "../../contract/operations.ts";
 import { compareBytes } from "../key-range.ts";
 import { KEY_OVERHEAD_BYTES, VERSION_OVERHEAD_BYTES } from "../sizes.ts";
 import type { KeyTable } from "../tables/keys.ts";

@@ -1,5 +1,5 @@
 /** The stored users, roles and tokens, and the commands that change them. */
-import type { KeyRange } from "../commands.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 
 /** The first machine version with access control. */
 export const ACCESS_VERSION = 2;

@@ -1,4 +1,5 @@
-import type { Command, KeyRange, RefusedReason } from "../commands.ts";
+import type { KeyRange } from "../../contract/operations.ts";
+import type { Command, RefusedReason } from "../commands.ts";
 import { EMPTY } from "../key-range.ts";
 import type { EntryContext } from "../machine-types.ts";
 import type { Store } from "../store.ts";

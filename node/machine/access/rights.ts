@@ -1,4 +1,4 @@
-import type { Bytes, KeyRange } from "../commands.ts";
+import type { Bytes, KeyRange } from "../../contract/operations.ts";
 import { compareBytes, isOpenEnd, isSingleKey } from "../key-range.ts";
 import { CAPABILITIES, type Capability, type Role, ROOT, type Verb, VERBS } from "./objects.ts";
 import { tenantOfName } from "./tenants.ts";

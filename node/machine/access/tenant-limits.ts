@@ -1,6 +1,6 @@
 /** Counts tenants' usage and detects writes that would exceed their limits. */
+import type { AddOperation, KeyRange, Operation, PutOperation } from "../../contract/operations.ts";
 import type { Budget, Sliced } from "../budget.ts";
-import type { AddOperation, KeyRange, Operation, PutOperation } from "../commands.ts";
 import { plainLength } from "../compressed-value.ts";
 import { counterBytes, sumOf } from "../counter.ts";
 import { compareBytes, isOpenEnd } from "../key-range.ts";

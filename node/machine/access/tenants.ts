@@ -1,5 +1,5 @@
 /** A tenant owns the keys under its prefix, the role with its name, and the users and roles named `<name>/…`. */
-import type { KeyRange } from "../commands.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 import {
   type AccessChange,
   type AccessObject,

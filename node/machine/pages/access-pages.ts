@@ -1,8 +1,8 @@
+import type { Bytes } from "../../contract/operations.ts";
 import { readObject, writeObject } from "../access/object-fields.ts";
 import type { Stored } from "../access/objects.ts";
 import { flawOf } from "../access/shape.ts";
 import { ACCESS_BUCKETS, type AccessBucket, accessBucketOf, type AccessTable } from "../access/table.ts";
-import type { Bytes } from "../commands.ts";
 import type { PageBytes } from "../machine-types.ts";
 import type { Meta } from "./meta.ts";
 import { CorruptPageError, PageReader, PageWriter } from "./page-bytes.ts";

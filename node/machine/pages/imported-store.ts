@@ -1,8 +1,8 @@
+import type { KeyValue } from "../../contract/operations.ts";
 import { applyChange } from "../access/apply.ts";
 import { ACCESS_VERSION, type Role, type User } from "../access/objects.ts";
 import { flawOf } from "../access/shape.ts";
 import { invariant } from "../assert.ts";
-import type { KeyValue } from "../commands.ts";
 import type { Decompress } from "../compressed-value.ts";
 import { FrozenStore, NOTHING_CLEAN } from "./frozen.ts";
 import { compareBytes, EMPTY } from "../key-range.ts";

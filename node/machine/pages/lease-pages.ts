@@ -1,4 +1,4 @@
-import type { Bytes } from "../commands.ts";
+import type { Bytes } from "../../contract/operations.ts";
 import { bucketOf, type FrozenLeases, type Lease, LEASE_BUCKETS, type Leases } from "../tables/leases.ts";
 import type { PageBytes } from "../machine-types.ts";
 import { PageReader, type PageWriter } from "./page-bytes.ts";

@@ -1,8 +1,8 @@
+import type { Bytes } from "../../contract/operations.ts";
 import { finishAccess, isAccessPage, loadAccessPage } from "./access-pages.ts";
 import { bytesOfKey } from "../access/ledger.ts";
 import { countTenants } from "../access/tenant-limits.ts";
 import type { Budget, Sliced } from "../budget.ts";
-import type { Bytes } from "../commands.ts";
 import { decodeMeta, type Meta } from "./meta.ts";
 import { isLeasePage, loadLeasePage } from "./lease-pages.ts";
 import type { MachineOptions } from "../machine-types.ts";

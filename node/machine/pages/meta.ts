@@ -1,6 +1,7 @@
+import type { Bytes } from "../../contract/operations.ts";
 import { ACCESS_VERSION } from "../access/objects.ts";
 import { type AccessMeta, NO_ACCESS } from "../access/table.ts";
-import type { Bytes, Member } from "../commands.ts";
+import type { Member } from "../commands.ts";
 import type { ClusterState } from "../tables/members.ts";
 import { NewerStateError, PageReader, PageWriter } from "./page-bytes.ts";
 

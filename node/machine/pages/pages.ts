@@ -1,4 +1,4 @@
-import type { Bytes } from "../commands.ts";
+import type { Bytes } from "../../contract/operations.ts";
 import { PLAIN_LENGTH_BYTES, plainLength } from "../compressed-value.ts";
 import { EMPTY } from "../key-range.ts";
 import { LIMIT_CEILINGS } from "../limits.ts";

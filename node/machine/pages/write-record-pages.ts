@@ -1,4 +1,4 @@
-import type { Bytes } from "../commands.ts";
+import type { Bytes } from "../../contract/operations.ts";
 import type { PageBytes } from "../machine-types.ts";
 import { CorruptPageError, PageReader, type PageWriter } from "./page-bytes.ts";
 import {

@@ -1,5 +1,5 @@
+import type { Bytes } from "../../contract/operations.ts";
 import { FIRST_ACCESS_PAGE } from "./access-pages.ts";
-import type { Bytes } from "../commands.ts";
 import { EMPTY } from "../key-range.ts";
 import type { PageBytes } from "../machine-types.ts";
 import { CorruptPageError, PageReader, type PageWriter } from "./page-bytes.ts";

@@ -1,4 +1,4 @@
-import type { Bytes } from "../commands.ts";
+import type { Bytes } from "../../contract/operations.ts";
 import { type KeyTable, markOf } from "./keys.ts";
 
 /**

@@ -1,4 +1,4 @@
-import type { Bytes } from "../commands.ts";
+import type { Bytes } from "../../contract/operations.ts";
 import { hashOfKey, type KeyHints } from "./key-hints.ts";
 import { lastingMemory } from "./lasting-memory.ts";
 import { offsetOf, type Slab } from "./slab.ts";

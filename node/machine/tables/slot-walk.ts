@@ -1,4 +1,4 @@
-import type { Bytes, KeyRange } from "../commands.ts";
+import type { Bytes, KeyRange } from "../../contract/operations.ts";
 import { isOpenEnd, isSingleKey } from "../key-range.ts";
 import type { KeyTable } from "./keys.ts";
 import { Branch, childIndex, KeyCursor, type Node } from "./tree-node.ts";

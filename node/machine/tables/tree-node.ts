@@ -1,4 +1,4 @@
-import type { Bytes } from "../commands.ts";
+import type { Bytes } from "../../contract/operations.ts";
 import { ByteSum } from "./byte-sum.ts";
 import { KeyList } from "./key-list.ts";
 import type { KeyTable } from "./keys.ts";

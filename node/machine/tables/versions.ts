@@ -1,4 +1,4 @@
-import type { Bytes } from "../commands.ts";
+import type { Bytes } from "../../contract/operations.ts";
 import { plainLength } from "../compressed-value.ts";
 import { countWhile } from "../count-while.ts";
 import { EMPTY } from "../key-range.ts";

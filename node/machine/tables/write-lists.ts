@@ -1,4 +1,4 @@
-import type { Bytes } from "../commands.ts";
+import type { Bytes } from "../../contract/operations.ts";
 import { REQUEST_DIGEST_BYTES } from "./write-records.ts";
 
 /** A write in a client's session, and its outcome. */

@@ -1,4 +1,4 @@
-import type { Bytes } from "../commands.ts";
+import type { Bytes } from "../../contract/operations.ts";
 import { DigestIndex, hashOf } from "./digest-index.ts";
 import { SlotOrder } from "./slot-order.ts";
 import { type NumberedWrite, WriteLists } from "./write-lists.ts";

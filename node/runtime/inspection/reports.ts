@@ -1,9 +1,9 @@
 /** Reports on changes, queues and leases. Each is built in one event loop iteration, so its work is bounded. */
 import { ConcordError } from "../../contract/errors.ts";
 import { holderOf } from "../../contract/holder.ts";
+import type { Bytes } from "../../contract/operations.ts";
 import { KEY_BYTES_MAX } from "../../contract/rest-limits.ts";
 import { Budget } from "../../machine/budget.ts";
-import type { Bytes } from "../../machine/commands.ts";
 import { compareBytes } from "../../machine/key-range.ts";
 import type { Lease, Machine } from "../../machine/machine.ts";
 import { STAMP_GRAIN_MS } from "../../machine/stamp-grain.ts";

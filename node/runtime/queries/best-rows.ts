@@ -1,5 +1,5 @@
+import type { KeyValue } from "../../contract/operations.ts";
 import type { Sliced } from "../../machine/budget.ts";
-import type { KeyValue } from "../../machine/commands.ts";
 import type { Encoded } from "../../query/order.ts";
 import { type Place, Subject } from "../../query/subject.ts";
 import type { Reading } from "./reading.ts";

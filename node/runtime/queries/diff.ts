@@ -1,6 +1,6 @@
+import type { KeyValue } from "../../contract/operations.ts";
 import type { DiffReply, DiffRequest, RowDifference } from "../../contract/wire/query-types.ts";
 import type { Sliced } from "../../machine/budget.ts";
-import type { KeyValue } from "../../machine/commands.ts";
 import type { Where } from "../../query/where.ts";
 import { bytesOfRow, type Reading } from "./reading.ts";
 import type { Parsed } from "./requests.ts";

@@ -1,4 +1,5 @@
 import { ConcordError, invalidArgument } from "../../contract/errors.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 import {
   FOLDER_LIMIT_DEFAULT,
   FOLDER_RANGES_MAX,
@@ -6,7 +7,6 @@ import {
   SEPARATOR_BYTES_MAX,
 } from "../../contract/rest-limits.ts";
 import type { FolderReply, FolderRequest } from "../../contract/wire/query-types.ts";
-import type { KeyRange } from "../../machine/commands.ts";
 import { compareBytes } from "../../machine/key-range.ts";
 import type { Rows } from "../../machine/scan.ts";
 import { successor } from "../../machine/tables/slot-walk.ts";

@@ -1,8 +1,8 @@
 import { ConcordError } from "../../contract/errors.ts";
+import type { KeyRange, KeyValue } from "../../contract/operations.ts";
 import { INDEX_PREFIX } from "../../contract/reserved-keys.ts";
 import type { Tenant } from "../../machine/access/objects.ts";
 import type { Budget, Sliced } from "../../machine/budget.ts";
-import type { KeyRange, KeyValue } from "../../machine/commands.ts";
 import type { Machine } from "../../machine/machine.ts";
 import { spanOf } from "../../machine/tables/slot-walk.ts";
 import { bufferOf, JsonDocument, ROOT } from "../../query/json-document.ts";

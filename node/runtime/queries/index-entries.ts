@@ -2,7 +2,7 @@
  * An entry of an index is a term, two zero bytes, and the key of a row. A term is the beginning of an encoded scalar,
  * with 255 after each zero byte. So entries are ordered by their scalars, and those of one scalar by their keys.
  */
-import type { Bytes } from "../../machine/commands.ts";
+import type { Bytes } from "../../contract/operations.ts";
 import { EMPTY } from "../../machine/key-range.ts";
 import type { ByteArena } from "../../machine/tables/byte-arena.ts";
 import type { Span } from "../../machine/tables/slot-walk.ts";

@@ -1,5 +1,5 @@
+import type { Bytes, KeyRange } from "../../contract/operations.ts";
 import type { Budget } from "../../machine/budget.ts";
-import type { Bytes, KeyRange } from "../../machine/commands.ts";
 import type { ChangeHistory, Machine } from "../../machine/machine.ts";
 import type { RowChange, Rows } from "../../machine/scan.ts";
 import type { View } from "../../machine/store.ts";

@@ -1,5 +1,5 @@
+import type { KeyRange } from "../../contract/operations.ts";
 import type { Sliced } from "../../machine/budget.ts";
-import type { KeyRange } from "../../machine/commands.ts";
 import { compareBytes } from "../../machine/key-range.ts";
 import { sortSlots } from "../../machine/tables/slot-sort.ts";
 import { mergeWalks, type SlotWalk, type Span, spanOf } from "../../machine/tables/slot-walk.ts";

@@ -1,6 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
+import type { Bytes, KeyValue } from "../../contract/operations.ts";
 import { Budget, type Sliced } from "../../machine/budget.ts";
-import type { Bytes, KeyValue } from "../../machine/commands.ts";
 import { plainLength } from "../../machine/compressed-value.ts";
 import { EMPTY } from "../../machine/key-range.ts";
 import type { Machine } from "../../machine/machine.ts";

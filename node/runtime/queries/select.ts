@@ -1,7 +1,7 @@
 import { ConcordError } from "../../contract/errors.ts";
+import type { KeyValue } from "../../contract/operations.ts";
 import type { QueryReply } from "../../contract/wire/query-types.ts";
 import type { Sliced } from "../../machine/budget.ts";
-import type { KeyValue } from "../../machine/commands.ts";
 import type { View } from "../../machine/store.ts";
 import type { SlotWalk } from "../../machine/tables/slot-walk.ts";
 import { BestRows } from "./best-rows.ts";

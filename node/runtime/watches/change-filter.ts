@@ -1,6 +1,7 @@
+import type { KeyValue } from "../../contract/operations.ts";
 import type { Match } from "../../contract/wire/query-types.ts";
 import type { Budget } from "../../machine/budget.ts";
-import type { ChangeEvent, KeyValue } from "../../machine/commands.ts";
+import type { ChangeEvent } from "../../machine/commands.ts";
 import type { Rows } from "../../machine/scan.ts";
 import { Subject, type Where } from "../../query/where.ts";
 

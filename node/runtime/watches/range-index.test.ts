@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { KeyRange } from "../../machine/commands.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 import { rangeContains } from "../../machine/key-range.ts";
 import { RangeIndex } from "./range-index.ts";
 

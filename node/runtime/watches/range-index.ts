@@ -1,4 +1,4 @@
-import type { KeyRange } from "../../machine/commands.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 import { isSingleKey, rangeContains } from "../../machine/key-range.ts";
 
 /**

@@ -1,7 +1,8 @@
 import { zstdCompressSync } from "node:zlib";
 import { beforeEach, describe, expect, test } from "vitest";
 import { compressedValue, COMPRESSION, decompressValue } from "../../codec/value.ts";
-import type { Command, Operation } from "../../machine/commands.ts";
+import type { Operation } from "../../contract/operations.ts";
+import type { Command } from "../../machine/commands.ts";
 import { Machine, type MachineOptions } from "../../machine/machine.ts";
 import type { WatchBatch, WatchRequest } from "../node-api.ts";
 import { RunningWatch } from "./running-watch.ts";

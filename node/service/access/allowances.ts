@@ -3,7 +3,8 @@
  * traffic of the same user or tenant cannot starve them. Beyond its allowance, such a request counts like any other.
  */
 import { hash } from "node:crypto";
-import type { Command, KeyRange, Operation } from "../../machine/commands.ts";
+import type { KeyRange, Operation } from "../../contract/operations.ts";
+import type { Command } from "../../machine/commands.ts";
 import { compareBytes, isSingleKey } from "../../machine/key-range.ts";
 import type { AccessState } from "../../runtime/node-api.ts";
 

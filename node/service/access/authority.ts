@@ -1,11 +1,12 @@
 import { setTimeout } from "node:timers/promises";
 import { ConcordError } from "../../contract/errors.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 import { type Access, accessesOf } from "../../machine/access/accesses.ts";
 import { type AuthMode, MEMBER, type Tenant } from "../../machine/access/objects.ts";
 import { ALL_KEYS } from "../../machine/access/rights.ts";
 import { AccessTable, type AccessView } from "../../machine/access/table.ts";
 import { rangeOfTenant } from "../../machine/access/tenants.ts";
-import type { Command, KeyRange, Outcome } from "../../machine/commands.ts";
+import type { Command, Outcome } from "../../machine/commands.ts";
 import { after, type Eventually } from "../../runtime/eventually.ts";
 import type { AccessState, NodeApi, RequestOptions } from "../../runtime/node-api.ts";
 import { type AuditOptions, Auditor } from "../audit/auditor.ts";

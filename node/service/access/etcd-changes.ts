@@ -1,8 +1,8 @@
 /** The changes of etcd's Auth API, as plans. If several errors apply, the one that etcd would return wins. */
 import { ConcordError } from "../../contract/errors.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 import { type AuthMode, type Permission, ROOT } from "../../machine/access/objects.ts";
 import { flawOfPermission } from "../../machine/access/shape.ts";
-import type { KeyRange } from "../../machine/commands.ts";
 import { compareBytes } from "../../machine/key-range.ts";
 import { authSetting, deleting, existing, newUser, putting } from "./changes.ts";
 import type { Plan } from "./service.ts";

@@ -1,8 +1,8 @@
 import { prefixRange } from "../../client/store/prefix-range.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 import { CLI_USER_AGENT, CONSOLE_USER_AGENT } from "../../contract/user-agents.ts";
 import type { Access } from "../../machine/access/accesses.ts";
 import type { Verb } from "../../machine/access/objects.ts";
-import type { KeyRange } from "../../machine/commands.ts";
 import { compareBytes, EMPTY, isOpenEnd, isSingleKey } from "../../machine/key-range.ts";
 import { withoutSecrets } from "../../security/api-token.ts";
 import type { Principal } from "../principal.ts";

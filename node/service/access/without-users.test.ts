@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { ConcordError } from "../../contract/errors.ts";
-import type { Operation, PutOperation } from "../../machine/commands.ts";
+import type { Operation, PutOperation } from "../../contract/operations.ts";
 import { isReadOnly } from "../../machine/command-kind.ts";
 import { rangeOf } from "../../machine/operations.ts";
 import { type Access, accessesOf } from "../../machine/access/accesses.ts";

@@ -1,7 +1,8 @@
 /** Describes the effect of a write for the audit log: which keys it put, and which it deleted. */
 import { type Action, type AuditEvent, type KeyForm, shownKey, type ShownRange } from "../../audit/line.ts";
+import type { Operation } from "../../contract/operations.ts";
 import { ALL_KEYS } from "../../machine/access/rights.ts";
-import type { Command, Operation, Reply } from "../../machine/commands.ts";
+import type { Command, Reply } from "../../machine/commands.ts";
 import { EMPTY, isSingleKey } from "../../machine/key-range.ts";
 import type { Machine } from "../../machine/machine.ts";
 import { KEYS_MAX, shownRange } from "./subjects.ts";

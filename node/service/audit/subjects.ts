@@ -1,10 +1,11 @@
 /** Describes the targets of a request for the audit log. Fields are picked explicitly, so no value or hash leaks. */
 import { type AuditEvent, type KeyForm, shownKey, type ShownRange } from "../../audit/line.ts";
+import type { KeyRange } from "../../contract/operations.ts";
 import { leaseText } from "../../contract/text.ts";
 import type { Access } from "../../machine/access/accesses.ts";
 import { type AccessChange, type AccessObject, AUTH_SETTING } from "../../machine/access/objects.ts";
 import type { AccessView } from "../../machine/access/table.ts";
-import type { Command, KeyRange } from "../../machine/commands.ts";
+import type { Command } from "../../machine/commands.ts";
 import { isSingleKey } from "../../machine/key-range.ts";
 import { definitionOf } from "../access/issuers.ts";
 

@@ -1,5 +1,5 @@
+import type { DeleteOperation, Operation, PutOperation, TxnOperation } from "../../contract/operations.ts";
 import { COUNTERS_VERSION } from "../../machine/command-kind.ts";
-import type { DeleteOperation, Operation, PutOperation, TxnOperation } from "../../machine/commands.ts";
 import { EMPTY } from "../../machine/key-range.ts";
 
 /** Current write limits of the proposing member. */

@@ -1,10 +1,11 @@
 /**
  * Decision logic for a delete with `where` and for a revert. It is synchronous, so the simulator runs the same code.
  */
+import type { DeleteOperation, KeyValue, PutOperation, TxnOperation } from "../../contract/operations.ts";
 import { WATCH_POSITION_PREFIX } from "../../contract/reserved-keys.ts";
 import { requestTooLarge } from "../../contract/rest-limits.ts";
 import type { RowDifference } from "../../contract/wire/query-types.ts";
-import type { DeleteOperation, KeyValue, Outcome, PutOperation, TxnOperation } from "../../machine/commands.ts";
+import type { Outcome } from "../../machine/commands.ts";
 import { EMPTY } from "../../machine/key-range.ts";
 import { putOf } from "../../machine/operations.ts";
 import { answerOf } from "../refusals.ts";

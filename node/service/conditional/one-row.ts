@@ -6,9 +6,10 @@
  * shape of the retried txn. So they all have one shape: a single put in `success`, and at most a read in `failure`.
  */
 import { ConcordError } from "../../contract/errors.ts";
+import type { KeyValue, Operation, PutOperation, TxnOperation } from "../../contract/operations.ts";
 import { requestTooLarge } from "../../contract/rest-limits.ts";
 import type { MergeRequest, PutWhereRequest } from "../../contract/wire/query-types.ts";
-import type { KeyValue, Operation, Outcome, PutOperation, TxnOperation } from "../../machine/commands.ts";
+import type { Outcome } from "../../machine/commands.ts";
 import { EMPTY } from "../../machine/key-range.ts";
 import { checkCommand, LIMIT_CEILINGS } from "../../machine/limits.ts";
 import { putOf, rangeOf } from "../../machine/operations.ts";

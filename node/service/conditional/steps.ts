@@ -1,7 +1,8 @@
 import { PatientTimeout } from "../../client/patient-timeout.ts";
 import { ConcordError } from "../../contract/errors.ts";
+import type { KeyRange, TxnOperation } from "../../contract/operations.ts";
 import type { Access } from "../../machine/access/accesses.ts";
-import type { KeyRange, Outcome, TxnOperation } from "../../machine/commands.ts";
+import type { Outcome } from "../../machine/commands.ts";
 import type { NodeApi, ProposeOptions, QueryOptions, RequestOptions } from "../../runtime/node-api.ts";
 import type { Authority, Identity } from "../access/authority.ts";
 import type { Principal } from "../principal.ts";

@@ -1,14 +1,7 @@
 import { ConcordError } from "../../../node/contract/errors.ts";
 import type { BackendAnswer } from "../../../node/client/store/backend.ts";
-import type {
-  Compare,
-  KeyValue,
-  Operation,
-  OperationReply,
-  RequestSettings,
-  SessionReply,
-  SessionRequest,
-} from "../../../node/contract/wire/types.ts";
+import type { Compare, KeyValue, Operation, OperationReply } from "../../../node/contract/operations.ts";
+import type { RequestSettings, SessionReply, SessionRequest } from "../../../node/contract/wire/types.ts";
 import { etcdClient, type EtcdMessage, type EtcdRow, type EtcdTestClient } from "../../support/open-doors.ts";
 import { type Door, errorOfText } from "./door.ts";
 import { openServer } from "./member.ts";

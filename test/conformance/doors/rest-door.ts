@@ -1,13 +1,10 @@
 import { request as httpRequest } from "node:http";
 import { ConcordError, isErrorCode } from "../../../node/contract/errors.ts";
 import type { BackendAnswer } from "../../../node/client/store/backend.ts";
+import type { Compare, KeyValue, Operation, OperationReply } from "../../../node/contract/operations.ts";
 import type {
   Change,
-  Compare,
   Freshness,
-  KeyValue,
-  Operation,
-  OperationReply,
   ReadLevel,
   RequestSettings,
   SessionReply,

@@ -4,14 +4,8 @@ import type { BackendAnswer } from "../../../node/client/store/backend.ts";
 import { type Leadership, Lock } from "../../../node/client/store/contest.ts";
 import type { Row } from "../../../node/client/store/row.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
-import type {
-  Change,
-  KeyValue,
-  Operation,
-  RequestSettings,
-  SessionReply,
-  SessionRequest,
-} from "../../../node/contract/wire/types.ts";
+import type { KeyValue, Operation } from "../../../node/contract/operations.ts";
+import type { Change, RequestSettings, SessionReply, SessionRequest } from "../../../node/contract/wire/types.ts";
 import { Concord } from "../../../node/index.ts";
 import type { Door } from "./door.ts";
 import { openServer } from "./member.ts";

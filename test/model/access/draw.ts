@@ -1,3 +1,4 @@
+import type { Compare, Operation } from "../../../node/contract/operations.ts";
 import {
   type AccessChange,
   type AccessObject,
@@ -12,7 +13,7 @@ import {
   type User,
   VERBS,
 } from "../../../node/machine/access/objects.ts";
-import type { Command, Compare, Operation } from "../../../node/machine/commands.ts";
+import type { Command } from "../../../node/machine/commands.ts";
 import { Prng } from "../../support/prng.ts";
 import { add, bytes, memberOf, put, range, remove, txn } from "../machine-fixture.ts";
 import { allow, auth, AUTH_ON, login, role, token, user } from "./fixture.ts";

@@ -1,4 +1,5 @@
 /** Who may do what, decided as plainly as possible: rights are a set of texts, one for each verb on each key. */
+import type { KeyRange } from "../../../node/contract/operations.ts";
 import {
   type AccessChange,
   type AccessObject,
@@ -11,7 +12,7 @@ import {
   type Verb,
   VERBS,
 } from "../../../node/machine/access/objects.ts";
-import type { Command, KeyRange } from "../../../node/machine/commands.ts";
+import type { Command } from "../../../node/machine/commands.ts";
 import { inRange } from "../naive-machine.ts";
 
 const longer = (keys: readonly string[]): string[] => keys.flatMap((key) => [`${key}\0`, `${key}a`]);

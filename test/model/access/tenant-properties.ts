@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { zstdCompressSync } from "node:zlib";
 import { compressedValue } from "../../../node/codec/value.ts";
+import type { Operation } from "../../../node/contract/operations.ts";
 import { KINDS } from "../../../node/machine/access/object-fields.ts";
 import { type AccessObject, MEMBER, ROOT, type Stored, type Tenant } from "../../../node/machine/access/objects.ts";
-import type { Command, Operation } from "../../../node/machine/commands.ts";
+import type { Command } from "../../../node/machine/commands.ts";
 import type { Prng } from "../../support/prng.ts";
 import { add, bytes, put, remove, txn } from "../machine-fixture.ts";
 import { inRange } from "../naive-machine.ts";

@@ -1,8 +1,9 @@
 import { zstdCompressSync } from "node:zlib";
 import { compressedValue } from "../../../node/codec/value.ts";
+import type { PutOperation } from "../../../node/contract/operations.ts";
 import { INDEX_PREFIX } from "../../../node/contract/reserved-keys.ts";
 import type { DiffReply, DiffRequest, QueryReply, QueryRequest } from "../../../node/contract/wire/query-types.ts";
-import type { Command, PutOperation } from "../../../node/machine/commands.ts";
+import type { Command } from "../../../node/machine/commands.ts";
 import { Queries, type QueryHost, type RunOptions } from "../../../node/runtime/queries/queries.ts";
 import { parseDiff, parseQuery } from "../../../node/runtime/queries/requests.ts";
 import { ReadTurns } from "../../../node/runtime/read-turns.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
+import type { KeyValue } from "../../../node/contract/operations.ts";
 import { INDEX_PREFIX } from "../../../node/contract/reserved-keys.ts";
 import type { PagedRequest, QueryRequest } from "../../../node/contract/wire/query-types.ts";
-import type { KeyValue } from "../../../node/machine/commands.ts";
 import { Prng } from "../../support/prng.ts";
 import { bytes, put, remove, txn } from "../machine-fixture.ts";
 import { drawFilter, drawKey, drawRange, drawValue, PATHS } from "./draw.ts";

@@ -1,6 +1,7 @@
 import { permittedKeys } from "../../../client/permitted-keys.ts";
 import { AuthRequest, AuthStatus, CanAnswer, ObservationsAnswer } from "../../../contract/access.ts";
 import { invalidArgument, ConcordError } from "../../../contract/errors.ts";
+import type { KeyRange } from "../../../contract/operations.ts";
 import {
   type AccessObject,
   CAPABILITIES,
@@ -11,7 +12,6 @@ import {
 } from "../../../machine/access/objects.ts";
 import type { Rights, RoleRights } from "../../../machine/access/rights.ts";
 import { type AccessView, isExpired } from "../../../machine/access/table.ts";
-import type { KeyRange } from "../../../machine/commands.ts";
 import { compareBytes, isOpenEnd, isSingleKey } from "../../../machine/key-range.ts";
 import { authObjects } from "../../../service/access/certificates.ts";
 import { existing, putting } from "../../../service/access/changes.ts";

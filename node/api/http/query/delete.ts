@@ -1,5 +1,5 @@
+import type { KeyRange } from "../../../contract/operations.ts";
 import type { DeletedPage } from "../../../contract/rest-query.ts";
-import type { KeyRange } from "../../../machine/commands.ts";
 import { whileConnected } from "../contest.ts";
 import type { QueryValues } from "../endpoint.ts";
 import type { Exchange } from "../exchange.ts";

@@ -1,11 +1,11 @@
 import { Type } from "typebox";
 import { invalidArgument, ConcordError } from "../../../contract/errors.ts";
+import type { KeyRange, KeyValue } from "../../../contract/operations.ts";
 import type { RowPage } from "../../../contract/rest.ts";
 import { decodeCursor, encodeCursor } from "../../../contract/rest-cursor.ts";
 import { FOLDER_LIMIT_DEFAULT, LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from "../../../contract/rest-limits.ts";
 import { FolderPage, QueryPage } from "../../../contract/rest-query.ts";
 import type { Explanation, QueryRequest } from "../../../contract/wire/query-types.ts";
-import type { KeyRange, KeyValue } from "../../../machine/commands.ts";
 import { rangeOf } from "../../../machine/operations.ts";
 import { whileConnected } from "../contest.ts";
 import { endpoint, json, PROBLEMS_OF_READS, type QueryParameter, type QueryValues, READ_HEADERS } from "../endpoint.ts";

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import type { Folder } from "../../../client/store/folder.ts";
 import { keyRange, op, type Selection, when } from "../../../client/store/operations.ts";
 import type { Row } from "../../../client/store/row.ts";
-import type { Compare } from "../../../contract/wire/types.ts";
+import type { Compare } from "../../../contract/operations.ts";
 import { concord } from "../../cluster/commands.ts";
 import { LOCAL, useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";

@@ -3,7 +3,7 @@ import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Client } from "../../../client/client.ts";
 import { when } from "../../../client/store/operations.ts";
 import { ConcordError } from "../../../contract/errors.ts";
-import type { PutOperation } from "../../../contract/wire/types.ts";
+import type { PutOperation } from "../../../contract/operations.ts";
 import { useSave } from "../../cluster/save.ts";
 import { store } from "../../cluster/session.ts";
 import { Form } from "../../parts/form.tsx";

@@ -2,7 +2,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { op } from "../../../client/store/operations.ts";
 import { KEEP_SECONDS, putPositionOf } from "../../../client/store/position-row.ts";
-import type { Operation } from "../../../contract/wire/types.ts";
+import type { Operation } from "../../../contract/operations.ts";
 import { changeIf } from "../../cluster/change-if.ts";
 import { useSave } from "../../cluster/save.ts";
 import { draft } from "../../drafts.ts";

@@ -3,10 +3,10 @@ import { fromBase64 } from "../../../client/store/base64.ts";
 import { op, when } from "../../../client/store/operations.ts";
 import { stillHolds } from "../../../client/store/position-row.ts";
 import type { Row } from "../../../client/store/row.ts";
+import type { Compare, Operation } from "../../../contract/operations.ts";
 import { WATCH_LOCK_PREFIX } from "../../../contract/reserved-keys.ts";
 import type { Contender } from "../../../contract/rest-inspection.ts";
 import type { WatchPosition } from "../../../contract/watch-position.ts";
-import type { Compare, Operation } from "../../../contract/wire/types.ts";
 import { joinBytes, NO_BYTES, utf8 } from "../../text/bytes.ts";
 import { counted } from "../../text/numbers.ts";
 
