@@ -145,7 +145,8 @@ test("every source file is used", () => {
     "hub/console/main.tsx",
     "hub/history/index.ts",
   ];
-  const used = new Set(CODE.flatMap((path) => imports(path).map(({ to }) => to)));
+  // Tests do not count as users, so that code cannot stay only because it has a test.
+  const used = new Set(CODE.filter((path) => !isTest(path)).flatMap((path) => imports(path).map(({ to }) => to)));
   expect(SOURCES.filter((path) => !used.has(path) && !roots.includes(path))).toEqual([]);
 });
 

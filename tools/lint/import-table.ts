@@ -120,7 +120,7 @@ export const ROOMS: readonly Room[] = [
   },
   {
     folder: "node/transport/",
-    what: "`Transport`: frames and handshakes between members, over TCP or in memory.",
+    what: "`Transport`: frames and handshakes between members, over TCP.",
     imports: ["node/raft/", "node/codec/", "node/contract/", "node/certificates/"],
     packages: ["node:"],
   },
