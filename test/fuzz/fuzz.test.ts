@@ -1,10 +1,10 @@
 import { connect } from "node:net";
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { describe, expect, test } from "vitest";
 import { Prng } from "../support/prng.ts";
 import { RestTester } from "../support/rest-tester.ts";
+import { serverForAll } from "../support/server-fixture.ts";
 import { fuzz, type FuzzOrder, type FuzzReport } from "./fuzzer.ts";
 import { mutate } from "./mutator.ts";
 import { TARGETS } from "./targets.ts";
@@ -55,11 +55,7 @@ describe("a port that both HTTP/1.1 and HTTP/2 come to", () => {
   );
   const SETTINGS = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0", "latin1");
 
-  let doors: OpenDoors;
-  beforeAll(async () => {
-    doors = await openDoors();
-  });
-  afterAll(async () => doors.close());
+  const doors = serverForAll();
 
   test("answers or hangs up whatever the bytes, and serves the next", async () => {
     const corpus = [GET, POST, SETTINGS, Buffer.concat([SETTINGS, Buffer.alloc(40, 1)]), Buffer.from("PRI")];

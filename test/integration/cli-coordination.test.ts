@@ -4,18 +4,17 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { connect } from "../../node/client/connect.ts";
 import { type CommandOptions, runCommand } from "../support/command.ts";
-import { etcdClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient, openDoors } from "../support/open-doors.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let directory: string;
 
-beforeEach(async () => {
-  doors = await openDoors();
+beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), "concord-cli-"));
 });
 
-afterEach(async () => {
-  await doors.close();
+afterEach(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 

@@ -7,23 +7,21 @@ import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connect } from "../../node/client/connect.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../support/command.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { serverForAll } from "../support/server-fixture.ts";
 
 // What people type, set and pipe into the commands for clients.
 
 const LAUNCHER = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.url));
-let doors: OpenDoors;
+const doors = serverForAll();
 let directory: string;
 let host: string;
 
-beforeAll(async () => {
-  doors = await openDoors();
+beforeAll(() => {
   directory = mkdtempSync(join(tmpdir(), "concord-input-"));
   host = new URL(doors.url).host;
 });
 
-afterAll(async () => {
-  await doors.close();
+afterAll(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 

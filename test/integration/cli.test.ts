@@ -7,18 +7,17 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { ConcordError } from "../../node/contract/errors.ts";
 import { Delays } from "../../node/observability/delays.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../support/command.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { openDoors } from "../support/open-doors.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let directory: string;
 
-beforeEach(async () => {
-  doors = await openDoors();
+beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), "concord-cli-"));
 });
 
-afterEach(async () => {
-  await doors.close();
+afterEach(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 

@@ -1,21 +1,17 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, expect, onTestFinished, test } from "vitest";
 import { clientUrl, memberName } from "../../operator/resources/names.ts";
 import { CONSOLE_BUILD, writeConsoleBuild } from "../support/console-build.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { openDoors } from "../support/open-doors.ts";
+import { serverForAll } from "../support/server-fixture.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "concord-console-"));
 const consoleFolder = writeConsoleBuild(join(directory, "console"));
-let doors: OpenDoors;
+const doors = serverForAll({ consoleFolder });
 
-beforeAll(async () => {
-  doors = await openDoors({ consoleFolder });
-});
-
-afterAll(async () => {
-  await doors.close();
+afterAll(() => {
   rmSync(directory, { recursive: true });
 });
 

@@ -2,23 +2,21 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Concord, op } from "../../node/index.ts";
 import type { History, Row, TxnAnswer } from "../../node/contract/rest.ts";
 import { CONTENT_TYPE_MAX } from "../../node/contract/rest-limits.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
 import { RestTester } from "../support/rest-tester.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
 const PATH = "/api/v1/kv/k";
 
 describe("the content type of a value, over REST", () => {
-  let doors: OpenDoors;
+  const doors = serverForEach();
   let rest: RestTester;
 
-  beforeEach(async () => {
-    doors = await openDoors();
+  beforeEach(() => {
     rest = new RestTester(doors.url);
   });
 
   afterEach(async () => {
     await rest.close();
-    await doors.close();
   });
 
   const put = (type: string | undefined, body = "v"): ReturnType<RestTester["connection"]["call"]> => {

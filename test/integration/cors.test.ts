@@ -1,19 +1,14 @@
 import { Agent, H2CClient, request } from "undici";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { loadConfiguration } from "../../node/config/load.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { serverForAll } from "../support/server-fixture.ts";
 
 const APP = "https://app.example.org";
 const PREFLIGHT = {
   "access-control-request-method": "PUT",
   "access-control-request-headers": "authorization,if-match",
 };
-let doors: OpenDoors;
-
-beforeAll(async () => {
-  doors = await openDoors({ consoleOrigins: [APP] });
-});
-afterAll(() => doors.close());
+const doors = serverForAll({ consoleOrigins: [APP] });
 
 describe.each(["HTTP/1.1", "HTTP/2"])("over %s", (protocol) => {
   /** Returns the status and the headers without waiting for the body. */

@@ -4,19 +4,18 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { EMPTY } from "../../node/machine/key-range.ts";
 import { authSetting, newToken, newUser, putting } from "../../node/service/access/changes.ts";
-import { etcdClient, type EtcdTestClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let etcd: EtcdTestClient;
 
-beforeEach(async () => {
-  doors = await openDoors();
+beforeEach(() => {
   etcd = etcdClient(`127.0.0.1:${doors.port}`);
 });
 
-afterEach(async () => {
+afterEach(() => {
   etcd.close();
-  await doors.close();
 });
 
 const auth = async (method: string, fields = {}, metadata = {}) => etcd.call("Auth", method, fields, metadata);

@@ -1,17 +1,16 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { etcdClient, type EtcdTestClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let etcd: EtcdTestClient;
 
-beforeEach(async () => {
-  doors = await openDoors();
+beforeEach(() => {
   etcd = etcdClient(`127.0.0.1:${doors.port}`);
 });
 
-afterEach(async () => {
+afterEach(() => {
   etcd.close();
-  await doors.close();
 });
 
 const add = (peerURLs: readonly string[]) => etcd.call("Cluster", "MemberAdd", { peerURLs, isLearner: true });

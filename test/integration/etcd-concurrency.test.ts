@@ -1,22 +1,21 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { etcdClient, type EtcdMessage, type EtcdTestClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient, type EtcdMessage, type EtcdTestClient } from "../support/open-doors.ts";
 import { RestTester } from "../support/rest-tester.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let etcd: EtcdTestClient;
 const bytes = (text: string): Buffer => Buffer.from(text);
 const ANN = 0x1234;
 const BOB = 0x5678;
 
 beforeEach(async () => {
-  doors = await openDoors();
   etcd = etcdClient(`127.0.0.1:${doors.port}`);
   for (const ID of [ANN, BOB]) await etcd.call("Lease", "LeaseGrant", { ID, TTL: 60 });
 });
 
-afterEach(async () => {
+afterEach(() => {
   etcd.close();
-  await doors.close();
 });
 
 const lock = (name: string, lease: number, options = {}): Promise<EtcdMessage> =>

@@ -1,19 +1,18 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ConcordError, ERROR_TABLE } from "../../node/contract/errors.ts";
-import { etcdClient, openDoors, type EtcdTestClient, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient, openDoors, type EtcdTestClient } from "../support/open-doors.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let etcd: EtcdTestClient;
 const bytes = (text: string): Buffer => Buffer.from(text);
 
-beforeEach(async () => {
-  doors = await openDoors();
+beforeEach(() => {
   etcd = etcdClient(`127.0.0.1:${doors.port}`);
 });
 
-afterEach(async () => {
+afterEach(() => {
   etcd.close();
-  await doors.close();
 });
 
 const put = (key: string, value: string) => etcd.call("KV", "Put", { key: bytes(key), value: bytes(value) });

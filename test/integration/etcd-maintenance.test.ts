@@ -1,25 +1,17 @@
 import { createHash } from "node:crypto";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import {
-  etcdClient,
-  type EtcdMessage,
-  type EtcdTestClient,
-  openDoors,
-  type OpenDoors,
-  type StreamClient,
-} from "../support/open-doors.ts";
+import { etcdClient, type EtcdMessage, type EtcdTestClient, type StreamClient } from "../support/open-doors.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let etcd: EtcdTestClient;
 
-beforeEach(async () => {
-  doors = await openDoors();
+beforeEach(() => {
   etcd = etcdClient(`127.0.0.1:${doors.port}`);
 });
 
-afterEach(async () => {
+afterEach(() => {
   etcd.close();
-  await doors.close();
 });
 
 const put = (key: string, value: string | Buffer) =>

@@ -1,25 +1,18 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import {
-  etcdClient,
-  type EtcdTestClient,
-  openDoors,
-  type OpenDoors,
-  type StreamClient,
-} from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient, type StreamClient } from "../support/open-doors.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
 type Request = Readonly<Record<string, unknown>>;
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let etcd: EtcdTestClient;
 
-beforeEach(async () => {
-  doors = await openDoors();
+beforeEach(() => {
   etcd = etcdClient(`127.0.0.1:${doors.port}`);
 });
 
-afterEach(async () => {
+afterEach(() => {
   etcd.close();
-  await doors.close();
 });
 
 const bytes = (text: string): Buffer => Buffer.from(text);

@@ -5,7 +5,8 @@ import { headerOf } from "../../node/runtime/node-info.ts";
 import type { Settled } from "../../node/runtime/settled.ts";
 import { authSetting, newUser, putting } from "../../node/service/access/changes.ts";
 import { put } from "../model/machine-fixture.ts";
-import { etcdClient, type EtcdTestClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 import { runningCluster } from "../support/sim-cluster.ts";
 import type { SimMember } from "../support/sim-member.ts";
 
@@ -53,17 +54,15 @@ describe("a cluster in simulated time", () => {
 describe("during an election", () => {
   const HAS_LEADER = { hasleader: "true" };
   const key = Buffer.from("k");
-  let doors: OpenDoors;
+  const doors = serverForEach();
   let etcd: EtcdTestClient;
 
-  beforeEach(async () => {
-    doors = await openDoors();
+  beforeEach(() => {
     etcd = etcdClient(`127.0.0.1:${doors.port}`);
   });
 
-  afterEach(async () => {
+  afterEach(() => {
     etcd.close();
-    await doors.close();
   });
 
   test("calls and new streams that require a leader are served, until the member is cut off", async () => {

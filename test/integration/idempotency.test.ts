@@ -4,16 +4,16 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { HttpConnection } from "../../node/client/http-connection.ts";
 import { Concord } from "../../node/index.ts";
-import { etcdClient, type EtcdTestClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
 type Answer = Awaited<ReturnType<HttpConnection["call"]>>;
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let http: HttpConnection;
 let etcd: EtcdTestClient;
 
-beforeEach(async () => {
-  doors = await openDoors();
+beforeEach(() => {
   http = new HttpConnection(doors.url);
   etcd = etcdClient(`127.0.0.1:${doors.port}`);
 });
@@ -21,7 +21,6 @@ beforeEach(async () => {
 afterEach(async () => {
   etcd.close();
   await http.close();
-  await doors.close();
 });
 
 const put = (key: string, body: string, headers: Record<string, string>): Promise<Answer> =>

@@ -6,21 +6,20 @@ import { type Client, connect } from "../../node/client/connect.ts";
 import { op } from "../../node/client/store/operations.ts";
 import { planImport, runImport } from "../../node/transfer/steps.ts";
 import { type CommandOptions, runCommand } from "../support/command.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { openDoors } from "../support/open-doors.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let store: Client;
 let directory: string;
 
 beforeEach(async () => {
-  doors = await openDoors();
   store = await connect({ endpoints: [doors.url] });
   directory = mkdtempSync(join(tmpdir(), "concord-transfer-"));
 });
 
 afterEach(async () => {
   await store.close();
-  await doors.close();
   rmSync(directory, { recursive: true, force: true });
 });
 

@@ -1,16 +1,10 @@
 import { execFile, spawnSync } from "node:child_process";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test } from "vitest";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { expect, test } from "vitest";
 import { textOf } from "../repository/documents.ts";
+import { serverForAll } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
-
-beforeAll(async () => {
-  doors = await openDoors();
-});
-
-afterAll(() => doors.close());
+const doors = serverForAll();
 
 test("the page and everything that it names is served here, and may talk to nobody else", async () => {
   const page = await fetch(`${doors.url}/api/docs`);

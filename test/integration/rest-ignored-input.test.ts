@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Call, collect, HttpConnection } from "../../node/client/http-connection.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { serverForAll } from "../support/server-fixture.ts";
 
 const JSON_PATCH = '[{"op":"replace","path":"/n","value":2}]';
 const LEASE = "00000000000000a7";
-let doors: OpenDoors;
+const doors = serverForAll();
 let connection: HttpConnection;
 
 /** @param line - the method, and the URL below /api/v1 */
@@ -20,7 +20,6 @@ async function send(line: string, body = "", more: Call["headers"] = {}) {
 }
 
 beforeAll(async () => {
-  doors = await openDoors();
   connection = new HttpConnection(doors.url);
   await send("PUT /kv/a", '{"n":1}');
   await send("POST /leases", `{"ttlSeconds":600,"id":"${LEASE}"}`);
@@ -28,7 +27,6 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await connection.close();
-  await doors.close();
 });
 
 test.each<[string, string, Call["headers"], string]>([

@@ -1,20 +1,19 @@
 import { connect } from "node:net";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { HttpConnection } from "../../node/client/http-connection.ts";
-import { openDoors, rawExchange, type OpenDoors } from "../support/open-doors.ts";
+import { rawExchange } from "../support/open-doors.ts";
 import { RestKv } from "../support/rest-kv.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach({ maxRequestBytes: 1_000_000 });
 let kv: RestKv;
 
-beforeEach(async () => {
-  doors = await openDoors({ maxRequestBytes: 1_000_000 });
+beforeEach(() => {
   kv = new RestKv(doors.url);
 });
 
 afterEach(async () => {
   await kv.close();
-  await doors.close();
 });
 
 const LIVE = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";

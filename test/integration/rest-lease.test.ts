@@ -1,19 +1,17 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { GrantedLease, LeaseInfo, LeaseList } from "../../node/contract/rest.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
 import { RestTester } from "../support/rest-tester.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let rest: RestTester;
 
-beforeEach(async () => {
-  doors = await openDoors();
+beforeEach(() => {
   rest = new RestTester(doors.url);
 });
 
 afterEach(async () => {
   await rest.close();
-  await doors.close();
 });
 
 describe("leases over REST", () => {

@@ -2,8 +2,8 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { type Client, connect } from "../../node/client/connect.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
 import { PATH_REWRITES, rewritingProxy } from "../support/rewriting-proxy.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
 const NAMES = [
   "a",
@@ -24,20 +24,18 @@ const NAMES = [
   "é",
 ];
 const KEYS = [...NAMES.map((name) => Buffer.from(name)), Buffer.of(0x61, 0x00, 0xff)];
-let doors: OpenDoors;
+const doors = serverForEach();
 let direct: Client;
 
 const viaRest = (url: string): Promise<Client> => connect({ endpoints: [url], transport: "rest" });
 
 beforeEach(async () => {
-  doors = await openDoors();
   await doors.node.raiseVersion();
   direct = await connect({ endpoints: [doors.url] });
 });
 
 afterEach(async () => {
   await direct.close();
-  await doors.close();
 });
 
 /** Uses every route that has a key in its path, and checks over a session which key each request reached. */

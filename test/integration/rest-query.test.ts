@@ -5,10 +5,10 @@ import type { Call } from "../../node/client/http-connection.ts";
 import { eventMessages } from "../../node/client/session/event-messages.ts";
 import type { RowRead, Written } from "../../node/contract/rest.ts";
 import type { DiffPage, IndexList, QueryPage } from "../../node/contract/rest-query.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
 import { RestTester } from "../support/rest-tester.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let rest: RestTester;
 /** The revision that every test begins with. */
 let start: number;
@@ -32,7 +32,6 @@ async function expectInvalid(line: string, message: RegExp, more: Partial<Call> 
 }
 
 beforeEach(async () => {
-  doors = await openDoors();
   rest = new RestTester(doors.url);
   await doors.node.raiseVersion();
   await put("a", { env: "prod", port: 3 });
@@ -42,7 +41,6 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await rest.close();
-  await doors.close();
 });
 
 describe("queries over REST", () => {

@@ -1,20 +1,18 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { Row, Touched, TxnAnswer, Written } from "../../node/contract/rest.ts";
 import { TTL_SECONDS_MAX } from "../../node/contract/rest-limits.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
 import { RestTester } from "../support/rest-tester.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let rest: RestTester;
 
-beforeEach(async () => {
-  doors = await openDoors();
+beforeEach(() => {
   rest = new RestTester(doors.url);
 });
 
 afterEach(async () => {
   await rest.close();
-  await doors.close();
 });
 
 const get = (key: string): Promise<Row> => rest.get<Row>(`/api/v1/kv/${key}`);

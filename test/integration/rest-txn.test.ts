@@ -1,20 +1,19 @@
 import { credentials } from "@grpc/grpc-js";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { BulkRows, GrantedLease, TxnAnswer } from "../../node/contract/rest.ts";
-import { etcdClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient } from "../support/open-doors.ts";
 import { RestTester } from "../support/rest-tester.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let rest: RestTester;
 
-beforeEach(async () => {
-  doors = await openDoors();
+beforeEach(() => {
   rest = new RestTester(doors.url);
 });
 
 afterEach(async () => {
   await rest.close();
-  await doors.close();
 });
 
 const txn = (body: object): Promise<TxnAnswer> => rest.post<TxnAnswer>("/api/v1/txn", body);

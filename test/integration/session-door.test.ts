@@ -4,21 +4,20 @@ import type { WebSocket } from "ws";
 import { ConcordError, ERROR_TABLE } from "../../node/contract/errors.ts";
 import { encodeClientMessages } from "../../node/contract/wire/requests.ts";
 import type { SessionRequest } from "../../node/contract/wire/types.ts";
-import { etcdClient, openDoors, rawExchange, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient, openDoors, rawExchange } from "../support/open-doors.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 import { get, put, SessionTester, utf8, watchOf } from "../support/session-tester.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach({ maxSessionRequests: 50, maxSessionWatches: 3, maxSessions: 3 });
 let session: SessionTester;
 const others: SessionTester[] = [];
 
 beforeEach(async () => {
-  doors = await openDoors({ maxSessionRequests: 50, maxSessionWatches: 3, maxSessions: 3 });
   session = await SessionTester.connect(doors.url);
 });
 
 afterEach(async () => {
   await Promise.all([session, ...others.splice(0)].map(async (each) => each.close()));
-  await doors.close();
 });
 
 async function another(options?: Parameters<typeof SessionTester.connect>[1]): Promise<SessionTester> {

@@ -8,20 +8,19 @@ import { compressedValue, COMPRESSION } from "../../node/codec/value.ts";
 import { openRestoredDirectory, openDataDirectory } from "../../node/storage/data-directory.ts";
 import { put } from "../model/machine-fixture.ts";
 import { runCommand } from "../support/command.ts";
-import { etcdClient, openDoors, type EtcdMessage, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient, type EtcdMessage } from "../support/open-doors.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
-let doors: OpenDoors;
+const doors = serverForEach();
 let directory: string;
 let file: string;
 
-beforeEach(async () => {
-  doors = await openDoors();
+beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), "concord-snapshot-"));
   file = join(directory, "snap");
 });
 
-afterEach(async () => {
-  await doors.close();
+afterEach(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 

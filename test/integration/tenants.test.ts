@@ -7,7 +7,8 @@ import type { AccessClient } from "../../node/client/access-client.ts";
 import { AdminClient } from "../../node/client/index.ts";
 import { put } from "../model/machine-fixture.ts";
 import { runCommand } from "../support/command.ts";
-import { etcdClient, type EtcdTestClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
+import { serverForAll } from "../support/server-fixture.ts";
 import { SessionTester } from "../support/session-tester.ts";
 
 const TIMEOUT_MS = 60_000;
@@ -16,7 +17,7 @@ const FULL = { code: "CONCORD_TENANT_FULL" };
 const directory = mkdtempSync(join(tmpdir(), "concord-tenants-"));
 const tokens = { root: "", "shop/ann": "", "blog/bob": "" };
 type Who = keyof typeof tokens;
-let doors: OpenDoors;
+const doors = serverForAll();
 let etcd: EtcdTestClient;
 
 const bearer = (who: Who) => ({ authorization: `Bearer ${tokens[who]}` });
@@ -51,7 +52,6 @@ async function rest(who: Who, method: string, path: string, body?: object): Prom
 }
 
 beforeAll(async () => {
-  doors = await openDoors();
   etcd = etcdClient(`127.0.0.1:${doors.port}`);
   for (const line of [
     "put shop/1 old",
@@ -69,9 +69,8 @@ beforeAll(async () => {
   await rest("root", "PUT", "/admin/v1/auth", { mode: "on" });
 });
 
-afterAll(async () => {
+afterAll(() => {
   etcd.close();
-  await doors.close();
   rmSync(directory, { recursive: true, force: true });
 });
 

@@ -6,7 +6,7 @@ import { encodeCursor } from "../../node/contract/rest-cursor.ts";
 import type { QueryPage } from "../../node/contract/rest-query.ts";
 import { Concord, op } from "../../node/index.ts";
 import { sized } from "../support/depth.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { serverForAll } from "../support/server-fixture.ts";
 import { SESSION_SAMPLES, WHERE } from "./samples.ts";
 import { keepUsers, TOKENS } from "./users.ts";
 
@@ -17,7 +17,7 @@ const INVALID = { code: "CONCORD_INVALID_ARGUMENT" };
 
 describe("a user who may read one prefix", () => {
   const FILTER = `where=${encodeURIComponent(WHERE)}`;
-  let doors: OpenDoors;
+  const doors = serverForAll();
   let connection: HttpConnection;
 
   /** @param line - the method, and the address below /api/v1 */
@@ -31,7 +31,6 @@ describe("a user who may read one prefix", () => {
   const USER = "user of the tenant";
 
   beforeAll(async () => {
-    doors = await openDoors();
     connection = new HttpConnection(doors.url);
     await (
       await keepUsers(doors.node, "on")
@@ -45,7 +44,6 @@ describe("a user who may read one prefix", () => {
 
   afterAll(async () => {
     await connection.close();
-    await doors.close();
   });
 
   test("cannot ask about other keys, even if the filter selects only its own [C43]", async () => {

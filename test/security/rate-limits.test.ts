@@ -3,10 +3,11 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { AdminClient, connect } from "../../node/client/index.ts";
 import { RequestRates } from "../../node/service/access/usage.ts";
 import { FaultProxy } from "../support/fault-proxy.ts";
-import { etcdClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient } from "../support/open-doors.ts";
+import { serverForEach } from "../support/server-fixture.ts";
 
 const LIMITED = 429;
-let doors: OpenDoors;
+const doors = serverForEach();
 let admin: AdminClient;
 let token: string;
 
@@ -33,7 +34,6 @@ async function client(transport: "session" | "rest", url = doors.url) {
 }
 
 beforeEach(async () => {
-  doors = await openDoors();
   await using local = new AdminClient(doors.url, { timeoutMs: 60_000 });
   await local.access.putUser("root", { roles: ["root"] });
   await local.access.putTenant("shop", { prefix: "shop/" });
@@ -47,7 +47,6 @@ beforeEach(async () => {
 afterEach(async () => {
   vi.restoreAllMocks();
   await admin.close();
-  await doors.close();
 });
 
 test.each(["session", "rest"] as const)("a %s client connects, renews, resumes and releases", async (transport) => {
