@@ -2,6 +2,7 @@
 import { get as httpGet, type IncomingMessage } from "node:http";
 import { Agent, get as httpsGet } from "node:https";
 import { ConcordError, invalidArgument } from "../contract/errors.ts";
+import type { IssuerRequest } from "../contract/issuers.ts";
 import { variable } from "../text/file-text.ts";
 import { parseJson } from "../text/json-text.ts";
 import { matchesNoProxy } from "../text/no-proxy.ts";

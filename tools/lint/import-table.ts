@@ -1,4 +1,5 @@
 import { posix } from "node:path";
+import { fileURLToPath } from "node:url";
 import type { Rule } from "eslint";
 
 /** A folder of sources: what it is for, and where its imports may lead. Its own files are always among them. */
